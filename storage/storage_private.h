@@ -136,6 +136,7 @@ struct dgraft_storage {
     uint64_t segments;
 
     struct dgraft_snapshot snapshot; /* the newest one */
+    _Atomic uint64_t snapshot_bytes; /* its size, for other threads */
     int snapshot_file;
     struct dgraft_draft drafts[2];
     struct dgraft_dropping dropping;

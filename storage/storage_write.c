@@ -358,7 +358,8 @@ bool dgraft_storage_room_again(const struct dgraft_storage *storage)
 
 bool dgraft_storage_fill(struct dgraft_storage *storage)
 {
-    return !atomic_load(&storage->writer.failed) && dgraft_pool_fill(&storage->writer.pool);
+    return !atomic_load(&storage->writer.failed) &&
+           dgraft_pool_fill(&storage->writer.pool, atomic_load(&storage->snapshot_bytes));
 }
 
 bool dgraft_storage_wants_fill(const struct dgraft_storage *storage)

@@ -177,8 +177,16 @@ static bool remove_left_over(struct dgraft_pool *pool)
     return removed == 0 || removed == -ENOENT || give_up(pool);
 }
 
+/* A disk that spares have filled has no room for the snapshot that would free it. */
+static bool leaves_room(const struct dgraft_pool *pool, uint64_t reserve)
+{
+    struct dgraft_fs *fs = pool->disk->fs;
+    const int64_t free_bytes = fs->ops->free_bytes != NULL ? fs->ops->free_bytes(fs, pool->draft) : -1;
+    return free_bytes < 0 || (uint64_t)free_bytes >= 2 * pool->segment_bytes + reserve;
+}
+
 /* Does one step of dgraft_pool_fill. */
-static bool fill(struct dgraft_pool *pool)
+static bool fill(struct dgraft_pool *pool, uint64_t reserve)
 {
     char name[DGRAFT_SPARE_NAME_BYTES];
     if (!dgraft_pool_lacks(pool)) {
@@ -192,16 +200,19 @@ static bool fill(struct dgraft_pool *pool)
         dgraft_spare_name(surplus, name);
         return dgraft_disk_unlink(pool->disk, name) != 0 ? give_up(pool) : dgraft_pool_lacks(pool);
     }
-    if (!extend_draft(pool, (pool->draft >= 0 ? pool->filled : 0) + SLICE_BYTES)) {
+    if (pool->draft < 0 && !(extend_draft(pool, 0) && leaves_room(pool, reserve))) {
+        return give_up(pool);
+    }
+    if (!extend_draft(pool, pool->filled + SLICE_BYTES)) {
         return false;
     }
     return pool->filled < pool->segment_bytes ? true : finish(pool);
 }
 
-bool dgraft_pool_fill(struct dgraft_pool *pool)
+bool dgraft_pool_fill(struct dgraft_pool *pool, uint64_t reserve)
 {
     (void)pthread_mutex_lock(&pool->drafting);
-    const bool more = fill(pool);
+    const bool more = fill(pool, reserve);
     (void)pthread_mutex_unlock(&pool->drafting);
     return more;
 }

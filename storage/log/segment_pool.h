@@ -45,8 +45,8 @@ DGRAFT_MUST_USE int dgraft_pool_open(struct dgraft_pool *pool, struct dgraft_dis
 void dgraft_pool_close(struct dgraft_pool *pool);
 
 /* Works towards `wanted` prepared segments: removes one that is too many, or writes and syncs one slice. Returns
- * whether there is more to do. */
-bool dgraft_pool_fill(struct dgraft_pool *pool);
+ * whether there is more to do. It begins no segment that would leave less space than another one and `reserve`. */
+bool dgraft_pool_fill(struct dgraft_pool *pool, uint64_t reserve);
 
 /* While the pool is empty, fills the first `bytes` of a segment, whatever `wanted` is. dgraft_pool_take fills the rest. */
 void dgraft_pool_draft(struct dgraft_pool *pool, uint64_t bytes);

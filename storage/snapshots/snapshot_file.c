@@ -304,6 +304,7 @@ void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_s
         dgraft_verification_end(&storage->verification, &storage->disk); /* they would keep its space */
         dgraft_verification_end(&storage->scrub.verification, &storage->disk);
         storage->snapshot = snapshot;
+        atomic_store(&storage->snapshot_bytes, snapshot.size);
         storage->snapshot_file = draft->file;
         draft->file = -1;
     } else if (!same_place) {
@@ -619,6 +620,7 @@ enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *storage, const s
             return failed(storage, "open", name, storage->snapshot_file, why);
         }
         storage->snapshot = newest->snapshot;
+        atomic_store(&storage->snapshot_bytes, newest->snapshot.size);
         /* The file may only be in the page cache, if an earlier sync failed. From now on data depends on it, so it is
          * synced. */
         const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_WRITE);

@@ -351,9 +351,13 @@ static void make_further(struct snapshotter *snapshotter)
     making->next = making->made.size > 0 ? MAKE_WRITE : MAKE_SEAL;
 }
 
-/* Returns the index up to which the log before an entry takes more space than it may; 0: it does not. */
+/* Returns the index up to which the log before an entry takes more space than it may; 0: it does not. A snapshot that
+ * was made to free space keeps none of it. */
 static dgraft_index tail_begins(const struct snapshotter *snapshotter, dgraft_index last)
 {
+    if (snapshotter->retry.is_short) {
+        return last;
+    }
     const uint64_t behind = dgraft_storage_bytes_after(snapshotter->log->storage, last);
     dgraft_index from = 0;
     dgraft_index to = snapshotter->base->options.snapshot_tail_bytes != 0 ? last : 0;

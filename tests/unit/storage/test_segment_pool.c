@@ -631,14 +631,35 @@ static int64_t tell_free_bytes(struct dgraft_fs *fs, int file)
     return disk_free_bytes;
 }
 
-/* Drops more than 64 segments from a disk with this much free space. Returns how many of them are kept. */
-static uint64_t drop_many(int64_t free_bytes)
+static void report_free_bytes(int64_t free_bytes)
 {
     static struct dgraft_fs_ops ops;
     ops = *memory_fs_seam(memory)->ops;
     ops.free_bytes = tell_free_bytes;
     memory_fs_seam(memory)->ops = &ops;
     disk_free_bytes = free_bytes;
+}
+
+Test(pool, leaves_room_for_a_segment_and_a_snapshot)
+{
+    report_free_bytes(2 * 16384);
+    open_storage(1, 16384);
+    fill_segment();
+    const struct rig_write snapshot = {.operation = RIG_SNAPSHOT, .keep = wanted->last};
+    cr_assert_eq(rig_do(storage, wanted, &snapshot), DGRAFT_OK);
+    rig_apply(wanted, &snapshot);
+    (void)fill();
+    cr_assert(stats_now().spares == 0 && !there("node/spare.new") && !dgraft_storage_wants_fill(storage));
+    disk_free_bytes += (int64_t)dgraft_storage_snapshot(storage).size;
+    fill_segment();
+    (void)fill();
+    cr_assert_eq(stats_now().spares, 1);
+}
+
+/* Drops more than 64 segments from a disk with this much free space. Returns how many of them are kept. */
+static uint64_t drop_many(int64_t free_bytes)
+{
+    report_free_bytes(free_bytes);
     open_storage(0, 16384);
     for (int i = 0; i < 65; i++) {
         write_entries(1, 11000);

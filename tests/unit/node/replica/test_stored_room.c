@@ -234,9 +234,8 @@ Test(stored_room, a_state_that_has_shrunk_is_saved_once)
     cr_assert(members[1].saves == 2 && status.core.snapshot.size < 10000);
 }
 
-static void open_on_small_disk(void)
+static void start_on_small_disk(void)
 {
-    stored_open(1);
     cluster.nodes[1].options.storage.segment_bytes = 32768;
     cluster.nodes[1].options.snapshot_log_bytes = 1 << 30;
     leave_room(6 * UINT64_C(32768) + 16384);
@@ -245,7 +244,8 @@ static void open_on_small_disk(void)
 
 Test(stored_room, a_log_that_fills_its_disk_is_dropped_early)
 {
-    open_on_small_disk();
+    stored_open(1);
+    start_on_small_disk();
     stored_add(1, 3000);
     cr_assert_gt(rig_status(&cluster, 1).snapshots.made, 0);
 }
@@ -253,9 +253,23 @@ Test(stored_room, a_log_that_fills_its_disk_is_dropped_early)
 Test(stored_room, a_log_is_dropped_while_a_snapshot_still_fits)
 {
     members[1].padding = 40000; /* more than a segment */
-    open_on_small_disk();
+    stored_open(1);
+    start_on_small_disk();
     stored_add(1, 3000);
     cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);
+}
+
+Test(stored_room, a_snapshot_that_is_to_free_space_keeps_no_log_before_it)
+{
+    stored_open(1);
+    cluster.nodes[1].options.core.compact_tail = cluster.nodes[1].options.core.compact_slow_max = 100000;
+    start_on_small_disk();
+    for (int i = 0; i < 3000 && rig_status(&cluster, 1).snapshots.made == 0; i++) {
+        stored_add(1, 1);
+    }
+    const struct dgraft_driver_status status = rig_status(&cluster, 1);
+    cr_assert(status.snapshots.made == 1 && !status.lacks_room, "%s", members[1].log);
+    cr_assert_eq(status.core.compacted.index, status.core.snapshot.position.index);
 }
 
 Test(stored_room, a_member_that_is_killed_with_a_full_log_starts_and_saves)
@@ -276,7 +290,8 @@ Test(stored_room, a_member_that_is_killed_with_a_full_log_starts_and_saves)
 Test(stored_room, a_member_whose_log_has_run_full_saves_and_goes_on)
 {
     struct stored_call call = {.end = DGRAFT_REPLICA_DONE};
-    open_on_small_disk();
+    stored_open(1);
+    start_on_small_disk();
     members[1].save = SAVE_FAILS;
     while (call.end == DGRAFT_REPLICA_DONE) {
         stored_submit(&call, 1, NULL, 2000);
