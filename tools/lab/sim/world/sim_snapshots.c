@@ -93,6 +93,14 @@ void sim_snapshots_options(struct sim_node *node, struct dgraft_driver_options *
     options->core.snapshot_chunk_bytes = plan->chunk_bytes;
 }
 
+/* A start, too, may leave a state to be rebuilt, if the log needs a repair first. */
+static void check_state(struct sim_node *node, const struct dgraft_driver_status *status)
+{
+    if (!dgraft_driver_rebuilds(node->driver)) {
+        sim_check_stopped(node->check, node->id, sim_durable_applied(node, status), &node->machine);
+    }
+}
+
 void sim_snapshots_opened(struct sim_node *node, const struct dgraft_driver_status *status)
 {
     uint64_t *counts = node->run->counts.of;
@@ -108,7 +116,7 @@ void sim_snapshots_opened(struct sim_node *node, const struct dgraft_driver_stat
     if (part != NULL) {
         sim_check_part(node->check, node->id, part, size, sim_disk_synced_end(node->disk, PART_PATH), &status->core);
     }
-    sim_check_stopped(node->check, node->id, sim_durable_applied(node, status), &node->machine);
+    check_state(node, status);
     if (!sim_check_broken(node->check) && !sim_loss_hides_sessions(node)) {
         sim_check_sessions(node->check, node->id, status->core.applied, dgraft_driver_sessions_digest(node->driver));
     }
@@ -166,9 +174,7 @@ void sim_snapshots_turned(struct sim_node *node, const struct dgraft_driver_stat
     node->snapshots_seen = *now;
     node->segments_dropped_seen = status->storage.segments_dropped;
     node->segments_reused_seen = status->storage.segments_reused;
-    if (!dgraft_driver_rebuilds(node->driver)) {
-        sim_check_stopped(node->check, node->id, sim_durable_applied(node, status), &node->machine);
-    }
+    check_state(node, status);
     plan_work(node);
 }
 
