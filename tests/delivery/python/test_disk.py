@@ -154,7 +154,7 @@ class Disk(Case):
 
     def test_data_from_before_the_first_start_is_kept(self) -> None:
         table = with_old_note(Careful(self))
-        self.assertRaisesRegex(dgraft.OpenError, 'Replica.restore and `from_state`', member(table, 1, 3).open)
+        self.assertRaisesRegex(dgraft.OpenError, 'Replica.restore with `from_state`', member(table, 1, 3).open)
         for _ in range(2):
             with alone(Careful(self)) as replica:
                 replica.state_lost('damaged')

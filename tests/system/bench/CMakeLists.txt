@@ -12,7 +12,7 @@ add_test(NAME bench/replica COMMAND bench_smoke $<TARGET_FILE:raftctl> --replica
 add_test(NAME bench/failover COMMAND bench_smoke $<TARGET_FILE:raftctl> --failover --quick --dir ${CMAKE_CURRENT_BINARY_DIR})
 # Each second has its line, also in a pipe.
 add_test(NAME bench/seconds COMMAND raftctl bench --sustained --quick --seconds 1 --state-mib 1 --dir ${CMAKE_CURRENT_BINARY_DIR})
-set_tests_properties(bench/seconds PROPERTIES LABELS bench TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON PASS_REGULAR_EXPRESSION "max us\n +1 +[0-9]"
+set_tests_properties(bench/seconds PROPERTIES LABELS bench TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON PASS_REGULAR_EXPRESSION "max us\n(bench node [^\n]*\n)* +1 +[0-9]"
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 if(DGRAFT_BUS)
     add_test(NAME bench/transports COMMAND bench_smoke $<TARGET_FILE:raftctl> --carriers --quick --bytes 1024 --seconds 0.1)

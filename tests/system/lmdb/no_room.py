@@ -135,6 +135,7 @@ def cpu_seconds(process):
 
 
 def kills(cluster, draw):
+    cluster.check()  # a database that has no bookmark yet is cleared at the next start
     for victims in [draw.choice(MEMBERS)], MEMBERS:
         numbers = set().union(*(cluster.write(n, 100, 500) for n in MEMBERS))
         until('a first answer', lambda: numbers & cluster.acknowledged())
