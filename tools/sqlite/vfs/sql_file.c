@@ -2,8 +2,10 @@
  *
  *     xLock SHARED, xLock RESERVED, xWrite..., FCNTL_SYNC, FCNTL_COMMIT_PHASETWO, xUnlock SHARED, xUnlock NONE
  *
- * and is submitted at FCNTL_SYNC, which SQLite sends even with synchronous=OFF. A rollback writes the old pages and
- * syncs, too, but has no second phase. The phases below make every other order fail, instead of losing a commit. */
+ * and is submitted in the second phase. Until then SQLite may still undo it, because another file of the transaction
+ * has failed; a rollback writes the old pages and syncs, too. After an I/O error or FULL in the second phase, SQLite
+ * writes nothing, and drops its cache once the connection's statements are reset. The phases below make every other
+ * order fail, instead of losing a commit. */
 #include "sql_file.h"
 
 #include "sql_journal.h"
@@ -16,14 +18,19 @@
 
 #define SLEEP_FOLLOWS_NS (20 * NS_PER_MS) /* a later sleep is not the busy handler's */
 
+/* SQLite keeps its cache if the 16 bytes at this offset are those that it last read or wrote. In an empty file, these
+ * may be the bytes of a commit that failed, and another connection's first commit may write the same ones. So a
+ * connection that has seen the file empty is given bytes that no file has. */
+#define AT_FILE_VERSION 24
+#define NO_FILE_VERSION 0xfe
+
 enum file_phase {
     PHASE_IDLE,
     PHASE_READING,
     PHASE_RESERVED,
     PHASE_WRITTEN,
-    PHASE_COMMITTED, /* until the second phase */
-    PHASE_REFUSED,   /* the commit is not done, and the writes of its rollback are dropped */
-    PHASE_UNKNOWN    /* all fails until the file is unlocked */
+    PHASE_SYNCED, /* the second phase follows, unless this is a rollback */
+    PHASE_UNKNOWN /* all fails until the file is unlocked */
 };
 
 struct sql_file {
@@ -33,6 +40,7 @@ struct sql_file {
     struct sql_link link;
     enum file_phase phase;
     uint64_t size;
+    bool was_empty; /* when SQLite last unlocked it */
     bool has_header;
     uint8_t header[SQL_HEADER_BYTES];
     struct sql_why last_error;
@@ -43,7 +51,7 @@ static struct sql_file *open_files; /* under the process's lock */
 static _Thread_local struct {
     uintptr_t refused; /* the file that was busy, which may be closed by now */
     uint64_t refused_ns;
-    bool half_committed; /* another file of this transaction has committed */
+    bool half_committed; /* a replicated file has committed since the last first phase */
 } this_thread;
 
 static struct sql_file *file_of(const sqlite3_file *base)
@@ -97,8 +105,12 @@ static int read_file(sqlite3_file *base, void *bytes, int amount, sqlite3_int64 
     const uint64_t offset = (uint64_t)at;
     const size_t size = offset < file->size ? sql_min((size_t)amount, file->size - offset) : 0;
     int code = SQLITE_OK;
-    if (file->phase == PHASE_REFUSED || file->phase == PHASE_UNKNOWN) {
-        return file->phase == PHASE_UNKNOWN ? SQL_UNKNOWN : SQL_NOT_DONE;
+    if (file->phase == PHASE_UNKNOWN) {
+        return SQL_UNKNOWN;
+    }
+    if (file->was_empty && size > 0 && at == AT_FILE_VERSION) {
+        memset(bytes, NO_FILE_VERSION, (size_t)amount);
+        return SQLITE_OK;
     }
     if (file->phase == PHASE_IDLE && !file->has_header) {
         code = fetch_header(file, SQL_CALL_PEEK);
@@ -129,12 +141,8 @@ static int write_file(sqlite3_file *base, const void *bytes, int amount, sqlite3
         return refuse_exclusive(file);
     case PHASE_RESERVED:
     case PHASE_WRITTEN:
+    case PHASE_SYNCED:
         break;
-    case PHASE_COMMITTED:
-        file->phase = PHASE_UNKNOWN;
-        return fail(file, SQL_UNKNOWN, "the transaction has failed in another file, but is committed in this one");
-    case PHASE_REFUSED:
-        return SQLITE_OK;
     case PHASE_UNKNOWN:
         return SQL_UNKNOWN;
     }
@@ -179,47 +187,55 @@ static int lock_file(sqlite3_file *base, int level)
 static int unlock_file(sqlite3_file *base, int level)
 {
     struct sql_file *file = file_of(base);
-    this_thread.half_committed = false;
-    if (file->phase == PHASE_RESERVED || file->phase == PHASE_WRITTEN || file->phase == PHASE_REFUSED) {
+    if (file->phase == PHASE_RESERVED || file->phase == PHASE_WRITTEN || file->phase == PHASE_SYNCED) {
         (void)call_quietly(file, (struct sql_call){.kind = SQL_CALL_END_WRITE}, NULL);
         file->phase = PHASE_READING;
         file->size = file->link.file_bytes;
-    } else if (file->phase == PHASE_COMMITTED) {
-        file->phase = PHASE_UNKNOWN; /* SQLite has rolled back without writing */
     }
     if (level == SQLITE_LOCK_NONE && file->phase != PHASE_IDLE) {
         (void)call_quietly(file, (struct sql_call){.kind = SQL_CALL_END_READ}, NULL);
         file->phase = PHASE_IDLE;
+        file->was_empty = file->size == 0;
     }
     return SQLITE_OK;
 }
 
+/* With a super-journal, SQLite would ignore a failure of the second phase. */
 static int commit_first_phase(struct sql_file *file, const char *super_journal)
 {
-    if (file->phase != PHASE_WRITTEN) {
+    this_thread.half_committed = false;
+    if (file->phase != PHASE_WRITTEN && file->phase != PHASE_SYNCED) {
         return file->phase == PHASE_UNKNOWN ? SQL_UNKNOWN : SQLITE_OK;
     }
-    const int code = super_journal == NULL
-                         ? call_member(file, (struct sql_call){.kind = SQL_CALL_SYNC}, NULL)
-                         : fail(file, SQL_NOT_DONE,
-                                "not committed: a transaction cannot write a replicated database and another file. "
-                                "BEGIN IMMEDIATE counts as writing each file that is not attached with mode=ro");
-    file->size = file->link.file_bytes;
-    if (code == SQLITE_EMPTY) {
-        return SQLITE_OK;
+    if (super_journal != NULL) {
+        return fail(file, SQL_NOT_DONE,
+                    "not committed: a transaction cannot write a replicated database and another file. "
+                    "BEGIN IMMEDIATE counts as writing each file that is not attached with mode=ro");
     }
-    file->phase = code == SQLITE_OK ? PHASE_COMMITTED : code == SQL_UNKNOWN ? PHASE_UNKNOWN : PHASE_REFUSED;
-    this_thread.half_committed |= code == SQLITE_OK;
-    return code != SQLITE_OK && this_thread.half_committed ? SQL_UNKNOWN : code;
+    file->phase = PHASE_SYNCED;
+    return SQLITE_OK;
 }
 
+/* After any other failure than an I/O error or FULL, SQLite would keep the changed pages in its cache. */
 static int commit_second_phase(struct sql_file *file)
 {
-    this_thread.half_committed = false;
-    if (file->phase == PHASE_COMMITTED) {
-        file->phase = PHASE_READING;
+    if (file->phase != PHASE_SYNCED) {
+        return file->phase == PHASE_READING || file->phase == PHASE_RESERVED ? SQLITE_OK : refuse_exclusive(file);
     }
-    return file->phase == PHASE_READING || file->phase == PHASE_RESERVED ? SQLITE_OK : refuse_exclusive(file);
+    const int code = call_member(file, (struct sql_call){.kind = SQL_CALL_SYNC}, NULL);
+    if (code == SQLITE_EMPTY) {
+        return refuse_exclusive(file);
+    }
+    file->size = file->link.file_bytes;
+    file->phase = code == SQL_UNKNOWN ? PHASE_UNKNOWN : PHASE_READING;
+    if (code == SQLITE_OK) {
+        this_thread.half_committed = true;
+        return code;
+    }
+    if (this_thread.half_committed) {
+        return fail(file, SQL_UNKNOWN, "the transaction has failed in this file, but is committed in another one");
+    }
+    return code == SQLITE_FULL || (code & 0xff) == SQLITE_IOERR ? code : SQLITE_IOERR;
 }
 
 /* `words` are the answer, the pragma's name, and its value or NULL. */
