@@ -386,7 +386,7 @@ void dgraft_replica_close(struct dgraft_replica *replica);
 struct dgraft_replica_call {
     /* For the _async functions: receives the end of the call. `result` is valid until it returns. */
     void (*done)(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result);
-    void *argument;      /* passed to `done` and `look`, and offered to `apply` in its context */
+    void *argument;      /* passed to `look` and the functions here, and offered to `apply` in its context */
     unsigned timeout_ms; /* 0: 10,000 */
 
     /* For a command: the result of a call that ended as UNKNOWN, which this one continues as dgraft_replica_retry does.
@@ -395,6 +395,16 @@ struct dgraft_replica_call {
 
     /* For a read: looks at this member's state as it is. That needs no other member, but the state may be old. */
     bool local;
+    unsigned char reserved[7]; /* 0 */
+
+    /* For the _with functions: `timeout_ms` counts from this member's last progress, so the call waits for as long as
+     * the member catches up. It makes progress while commands or a saved state are transferred, committed or applied,
+     * and for up to a minute in one `commit` or load. It makes none while it cannot store its state.
+     *
+     * The function is called on the caller's thread, about ten times a second, and must not call the replica. It may set
+     * *progress to a number that changes while a long `apply` or load advances. If it returns false, the time is up.
+     * NULL: `timeout_ms` counts from the start of the call. */
+    bool (*keeps_waiting)(void *argument, uint64_t *progress);
 };
 
 /* Whether a call that does not wait was started. If not, nothing was done and `done` is not called. */

@@ -52,6 +52,7 @@ void dgraft_replica_note_loss(struct dgraft_replica *replica, const char *why)
     (void)pthread_mutex_lock(&replica->lock);
     const bool is_new = !atomic_exchange(&replica->lost, true);
     if (is_new) {
+        atomic_fetch_add(&replica->losses, 1);
         free(replica->lost_why);
         replica->lost_why = strndup(why != NULL ? why : "the program has not said why", DGRAFT_WHY_BYTES);
     }

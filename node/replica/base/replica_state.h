@@ -81,6 +81,7 @@ struct dgraft_replica {
     struct frozen_save *frozen; /* the newest save of a view, until its thread is joined; for the node's threads */
     _Atomic uintptr_t opener;   /* the thread that is in dgraft_replica_open; 0: none */
     atomic_bool lost;           /* from dgraft_replica_state_lost until the state is replaced */
+    atomic_uint losses;         /* how often that was set */
     char *lost_why;             /* protected by the lock; NULL: not reported since the start */
     struct replica_mark mark;
     struct replica_batch batch;

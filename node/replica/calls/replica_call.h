@@ -2,13 +2,14 @@
  * the pool, and queues it. The node's next turn passes it to the driver. The result is stored in the struct, and the
  * caller is woken or called back.
  *
- *   replica_submit.c       the functions of replica.h that submit and read
- *   replica_call_count.c   counts the calls that are under way, for closing
- *   replica_call_pool.c    the structs and the copies of commands, and their limits
- *   replica_call_apply.c   calls `apply` and `commit`
- *   replica_call_turn.c    all else that happens on the node's threads
- *   replica_call_wait.c    how callers sleep, and are woken
- *   replica_call_result.c  what the caller is told
+ *   replica_submit.c         the functions of replica.h that submit and read
+ *   replica_call_count.c     counts the calls that are under way, for closing
+ *   replica_call_pool.c      the structs and the copies of commands, and their limits
+ *   replica_call_apply.c     calls `apply` and `commit`
+ *   replica_call_turn.c      all else that happens on the node's threads
+ *   replica_call_wait.c      how callers sleep, and are woken
+ *   replica_call_patience.c  lets them wait longer while their member makes progress
+ *   replica_call_result.c    what the caller is told
  *
  * A caller that waits gives up by itself when its time is over, whatever the node's threads are doing. The state of the
  * command (enum command_state) decides the race with them; reads use it, too. */
@@ -31,6 +32,23 @@ enum call_kind { CALL_COMMAND = 1, CALL_RETRY = 2, CALL_READ = 3, CALL_LOCAL_REA
  * second. */
 enum call_place { PLACE_MAJORITY = 0, PLACE_LOCAL = 1, PLACE_KINDS = 2 };
 
+/* Numbers that change while a member catches up. */
+struct call_progress {
+    uint64_t done;        /* with commands that are committed or applied */
+    uint64_t transferred; /* with bytes that are on their way to that */
+    uint64_t datagrams;   /* with all that it receives */
+};
+
+/* The wait of a call with `keeps_waiting`. It belongs to the caller's thread. */
+struct call_patience {
+    const struct dgraft_replica_call *options;
+    dgraft_time_ns timeout_ns;
+    dgraft_time_ns until_ns;       /* when the time is up, unless there is progress */
+    dgraft_time_ns advanced_at_ns; /* 0: there was no look yet */
+    unsigned losses;               /* the replica's, at the first look */
+    struct call_progress progress; /* at the last look */
+};
+
 struct call {
     struct driver_command command; /* first */
     struct dgraft_replica *replica;
@@ -39,6 +57,7 @@ struct call {
     enum call_kind kind;
     enum call_place place;
     dgraft_time_ns deadline_ns;
+    struct call_patience *patience; /* lets dgraft_calls_wait move the deadline; may be NULL */
     dgraft_time_ns timeout_ns; /* with `done`: the node sets the deadline, so that many calls read the clock once */
     void (*done)(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result);
     void (*look)(void *state, void *argument);
@@ -175,6 +194,12 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
 void dgraft_calls_roll_back(struct dgraft_replica *replica);
 /* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
 void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);
+
+/* replica_call_patience.c */
+
+/* Both return when to look at the progress next. If that is not in the future, the call's time is up. */
+dgraft_time_ns dgraft_patience_first_look(const struct call_patience *patience);
+dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_patience *patience);
 
 /* replica_call_wait.c */
 

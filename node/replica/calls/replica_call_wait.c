@@ -57,6 +57,9 @@ enum command_state dgraft_calls_wait(struct call *call)
             return state;
         }
         const dgraft_time_ns now_ns = dgraft_replica_now_ns();
+        if (call->patience != NULL && now_ns >= call->deadline_ns && !atomic_load(&replica->closing)) {
+            call->deadline_ns = dgraft_patience_look(replica, call->patience);
+        }
         const bool late = now_ns >= call->deadline_ns || atomic_load(&replica->closing);
         state = late ? dgraft_calls_withdraw(call) : state;
         if (late && state != COMMAND_RUNNING) {

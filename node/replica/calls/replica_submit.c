@@ -151,14 +151,17 @@ static enum dgraft_replica_end end_without_place(struct dgraft_replica *replica,
 static enum dgraft_replica_end run_call(struct dgraft_replica *replica, const struct call_arguments *arguments,
                                         dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
 {
+    const struct dgraft_replica_call *options = arguments->options;
+    struct call_patience patience = {.options = options, .timeout_ns = timeout_of(options), .until_ns = deadline_ns};
     for (;;) {
-        struct call *call = take_call(replica, arguments, deadline_ns);
+        struct call *call = take_call(replica, arguments, patience.until_ns);
         if (call == NULL) {
-            return end_without_place(replica, arguments, deadline_ns, result);
+            return end_without_place(replica, arguments, patience.until_ns, result);
         }
         fill_call(call, arguments);
         call->done = NULL;
-        call->deadline_ns = deadline_ns;
+        call->patience = options->keeps_waiting != NULL ? &patience : NULL;
+        call->deadline_ns = call->patience != NULL ? dgraft_patience_first_look(&patience) : deadline_ns;
         dgraft_calls_queue(call);
         const enum command_state state = dgraft_calls_wait(call);
         const enum dgraft_replica_end end = dgraft_calls_report(call, state, result);

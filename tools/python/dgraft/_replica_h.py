@@ -67,7 +67,7 @@ class Status(Structure):
 
 class Call(Structure):
     _fields_ = [('done', Done), ('argument', c_void_p), ('timeout_ms', c_uint), ('retry', POINTER(Result)),
-                ('local', c_bool)]
+                ('local', c_bool), ('reserved', c_ubyte * 7), ('keeps_waiting', c_void_p)]
 
 
 class Context(Structure):

@@ -1,0 +1,94 @@
+/* Counts the time of a call with `keeps_waiting` from its member's last progress (replica_call.h).
+ *
+ * The call stays in place meanwhile. A new read would get a later index, which a member that lags might never reach in
+ * time, and a retry would send its command over a slow link once more. */
+#include "replica_call.h"
+
+#include <string.h>
+
+#define LOOK_EVERY_NS (100 * NS_PER_MS)
+
+/* How long work that shows no progress, such as a sync, is taken to go on. */
+#define UNSEEN_WORK_NS (60 * NS_PER_S)
+
+static dgraft_time_ns look_every_ns(const struct call_patience *patience)
+{
+    return patience->timeout_ns / 4 < LOOK_EVERY_NS ? patience->timeout_ns / 4 : LOOK_EVERY_NS;
+}
+
+dgraft_time_ns dgraft_patience_first_look(const struct call_patience *patience)
+{
+    return patience->until_ns - patience->timeout_ns + look_every_ns(patience);
+}
+
+/* This member's own log does not count, because it can grow without a majority. */
+static struct call_progress measure_progress(const struct dgraft_driver_status *status, uint64_t program)
+{
+    const struct dgraft_core_status *core = &status->core;
+    struct call_progress progress = {.done = core->commit + core->applied + program,
+                                     .transferred = core->received_bytes + status->fragments.pieces_sent -
+                                                    status->fragments.pieces_sent_again,
+                                     .datagrams = status->transport.received_datagrams};
+    for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
+        progress.transferred += peer->voter ? peer->match + peer->snapshot_offset : 0;
+    }
+    return progress;
+}
+
+/* Bytes that nobody stores or answers may be sent again and again. */
+static bool transfers_help(const struct dgraft_driver_status *status)
+{
+    return !status->lacks_room && status->health != DGRAFT_HEALTH_NO_LEADER &&
+           status->health != DGRAFT_HEALTH_UNHEARD && status->health != DGRAFT_HEALTH_NOT_COMMITTING &&
+           status->health != DGRAFT_HEALTH_DISK_HANGS;
+}
+
+static bool has_advanced(const struct call_progress *before, const struct call_progress *now,
+                         const struct dgraft_driver_status *status)
+{
+    const bool pieces_arrive = status->fragments.incoming_bytes > 0 && now->datagrams != before->datagrams;
+    return now->done != before->done ||
+           (transfers_help(status) && (now->transferred != before->transferred || pieces_arrive));
+}
+
+/* Returns whether the program stores a batch, or a snapshot that has arrived is checked and loaded. */
+static bool works_unseen(struct dgraft_replica *replica, const struct dgraft_driver_status *status)
+{
+    const char *function = atomic_load(&replica->function);
+    return (function != NULL && strcmp(function, "commit") == 0) ||
+           (status->health == DGRAFT_HEALTH_CATCHING_UP && status->core.snapshot.position.index > status->core.applied);
+}
+
+/* Such a member does the same work again and again. */
+static bool fails_to_store(struct dgraft_replica *replica, const struct call_patience *patience,
+                           const struct dgraft_driver_status *status)
+{
+    return status->health == DGRAFT_HEALTH_NOT_STORED || status->health == DGRAFT_HEALTH_POISONED ||
+           atomic_load(&replica->losses) - patience->losses > 1;
+}
+
+dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_patience *patience)
+{
+    struct dgraft_driver_status status;
+    uint64_t program = 0;
+    if (!patience->options->keeps_waiting(patience->options->argument, &program)) {
+        return 0;
+    }
+    replica->host.status(replica->host.context, &status);
+    const struct call_progress progress = measure_progress(&status, program);
+    const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
+    const dgraft_time_ns next_ns = now_ns + look_every_ns(patience);
+    if (patience->advanced_at_ns == 0) { /* it takes two looks to judge, however late the first one is */
+        patience->advanced_at_ns = now_ns;
+        patience->losses = atomic_load(&replica->losses);
+        patience->until_ns = patience->until_ns > next_ns ? patience->until_ns : next_ns;
+    } else if (!fails_to_store(replica, patience, &status)) {
+        const bool advanced = has_advanced(&patience->progress, &progress, &status);
+        patience->advanced_at_ns = advanced ? now_ns : patience->advanced_at_ns;
+        if (advanced || (works_unseen(replica, &status) && now_ns - patience->advanced_at_ns < UNSEEN_WORK_NS)) {
+            patience->until_ns = now_ns + patience->timeout_ns;
+        }
+    }
+    patience->progress = progress;
+    return next_ns < patience->until_ns ? next_ns : patience->until_ns;
+}
