@@ -71,7 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             !sql_rules_apply(&state.ledger, &command, time_ns)) {
             continue;
         }
-        require(sql_state_store(&state, &command) == 0);
+        require(sql_state_store(&state, &command, &(_Atomic uint64_t){0}) == 0);
         require(state.ledger.holder != 0 ? !sql_rules_is_waiting(&state.ledger, state.ledger.holder)
                                          : state.ledger.waiting == 0);
         if (command.changes != NULL) {

@@ -12,19 +12,19 @@
 static struct sql_cluster cluster;
 
 enum dgraft_replica_end
-apply_at_once(const void *sizes, void *replica, const void *command, size_t size,
-              struct dgraft_replica_result *result) __asm__("__wrap_dgraft_replica_submit_sized");
-enum dgraft_replica_end read_at_once(void) __asm__("__wrap_dgraft_replica_read_sized");
+apply_at_once(const void *sizes, void *replica, const void *command, size_t size, const void *call,
+              struct dgraft_replica_result *result) __asm__("__wrap_dgraft_replica_submit_with_sized");
+enum dgraft_replica_end read_at_once(void) __asm__("__wrap_dgraft_replica_read_with_sized");
 void keep_status(void) __asm__("__wrap_dgraft_replica_get_status_sized");
 void skip_sleep(void) __asm__("__wrap_sql_queue_sleep");
 ssize_t drop_answer(int socket, const void *bytes, size_t size) __asm__("__wrap_send");
 
 /* Shrinking a huge file takes too long for a fuzzer. */
 enum dgraft_replica_end apply_at_once(const void *sizes, void *replica, const void *command, size_t size,
-                                      struct dgraft_replica_result *result)
+                                      const void *call, struct dgraft_replica_result *result)
 {
     struct sql_command decoded;
-    (void)sizes, (void)replica;
+    (void)sizes, (void)replica, (void)call;
     require(sql_command_decode(command, size, &decoded));
     *result = (struct dgraft_replica_result){.why = "too large"};
     if (decoded.file_bytes > 64 * SQL_BLOCK_BYTES) {

@@ -9,5 +9,5 @@ dgraft_fuzzer(sql_card INPUT_BYTES_MAX 1100 COVERS "cards and URI settings of re
               SOURCES fuzz_sql_card.c RIG scratch_folder.c LINKS sql_member)
 dgraft_fuzzer(sql_guest INPUT_BYTES_MAX 768 COVERS "the calls of a guest of replicated SQLite"
               SOURCES fuzz_sql_guest.c RIG scratch_folder.c
-              LINKS sql_member -Wl,--wrap=send,--wrap=sql_queue_sleep,--wrap=dgraft_replica_submit_sized
-                    -Wl,--wrap=dgraft_replica_read_sized,--wrap=dgraft_replica_get_status_sized)
+              LINKS sql_member -Wl,--wrap=send,--wrap=sql_queue_sleep,--wrap=dgraft_replica_submit_with_sized
+                    -Wl,--wrap=dgraft_replica_read_with_sized,--wrap=dgraft_replica_get_status_sized)

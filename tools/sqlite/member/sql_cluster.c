@@ -8,18 +8,11 @@
 #include <string.h>
 #include <unistd.h>
 
-static unsigned ms_until(uint64_t end_ns)
-{
-    const uint64_t now_ns = sql_now_ns();
-    return end_ns > now_ns ? (unsigned)((end_ns - now_ns) / NS_PER_MS) + 1 : 1;
-}
-
-/* Fails if waiting would not help. Sets *large_commits to the machine's. */
-static int check_usable(struct sql_cluster *cluster, uint64_t *large_commits, struct sql_why *why)
+/* Fails if waiting would not help. */
+static int check_usable(struct sql_cluster *cluster, struct sql_why *why)
 {
     (void)pthread_mutex_lock(&cluster->machine.lock);
     const int fault = cluster->machine.fault;
-    *large_commits = cluster->machine.large_commits;
     (void)pthread_mutex_unlock(&cluster->machine.lock);
     if (cluster->closed) {
         return SQL_FAIL(why, SQL_NOT_DONE, "the member's process is ending");
@@ -27,24 +20,35 @@ static int check_usable(struct sql_cluster *cluster, uint64_t *large_commits, st
     return sql_fail_io(why, fault, "this member cannot store the database") == SQLITE_FULL ? SQLITE_FULL : SQLITE_OK;
 }
 
-/* Submits a command that may be applied twice, or reads if there is none. A call that has timed out behind a large
- * commit gets a second try. */
-static int call_replica(struct sql_cluster *cluster, const uint8_t *bytes, size_t size, unsigned wait_ms,
-                        struct sql_why *why)
+static bool report_progress(void *argument, uint64_t *progress)
 {
+    struct sql_cluster *cluster = argument;
+    *progress = cluster->machine.progress;
+    return true;
+}
+
+/* Returns the options of a call that waits until this member has made no progress for `wait_ms`. */
+static struct dgraft_replica_call patient_call(struct sql_cluster *cluster, unsigned wait_ms)
+{
+    return (struct dgraft_replica_call){.argument = cluster, .timeout_ms = wait_ms, .keeps_waiting = report_progress};
+}
+
+static int fail_to_begin(struct sql_cluster *cluster, const char *what, const struct dgraft_replica_result *result,
+                         struct sql_why *why)
+{
+    const int code = check_usable(cluster, why);
+    return code != SQLITE_OK ? code : SQL_FAIL(why, SQL_NOT_DONE, "%s: %s", what, result->why);
+}
+
+/* Waits for a state of this freshness. A local one has to wait only while it is rebuilt. */
+static int await_state(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms, struct sql_why *why)
+{
+    struct dgraft_replica_call call = patient_call(cluster, wait_ms);
     struct dgraft_replica_result result;
-    uint64_t before;
-    uint64_t after;
-    int code = check_usable(cluster, &before, why);
-    for (unsigned tries = 1; code == SQLITE_OK; tries++) {
-        if ((size > 0 ? dgraft_replica_submit(cluster->replica, bytes, size, &result, wait_ms)
-                      : dgraft_replica_read(cluster->replica, NULL, NULL, &result, wait_ms)) == DGRAFT_REPLICA_DONE) {
-            break;
-        }
-        code = check_usable(cluster, &after, why);
-        if (code == SQLITE_OK && (after == before || tries == 2)) {
-            code = SQL_FAIL(why, SQL_NOT_DONE, "the transaction cannot begin: %s", result.why);
-        }
+    const int code = check_usable(cluster, why);
+    call.local = freshness != SQL_FRESHNESS_NEWEST;
+    if (code == SQLITE_OK && dgraft_replica_read_with(cluster->replica, NULL, &call, &result) != DGRAFT_REPLICA_DONE) {
+        return fail_to_begin(cluster, "the transaction cannot begin", &result, why);
     }
     return code;
 }
@@ -52,8 +56,30 @@ static int call_replica(struct sql_cluster *cluster, const uint8_t *bytes, size_
 int sql_cluster_tell(struct sql_cluster *cluster, struct sql_command command, unsigned wait_ms, struct sql_why *why)
 {
     uint8_t bytes[SQL_COMMAND_HEAD_BYTES];
+    const struct dgraft_replica_call call = patient_call(cluster, wait_ms);
+    struct dgraft_replica_result result;
+    const int code = check_usable(cluster, why);
     command.member = cluster->id;
-    return call_replica(cluster, bytes, sql_command_encode(&command, bytes), wait_ms, why);
+    const size_t size = sql_command_encode(&command, bytes);
+    if (code == SQLITE_OK &&
+        dgraft_replica_submit_with(cluster->replica, bytes, size, &call, &result) != DGRAFT_REPLICA_DONE) {
+        return fail_to_begin(cluster, "the transaction cannot begin", &result, why);
+    }
+    return code;
+}
+
+void sql_cluster_give_back(struct sql_cluster *cluster, unsigned timeout_ms)
+{
+    const struct sql_command give = {.kind = SQL_COMMAND_GIVE, .member = cluster->id};
+    const struct dgraft_replica_call call = {.timeout_ms = timeout_ms};
+    struct dgraft_replica_result result;
+    uint8_t bytes[SQL_COMMAND_HEAD_BYTES];
+    (void)pthread_mutex_lock(&cluster->machine.lock);
+    const bool holds_write_token = cluster->machine.state.ledger.holder == cluster->id;
+    (void)pthread_mutex_unlock(&cluster->machine.lock);
+    if (holds_write_token) {
+        (void)dgraft_replica_submit_with(cluster->replica, bytes, sql_command_encode(&give, bytes), &call, &result);
+    }
 }
 
 static uint32_t epoch_of(const struct sql_cluster *cluster)
@@ -76,19 +102,19 @@ static void note_caught_up(void *state, void *argument)
 
 int sql_cluster_catch_up(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why)
 {
+    const struct dgraft_replica_call call = patient_call(cluster, wait_ms);
     struct dgraft_replica_result result;
-    uint64_t unused;
-    const int code = check_usable(cluster, &unused, why);
+    const int code = check_usable(cluster, why);
     if (code == SQLITE_OK &&
-        dgraft_replica_read(cluster->replica, note_caught_up, cluster, &result, wait_ms) != DGRAFT_REPLICA_DONE) {
-        return SQL_FAIL(why, SQL_NOT_DONE, "this member has not caught up since its start: %s", result.why);
+        dgraft_replica_read_with(cluster->replica, note_caught_up, &call, &result) != DGRAFT_REPLICA_DONE) {
+        return fail_to_begin(cluster, "this member has not caught up since its start, which needs a majority once",
+                             &result, why);
     }
     return code;
 }
 
 int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why)
 {
-    const uint64_t end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
     for (;;) {
         (void)pthread_mutex_lock(&cluster->machine.lock);
         const uint64_t wanted = cluster->settled_epoch;
@@ -96,7 +122,7 @@ int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql
         (void)pthread_mutex_unlock(&cluster->machine.lock);
         if (wanted != 0) {
             const struct sql_command fence = {.kind = SQL_COMMAND_FENCE, .epoch = (uint32_t)(wanted - 1)};
-            return settled ? SQLITE_OK : sql_cluster_tell(cluster, fence, ms_until(end_ns), why);
+            return settled ? SQLITE_OK : sql_cluster_tell(cluster, fence, wait_ms, why);
         }
         const int code = sql_cluster_catch_up(cluster, wait_ms, why);
         if (code != SQLITE_OK) {
@@ -118,23 +144,29 @@ static bool try_open_view(struct sql_machine *machine, struct sql_view *view)
     return readable;
 }
 
+static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why)
+{
+    (void)pthread_mutex_lock(&cluster->machine.lock);
+    const bool unconfirmed = cluster->machine.unconfirmed;
+    (void)pthread_mutex_unlock(&cluster->machine.lock);
+    return unconfirmed ? sql_cluster_catch_up(cluster, wait_ms, why)
+                       : await_state(cluster, SQL_FRESHNESS_LOCAL, wait_ms, why);
+}
+
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,
                           struct sql_view *view, struct sql_why *why)
 {
-    const uint64_t end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
-    uint64_t unused;
     int code = SQLITE_OK;
     if (freshness == SQL_FRESHNESS_NEWEST && (code = sql_cluster_settle(cluster, wait_ms, why)) == SQLITE_OK) {
-        code = call_replica(cluster, NULL, 0, ms_until(end_ns), why);
+        code = await_state(cluster, freshness, wait_ms, why);
     }
-    while (code == SQLITE_OK && !try_open_view(&cluster->machine, view)) {
-        if (freshness == SQL_FRESHNESS_STORED || sql_now_ns() >= end_ns) {
-            return SQL_FAIL(
-                why, SQL_NOT_DONE,
-                "this member is still rebuilding its file; after a crash or a first start, that needs a majority once");
+    for (uint64_t end_ns = 0; code == SQLITE_OK && !try_open_view(&cluster->machine, view);) {
+        if (freshness == SQL_FRESHNESS_STORED || (end_ns != 0 && sql_now_ns() >= end_ns)) {
+            return SQL_FAIL(why, SQL_NOT_DONE, "this member is still rebuilding its file");
         }
         sql_pause_ms(2);
-        code = check_usable(cluster, &unused, why);
+        code = await_rebuild(cluster, wait_ms, why);
+        end_ns = end_ns != 0 ? end_ns : sql_now_ns() + wait_ms * NS_PER_MS;
     }
     return code;
 }
@@ -156,15 +188,15 @@ int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *co
     struct dgraft_replica_result result;
     const bool commits = command->kind == SQL_COMMAND_COMMIT;
     const size_t size = sql_command_encode(command, bytes) + command->change_bytes;
-    uint64_t unused;
-    int code = check_usable(cluster, &unused, why);
+    const struct dgraft_replica_call call = patient_call(cluster, wait_ms);
+    int code = check_usable(cluster, why);
     if (code != SQLITE_OK) {
         return code;
     }
     (void)pthread_mutex_lock(&machine->lock);
     machine->awaited = &awaited;
     (void)pthread_mutex_unlock(&machine->lock);
-    const enum dgraft_replica_end end = dgraft_replica_submit(cluster->replica, bytes, size, &result, wait_ms);
+    const enum dgraft_replica_end end = dgraft_replica_submit_with(cluster->replica, bytes, size, &call, &result);
     (void)pthread_mutex_lock(&machine->lock);
     machine->awaited = NULL;
     /* DONE without a result may come from a saved state that could not be loaded. */

@@ -1,4 +1,6 @@
-/* The cluster, as the connections of one member use it: views that are up to date, and commits with a true outcome. */
+/* The cluster, as the connections of one member use it: views that are up to date, and commits with a true outcome.
+ *
+ * Every wait here lasts for as long as the member makes progress, and fails after `wait_ms` without any. */
 #ifndef SQL_CLUSTER_H
 #define SQL_CLUSTER_H
 
@@ -38,6 +40,9 @@ int sql_cluster_fail_read(struct sql_cluster *cluster, const struct sql_view *vi
 
 /* Submits a command that has no changes, and waits until it is applied. */
 int sql_cluster_tell(struct sql_cluster *cluster, struct sql_command command, unsigned wait_ms, struct sql_why *why);
+
+/* Gives up the write token, if this member holds it. It waits for `timeout_ms` at most, whatever the progress. */
+void sql_cluster_give_back(struct sql_cluster *cluster, unsigned timeout_ms);
 
 /* Submits a PART or COMMIT. `bytes` has space for its head, followed by its changes. A commit moves `view` to the new
  * version. */

@@ -80,16 +80,9 @@ static void close_cluster(struct sql_cluster *cluster)
 /* Giving the write token back spares the next writer a wait of two seconds. */
 static void close_member(struct sql_member *member)
 {
-    struct sql_cluster *cluster = &member->cluster;
-    struct sql_why ignored;
     sql_host_stop(&member->host);
-    (void)pthread_mutex_lock(&cluster->machine.lock);
-    const bool holds_write_token = cluster->machine.state.ledger.holder == cluster->id;
-    (void)pthread_mutex_unlock(&cluster->machine.lock);
-    if (holds_write_token) {
-        (void)sql_cluster_tell(cluster, (struct sql_command){.kind = SQL_COMMAND_GIVE}, GIVE_MS, &ignored);
-    }
-    close_cluster(cluster);
+    sql_cluster_give_back(&member->cluster, GIVE_MS);
+    close_cluster(&member->cluster);
     sql_process_close(member->lock);
 }
 

@@ -151,14 +151,15 @@ static int ask_for_write_token(struct sql_queue *queue, unsigned wait_ms, struct
 }
 
 /* A program without a busy handler must not fail unless somebody really writes. So this waits for a holder that is idle
- * or dead, and for a waiter that may have given up. */
+ * or dead, and for a waiter that may have given up. The time that this member needs to catch up with its own TAKE does
+ * not count. */
 static int await_write_token(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t version, unsigned wait_ms,
                              struct sql_why *why)
 {
-    const uint64_t end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
-    for (;;) {
+    for (uint64_t waited_ns = 0;;) {
         const struct sql_waiter *first = first_waiter(queue);
-        if (queue->writer != NULL || (first != NULL && first != waiter && first->insists) || sql_now_ns() > end_ns) {
+        if (queue->writer != NULL || (first != NULL && first != waiter && first->insists) ||
+            waited_ns > wait_ms * NS_PER_MS) {
             return SQLITE_BUSY;
         }
         const int code = must_ask(queue) ? ask_for_write_token(queue, wait_ms, why) : SQLITE_OK;
@@ -170,7 +171,9 @@ static int await_write_token(struct sql_queue *queue, struct sql_waiter *waiter,
         if (may_write(queue) && first_waiter(queue) == waiter) {
             return SQLITE_OK;
         }
-        sql_wait_until(&waiter->woken, lock_of(queue), sql_now_ns() + PLACE_NS);
+        const uint64_t now_ns = sql_now_ns();
+        sql_wait_until(&waiter->woken, lock_of(queue), now_ns + PLACE_NS);
+        waited_ns += sql_now_ns() - now_ns;
     }
 }
 

@@ -15,6 +15,11 @@ struct saving {
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
 };
 
+struct loading {
+    struct sql_machine *machine;
+    struct dgraft_replica_reader *reader;
+};
+
 const char *sql_error_text(int error)
 {
     return error == EBADMSG   ? "stored bytes are damaged"
@@ -75,8 +80,7 @@ static size_t apply_command(void *context, const void *bytes, size_t size, void 
         sql_command_decode(bytes, size, &command) && sql_rules_apply(&state->ledger, &command, entry.time_ns);
     if (accepted) {
         struct sql_view *view = note_commits(machine);
-        machine->large_commits += command.kind == SQL_COMMAND_COMMIT && command.staged_bytes > 0;
-        if ((error = sql_state_store(state, &command)) != 0) {
+        if ((error = sql_state_store(state, &command, &machine->progress)) != 0) {
             machine->fault = error;
         } else if (view != NULL) {
             sql_view_open(view, state->image, state->ledger.version);
@@ -178,9 +182,11 @@ static bool save_state(void *view, struct dgraft_replica_writer *writer)
     return error == 0;
 }
 
-static int read_saved(void *reader, uint8_t *bytes, size_t size)
+static int read_saved(void *context, uint8_t *bytes, size_t size)
 {
-    return dgraft_replica_take(reader, bytes, size) == size ? 0 : ENODATA;
+    const struct loading *loading = context;
+    loading->machine->progress++;
+    return dgraft_replica_take(loading->reader, bytes, size) == size ? 0 : ENODATA;
 }
 
 /* Without a reader, the new state is empty. Local reads use the old one meanwhile, unless it is lost. */
@@ -199,7 +205,8 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
     (void)pthread_mutex_unlock(&machine->lock);
     int error = sql_directory_renew(&loaded);
     if (error == 0 && reader != NULL) {
-        error = sql_state_load(&loaded, SQL_CONTENTS_ALL, (struct sql_stream){read_saved, reader});
+        error = sql_state_load(&loaded, SQL_CONTENTS_ALL,
+                               (struct sql_stream){read_saved, &(struct loading){machine, reader}});
     }
     if (error != 0) {
         sql_state_clear(&loaded);

@@ -26,14 +26,14 @@ struct sql_machine {
     int held;                       /* that directory. Once its name leads elsewhere, no file is written by name */
     void (*changed)(void *context); /* is called with the lock, after each batch of commands; may be NULL */
     void *context;
-    pthread_mutex_t lock; /* for the rest */
+    _Atomic uint64_t progress; /* grows while a large commit is written or a saved state is loaded */
+    pthread_mutex_t lock;      /* for the rest */
     struct sql_state state;
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     bool needs_checkpoint;
     bool unconfirmed;        /* the member did not close properly, and has not caught up since */
     int fault;               /* why the state is lost; 0: it is not */
     uint64_t newest_version; /* above the state's while that is rebuilt */
-    uint64_t large_commits;  /* counts those with parts, which can keep calls waiting for seconds */
     struct sql_awaited *awaited;
 };
 

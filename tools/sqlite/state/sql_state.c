@@ -65,7 +65,7 @@ static int write_changes(struct sql_image *image, const uint8_t *bytes, size_t s
     return size > 0 && *used == 0 ? EBADMSG : error;
 }
 
-static int write_commit(struct sql_state *state, const struct sql_command *command)
+static int write_commit(struct sql_state *state, const struct sql_command *command, _Atomic uint64_t *progress)
 {
     size_t used = 0;
     int error = 0;
@@ -74,12 +74,13 @@ static int write_commit(struct sql_state *state, const struct sql_command *comma
         const size_t size = sql_min(sizeof piece, command->staged_bytes - at);
         error = read_staged(state->staged, at, piece, size);
         error = error != 0 ? error : write_changes(state->image, piece, size, &used);
+        (*progress)++;
     }
     error = error != 0 ? error : write_changes(state->image, command->changes, command->change_bytes, &used);
     return error != 0 ? error : sql_image_resize(state->image, command->file_bytes);
 }
 
-int sql_state_store(struct sql_state *state, const struct sql_command *command)
+int sql_state_store(struct sql_state *state, const struct sql_command *command, _Atomic uint64_t *progress)
 {
     if (command->kind == SQL_COMMAND_PART) {
         if (command->staged_bytes == 0) {
@@ -87,7 +88,7 @@ int sql_state_store(struct sql_state *state, const struct sql_command *command)
         }
         return stage_changes(state, command->changes, command->change_bytes);
     }
-    const int error = command->kind == SQL_COMMAND_COMMIT ? write_commit(state, command) : 0;
+    const int error = command->kind == SQL_COMMAND_COMMIT ? write_commit(state, command, progress) : 0;
     if (state->ledger.staged_bytes == 0) {
         release_staged(&state->staged);
     }

@@ -30,8 +30,9 @@ struct sql_stream {
     void *context;
 };
 
-/* Stores the changes of a command that sql_rules_apply has accepted. After a failure the state must be replaced. */
-int sql_state_store(struct sql_state *state, const struct sql_command *command);
+/* Stores the changes of a command that sql_rules_apply has accepted. After a failure the state must be replaced.
+ * *progress grows while staged changes are written. */
+int sql_state_store(struct sql_state *state, const struct sql_command *command, _Atomic uint64_t *progress);
 
 uint64_t sql_state_digest(const struct sql_state *state);
 
