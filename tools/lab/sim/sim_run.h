@@ -479,6 +479,7 @@ void sim_loss_draw(struct sim_run *run);
 void sim_loss_options(struct sim_node *node, struct dgraft_driver_options *options);
 /* Called before a command is applied. Returns whether the state is lost. */
 bool sim_loss_strikes(struct sim_node *node);
+void sim_loss_opened(struct sim_node *node, const struct dgraft_driver_status *status);
 void sim_loss_turned(struct sim_node *node);
 void sim_loss_replaced(struct sim_node *node);
 /* Returns whether the node's sessions cannot be compared: they are being rebuilt, or a start may have lost answers. */

@@ -39,6 +39,12 @@ bool sim_loss_strikes(struct sim_node *node)
     return node->state_lost;
 }
 
+/* A state without a bookmark counts as lost while the log that would rebuild it needs a repair. */
+void sim_loss_opened(struct sim_node *node, const struct dgraft_driver_status *status)
+{
+    node->losses += status->core.repairing && dgraft_driver_rebuilds(node->driver);
+}
+
 /* If the storage is opened again during a rebuild, the core learns that less is applied. */
 void sim_loss_turned(struct sim_node *node)
 {

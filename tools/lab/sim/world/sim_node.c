@@ -422,6 +422,7 @@ void sim_node_open(struct sim_node *node)
         return;
     }
     check_heard(node);
+    sim_loss_opened(node, &status);
     sim_snapshots_opened(node, &status);
     reset_process_state(node);
     sim_node_plan_turn(node, run->now_ns);
