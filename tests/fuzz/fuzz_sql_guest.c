@@ -70,9 +70,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const int card = open(path, O_CREAT | (choice & 1 ? O_RDONLY : O_RDWR), 0600);
     require(card >= 0 && socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);
     require(sql_socket_send_hello(ends[0], (struct sql_hello){1u + choice / 128u, choice & 2u, 1000}, card));
-    require(write(ends[0], input.at, input.left) == (ssize_t)input.left && close(ends[0]) == 0 && close(card) == 0);
+    require(write(ends[0], input.at, input.left) == (ssize_t)input.left && close(card) == 0);
+    require(shutdown(ends[0], SHUT_WR) == 0); /* a guest that has closed its socket commits nothing */
     sql_host_serve(&host, ends[1]);
-    require(close(ends[1]) == 0 && queue.writer == NULL && queue.waiters == NULL && host.busy_guests == 0);
+    require(close(ends[0]) == 0 && close(ends[1]) == 0);
+    require(queue.writer == NULL && queue.waiters == NULL && host.busy_guests == 0);
     require(cluster.machine.fault == 0 && ((choice & 1) == 0 || cluster.machine.state.ledger.holder == 0));
     sql_view_open(&view, cluster.machine.state.image, 0);
     for (uint32_t block = 0; block < sql_block_count(view.size); block++) {

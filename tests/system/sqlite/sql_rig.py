@@ -79,6 +79,13 @@ class Worker(Process):
         except Failure as failure:
             return failure.args[0]
 
+    def received_outcome(self):
+        """As `receive`, but returns the code of a failure."""
+        try:
+            return self.receive()
+        except Failure as failure:
+            return failure.args[0]
+
     def end(self):
         self.stdin.close()
         assert self.wait(PATIENCE) == 0
@@ -131,6 +138,9 @@ class Case(harness.Case):
     def network(self, *rules):
         for rule in rules:
             self.assertEqual(self.relay.ask(rule), "ok")
+
+    def carried_bytes(self, source, target):
+        return int(self.relay.ask("counts", source, target).split()[1].removeprefix("bytes="))
 
     def fails(self, code):
         return self.assertRaisesRegex(Failure, f"'{code}'")

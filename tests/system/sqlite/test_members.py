@@ -96,23 +96,26 @@ class Members(Case):
         self.assert_equal_files(members)
 
     def test_a_commit_that_is_still_on_its_way_is_fenced(self):
-        """The commit must be sent in time, and must not arrive before its member has started again and has read. If
-        that race is lost, the commit is delayed for longer."""
+        """The commit must be sent before its member crashes, and must not arrive before that has started again and has
+        read. If that race is lost, the commit is delayed for longer."""
         self.start_relay()
         first, second, _ = self.cluster(election_timeout_ms=2000, leaders=1)
         for delay_ms in 1500, 3000, 6000, 12000, 24000, 48000:
             second.sql("DELETE FROM t", "INSERT INTO t VALUES (1)")
             until("member 1 to lead", lambda: second.status()["leader"] == 1)
-            second.open("m2", db="hasty", local=1, wait_ms=200).sql("BEGIN", "INSERT INTO t VALUES (2)", db="hasty")
+            second.sql("BEGIN", "INSERT INTO t VALUES (randomblob(900))")
             self.network(f"2 1 delay={delay_ms}")
-            self.assertIn(outcome := second.outcome("COMMIT", db="hasty"), (UNKNOWN, NOT_DONE, []))
+            before = self.carried_bytes(2, 1)
+            second.send("db.commit()")
+            time.sleep(delay_ms / 8000)
             second.crash()
+            was_sent = self.carried_bytes(2, 1) > before + 900
             self.network("2 1 delay=0")
             second = self.worker().open("m2")
-            settled = second.sql("SELECT x FROM t")
+            settled = second.sql("SELECT length(x) FROM t")
             time.sleep(delay_ms / 1000)
-            self.assertEqual(first.sql("SELECT x FROM t"), settled)
-            if (outcome, settled) == (UNKNOWN, [1]):
+            self.assertEqual(first.sql("SELECT length(x) FROM t"), settled)
+            if was_sent and settled == [1]:
                 return
         self.fail("no commit was on its way")
 

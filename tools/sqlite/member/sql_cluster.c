@@ -4,9 +4,29 @@
 #include "sql_process.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+#define FENCE_MIN_MS 500u
+#define FIND_OUT_NS  (20 * NS_PER_S)
+
+/* A PART or COMMIT that is under way. */
+struct sql_sending {
+    struct sql_cluster *cluster;
+    struct sql_caller caller;
+    bool commits;
+    uint32_t epoch;
+    struct sql_awaited awaited;
+};
+
+/* The kernel closes a process's sockets before anybody can see that it has ended. */
+static bool has_died(const struct sql_caller *caller)
+{
+    struct pollfd hangup = {.fd = caller->socket};
+    return caller->socket >= 0 && poll(&hangup, 1, 0) > 0;
+}
 
 /* Fails if waiting would not help. */
 static int check_usable(struct sql_cluster *cluster, struct sql_why *why)
@@ -117,6 +137,10 @@ int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql
 {
     for (;;) {
         (void)pthread_mutex_lock(&cluster->machine.lock);
+        const struct sql_sending *sending = cluster->sending;
+        if (sending != NULL && sending->commits && has_died(&sending->caller)) {
+            cluster->settled_epoch = sending->epoch + UINT64_C(1);
+        }
         const uint64_t wanted = cluster->settled_epoch;
         const bool settled = epoch_of(cluster) >= wanted;
         (void)pthread_mutex_unlock(&cluster->machine.lock);
@@ -179,41 +203,111 @@ int sql_cluster_fail_read(struct sql_cluster *cluster, const struct sql_view *vi
     return sql_fail_io(why, error, "cannot read this member's copy, so run the transaction again");
 }
 
-/* The outcome of a commit is taken from the ledger, which has it even if the result is lost or late. */
+static bool hears_majority(struct sql_cluster *cluster)
+{
+    struct dgraft_replica_status status = {.members = 0};
+    int lead = 0;
+    dgraft_replica_get_status(cluster->replica, &status);
+    for (const struct dgraft_replica_member *member = status.member; member < status.member + status.members;
+         member++) {
+        lead += !member->votes ? 0 : member->silent ? -1 : 1;
+    }
+    return lead > 0;
+}
+
+/* Returns SQL_UNKNOWN if the commit can still take effect. Needs the lock. */
+static int read_outcome(const struct sql_cluster *cluster, const struct sql_sending *sending)
+{
+    return sending->awaited.committed ? SQLITE_OK : epoch_of(cluster) > sending->epoch ? SQL_NOT_DONE : SQL_UNKNOWN;
+}
+
+/* Fences a commit that has no result. An election or a long round trip can outlast `wait_ms`, so a FENCE that has timed
+ * out is tried again while a majority is heard. That has a limit, because a majority may answer and store nothing.
+ * Needs the lock, and releases it meanwhile. */
+static int find_outcome(struct sql_cluster *cluster, const struct sql_sending *sending)
+{
+    const unsigned try_ms = sending->caller.wait_ms > FENCE_MIN_MS ? sending->caller.wait_ms : FENCE_MIN_MS;
+    const uint64_t end_ns = sql_now_ns() + FIND_OUT_NS;
+    struct sql_why ignored;
+    cluster->settled_epoch = sending->epoch + UINT64_C(1);
+    for (bool tries = true; tries && read_outcome(cluster, sending) == SQL_UNKNOWN && !has_died(&sending->caller);) {
+        (void)pthread_mutex_unlock(&cluster->machine.lock);
+        const uint64_t timeout_ns = sql_now_ns() + try_ms * NS_PER_MS;
+        tries = sql_cluster_settle(cluster, try_ms, &ignored) != SQLITE_OK && sql_now_ns() >= timeout_ns &&
+                sql_now_ns() < end_ns && !cluster->closed && hears_majority(cluster);
+        (void)pthread_mutex_lock(&cluster->machine.lock);
+    }
+    return read_outcome(cluster, sending);
+}
+
+/* The outcome of a commit is taken from the ledger, which has it even if the result is lost or late. A part without a
+ * result is checked by its COMMIT. Needs the lock. */
+static int judge_changes(struct sql_cluster *cluster, const struct sql_sending *sending, enum dgraft_replica_end end,
+                         const struct dgraft_replica_result *result, struct sql_why *why)
+{
+    /* DONE without a result may come from a saved state that could not be loaded. */
+    const bool judged = end == DGRAFT_REPLICA_DONE && result->size == 1;
+    if (sending->awaited.committed ||
+        (judged ? result->bytes[0] != 0 : end == DGRAFT_REPLICA_DONE && !sending->commits)) {
+        return SQLITE_OK;
+    }
+    if (judged) {
+        return SQL_FAIL(why, SQL_NOT_DONE, "not committed, because another member has written meanwhile: run it again");
+    }
+    if (end == DGRAFT_REPLICA_NOT_DONE || !sending->commits) {
+        return SQL_FAIL(why, SQL_NOT_DONE, "not committed: %s", result->why);
+    }
+    const int code = find_outcome(cluster, sending);
+    if (code == SQL_UNKNOWN) {
+        return SQL_FAIL(why, code, "the commit's outcome is unknown, and the next read here shows it: %s", result->why);
+    }
+    return code == SQLITE_OK ? code
+                             : SQL_FAIL(why, code, "not committed, because it was delayed on its way: run it again");
+}
+
+/* The command of a guest that has died is not sent again. */
+static bool keeps_sending(void *argument, uint64_t *progress)
+{
+    const struct sql_sending *sending = argument;
+    return report_progress(sending->cluster, progress) && !has_died(&sending->caller);
+}
+
+/* A guest's death is checked only after the command is published. Otherwise:
+ *
+ *   1. this thread finds the guest alive        3. a read finds no command to fence, and shows the commit as absent
+ *   2. the guest dies                           4. this thread submits the COMMIT */
 int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *command, uint8_t *bytes,
-                       struct sql_view *view, unsigned wait_ms, struct sql_why *why)
+                       struct sql_view *view, struct sql_caller caller, struct sql_why *why)
 {
     struct sql_machine *machine = &cluster->machine;
-    struct sql_awaited awaited = {.member = cluster->id, .transaction = command->transaction, .view = view};
+    struct sql_sending sending = {
+        .cluster = cluster,
+        .caller = caller,
+        .commits = command->kind == SQL_COMMAND_COMMIT,
+        .epoch = command->epoch,
+        .awaited = {.member = cluster->id, .transaction = command->transaction, .view = view}};
+    const struct dgraft_replica_call call = {
+        .argument = &sending, .timeout_ms = caller.wait_ms, .keeps_waiting = keeps_sending};
     struct dgraft_replica_result result;
-    const bool commits = command->kind == SQL_COMMAND_COMMIT;
     const size_t size = sql_command_encode(command, bytes) + command->change_bytes;
-    const struct dgraft_replica_call call = patient_call(cluster, wait_ms);
     int code = check_usable(cluster, why);
     if (code != SQLITE_OK) {
         return code;
     }
     (void)pthread_mutex_lock(&machine->lock);
-    machine->awaited = &awaited;
+    machine->awaited = &sending.awaited;
+    cluster->sending = &sending;
     (void)pthread_mutex_unlock(&machine->lock);
-    const enum dgraft_replica_end end = dgraft_replica_submit_with(cluster->replica, bytes, size, &call, &result);
+    const bool sends = !has_died(&caller);
+    const enum dgraft_replica_end end =
+        sends ? dgraft_replica_submit_with(cluster->replica, bytes, size, &call, &result) : DGRAFT_REPLICA_NOT_DONE;
     (void)pthread_mutex_lock(&machine->lock);
+    code = sends ? judge_changes(cluster, &sending, end, &result, why)
+                 : SQL_FAIL(why, SQL_NOT_DONE, "not committed, because the guest has ended");
     machine->awaited = NULL;
-    /* DONE without a result may come from a saved state that could not be loaded. */
-    const bool judged = end == DGRAFT_REPLICA_DONE && result.size == 1;
-    if (awaited.committed || (judged && result.bytes[0] != 0)) {
-        code = SQLITE_OK;
-    } else if (judged) {
-        code = SQL_FAIL(why, SQL_NOT_DONE, "not committed, because another member has written meanwhile: run it again");
-    } else if (end == DGRAFT_REPLICA_NOT_DONE || !commits) {
-        code = SQL_FAIL(why, SQL_NOT_DONE, "not committed: %s", result.why);
-    } else {
-        cluster->settled_epoch = command->epoch + UINT64_C(1);
-        code = SQL_FAIL(why, SQL_UNKNOWN, "the commit's outcome is unknown, and the next read here shows it: %s",
-                        result.why);
-    }
+    cluster->sending = NULL;
     (void)pthread_mutex_unlock(&machine->lock);
-    if (code == SQLITE_OK && commits && (!awaited.committed || view->image == NULL)) {
+    if (code == SQLITE_OK && sending.commits && (!sending.awaited.committed || view->image == NULL)) {
         sql_view_close(view);
         view->size = command->file_bytes; /* so that reading a new page fails, instead of giving zeros */
     }

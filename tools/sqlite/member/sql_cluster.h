@@ -15,9 +15,16 @@ struct sql_cluster {
     unsigned id;
     struct dgraft_replica *replica;
     atomic_bool closed;
-    /* Under the machine's lock. A commit of an epoch below this one may still be under way: one that ended as unknown,
-     * or one of the member's last process. 0 until the member has caught up. */
+    /* The rest is under the machine's lock. A commit of an epoch below this one may still be under way: one that has no
+     * result, one of a dead guest, or one of the member's last process. 0 until the member has caught up. */
     uint64_t settled_epoch;
+    const struct sql_sending *sending; /* the writer's command; NULL: none */
+};
+
+/* The connection that commits. */
+struct sql_caller {
+    unsigned wait_ms;
+    int socket; /* of a guest; -1: the connection is in this process */
 };
 
 enum sql_freshness {
@@ -29,7 +36,7 @@ enum sql_freshness {
 /* Waits until this member has all that a majority has committed. */
 int sql_cluster_catch_up(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why);
 
-/* Waits until no earlier commit of this member can still take effect. */
+/* Waits until no commit of this member can still take effect, unless its caller still waits for it. */
 int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why);
 
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,
@@ -45,9 +52,9 @@ int sql_cluster_tell(struct sql_cluster *cluster, struct sql_command command, un
 void sql_cluster_give_back(struct sql_cluster *cluster, unsigned timeout_ms);
 
 /* Submits a PART or COMMIT. `bytes` has space for its head, followed by its changes. A commit moves `view` to the new
- * version. */
+ * version. It ends as SQL_UNKNOWN only if this member cannot get a FENCE done either, or its guest has died. */
 int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *command, uint8_t *bytes,
-                       struct sql_view *view, unsigned wait_ms, struct sql_why *why);
+                       struct sql_view *view, struct sql_caller caller, struct sql_why *why);
 
 /* Writes the answer to PRAGMA dgraft_status. */
 void sql_cluster_describe(struct sql_cluster *cluster, char *text, size_t text_bytes);

@@ -9,7 +9,7 @@ void sql_connection_open(struct sql_connection *connection, struct sql_queue *qu
 {
     *connection = (struct sql_connection){.access = access,
                                           .transaction = {.queue = queue,
-                                                          .wait_ms = access.wait_ms,
+                                                          .caller = {.wait_ms = access.wait_ms, .socket = -1},
                                                           .written.directory = queue->cluster->machine.directory},
                                           .waiter.woken = PTHREAD_COND_INITIALIZER};
 }

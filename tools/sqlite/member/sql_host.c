@@ -111,6 +111,7 @@ void sql_host_serve(struct sql_host *host, int socket)
     visit->socket = socket;
     visit->begin = visit->end = 0;
     sql_connection_open(&visit->connection, host->queue, access);
+    visit->connection.transaction.caller.socket = socket;
     for (bool alive = true; alive && receive_bytes(visit, &call, sizeof call);) {
         host->busy_guests++;
         alive = !host->stopping && serve_call(visit, &call);

@@ -130,7 +130,7 @@ static int submit_changes(struct sql_transaction *transaction, struct sql_comman
 {
     sql_queue_stamp(transaction->queue, command);
     const int code =
-        sql_cluster_submit(transaction->queue->cluster, command, bytes, &transaction->view, transaction->wait_ms, why);
+        sql_cluster_submit(transaction->queue->cluster, command, bytes, &transaction->view, transaction->caller, why);
     command->staged_bytes += command->change_bytes;
     command->change_bytes = 0;
     return code;

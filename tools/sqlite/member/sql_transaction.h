@@ -1,5 +1,5 @@
 /* A transaction: a view, and the blocks that SQLite has written over it. Nothing else sees them until they are
- * committed. Set `queue`, `wait_ms` and the spool's directory in a zeroed struct to begin. */
+ * committed. Set `queue`, `caller` and the spool's directory in a zeroed struct to begin. */
 #ifndef SQL_TRANSACTION_H
 #define SQL_TRANSACTION_H
 
@@ -8,7 +8,7 @@
 
 struct sql_transaction {
     struct sql_queue *queue;
-    unsigned wait_ms;
+    struct sql_caller caller;
     struct sql_view view;
     struct sql_spool written;
     struct sql_map slots; /* for each written block, 1 + its slot in the spool */
