@@ -2,6 +2,7 @@
 #include "clock.h"
 #include "listen_default.h"
 #include "node_private.h"
+#include "replica_rejoin.h"
 #include "replica_save.h"
 #include "replica_top.h"
 
@@ -289,12 +290,14 @@ static void attach_calls(struct dgraft_replica *replica)
     dgraft_node_set_caller(replica->node, &caller);
 }
 
-static struct dgraft_replica *open_replica(const struct dgraft_replica_options *options, char *why, size_t why_bytes)
+static struct dgraft_replica *open_replica(const struct dgraft_replica_options *options, enum replica_past past,
+                                           char *why, size_t why_bytes)
 {
     struct dgraft_why cause = {.text = "out of memory"};
     struct dgraft_replica *replica = calloc(1, sizeof *replica);
     if (replica != NULL) {
         dgraft_replica_note_process(replica);
+        replica->past = past;
         atomic_store(&replica->opener, (uintptr_t)pthread_self());
         replica->list = calloc(1, sizeof *replica->list);
         replica->operating = calloc(1, sizeof *replica->operating);
@@ -317,15 +320,26 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
     return NULL;
 }
 
-struct dgraft_replica *dgraft_replica_open_own(const struct dgraft_replica_options *options, char *why,
-                                               size_t why_bytes)
+static struct dgraft_replica *open_uncancelled(const struct dgraft_replica_options *options, enum replica_past past,
+                                               char *why, size_t why_bytes)
 {
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     dgraft_remedy_use_replica();
-    struct dgraft_replica *replica = open_replica(options, why, why_bytes);
+    struct dgraft_replica *replica = open_replica(options, past, why, why_bytes);
     (void)pthread_setcancelstate(cancel_state, NULL);
     return replica;
+}
+
+struct dgraft_replica *dgraft_replica_open_own(const struct dgraft_replica_options *options, char *why,
+                                               size_t why_bytes)
+{
+    return open_uncancelled(options, REPLICA_PAST_UNKNOWN, why, why_bytes);
+}
+
+struct dgraft_replica *dgraft_rejoin_replica(const struct dgraft_replica_options *options, char *why, size_t why_bytes)
+{
+    return open_uncancelled(options, REPLICA_PAST_HAS_RUN, why, why_bytes);
 }
 
 void dgraft_replica_close(struct dgraft_replica *replica)

@@ -68,6 +68,7 @@ static void deliver(struct discovery *discovery, const uint8_t *bytes, size_t si
     require(outcome == DISCOVERY_OPEN || (discovery->outcome == outcome && discovery->cluster == cluster));
     require((discovery->outcome != DISCOVERY_JOIN && discovery->outcome != DISCOVERY_REPLACE) ||
             discovery->cluster != 0);
+    require(discovery->outcome != (discovery->has_run ? DISCOVERY_FORM : DISCOVERY_ALL_LOST));
     if (discovery->outcome == DISCOVERY_FORM && discovery->initial[0] != 0) {
         require(dgraft_members_parse(discovery->initial, &initial, NULL, 0) == DGRAFT_OK);
         const uint64_t formed = dgraft_cluster_id(REPLICA_CLUSTER, &initial);
@@ -88,6 +89,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static uint8_t bytes[DGRAFT_FRAME_HEAD_MAX + UINT16_MAX + 8];
     require(dgraft_members_parse(LIST, &list, NULL, 0) == DGRAFT_OK);
     dgraft_discovery_init(&discovery, size > 0 && data[0] % 2 != 0 ? REPLICA_JOIN : REPLICA_WHO, &list, 1, SEQUENCE);
+    discovery.has_run = size > 0 && data[0] >= 0xf0;
     for (size_t at = 1; at + 4 <= size;) {
         const size_t wanted = dgraft_get_u16(data + at + 2);
         const size_t length = wanted < size - at - 4 ? wanted : size - at - 4;

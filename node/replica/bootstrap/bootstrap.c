@@ -13,7 +13,8 @@
 #include <string.h>
 #include <sys/random.h>
 
-#define NOTE_NS (2000 * NS_PER_MS) /* how long a member waits before it logs why, and between two such lines */
+#define NOTE_NS   (2000 * NS_PER_MS) /* how long a member waits before it logs why, and between two such lines */
+#define LINGER_NS NS_PER_S           /* several times the longest pause between two requests */
 
 enum { FIRST_START_MS = 60000, NAME_POLL_MS = 5, REMOVED_POLL_MS = 20, NOTES_MAX = 8 };
 
@@ -112,6 +113,7 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
     }
     dgraft_discovery_init(discovery, kind, replica->list, replica->id, dgraft_session_random_block(drawn));
     discovery->version = replica->program.version;
+    discovery->has_run = replica->past == REPLICA_PAST_HAS_RUN;
     struct bootstrap_sockets *sockets = dgraft_bootstrap_sockets_open(&options, discovery, why);
     for (bool waits = sockets != NULL; waits;) {
         dgraft_bootstrap_sockets_turn(sockets, dgraft_replica_now_ns());
@@ -122,6 +124,11 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
         dgraft_discovery_explain(discovery, why);
         waits = discovery->outcome == DISCOVERY_OPEN && may_wait(replica, deadline, why);
     }
+    /* The others need this member's answer to come to the same conclusion. */
+    for (const dgraft_time_ns end_ns = dgraft_replica_now_ns() + LINGER_NS;
+         discovery->outcome == DISCOVERY_ALL_LOST && dgraft_replica_now_ns() < end_ns;) {
+        dgraft_bootstrap_sockets_turn(sockets, dgraft_replica_now_ns());
+    }
     dgraft_bootstrap_sockets_close(sockets);
     if (discovery->outcome == DISCOVERY_OPEN) {
         free(discovery);
@@ -130,10 +137,19 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
     return discovery;
 }
 
+static enum dgraft_status refuse_to_form(const struct dgraft_replica *replica, struct dgraft_why *why)
+{
+    return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "member %u has lost its directory, and no listed member has one",
+                          replica->id);
+}
+
 static enum dgraft_status make_directory(const struct dgraft_replica *replica, const struct discovery *discovery,
                                          struct dgraft_why *why)
 {
     const char *directory = replica->program.directory;
+    if (discovery->outcome == DISCOVERY_ALL_LOST) {
+        return refuse_to_form(replica, why);
+    }
     if (discovery->outcome == DISCOVERY_FORM) {
         const char *members = discovery->initial[0] != 0 ? discovery->initial : replica->program.members;
         return dgraft_node_format(directory, REPLICA_CLUSTER, replica->id, members, why);
@@ -173,6 +189,9 @@ bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraf
     struct deadline deadline = deadline_of(replica);
     if (!check_start(replica, &deadline, why)) {
         return false;
+    }
+    if (replica->list->count <= 1 && replica->past == REPLICA_PAST_HAS_RUN) {
+        return refuse_to_form(replica, why) == DGRAFT_OK;
     }
     if (replica->list->count <= 1) {
         return dgraft_node_format(replica->program.directory, REPLICA_CLUSTER, replica->id,

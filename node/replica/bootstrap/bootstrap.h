@@ -31,8 +31,11 @@ enum replica_known {
     REPLICA_HAD_DISK = 2,
     REPLICA_UNSURE = 3 /* the member that answers has not been told who the members are */
 };
-/* The `index` of an objection to WHO or JOIN whose text says that the sender was removed. */
-enum { REPLICA_OBJECTS_REMOVED = 1 };
+/* The `index` of an objection. */
+enum {
+    REPLICA_OBJECTS_REMOVED = 1, /* to WHO or JOIN; its text says that the sender was removed */
+    REPLICA_OBJECTS_LOST = 2     /* to WHO; the member that answers has run, and has no directory */
+};
 
 enum { REPLICA_WHO_BYTES = 8, REPLICA_KNOWN_BYTES = 16 };
 

@@ -61,19 +61,24 @@ size_t dgraft_discovery_request(const struct discovery *discovery, const struct 
     return head_bytes + request.payload_bytes;
 }
 
-/* Answers WHO for a member without a directory: it belongs to no cluster, 0. */
+/* Answers WHO for a member without a directory: it belongs to no cluster, 0. Versions up to 0.3.0 show the text of an
+ * objection, which may be no longer than the answer. */
 static size_t answer_who(const struct discovery *discovery, const struct dgraft_client_request *request,
                          uint8_t out[DISCOVERY_FRAME_BYTES])
 {
     static const uint8_t nothing[REPLICA_KNOWN_BYTES];
+    static const uint8_t lost[REPLICA_KNOWN_BYTES + 1] = "its data is lost";
     size_t padding = 0;
     const bool same =
         request->payload_bytes == REPLICA_WHO_BYTES && dgraft_get_u64(request->payload) == discovery->list_sum;
+    const uint8_t *payload = discovery->has_run ? lost : nothing;
     const struct dgraft_frame_header header = {.from = discovery->self};
-    const struct dgraft_client_answer answer =
-        answer_to(request, same ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, nothing, same ? sizeof nothing : 0);
+    struct dgraft_client_answer answer =
+        answer_to(request, same && !discovery->has_run ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, payload,
+                  same ? REPLICA_KNOWN_BYTES : 0);
+    answer.index = same && discovery->has_run ? REPLICA_OBJECTS_LOST : 0;
     const size_t head_bytes = dgraft_frame_encode_answer(&header, &answer, out, &padding);
-    memcpy(out + head_bytes, nothing, answer.payload_bytes);
+    memcpy(out + head_bytes, payload, answer.payload_bytes);
     return head_bytes + answer.payload_bytes;
 }
 
@@ -91,6 +96,9 @@ static void note_reason(struct discovery_peer *peer, enum wait_reason reason, co
 
 static void set_outcome(struct discovery *discovery, enum discovery_outcome outcome, uint64_t cluster)
 {
+    if (outcome == DISCOVERY_FORM && discovery->has_run) {
+        outcome = cluster != 0 ? DISCOVERY_JOIN : DISCOVERY_ALL_LOST;
+    }
     discovery->outcome = outcome;
     discovery->cluster = cluster;
 }
@@ -104,7 +112,8 @@ static void note_new(struct discovery *discovery, struct discovery_peer *peer)
             return;
         }
     }
-    discovery->outcome = discovery->cluster != 0 && discovery->initial[0] == 0 ? DISCOVERY_JOIN : DISCOVERY_FORM;
+    const uint64_t cluster = discovery->cluster;
+    set_outcome(discovery, cluster != 0 && discovery->initial[0] == 0 ? DISCOVERY_JOIN : DISCOVERY_FORM, cluster);
 }
 
 static void take_who(struct discovery *discovery, struct discovery_peer *peer, uint64_t cluster, uint64_t known)
@@ -155,7 +164,11 @@ static void take_objection(struct discovery_peer *peer, const struct dgraft_clie
     static const char other_list[] = "it was started with another list of members";
     static const char too_old[] = "it runs a version of dgraft before 0.3.0, which would give this learner a vote: "
                                   "upgrade it, or add the learner with dgraft_replica_add_member on a newer member";
-    if (answer->kind == REPLICA_LEARN && answer->result == DGRAFT_CLIENT_REFUSED) {
+    static const char lost[] = "it has lost its directory, so start a member that has the data; if there is none, "
+                               "dgraft_replica_restore makes each member from a backup";
+    if (answer->kind == REPLICA_WHO && answer->index == REPLICA_OBJECTS_LOST) {
+        note_reason(peer, REASON_OBJECTION, lost, strlen(lost));
+    } else if (answer->kind == REPLICA_LEARN && answer->result == DGRAFT_CLIENT_REFUSED) {
         note_reason(peer, REASON_OBJECTION, too_old, strlen(too_old));
     } else if (answer->payload_bytes > 0 && answer->index == REPLICA_OBJECTS_REMOVED) {
         note_reason(peer, REASON_REMOVED, answer->payload, answer->payload_bytes);
@@ -186,7 +199,12 @@ static void take_answer(struct discovery *discovery, struct discovery_peer *peer
     if (answer->kind != discovery->kind) {
         return;
     }
-    if (answer->result != DGRAFT_CLIENT_OK) {
+    const bool is_lost =
+        answer->kind == REPLICA_WHO && answer->result == DGRAFT_CLIENT_BUSY && answer->index == REPLICA_OBJECTS_LOST;
+    if (is_lost && from_peer && discovery->has_run) {
+        peer->reason = REASON_NONE;
+        take_who(discovery, peer, 0, REPLICA_NOT_MEMBER);
+    } else if (answer->result != DGRAFT_CLIENT_OK) {
         take_objection(peer, answer);
     } else if (!from_peer) {
         peer->reason = REASON_ADDRESS;
@@ -294,9 +312,14 @@ void dgraft_discovery_explain(const struct discovery *discovery, struct dgraft_w
     const struct discovery_peer *peer = peer_to_explain(discovery);
     const dgraft_node_id id = peer->member->id;
     const bool joins = asks_to_join(discovery->kind);
-    (void)snprintf(subject, sizeof subject, "%s member %u, which needs %s",
-                   joins ? "cannot add" : "this is the first start of", discovery->self,
-                   joins ? "most of the old members, with the new list" : "all members");
+    if (discovery->has_run && !joins) {
+        (void)snprintf(subject, sizeof subject,
+                       "member %u has lost its directory, and needs a member that has the data", discovery->self);
+    } else {
+        (void)snprintf(subject, sizeof subject, "%s member %u, which needs %s",
+                       joins ? "cannot add" : "this is the first start of", discovery->self,
+                       joins ? "most of the old members, with the new list" : "all members");
+    }
     if (peer->reason == REASON_REMOVED) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", peer->reason_text);
     } else if (peer->reason != REASON_NONE) {

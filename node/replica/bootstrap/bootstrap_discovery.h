@@ -19,6 +19,9 @@
  * has entries. Otherwise this member may have had a disk that did so, and was lost: it joins, and does not vote until a
  * leader accepts its disk.
  *
+ * A member that knows that it has run is never an initial member again, because its cluster would begin empty. It joins
+ * instead, or gives up if no other member has a directory. It objects to WHO, so that others do not count it as new.
+ *
  * All requests to one member have the same sequence, which is drawn for the discovery. So an answer counts however late
  * it is, and an answer to an earlier start does not. */
 #ifndef BOOTSTRAP_DISCOVERY_H
@@ -55,16 +58,18 @@ struct discovery_peer {
 
 enum discovery_outcome {
     DISCOVERY_OPEN = 0,
-    DISCOVERY_FORM = 1,    /* this is an initial member: of `initial` or, if that is empty, of the program's list */
-    DISCOVERY_JOIN = 2,    /* it must join `cluster` */
-    DISCOVERY_REPLACE = 3, /* it had another disk in `cluster` */
-    DISCOVERY_ACCEPTED = 4 /* the only outcome of JOIN and LEARN */
+    DISCOVERY_FORM = 1,     /* this is an initial member: of `initial` or, if that is empty, of the program's list */
+    DISCOVERY_JOIN = 2,     /* it must join `cluster` */
+    DISCOVERY_REPLACE = 3,  /* it had another disk in `cluster` */
+    DISCOVERY_ACCEPTED = 4, /* the only outcome of JOIN and LEARN */
+    DISCOVERY_ALL_LOST = 5  /* it has run, and no member has a directory */
 };
 
 struct discovery {
     enum request_kind kind; /* WHO, JOIN or LEARN */
     dgraft_node_id self;
     uint32_t version; /* that the program understands; the caller may set it. 0: 1 */
+    bool has_run;     /* the caller may set it */
     uint64_t sequence;
     uint32_t list_sum;
     uint32_t others_sum;   /* of the list without this member */

@@ -187,3 +187,44 @@ Test(joining, a_learner_sends_a_request_that_older_leaders_refuse)
     text(2, REPLICA_LEARN, DGRAFT_CLIENT_OK, "");
     cr_assert_eq(discovery.outcome, DISCOVERY_ACCEPTED);
 }
+
+/* Lets member `from`, which has run and has no directory, answer the request for it. */
+static void ask_lost_member(dgraft_node_id from)
+{
+    static struct discovery lost;
+    uint8_t request[DISCOVERY_FRAME_BYTES];
+    uint8_t reply[DISCOVERY_FRAME_BYTES];
+    dgraft_discovery_init(&lost, REPLICA_WHO, &list, from, SEQUENCE);
+    lost.has_run = true;
+    size_t size = dgraft_discovery_request(&discovery, &discovery.peers[from - 2], REPLICA_WHO, request);
+    size = dgraft_discovery_take(&lost, &(struct dgraft_datagram){.bytes = request, .size = size}, reply);
+    cr_assert_eq(dgraft_discovery_take(&discovery, &(struct dgraft_datagram){.bytes = reply, .size = size}, request),
+                 0);
+}
+
+Test(first_start, does_not_count_a_member_that_has_run_as_new)
+{
+    begin(REPLICA_WHO);
+    who(2, 0, REPLICA_NOT_MEMBER);
+    ask_lost_member(3);
+    must_say("lost its directory");
+}
+
+Test(lost_member, gives_up_if_no_member_has_a_directory)
+{
+    begin(REPLICA_WHO);
+    discovery.has_run = true;
+    ask_lost_member(3);
+    must_say("member 2 does not answer");
+    who(2, 0, REPLICA_NOT_MEMBER);
+    cr_assert_eq(discovery.outcome, DISCOVERY_ALL_LOST);
+}
+
+Test(lost_member, joins_a_cluster_that_expects_an_initial_member)
+{
+    begin(REPLICA_WHO);
+    discovery.has_run = true;
+    who(2, discovery.list_cluster, REPLICA_EXPECTED);
+    cr_assert_eq(discovery.outcome, DISCOVERY_JOIN);
+    cr_assert_eq(discovery.cluster, discovery.list_cluster);
+}
