@@ -1,0 +1,22 @@
+# The simulator of replicated SQLite (sqlsim.h). It links the extension's own objects, except for those that serve guests.
+# Other types of build may give the system's functions other names, and ThreadSanitizer does not know coroutines.
+if(NOT TARGET dgraft_sqlite OR NOT DGRAFT_TESTS OR NOT CMAKE_BUILD_TYPE STREQUAL "Debug" OR CMAKE_CROSSCOMPILING
+   OR DGRAFT_SANITIZE MATCHES "thread")
+    return()
+endif()
+find_package(SQLite3 REQUIRED)
+
+set(objects $<TARGET_OBJECTS:sql_state> "$<FILTER:$<TARGET_OBJECTS:sql_member>,EXCLUDE,/sql_(guest|host|socket)[.]>"
+    "$<FILTER:$<TARGET_OBJECTS:dgraft_sqlite>,INCLUDE,/vfs/sql_>")
+add_custom_command(OUTPUT extension.o
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/isolate" "${CMAKE_LINKER}" "${CMAKE_NM}" "${CMAKE_OBJCOPY}" extension.o ${objects}
+    DEPENDS isolate dgraft_sqlite ${objects} COMMAND_EXPAND_LISTS VERBATIM)
+
+add_executable(dgraft_sqlite_sim main.c sqlsim_calls.c sqlsim_clients.c sqlsim_faults.c sqlsim_files.c sqlsim_history.c
+    sqlsim_log.c sqlsim_plain.c sqlsim_process.c sqlsim_replica.c sqlsim_run.c sqlsim_threads.c extension.o)
+dgraft_compile_options(dgraft_sqlite_sim)
+target_compile_definitions(dgraft_sqlite_sim PRIVATE _GNU_SOURCE)
+target_include_directories(dgraft_sqlite_sim PRIVATE ../../sqlite/include
+    $<TARGET_PROPERTY:sql_member,INTERFACE_INCLUDE_DIRECTORIES>)
+target_link_libraries(dgraft_sqlite_sim PRIVATE dgraft::sim dgraft_cli SQLite::SQLite3)
+target_link_options(dgraft_sqlite_sim PRIVATE LINKER:--as-needed)

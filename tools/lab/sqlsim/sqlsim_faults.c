@@ -1,0 +1,253 @@
+/* Strikes members with faults, and remembers which troubles each has had. Each kind of fault that a seed draws has a
+ * thread for each member, so they overlap. */
+#include "sql_member.h"
+#include "sqlsim_history.h"
+#include "sqlsim_replica.h"
+
+#define RECOVERY_NS (4 * NS_PER_S)
+
+struct striker {
+    void (*strike)(struct sqlsim_member *member);
+    struct sqlsim_member *member;
+};
+
+static uint64_t faults_end_ns;
+static unsigned strikers;
+
+static bool is_limited(const struct sqlsim_member *member)
+{
+    return member->limit_bytes != SQLSIM_NEVER;
+}
+
+static bool is_away(const struct sqlsim_member *member)
+{
+    return member->replica == NULL || member->cut;
+}
+
+/* Call it before a trouble ends. */
+static void note_troubles(void)
+{
+    unsigned present = 0;
+    unsigned unlimited = 0;
+    EACH_MEMBER (member) {
+        present += !is_away(member);
+        unlimited += !is_away(member) && !is_limited(member);
+    }
+    const bool crowded = 2 * unlimited <= world.member_count;
+    EACH_MEMBER (member) {
+        const bool holds[SQLSIM_TROUBLES] = {[SQLSIM_APART] = is_away(member) || 2 * present <= world.member_count,
+                                             [SQLSIM_SLOW] = member->apply_ns + member->byte_ns > 0,
+                                             [SQLSIM_FULL] = is_limited(member),
+                                             [SQLSIM_CROWDED] = crowded,
+                                             [SQLSIM_STRANDED] = (crowded || is_limited(member)) && !world.all_full,
+                                             [SQLSIM_DAMAGED] = member->damaged};
+        for (size_t i = 0; i < SQLSIM_TROUBLES; i++) {
+            member->troubled_ns[i] = holds[i] ? world.now_ns : member->troubled_ns[i];
+        }
+    }
+}
+
+bool sqlsim_was_troubled(struct sqlsim_member *member, enum sqlsim_trouble trouble, uint64_t since_ns)
+{
+    note_troubles();
+    return member->troubled_ns[trouble] + RECOVERY_NS > since_ns;
+}
+
+void sqlsim_start_process(struct sqlsim_member *member)
+{
+    static unsigned count;
+    note_troubles();
+    member->process = sqlsim_allocate(sizeof *member->process);
+    *member->process = (struct sqlsim_process){.id = ++count, .member = member, .clients = (unsigned)draw(1, 4)};
+    sqlsim_trace("member %u starts", member->id);
+    for (unsigned i = 0; i < member->process->clients; i++) {
+        sqlsim_spawn(member->process, "client", sqlsim_run_client, NULL);
+    }
+}
+
+static void last_a_while(uint64_t most_ns)
+{
+    sqlsim_sleep(draw(0, chance(50) ? most_ns / 10 : most_ns));
+    note_troubles();
+}
+
+/* Most faults strike in the middle of a member's work on its files. */
+static void await_moment(struct sqlsim_member *member)
+{
+    if (chance(70)) {
+        member->strike_in = (unsigned)draw(1, chance(50) ? 10 : 300);
+        sqlsim_wait(&member->strike_in, world.now_ns + 2 * NS_PER_S, "a change of a file");
+    }
+}
+
+static void *run_exit(void *unused)
+{
+    sql_member_close_at_exit();
+    world.process->clients = 0;
+    sqlsim_wake(world.process);
+    return unused;
+}
+
+static void end_process(struct sqlsim_member *member)
+{
+    sqlsim_threads_end(member->process);
+    sqlsim_history_end_process(member->process);
+    sqlsim_replica_drop(member);
+    member->process = NULL;
+    sim_disk_kill(member->disk);
+}
+
+static void crash(struct sqlsim_member *member)
+{
+    const bool exits = chance(35);
+    if (exits) {
+        sqlsim_trace("member %u exits", member->id);
+        world.outcome->exits++;
+        member->process->exits = true;
+        sqlsim_spawn(member->process, "exit", run_exit, NULL);
+        sqlsim_wait(member->process, world.now_ns + (chance(80) ? 20 * NS_PER_S : draw(0, 20 * NS_PER_MS)), "the exit");
+    } else {
+        await_moment(member);
+    }
+    end_process(member);
+    if (chance(exits ? 20 : 50)) {
+        sqlsim_trace("member %u loses its power", member->id);
+        world.outcome->power_cuts++;
+        sim_disk_power_on(member->disk);
+    } else {
+        sqlsim_trace("member %u is down", member->id);
+        world.outcome->kills += !exits;
+    }
+    last_a_while(8 * NS_PER_S);
+    sqlsim_start_process(member);
+}
+
+/* A member that crashes again soon is still applying its log, or loading. */
+static void crash_repeatedly(struct sqlsim_member *member)
+{
+    do {
+        crash(member);
+        sqlsim_sleep(draw(0, 50 * NS_PER_MS));
+    } while (chance(25));
+}
+
+static void cut_off(struct sqlsim_member *member)
+{
+    await_moment(member);
+    sqlsim_trace("member %u is cut off", member->id);
+    world.outcome->cuts++;
+    member->cut = true;
+    sqlsim_log_wake();
+    last_a_while(12 * NS_PER_S);
+    sqlsim_trace("member %u is connected", member->id);
+    member->cut = false;
+}
+
+static void slow_down(struct sqlsim_member *member)
+{
+    world.outcome->slowdowns++;
+    member->apply_ns = chance(50) ? draw(1, 200 * NS_PER_MS) : 0;
+    member->byte_ns = member->apply_ns == 0 ? draw(1, 2500) : 0;
+    sqlsim_trace("member %u is slow at %s", member->id, member->apply_ns > 0 ? "applying" : "sending");
+    last_a_while(20 * NS_PER_S);
+    sqlsim_trace("member %u is fast", member->id);
+    member->apply_ns = member->byte_ns = 0;
+}
+
+static void limit_disk(struct sqlsim_member *member, uint64_t free_bytes)
+{
+    sqlsim_trace("member %u has %llu bytes left", member->id, (unsigned long long)free_bytes);
+    member->limit_bytes = sqlsim_used_bytes(member) + free_bytes;
+}
+
+static void free_disk(struct sqlsim_member *member)
+{
+    sqlsim_trace("member %u has room", member->id);
+    member->limit_bytes = SQLSIM_NEVER;
+}
+
+/* Somebody else takes all space, or leaves some for the member to use up. A first start needs room. */
+static void fill_disk(struct sqlsim_member *member)
+{
+    await_moment(member);
+    if (member->stored > 0) {
+        world.outcome->fills++;
+        limit_disk(member, chance(40) ? 0 : draw(0, UINT64_C(1) << draw(12, 25)));
+        last_a_while(25 * NS_PER_S);
+        free_disk(member);
+    }
+}
+
+static void fill_all_disks(struct sqlsim_member *first)
+{
+    await_moment(first);
+    EACH_MEMBER (member) {
+        if (sqlsim_was_troubled(member, SQLSIM_APART, world.now_ns) || member->damaged) {
+            return;
+        }
+    }
+    world.outcome->fills_of_all++;
+    world.all_full = true;
+    EACH_MEMBER (member) {
+        limit_disk(member, chance(50) ? 0 : draw(0, 65536));
+    }
+    last_a_while(40 * NS_PER_S);
+    EACH_MEMBER (member) {
+        free_disk(member);
+    }
+    world.all_full = false;
+}
+
+static void damage_file(struct sqlsim_member *member)
+{
+    uint64_t size = 0;
+    if (sqlsim_replica_applied(member) > 0 && sim_disk_peek(member->disk, SQLSIM_DATA, &size) != NULL && size > 0) {
+        sqlsim_trace("the file of member %u is damaged", member->id);
+        world.outcome->damages++;
+        sim_disk_rot(member->disk, SQLSIM_DATA, draw(0, size - 1), (uint32_t)draw(0, 7));
+        member->damaged = true;
+    }
+}
+
+static void *run_striker(void *argument)
+{
+    const struct striker *striker = argument;
+    const uint64_t most_ns = draw(3 * NS_PER_S, 30 * NS_PER_S);
+    for (uint64_t pause_ns; world.now_ns + (pause_ns = draw(0, most_ns)) < faults_end_ns;) {
+        sqlsim_sleep(pause_ns);
+        striker->strike(striker->member);
+    }
+    strikers--;
+    return NULL;
+}
+
+static void start_striker(void (*strike)(struct sqlsim_member *), struct sqlsim_member *member, unsigned percent)
+{
+    if (chance(percent)) {
+        struct striker *striker = sqlsim_allocate(sizeof *striker);
+        *striker = (struct striker){strike, member};
+        strikers++;
+        sqlsim_spawn(NULL, "fault", run_striker, striker);
+    }
+}
+
+void sqlsim_run_faults(uint64_t duration_ns)
+{
+    const unsigned crash_percent = chance(70) ? 70 : 0;
+    const unsigned cut_percent = world.member_count > 1 && chance(50) ? 60 : 0;
+    const unsigned slow_percent = chance(30) ? 50 : 0;
+    const unsigned fill_percent = chance(35) ? 50 : 0;
+    const unsigned damage_percent = chance(15) ? 50 : 0;
+    faults_end_ns = world.now_ns + duration_ns;
+    start_striker(fill_all_disks, world.members, fill_percent == 0 ? 30 : 0);
+    EACH_MEMBER (member) {
+        start_striker(crash_repeatedly, member, crash_percent);
+        start_striker(cut_off, member, cut_percent);
+        start_striker(slow_down, member, slow_percent);
+        start_striker(fill_disk, member, fill_percent);
+        start_striker(damage_file, member, damage_percent);
+    }
+    while (strikers > 0 || world.now_ns < faults_end_ns) {
+        sqlsim_sleep(100 * NS_PER_MS);
+    }
+}

@@ -1,0 +1,238 @@
+/* Elects leaders, commits commands and copies them to the members (sqlsim_log.h). */
+#include "sqlsim_replica.h"
+
+#include <utlist.h>
+
+#define ENTRIES_MAX       200000u
+#define ENTRY_EXTRA_BYTES 128u
+
+static struct sqlsim_entry entries[ENTRIES_MAX];
+static uint64_t last;
+static struct sqlsim_call *sent;
+static struct sqlsim_member *leader;
+static uint64_t election_ns;                         /* when the next one can end; 0: none has begun */
+static uint64_t link_free_ns[SQLSIM_MEMBERS_MAX];    /* when a member's earlier commands have left it */
+static uint64_t next_receipt_ns[SQLSIM_MEMBERS_MAX]; /* when it can get more entries */
+
+uint64_t sqlsim_log_last(void)
+{
+    return last;
+}
+
+struct sqlsim_entry *sqlsim_log_entry(uint64_t index)
+{
+    return &entries[index];
+}
+
+void sqlsim_log_wake(void)
+{
+    sqlsim_wake(entries);
+}
+
+static bool is_connected(const struct sqlsim_member *member)
+{
+    return member->replica != NULL && !member->cut;
+}
+
+unsigned sqlsim_log_leader(const struct sqlsim_member *member)
+{
+    return leader != NULL && is_connected(member) ? leader->id : 0;
+}
+
+uint64_t sqlsim_log_progress(const struct sqlsim_member *member)
+{
+    const bool sends = sqlsim_log_leader(member) != 0 && world.now_ns < link_free_ns[member->id - 1];
+    return 1 + member->stored + (sends ? world.now_ns : 0);
+}
+
+static bool has_room(const struct sqlsim_member *member, size_t size)
+{
+    return sqlsim_free_bytes(member) >= size + ENTRY_EXTRA_BYTES;
+}
+
+static void store_next(struct sqlsim_member *member)
+{
+    member->log_bytes += entries[++member->stored].size + ENTRY_EXTRA_BYTES;
+    sqlsim_wake(member);
+}
+
+void sqlsim_log_compact(struct sqlsim_member *member, struct sqlsim_snapshot snapshot)
+{
+    for (uint64_t index = member->snapshot.index + 1; index <= snapshot.index && index <= member->stored; index++) {
+        member->log_bytes -= entries[index].size + ENTRY_EXTRA_BYTES;
+    }
+    member->stored = member->stored > snapshot.index ? member->stored : snapshot.index;
+    member->snapshot = snapshot;
+    sqlsim_wake(member);
+}
+
+static bool is_majority(unsigned count)
+{
+    return 2 * count > world.member_count;
+}
+
+/* A member that cannot apply stores nothing while a majority commits without it. */
+static bool takes_entries(const struct sqlsim_member *member)
+{
+    unsigned others = 0;
+    EACH_MEMBER (other) {
+        others += is_connected(other) && !sqlsim_replica_is_stalled(other) && has_room(other, 1u << 20);
+    }
+    return is_connected(member) && !(sqlsim_replica_is_stalled(member) && is_majority(others));
+}
+
+/* Only a bare majority stores the entry at once. */
+static bool commit_entry(const uint8_t *bytes, size_t size)
+{
+    struct sqlsim_member *voters[SQLSIM_MEMBERS_MAX];
+    unsigned count = 0;
+    const uint64_t first = draw(0, world.member_count - 1);
+    for (unsigned i = 0; i < world.member_count && !is_majority(count); i++) {
+        struct sqlsim_member *member = &world.members[(first + i) % world.member_count];
+        if (takes_entries(member) && member->stored == last && has_room(member, size)) {
+            voters[count++] = member;
+        }
+    }
+    if (!is_majority(count)) {
+        return false;
+    }
+    if (++last == ENTRIES_MAX) {
+        sqlsim_fail("the members submit commands without end");
+    }
+    entries[last] = (struct sqlsim_entry){.bytes = bytes, .size = size, .time_ns = world.now_ns};
+    while (count > 0) {
+        store_next(voters[--count]);
+    }
+    return true;
+}
+
+/* Returns a connected member that has all entries, or NULL. A connected majority always includes one. */
+static struct sqlsim_member *find_source(void)
+{
+    struct sqlsim_member *source = NULL;
+    unsigned connected = 0;
+    EACH_MEMBER (member) {
+        connected += is_connected(member);
+        source = is_connected(member) && member->stored == last && (source == NULL || chance(50)) ? member : source;
+    }
+    return is_majority(connected) ? source : NULL;
+}
+
+/* A new leader answers nothing before it has committed an entry of its own. */
+static void elect_leader(struct sqlsim_member *source)
+{
+    if (leader != NULL && (source == NULL || !is_connected(leader))) {
+        sqlsim_trace("member %u leads no more", leader->id);
+        leader = NULL;
+    }
+    if (leader != NULL || source == NULL) {
+        election_ns = 0;
+    } else if (election_ns == 0) {
+        election_ns = world.now_ns + draw(0, 600 * NS_PER_MS);
+    } else if (world.now_ns >= election_ns && commit_entry(NULL, 0)) {
+        leader = source;
+        sqlsim_trace("member %u leads from entry %llu", leader->id, (unsigned long long)last);
+    }
+}
+
+static void copy_entries(struct sqlsim_member *member, const struct sqlsim_member *source)
+{
+    uint64_t *next_ns = &next_receipt_ns[member->id - 1];
+    if (member->stored == last || world.now_ns < *next_ns || !takes_entries(member)) {
+        return;
+    }
+    *next_ns = world.now_ns + draw(0, world.delay_ns);
+    if (member->stored + world.save_every / 4 < source->snapshot.index) {
+        if (has_room(member, source->snapshot.size)) {
+            sqlsim_trace("member %u gets the snapshot at %llu", member->id, (unsigned long long)source->snapshot.index);
+            sqlsim_log_compact(member, source->snapshot);
+        }
+        return;
+    }
+    for (uint64_t left = draw(1, 100); left > 0 && member->stored < last; left--) {
+        if (has_room(member, entries[member->stored + 1].size)) {
+            store_next(member);
+        }
+    }
+}
+
+static void remove_sent(struct sqlsim_call *call)
+{
+    LL_DELETE2(sent, call, next_sent);
+}
+
+void sqlsim_log_send(struct sqlsim_call *call)
+{
+    const struct sqlsim_call *found = sent;
+    while (found != NULL && found != call) {
+        found = found->next_sent;
+    }
+    if (found == NULL && !call->has_index) {
+        LL_APPEND2(sent, call, next_sent);
+    }
+    call->arrives_ns = found == NULL && call->arrives_ns != 0 ? world.now_ns : call->arrives_ns;
+    call->abandoned = false;
+    sqlsim_log_wake();
+}
+
+void sqlsim_log_abandon(struct sqlsim_call *call)
+{
+    call->abandoned = true;
+    if (call->has_index) {
+        return;
+    }
+    if (call->bytes == NULL || call->arrives_ns == 0 || chance(40)) {
+        remove_sent(call);
+    } else if (chance(50)) {
+        call->arrives_ns = world.now_ns + draw(0, 4 * NS_PER_S);
+    }
+}
+
+/* Returns whether the call has got its index. A member whose log is full lets commands wait. */
+static bool advance_call(struct sqlsim_call *call)
+{
+    const struct sqlsim_member *member = call->member;
+    uint64_t *free_ns = &link_free_ns[member->id - 1];
+    if (call->arrives_ns == 0 && sqlsim_log_leader(member) != 0 &&
+        (call->bytes == NULL || has_room(member, call->size))) {
+        *free_ns = (*free_ns > world.now_ns ? *free_ns : world.now_ns) + call->size * member->byte_ns;
+        call->arrives_ns = (call->bytes != NULL ? *free_ns : world.now_ns) + draw(1, world.delay_ns);
+    }
+    if (call->arrives_ns == 0 || world.now_ns < call->arrives_ns || leader == NULL ||
+        (!call->abandoned && !is_connected(member)) ||
+        (call->bytes != NULL && !commit_entry(call->bytes, call->size))) {
+        return false;
+    }
+    call->has_index = true;
+    call->index = last;
+    world.outcome->late_commands += call->abandoned;
+    sqlsim_wake(member);
+    return true;
+}
+
+/* Whatever waits for room or for a leader is looked at again soon. */
+void *sqlsim_log_run(void *unused)
+{
+    for (;;) {
+        struct sqlsim_member *source = find_source();
+        uint64_t wake_ns = world.now_ns + 20 * NS_PER_MS;
+        elect_leader(source);
+        for (struct sqlsim_call *call = sent; call != NULL; call = call->next_sent) {
+            if (advance_call(call)) {
+                remove_sent(call);
+            } else if (call->arrives_ns > world.now_ns && call->arrives_ns < wake_ns) {
+                wake_ns = call->arrives_ns;
+            }
+        }
+        source = find_source();
+        EACH_MEMBER (member) {
+            if (source != NULL) {
+                copy_entries(member, source);
+            }
+            const uint64_t next_ns = next_receipt_ns[member->id - 1];
+            wake_ns = member->stored < last && next_ns > world.now_ns && next_ns < wake_ns ? next_ns : wake_ns;
+        }
+        sqlsim_wait(entries, wake_ns, "commands");
+    }
+    return unused;
+}

@@ -1,0 +1,305 @@
+/* Opens a replica, and calls the functions of its state (sqlsim_replica.h). */
+#include "sqlsim_replica.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static struct dgraft_replica *own_replica(void)
+{
+    return world.process->member->replica;
+}
+
+bool sqlsim_replica_is_stalled(const struct sqlsim_member *member)
+{
+    return member->replica != NULL && member->replica->stalled;
+}
+
+uint64_t sqlsim_replica_applied(const struct sqlsim_member *member)
+{
+    return member->replica != NULL && !member->replica->lost ? member->replica->applied : 0;
+}
+
+void sqlsim_replica_drop(struct sqlsim_member *member)
+{
+    for (struct sqlsim_call *call = member->replica != NULL ? member->replica->calls : NULL; call != NULL;
+         call = call->next_open) {
+        sqlsim_log_abandon(call);
+    }
+    member->replica = NULL;
+    member->draft_bytes = 0;
+    sqlsim_log_wake();
+}
+
+/* ---- Applying and loading ---- */
+
+FAKE(void, dgraft_replica_state_lost, struct dgraft_replica *replica, const char *why)
+{
+    replica = replica != NULL ? replica : own_replica();
+    sqlsim_trace("state lost: %s", why);
+    if (!replica->lost && !sqlsim_was_troubled(replica->member, SQLSIM_DAMAGED, world.now_ns)) {
+        sqlsim_fail("a member gives up a file that is not damaged: %s", why);
+    }
+    world.outcome->states_lost++;
+    replica->lost = replica->failed = replica->member->must_rebuild = true;
+    replica->writer.wanted = false;
+    replica->resume_ns = world.now_ns + draw(0, NS_PER_S);
+    sqlsim_wake(replica->member);
+}
+
+FAKE(void, dgraft_replica_not_stored, struct dgraft_replica *replica, const char *why)
+{
+    replica = replica != NULL ? replica : own_replica();
+    sqlsim_trace("not stored: %s", why);
+    world.outcome->not_stored++;
+    replica->stalled = replica->failed = true;
+    replica->resume_ns = world.now_ns + draw(10 * NS_PER_MS, NS_PER_S);
+}
+
+FAKE(bool, dgraft_replica_get_context_sized, const struct dgraft_replica_sizes *sizes,
+     struct dgraft_replica_context *context)
+{
+    const uint64_t index = own_replica()->applying;
+    (void)sizes;
+    *context =
+        (struct dgraft_replica_context){.index = index, .time_ns = sqlsim_log_entry(index)->time_ns, .version = 1};
+    return true;
+}
+
+/* Returns whether the state has the entries up to `index` now. */
+static bool end_batch(struct dgraft_replica *replica, uint64_t index)
+{
+    const struct dgraft_replica_options *options = &replica->options;
+    const uint64_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES / sizeof(uint64_t)] = {index, 1};
+    if (!replica->failed) {
+        options->commit(options->state, bookmark);
+    }
+    if (replica->failed) {
+        if (options->roll_back != NULL) {
+            options->roll_back(options->state);
+        }
+        return false;
+    }
+    replica->applied = index;
+    replica->stalled = false;
+    const uint64_t digest = options->digest(options->state, 1);
+    struct sqlsim_entry *entry = sqlsim_log_entry(index);
+    if (entry->digest != 0 && entry->digest != digest && !replica->failed) {
+        sqlsim_fail("the states of members differ after entry %llu", (unsigned long long)index);
+    }
+    entry->digest = replica->failed ? entry->digest : digest;
+    return true;
+}
+
+static void apply_entry(struct dgraft_replica *replica, struct sqlsim_entry *entry)
+{
+    _Alignas(max_align_t) uint8_t result[DGRAFT_REPLICA_RESULT_BYTES_MAX];
+    const size_t size = replica->options.apply(replica->options.state, entry->bytes, entry->size, result);
+    if (replica->failed) {
+        return;
+    }
+    if (entry->has_result && (size != entry->result_size || memcmp(result, entry->result, size) != 0)) {
+        sqlsim_fail("the results of entry %llu differ", (unsigned long long)replica->applying);
+    }
+    entry->has_result = true;
+    entry->result_size = size;
+    memcpy(entry->result, result, size);
+}
+
+static void apply_batch(struct dgraft_replica *replica)
+{
+    const uint64_t most = replica->applied + draw(1, replica->member->apply_ns > 0 || chance(50) ? 3 : 256);
+    const uint64_t last = most < replica->member->stored ? most : replica->member->stored;
+    replica->failed = false;
+    for (uint64_t index = replica->applied + 1; index <= last && !replica->failed; index++) {
+        struct sqlsim_entry *entry = sqlsim_log_entry(replica->applying = index);
+        if (entry->bytes != NULL) {
+            sqlsim_trace("applies %llu: kind %u of member %u, %zu bytes", (unsigned long long)index, entry->bytes[1],
+                         entry->bytes[2], entry->size);
+            apply_entry(replica, entry);
+            sqlsim_sleep(draw(0, replica->member->apply_ns + 20000));
+        }
+    }
+    (void)end_batch(replica, last);
+}
+
+FAKE(size_t, dgraft_replica_take, struct dgraft_replica_reader *reader, void *bytes, size_t size)
+{
+    size = size < reader->snapshot.size - reader->taken ? size : reader->snapshot.size - reader->taken;
+    memcpy(bytes, reader->snapshot.bytes + reader->taken, size);
+    reader->taken += size;
+    return size;
+}
+
+FAKE(uint64_t, dgraft_replica_bytes_left, const struct dgraft_replica_reader *reader)
+{
+    return reader->snapshot.size - reader->taken;
+}
+
+/* A load that fails, in whichever way, leaves the state lost. */
+static void load_state(struct dgraft_replica *replica)
+{
+    struct sqlsim_member *member = replica->member;
+    struct dgraft_replica_reader reader = {.snapshot = member->snapshot};
+    const uint64_t index = reader.snapshot.index;
+    void *state = replica->options.state;
+    sqlsim_trace("loads the state at %llu", (unsigned long long)index);
+    world.outcome->loads++;
+    replica->lost = true;
+    replica->failed = false;
+    replica->resume_ns = world.now_ns + draw(10 * NS_PER_MS, 2 * NS_PER_S);
+    const bool was_damaged = member->damaged;
+    if ((index > 0 ? replica->options.load_from(state, &reader) : replica->options.clear(state)) &&
+        end_batch(replica, index) && !replica->failed) {
+        replica->lost = member->must_rebuild = false;
+        replica->loaded = index;
+        replica->resume_ns = replica->failed_loads = 0;
+        (void)sqlsim_was_troubled(member, SQLSIM_DAMAGED, 0);
+        member->damaged = member->damaged && !was_damaged;
+    } else {
+        member->must_rebuild = true;
+        replica->failed_loads++;
+    }
+}
+
+/* ---- Saving ---- */
+
+FAKE(void, dgraft_replica_write, struct dgraft_replica_writer *writer, const void *bytes, size_t size)
+{
+    struct sqlsim_snapshot *snapshot = &writer->snapshot;
+    writer->wanted = writer->wanted && sqlsim_free_bytes(writer->replica->member) >= size;
+    if (writer->wanted) {
+        uint8_t *grown = realloc(snapshot->bytes, snapshot->size + size);
+        if (grown == NULL) {
+            sqlsim_fail("out of memory");
+        }
+        memcpy(grown + snapshot->size, bytes, size);
+        snapshot->bytes = grown;
+        writer->replica->member->draft_bytes = snapshot->size += size;
+    }
+    sqlsim_sleep(chance(5) ? draw(0, 4 * world.delay_ns) : 0);
+}
+
+FAKE(bool, dgraft_replica_save_is_wanted, const struct dgraft_replica_writer *writer)
+{
+    return writer->wanted;
+}
+
+FAKE(void, dgraft_replica_save_later, uint64_t progress)
+{
+    sqlsim_trace("puts a save off at %llu", (unsigned long long)progress);
+}
+
+FAKE(void, dgraft_replica_note_size, uint64_t bytes)
+{
+    own_replica()->noted_bytes = bytes;
+}
+
+static void *run_saver(void *argument)
+{
+    struct dgraft_replica_writer *writer = argument;
+    struct sqlsim_member *member = writer->replica->member;
+    const bool saved = writer->replica->options.save(writer->view, writer);
+    sqlsim_sleep(draw(0, 5 * NS_PER_MS));
+    sqlsim_trace("the save at %llu %s", (unsigned long long)writer->snapshot.index,
+                 saved && writer->wanted ? "is done" : "has failed");
+    if (saved && writer->wanted && writer->snapshot.index > member->snapshot.index) {
+        world.outcome->saves++;
+        sqlsim_log_compact(member, writer->snapshot);
+    } else {
+        free(writer->snapshot.bytes);
+    }
+    member->draft_bytes = 0;
+    writer->view = NULL;
+    sqlsim_wake(member);
+    return NULL;
+}
+
+static void save_if_due(struct dgraft_replica *replica)
+{
+    const struct sqlsim_snapshot *old = &replica->member->snapshot;
+    const bool has_shrunk = replica->noted_bytes > 0 && replica->noted_bytes < old->size / 4;
+    if (replica->writer.view != NULL || replica->lost || replica->stalled || world.now_ns < replica->save_ns ||
+        replica->applied < old->index + (has_shrunk ? 1 : world.save_every)) {
+        return;
+    }
+    replica->save_ns = world.now_ns + draw(0, NS_PER_S);
+    replica->writer = (struct dgraft_replica_writer){replica, {.index = replica->applied}, .wanted = true};
+    if ((replica->writer.view = replica->options.freeze(replica->options.state)) != NULL) {
+        sqlsim_spawn(world.process, "saver", run_saver, &replica->writer);
+    }
+}
+
+/* ---- The replica as a whole ---- */
+
+static void *run_applier(void *argument)
+{
+    struct dgraft_replica *replica = argument;
+    struct sqlsim_member *member = replica->member;
+    while (!replica->closing || replica->calls != NULL || replica->writer.view != NULL) {
+        const bool works = !replica->closing && world.now_ns >= replica->resume_ns;
+        const bool must_load = replica->lost || replica->applied < member->snapshot.index;
+        replica->writer.wanted = replica->writer.wanted && !must_load && !replica->closing;
+        if (sqlsim_calls_answer(replica)) {
+            continue;
+        }
+        if (works && must_load && replica->writer.view == NULL) {
+            load_state(replica);
+        } else if (works && !must_load && replica->applied < member->stored) {
+            apply_batch(replica);
+            save_if_due(replica);
+        } else {
+            sqlsim_wait(member, world.now_ns + 100 * NS_PER_MS, "entries");
+        }
+    }
+    replica->closed = true;
+    sqlsim_wake(replica);
+    return NULL;
+}
+
+FAKE(struct dgraft_replica *, dgraft_replica_open_sized, const struct dgraft_replica_sizes *sizes,
+     const struct dgraft_replica_options *options, char *why, size_t why_bytes)
+{
+    struct sqlsim_member *member = world.process->member;
+    const int error = sqlsim_make_directory(options->directory);
+    (void)sizes;
+    if (error != 0 && error != EEXIST) {
+        (void)snprintf(why, why_bytes, "cannot make %s: %s", options->directory, strerror(error));
+        return NULL;
+    }
+    struct dgraft_replica *replica = sqlsim_allocate(sizeof *replica);
+    *replica = (struct dgraft_replica){.member = member, .options = *options};
+    memcpy(&replica->applied, options->bookmark, sizeof replica->applied);
+    replica->loaded = replica->applied;
+    replica->lost = member->must_rebuild || (replica->applied == 0 && error == EEXIST);
+    sqlsim_trace("opens with the bookmark %llu", (unsigned long long)replica->applied);
+    member->replica = replica;
+    sqlsim_log_wake();
+    sqlsim_spawn(world.process, "applier", run_applier, replica);
+    sqlsim_sleep(draw(0, 20 * NS_PER_MS));
+    return replica;
+}
+
+FAKE(void, dgraft_replica_get_status_sized, const struct dgraft_replica_sizes *sizes, struct dgraft_replica *replica,
+     struct dgraft_replica_status *status)
+{
+    const struct sqlsim_member *member = replica->member;
+    (void)sizes;
+    *status = (struct dgraft_replica_status){
+        .id = member->id, .leader = sqlsim_log_leader(member), .members = world.member_count, .version = 1};
+    status->healthy = status->leader != 0 && !replica->lost && !replica->stalled;
+}
+
+FAKE(void, dgraft_replica_close, struct dgraft_replica *replica)
+{
+    replica->closing = true;
+    for (const struct sqlsim_call *call = replica->calls; call != NULL; call = call->next_open) {
+        sqlsim_wake(call);
+    }
+    sqlsim_wake(replica->member);
+    while (!replica->closed) {
+        sqlsim_wait(replica, SQLSIM_NEVER, "the replica's end");
+    }
+    sqlsim_replica_drop(replica->member);
+}

@@ -1,0 +1,164 @@
+/* Runs one seed: faults strike while clients work; then every client must commit again, and the members must be equal. */
+#include "sqlsim_replica.h"
+
+#include <dgraft/sqlite.h>
+#include <sqlite3.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#define PATIENCE_NS (120 * NS_PER_S)
+
+struct sqlsim_world world;
+
+static double seconds(void)
+{
+    return (double)world.now_ns / (double)NS_PER_S;
+}
+
+void sqlsim_trace(const char *format, ...)
+{
+    char line[512];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    world.outcome->hash = XXH3_64bits_withSeed(line, strlen(line), world.outcome->hash + world.now_ns);
+    world.outcome->end_ns = world.now_ns;
+    if (world.traces) {
+        printf("%11.6f %-13s %s\n", seconds(), sqlsim_thread_name(), line);
+    }
+}
+
+void sqlsim_fail(const char *format, ...)
+{
+    va_list arguments;
+    printf("seed %llu: at %.6f s in %s: ", (unsigned long long)world.seed, seconds(), sqlsim_thread_name());
+    va_start(arguments, format);
+    (void)vprintf(format, arguments);
+    va_end(arguments);
+    printf("\n");
+    (void)fflush(stdout);
+    _exit(1);
+}
+
+void *sqlsim_allocate(size_t size)
+{
+    void *memory = malloc(size + 1);
+    if (memory == NULL) {
+        sqlsim_fail("out of memory");
+    }
+    return memory;
+}
+
+/* SQLite's own lines name its version. */
+static void trace_log(void *unused, int code, const char *line)
+{
+    (void)unused;
+    if (strncmp(line, "dgraft", 6) == 0 && code != SQLITE_WARNING) {
+        sqlsim_trace("%s", line);
+    }
+}
+
+static bool has_finished(const struct sqlsim_member *member)
+{
+    return member->process->clients == 0;
+}
+
+static bool has_applied_all(const struct sqlsim_member *member)
+{
+    return sqlsim_replica_applied(member) == sqlsim_log_last();
+}
+
+static void await_all(bool (*holds)(const struct sqlsim_member *), const char *what)
+{
+    const uint64_t end_ns = world.now_ns + PATIENCE_NS;
+    for (unsigned i = 0; i < world.member_count;) {
+        if (holds(&world.members[i])) {
+            i++;
+        } else if (world.now_ns < end_ns) {
+            sqlsim_sleep(50 * NS_PER_MS);
+            i = 0;
+        } else {
+            sqlsim_threads_print();
+            sqlsim_fail("faults have ended, but member %u does not %s", i + 1, what);
+        }
+    }
+}
+
+/* Damage in a free page may never be noticed. */
+static void compare_files(void)
+{
+    const uint8_t *first = NULL;
+    uint64_t first_size = 0;
+    EACH_MEMBER (member) {
+        uint64_t size = 0;
+        const uint8_t *bytes = sim_disk_peek(member->disk, SQLSIM_DATA, &size);
+        if (member->damaged) {
+            continue;
+        }
+        if (bytes == NULL || (first != NULL && (size != first_size || memcmp(bytes, first, size) != 0))) {
+            sqlsim_fail("the file of member %u differs from that of another", member->id);
+        }
+        first = bytes;
+        first_size = size;
+    }
+}
+
+static void *run_world(void *unused)
+{
+    (void)unused;
+    sqlsim_spawn(NULL, "raft", sqlsim_log_run, NULL);
+    EACH_MEMBER (member) {
+        sqlsim_start_process(member);
+    }
+    sqlsim_run_faults(draw(10, 40) * NS_PER_S);
+    sqlsim_trace("faults end");
+    world.healed = true;
+    await_all(has_finished, "commit on each connection");
+    EACH_MEMBER (member) {
+        member->process->clients++;
+        sqlsim_spawn(member->process, "auditor", sqlsim_run_auditor, NULL);
+    }
+    await_all(has_finished, "read the database");
+    await_all(has_applied_all, "apply all commands");
+    compare_files();
+    sqlsim_trace("all is well after %llu entries", (unsigned long long)sqlsim_log_last());
+    (void)fflush(stdout);
+    _exit(0);
+}
+
+void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *outcome)
+{
+    static struct sim_counts unread;
+    world = (struct sqlsim_world){
+        .seed = seed, .traces = traces, .random = {seed}, .now_ns = 10 * NS_PER_S, .outcome = outcome};
+    world.member_count = chance(70) ? 3 : (unsigned)draw(1, 2);
+    world.switch_percent = chance(50) ? 3 : 20;
+    world.delay_ns = chance(70) ? 2 * NS_PER_MS : 20 * NS_PER_MS;
+    world.large = chance(15);
+    world.think_ns = draw(world.large ? 500 : 100, 1500) * NS_PER_MS;
+    world.save_every = chance(80) ? (unsigned)draw(5, 100) : 1000;
+    world.wait_ms = chance(50) ? 5000 : 2000;
+    world.plain_faults = chance(40);
+    sqlsim_trace("%u members, wait_ms=%u", world.member_count, world.wait_ms);
+    EACH_MEMBER (member) {
+        *member = (struct sqlsim_member){.id = (unsigned)(member - world.members) + 1, .limit_bytes = SQLSIM_NEVER};
+        if ((member->disk = sim_disk_open(draw(0, UINT32_MAX), &unread)) == NULL) {
+            sqlsim_fail("out of memory");
+        }
+        member->disk->rates = (struct sim_disk_rates){.block_bytes = chance(50) ? 512 : 4096, .names_in_order = 500000};
+    }
+    /* Coroutines must not meet SQLite's mutexes. The extension's warnings are in the trace. */
+    (void)sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
+    (void)sqlite3_config(SQLITE_CONFIG_LOG, trace_log, NULL);
+    stderr = fopen("/dev/null", "w");
+    sqlsim_plain_register();
+    if (stderr == NULL || dgraft_sqlite_register(0) != SQLITE_OK) {
+        sqlsim_fail("cannot register the extension");
+    }
+    sqlsim_threads_run(run_world);
+}
