@@ -27,7 +27,7 @@ if(NOT DGRAFT_SANITIZE)
     dgraft_compile_options(stopped_log_time)
     target_compile_definitions(stopped_log_time PRIVATE _GNU_SOURCE)
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
-    foreach(name bank members outcomes disks tool scripts processes pager codes cards readme)
+    foreach(name bank members outcomes disks tool scripts processes pager codes lost cards readme)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
                  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
         set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}

@@ -2,6 +2,8 @@
 #include "sql_member.h"
 
 #include "clock.h"
+#include "file_names.h"
+#include "replica_rejoin.h"
 #include "sql_process.h"
 
 #include <errno.h>
@@ -17,6 +19,11 @@
 
 #define GIVE_MS      200u /* at the end */
 #define EXIT_SECONDS 10
+
+#define ALL_LOST_TEXT                                                                                                  \
+    "If no member can supply the data, set all members up again under a new name: with `" SQL_PROGRAM                  \
+    " restore` from a backup, or with `" SQL_PROGRAM " import` from the newest `" SQL_LOST_DATA_NAME                   \
+    "` or `" SQL_DATA_NAME "` in their directories that is not empty"
 
 struct sql_member {
     struct sql_cluster cluster;
@@ -171,6 +178,41 @@ static void warn_of_risks(const struct sql_member *member, const struct sql_card
     }
 }
 
+static bool has_bytes(const char *directory, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat found;
+    return stat(sql_directory_path(directory, name, path), &found) == 0 && found.st_size > 0;
+}
+
+/* The folder alone may be a mount point whose disk was replaced. */
+static bool has_log(const char *directory)
+{
+    char path[PATH_MAX];
+    return access(sql_directory_path(directory, SQL_REPLICA_NAME "/" DGRAFT_STATE_FILE, path), F_OK) == 0;
+}
+
+/* `card` has the corrections: with another id it is a copy, for a new member. A card that was written anew does not
+ * tell, but the data beside it does. */
+static bool has_run(const struct sql_card *card, const char *directory)
+{
+    return sql_card_text(card, SQL_SETTING_STARTED) != NULL
+               ? sql_card_number(card, SQL_SETTING_STARTED) == sql_card_number(card, SQL_SETTING_ID)
+               : has_bytes(directory, SQL_DATA_NAME) || has_bytes(directory, SQL_LOST_DATA_NAME);
+}
+
+/* Returns a card that borrows its values. */
+static struct sql_card correct_card(const struct sql_card *stored, const struct sql_card *corrections)
+{
+    struct sql_card card = *stored;
+    for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
+        if (sql_card_differs(stored, corrections, setting)) {
+            card.values[setting] = corrections->values[setting];
+        }
+    }
+    return card;
+}
+
 static bool open_cluster(struct sql_member *member, const struct sql_start *start, const struct sql_card *card,
                          struct sql_why *why)
 {
@@ -193,16 +235,23 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     options.cancel_start = start->cancel;
     options.log = log_line;
     cluster->path = member->path;
-    if (access(directory, F_OK) != 0) {
+    const bool is_new = !has_log(member->directory);
+    const bool has_run_before = has_run(card, member->directory);
+    if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
         sql_directory_set_aside(member->directory, SQL_LOST_DATA_NAME);
     }
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
         options.bookmark = memcpy(bookmark, cluster->machine.bookmark, sizeof bookmark);
-        cluster->replica = dgraft_replica_open(&options, why->text, sizeof why->text);
+        cluster->replica = is_new && has_run_before ? dgraft_rejoin_replica(&options, why->text, sizeof why->text)
+                                                    : dgraft_replica_open(&options, why->text, sizeof why->text);
     }
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {
+        if (has_run_before && start->directory_lost && cluster->machine.state.ledger.version == 0) {
+            const struct sql_why cause = *why;
+            sql_explain(why, "%s. " ALL_LOST_TEXT, cause.text);
+        }
         sql_machine_close(&cluster->machine);
         return false;
     }
@@ -214,15 +263,9 @@ static bool open_with_card(struct sql_member *member, const struct sql_start *st
 {
     struct sql_card stored = {{NULL}};
     const bool valid = sql_card_read(member->path, &stored, why);
-    struct sql_card card = stored; /* borrows its values */
-    bool changed = false;
+    struct sql_card card = correct_card(&stored, start->corrections);
+    const bool changed = memcmp(&card, &stored, sizeof card) != 0;
     char id[12];
-    for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
-        if (sql_card_differs(&stored, start->corrections, setting)) {
-            card.values[setting] = start->corrections->values[setting];
-            changed = true;
-        }
-    }
     const bool opened = valid && open_cluster(member, start, &card, why);
     (void)snprintf(id, sizeof id, "%u", member->cluster.id);
     card.values[SQL_SETTING_STARTED] = id;
@@ -296,20 +339,20 @@ static struct sql_queue *find_running(const struct stat *directory)
 /* Refuses to begin again with an empty database where a member has run. */
 static bool check_data(const struct sql_start *start, const char *directory, struct sql_why *why)
 {
-    struct sql_card card = {{NULL}};
-    char path[PATH_MAX];
-    const bool valid = sql_card_read(start->path, &card, why);
-    const bool has_run = sql_card_number(&card, SQL_SETTING_STARTED) == sql_card_number(&card, SQL_SETTING_ID) &&
-                         !sql_card_differs(&card, start->corrections, SQL_SETTING_ID);
-    const bool alone = sql_card_member_count(&card) == 1 && sql_card_member_count(start->corrections) == 1;
-    sql_card_clear(&card);
-    if (!valid || access(sql_directory_path(directory, SQL_REPLICA_NAME, path), F_OK) == 0 ||
-        (start->directory_lost ? !alone : !has_run)) {
+    struct sql_card stored = {{NULL}};
+    const bool valid = sql_card_read(start->path, &stored, why);
+    const struct sql_card card = correct_card(&stored, start->corrections);
+    const bool alone = sql_card_member_count(&card) == 1;
+    const bool may_start = start->directory_lost ? !alone : !has_run(&card, directory);
+    sql_card_clear(&stored);
+    if (!valid || may_start || has_log(directory)) {
         return valid;
     }
-    return SQL_FAIL(why, false, "this file has only settings, and %s is missing: put it back. If it is lost, %s", path,
-                    alone ? "give `members` with the others, restore a backup, or import the file `" SQL_DATA_NAME
-                            "` beside it, if that is left"
+    return SQL_FAIL(why, false,
+                    "this file has only settings, and %s/" SQL_REPLICA_NAME
+                    " is missing or incomplete: put it back. If it is lost, %s. " ALL_LOST_TEXT,
+                    directory,
+                    alone ? "give `members` with any others, and directory_lost=1 (--directory-lost)"
                           : "open the database once with directory_lost=1 (--directory-lost)");
 }
 

@@ -1,0 +1,85 @@
+"""No empty database is founded in place of one whose directories are lost."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+from harness import run
+from sql_rig import MEMBERS, NOT_DONE, TOOL, Case, uri
+
+REMEDIES = "(?s)dgraft-sqlite restore.*dgraft-sqlite import"
+
+
+class Lost(Case):
+    def setUp(self):
+        super().setUp()
+        members = self.cluster(directory_lost=1)  # a real first start ignores it
+        members[0].sql("INSERT INTO t VALUES (7)")
+        for member in members:
+            member.sql("SELECT x FROM t")
+        for member in members:
+            member.end()
+
+    def begin_open(self, n, **settings):
+        worker = self.worker("--log")
+        worker.send(f"db = connect({uri(f'm{n}', **settings)!r})")
+        return worker
+
+    def assert_refused(self, worker):
+        with self.fails("SQLITE_CANTOPEN"):
+            worker.receive()
+        self.assertRegex(worker.logged(), REMEDIES)
+
+    def test_members_that_are_all_lost_name_the_remedies(self):
+        shutil.rmtree("m1.dgraft/raft")
+        shutil.rmtree("m2.dgraft")
+        for path in Path("m3.dgraft/raft").iterdir():
+            path.unlink()
+        serving = self.spawn(TOOL, "serve", "m3", "--directory-lost", "--first-start-ms", "10000",
+                             stderr=subprocess.PIPE, text=True)
+        for worker in [self.begin_open(n, directory_lost=1, first_start_ms=10000) for n in (1, 2)]:
+            self.assert_refused(worker)
+        self.assertRegex(serving.communicate()[1], REMEDIES)
+        Path("m1").write_text(f"dgraft-sqlite = 1\nid = 1\nmembers = {MEMBERS}\nkey = key\n")
+        for n in 1, 2, 3:
+            self.assert_refused(self.begin_open(n))
+        self.assert_refused(self.begin_open(1, directory_lost=1, members=MEMBERS.split(",")[0]))
+        run(TOOL, "import", "m1.dgraft/data.lost", "new", "--id", "1")
+        self.assertEqual(self.worker().open("new").sql("SELECT x FROM t"), [7])
+
+    def test_new_members_found_nothing_with_a_lost_one(self):
+        for n in 1, 2, 3:
+            shutil.rmtree(f"m{n}.dgraft")
+        lost = self.begin_open(1, directory_lost=1, first_start_ms=1500)
+        for n in 2, 3:
+            Path(f"m{n}").unlink()
+        for worker in [self.begin_open(n, id=n, members=MEMBERS, key="key", first_start_ms=1500) for n in (2, 3)]:
+            with self.fails("SQLITE_CANTOPEN"):
+                worker.receive()
+        self.assert_refused(lost)
+        self.assertEqual(list(Path().glob("*/raft")), [])
+
+    def test_a_lost_majority_does_not_outvote_the_survivor(self):
+        for n in 2, 3:
+            shutil.rmtree(f"m{n}.dgraft")
+        members = [self.begin_open(n, directory_lost=1, wait_ms=1000) for n in (1, 2, 3)]
+        for member in members:
+            member.receive()
+        for member in members:
+            member.send("db.execute('SELECT x FROM t').fetchall()")
+        for member in members:
+            with self.fails(NOT_DONE):
+                member.receive()
+        self.assertEqual(members[0].open(local=1).sql("SELECT x FROM t"), [7])
+
+    def test_a_lost_member_joins_those_that_were_set_up_again(self):
+        run(TOOL, "export", "m1", "plain", "--accept-loss")
+        for n in 1, 2, 3:
+            shutil.rmtree(f"m{n}.dgraft")
+        for n in 1, 2:
+            Path(f"m{n}").unlink()
+            run(TOOL, "import", "plain", f"m{n}", "--id", str(n), "--members", MEMBERS, "--key", "key")
+        members = [self.begin_open(n, directory_lost=1) for n in (1, 2, 3)]
+        for member in members:
+            member.receive()
+        self.assertEqual(members[2].sql("INSERT INTO t VALUES (8)", "SELECT x FROM t"), [7, 8])
