@@ -23,11 +23,13 @@ set_tests_properties(sqlite/write_token sqlite/signals sqlite/card_sync PROPERTI
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
-    add_library(stopped_log_time MODULE stopped_log_time.c)
-    dgraft_compile_options(stopped_log_time)
-    target_compile_definitions(stopped_log_time PRIVATE _GNU_SOURCE)
+    foreach(preloaded stopped_log_time fast_watcher)
+        add_library(${preloaded} MODULE ${preloaded}.c)
+        dgraft_compile_options(${preloaded})
+        target_compile_definitions(${preloaded} PRIVATE _GNU_SOURCE)
+    endforeach()
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
-    foreach(name bank members outcomes disks tool scripts processes pager codes lost cards readme)
+    foreach(name bank members outcomes disks tool scripts processes pager codes lost stale cards readme)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
                  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
         set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}

@@ -21,6 +21,11 @@ static uint32_t header_field(const uint8_t *header, size_t at)
     return be32toh(field);
 }
 
+uint32_t sql_header_counter(const uint8_t header[SQL_HEADER_BYTES])
+{
+    return header_field(header, AT_COUNTER);
+}
+
 void sql_header_rewrite(uint8_t header[SQL_HEADER_BYTES], uint32_t counter)
 {
     const uint32_t field = htobe32(counter);

@@ -10,6 +10,7 @@
 
 #include "sql_journal.h"
 #include "sql_process.h"
+#include "sql_watch.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +39,7 @@ struct sql_file {
     struct sql_file *next;
     pthread_mutex_t lock; /* for the link: a thread may sleep on it while another one takes the connection */
     struct sql_link link;
+    struct sql_watch watch;
     enum file_phase phase;
     uint64_t size;
     bool was_empty; /* when SQLite last unlocked it */
@@ -171,6 +173,7 @@ static int lock_file(sqlite3_file *base, int level)
     this_thread.refused = 0;
     if (file->phase == PHASE_IDLE && (code = fetch_header(file, SQL_CALL_BEGIN_READ)) == SQLITE_OK) {
         file->phase = PHASE_READING;
+        sql_watch_begin(&file->watch, file->header);
     }
     if (file->phase == PHASE_READING && level >= SQLITE_LOCK_RESERVED) {
         code = call_member(file, (struct sql_call){.kind = SQL_CALL_BEGIN_WRITE}, NULL);
@@ -196,6 +199,7 @@ static int unlock_file(sqlite3_file *base, int level)
         (void)call_quietly(file, (struct sql_call){.kind = SQL_CALL_END_READ}, NULL);
         file->phase = PHASE_IDLE;
         file->was_empty = file->size == 0;
+        sql_watch_end(&file->watch);
     }
     return SQLITE_OK;
 }
@@ -230,6 +234,7 @@ static int commit_second_phase(struct sql_file *file)
     file->phase = code == SQL_UNKNOWN ? PHASE_UNKNOWN : PHASE_READING;
     if (code == SQLITE_OK) {
         this_thread.half_committed = true;
+        sql_watch_advance(&file->watch);
         return code;
     }
     if (this_thread.half_committed) {
@@ -290,6 +295,7 @@ static int close_file(sqlite3_file *base)
 {
     struct sql_file *file = file_of(base);
     (void)unlock_file(base, SQLITE_LOCK_NONE);
+    sql_watch_remove(&file->watch);
     sql_process_lock();
     DL_DELETE(open_files, file);
     sql_process_unlock();
@@ -332,6 +338,7 @@ int sql_file_open(struct sql_handle *handle, struct sql_link *link, const struct
     sql_process_lock();
     DL_APPEND(open_files, file);
     sql_process_unlock();
+    sql_watch_add(&file->watch, file->link.path);
     *handle = (struct sql_handle){{&file_methods}, file};
     return SQLITE_OK;
 }

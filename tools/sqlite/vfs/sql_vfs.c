@@ -3,7 +3,9 @@
 
 #include "cli_nearest.h"
 #include "sql_journal.h"
+#include "sql_process.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -58,13 +60,19 @@ static bool check_names(const char *name, struct sql_why *why)
     return true;
 }
 
+/* SQLite hides the other ways to share a cache from a VFS. Their stale reads are left to sql_watch.h. */
+static bool asks_for_shared_cache(const char *name)
+{
+    const char *cache = sqlite3_uri_parameter(name, "cache");
+    return cache != NULL && strcmp(cache, "shared") == 0;
+}
+
 static bool read_uri(const char *name, struct sql_card *given, struct sql_why *why)
 {
     if (sqlite3_uri_boolean(name, "nolock", 0) || sqlite3_uri_boolean(name, "immutable", 0)) {
         return SQL_FAIL(why, false, "`nolock` and `immutable` cannot work, because other members write: use local=1");
     }
-    const char *cache = sqlite3_uri_parameter(name, "cache");
-    if (cache != NULL && strcmp(cache, "shared") == 0 && sqlite3_uri_boolean(name, "local", 0)) {
+    if (asks_for_shared_cache(name) && sqlite3_uri_boolean(name, "local", 0)) {
         return SQL_FAIL(why, false, "with cache=shared, local=1 would hold for other connections, too: drop one");
     }
     for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
@@ -108,6 +116,32 @@ static bool make_card(const char *name, int flags, enum file_kind kind, const st
     return sql_card_check_new(given, why) && sql_card_write(name, 0644, given, why);
 }
 
+/* Warns once for each database, because a program may open it for every request. */
+static void warn_of_shared_cache(const char *name)
+{
+    static struct warned {
+        struct warned *next;
+        char name[];
+    } *all;
+    sql_process_lock();
+    struct warned *warned = all;
+    while (warned != NULL && strcmp(warned->name, name) != 0) {
+        warned = warned->next;
+    }
+    const bool is_first = warned == NULL;
+    if (is_first && (warned = malloc(sizeof *warned + strlen(name) + 1)) != NULL) {
+        memcpy(warned->name, name, strlen(name) + 1);
+        warned->next = all;
+        all = warned;
+    }
+    sql_process_unlock();
+    if (is_first) {
+        sql_log(SQLITE_WARNING, name,
+                "reads may be stale, because the connection has a shared cache (cache=shared): while one connection "
+                "reads, new transactions of the others see its version. Open the database with cache=private");
+    }
+}
+
 /* The directory is looked for first, because a first open beside this one makes it after the card. */
 static int open_database(const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
@@ -138,7 +172,12 @@ static int open_database(const char *name, sqlite3_file *file, int flags, int *o
     sql_card_clear(&given);
     if (code != SQLITE_OK) {
         sql_log(SQLITE_CANTOPEN, name, link.why.text);
-    } else if (out_flags != NULL) {
+        return code;
+    }
+    if (asks_for_shared_cache(name)) {
+        warn_of_shared_cache(name);
+    }
+    if (out_flags != NULL) {
         const int read_only = (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
         *out_flags = link.access.may_write ? flags : read_only;
     }
