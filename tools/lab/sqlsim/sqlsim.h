@@ -162,7 +162,7 @@ void sqlsim_yield(void);
 uint64_t sqlsim_used_bytes(const struct sqlsim_member *member);
 uint64_t sqlsim_free_bytes(const struct sqlsim_member *member);
 
-/* Makes the replica's directory, in the running process. Returns 0 or an errno. */
+/* Makes the replica's directory, in the running process. Returns 0 or an errno; EEXIST if it was complete. */
 int sqlsim_make_directory(const char *path);
 
 void sqlsim_plain_register(void);

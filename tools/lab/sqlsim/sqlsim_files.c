@@ -3,6 +3,7 @@
  * This file adds the accounting of space: a block takes space once it is written or allocated, so a write into a hole
  * can fail, and a deleted file keeps its space while it is open. */
 #include "draft_file.h"
+#include "file_names.h"
 #include "sqlsim.h"
 #include "write_all.h"
 
@@ -270,16 +271,22 @@ FAKE(int, mkdir, const char *path, mode_t mode)
     return (int)set_errno(DISK(make_directory, path));
 }
 
-int sqlsim_make_directory(const char *path)
-{
-    return fake_mkdir(path, 0) == 0 && fake_dgraft_draft_sync_name(-1, path) ? 0 : errno;
-}
-
 FAKE(int, mknod, const char *path, mode_t mode, dev_t device)
 {
     (void)mode, (void)device;
     const int file = fake_open(path, O_CREAT | O_EXCL);
     return file >= 0 ? fake_close(file) : -1;
+}
+
+int sqlsim_make_directory(const char *path)
+{
+    char state[PATH_MAX];
+    (void)snprintf(state, sizeof state, "%s/" DGRAFT_STATE_FILE, path);
+    if ((fake_mkdir(path, 0) != 0 && errno != EEXIST) || !fake_dgraft_draft_sync_name(-1, path)) {
+        return errno;
+    }
+    const int error = fake_mknod(state, 0, 0) == 0 ? 0 : errno;
+    return fake_dgraft_draft_sync_name(-1, state) ? error : errno;
 }
 
 FAKE(int, fstat, int file, struct stat *facts)

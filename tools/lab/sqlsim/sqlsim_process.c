@@ -2,11 +2,13 @@
 #include "clock.h"
 #include "fork_count.h"
 #include "library_thread.h"
+#include "replica_rejoin.h"
 #include "sql_guest.h"
 #include "sql_host.h"
 #include "sqlsim.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <semaphore.h>
 #include <string.h>
 #include <sys/random.h>
@@ -164,6 +166,9 @@ FAKE(int, sem_timedwait, sem_t *semaphore, const struct timespec *end)
 
 STUB(world.process != NULL ? (pid_t)world.process->id : -1, pid_t, getpid, void)
 STUB(0, uid_t, geteuid, void)
+STUB(0, int, poll, struct pollfd *files, nfds_t count, int timeout_ms)
+STUB((sqlsim_fail("a member has lost its log"), NULL), struct dgraft_replica *, dgraft_rejoin_replica,
+     const struct dgraft_replica_options *options, char *why, size_t why_bytes)
 STUB(0, unsigned, dgraft_fork_count, void)
 STUB(true, bool, dgraft_fork_count_start, void)
 STUB(0, int, pthread_atfork, void (*before)(void), void (*parent)(void), void (*child)(void))
