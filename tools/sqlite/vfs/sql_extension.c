@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#pragma weak sqlite3_database_file_object
 #pragma weak sqlite3_file_control
 #pragma weak sqlite3_libversion_number
 #pragma weak sqlite3_log
@@ -85,8 +84,7 @@ int sqlite3_dgraftsqlite_init(sqlite3 *db, char **error, const sqlite3_api_routi
 
 int dgraft_sqlite_register(int make_default)
 {
-    static const sqlite3_api_routines linked = {.database_file_object = sqlite3_database_file_object,
-                                                .file_control = sqlite3_file_control,
+    static const sqlite3_api_routines linked = {.file_control = sqlite3_file_control,
                                                 .libversion_number = sqlite3_libversion_number,
                                                 .log = sqlite3_log,
                                                 .mprintf = sqlite3_mprintf,

@@ -317,6 +317,7 @@ static const sqlite3_io_methods file_methods = {.iVersion = 1,
                                                 .xUnlock = unlock_file,
                                                 .xCheckReservedLock = sql_io_not_reserved,
                                                 .xFileControl = control_file,
+                                                .xSectorSize = sql_io_sector_size,
                                                 .xDeviceCharacteristics = sql_io_characteristics};
 
 int sql_file_open(struct sql_handle *handle, struct sql_link *link, const struct sql_start *start)
@@ -356,11 +357,6 @@ bool sql_file_is_beside(const char *name, const char *suffix)
     }
     sql_process_unlock();
     return file != NULL;
-}
-
-const char *sql_file_directory(const sqlite3_file *base)
-{
-    return base->pMethods == &file_methods ? file_of(base)->link.directory : NULL;
 }
 
 bool sql_file_sleep(int microseconds)

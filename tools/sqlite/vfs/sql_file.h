@@ -22,9 +22,6 @@ int sql_file_open(struct sql_handle *handle, struct sql_link *link, const struct
 /* Returns whether `name` is that of an open replicated file, followed by `suffix`. */
 bool sql_file_is_beside(const char *name, const char *suffix);
 
-/* Returns the member's directory, or NULL for a plain file. */
-const char *sql_file_directory(const sqlite3_file *base);
-
 /* If this thread has just been refused a lock, waits for that, and returns true. */
 bool sql_file_sleep(int microseconds);
 

@@ -1,6 +1,16 @@
 #include "sql_journal.h"
 
+#include "sql_directory.h"
+#include "sql_process.h"
+
+#include <stdlib.h>
 #include <string.h>
+
+#define HEADER_BYTES 28
+
+/* The methods that the system's VFS gives to journals, and a copy with another xWrite. They are set once. */
+static const sqlite3_io_methods *plain_methods;
+static sqlite3_io_methods guarded_methods;
 
 static struct sql_spool *spool_of(sqlite3_file *base)
 {
@@ -20,6 +30,7 @@ static int report_error(const struct sql_spool *spool, int error)
 static int close_journal(sqlite3_file *base)
 {
     sql_spool_clear(spool_of(base));
+    free(((struct sql_journal *)base)->directory);
     return SQLITE_OK;
 }
 
@@ -40,7 +51,10 @@ static int write_journal(sqlite3_file *base, const void *bytes, int amount, sqli
 static int truncate_journal(sqlite3_file *base, sqlite3_int64 size)
 {
     spool_of(base)->size = sql_min(spool_of(base)->size, (uint64_t)size);
-    return size == 0 ? close_journal(base) : SQLITE_OK;
+    if (size == 0) {
+        sql_spool_clear(spool_of(base));
+    }
+    return SQLITE_OK;
 }
 
 static int get_size(sqlite3_file *base, sqlite3_int64 *size)
@@ -68,13 +82,19 @@ int sql_io_not_reserved(sqlite3_file *base, int *reserved)
     return SQLITE_OK;
 }
 
+int sql_io_sector_size(sqlite3_file *base)
+{
+    (void)base;
+    return SQL_BLOCK_BYTES;
+}
+
 int sql_io_characteristics(sqlite3_file *base)
 {
     (void)base;
     return SQLITE_IOCAP_POWERSAFE_OVERWRITE;
 }
 
-void sql_journal_open(struct sql_journal *journal, const char *directory)
+int sql_journal_open(struct sql_journal *journal, const char *name)
 {
     static const sqlite3_io_methods methods = {.iVersion = 1,
                                                .xClose = close_journal,
@@ -87,6 +107,34 @@ void sql_journal_open(struct sql_journal *journal, const char *directory)
                                                .xUnlock = sql_io_ignore,
                                                .xCheckReservedLock = sql_io_not_reserved,
                                                .xFileControl = control_journal,
+                                               .xSectorSize = sql_io_sector_size,
                                                .xDeviceCharacteristics = sql_io_characteristics};
-    *journal = (struct sql_journal){{&methods}, {.directory = directory}};
+    const size_t length = strlen(name) - strlen(SQL_JOURNAL_SUFFIX);
+    char *directory = malloc(length + sizeof SQL_DIRECTORY_SUFFIX);
+    if (directory == NULL) {
+        return SQLITE_NOMEM;
+    }
+    memcpy(mempcpy(directory, name, length), SQL_DIRECTORY_SUFFIX, sizeof SQL_DIRECTORY_SUFFIX);
+    *journal = (struct sql_journal){{&methods}, directory, {.directory = directory}};
+    return SQLITE_OK;
+}
+
+static int write_plain(sqlite3_file *base, const void *bytes, int amount, sqlite3_int64 at)
+{
+    const int code = plain_methods->xWrite(base, bytes, amount, at);
+    return code == SQLITE_FULL && at == 0 && amount == HEADER_BYTES ? SQLITE_IOERR_WRITE : code;
+}
+
+void sql_journal_guard_plain(sqlite3_file *journal)
+{
+    sql_process_lock();
+    if (plain_methods == NULL) {
+        plain_methods = journal->pMethods;
+        guarded_methods = *plain_methods;
+        guarded_methods.xWrite = write_plain;
+    }
+    sql_process_unlock();
+    if (journal->pMethods == plain_methods) {
+        journal->pMethods = &guarded_methods;
+    }
 }

@@ -26,7 +26,8 @@ static enum file_kind find_kind(const char *name, sqlite3_file *scratch)
         return S_ISREG(found.st_mode) ? KIND_EMPTY : KIND_OTHER;
     }
     const size_t size = sql_min((uint64_t)found.st_size, sizeof bytes);
-    int code = system_vfs->xOpen(system_vfs, name, scratch, SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY, NULL);
+    int code = system_vfs->xOpen(system_vfs, name, scratch,
+                                 SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL);
     if (code == SQLITE_OK) {
         code = scratch->pMethods->xRead(scratch, bytes, (int)size, 0);
         (void)scratch->pMethods->xClose(scratch);
@@ -184,6 +185,13 @@ static int open_database(const char *name, sqlite3_file *file, int flags, int *o
     return code;
 }
 
+/* A journal or WAL file of a replicated database is never on the disk. One that is there was left by a plain database of
+ * the same name, and must not be played back. Names decide, because under a shim SQLite's file object is the shim's. */
+static bool is_hidden(const char *name)
+{
+    return sql_file_is_beside(name, SQL_JOURNAL_SUFFIX) || sql_file_is_beside(name, "-wal");
+}
+
 static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
     (void)vfs;
@@ -191,26 +199,21 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
     if (name != NULL && (flags & SQLITE_OPEN_MAIN_DB) != 0) {
         return open_database(name, file, flags, out_flags);
     }
-    const bool is_journal = name != NULL && (flags & (SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_WAL)) != 0;
-    const char *directory = is_journal ? sql_file_directory(sqlite3_database_file_object(name)) : NULL;
-    if (directory == NULL) {
-        return system_vfs->xOpen(system_vfs, name, file, flags, out_flags);
+    if (name == NULL || (flags & (SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_WAL)) == 0 || !is_hidden(name)) {
+        const int code = system_vfs->xOpen(system_vfs, name, file, flags, out_flags);
+        if (code == SQLITE_OK && (flags & SQLITE_OPEN_MAIN_JOURNAL) != 0) {
+            sql_journal_guard_plain(file);
+        }
+        return code;
     }
     if ((flags & SQLITE_OPEN_WAL) != 0) { /* with locking_mode=EXCLUSIVE, that needs no shared memory */
         sql_log(SQLITE_CANTOPEN, name, "a replicated database cannot use WAL mode: open the connection again");
         return SQLITE_CANTOPEN;
     }
-    sql_journal_open((struct sql_journal *)file, directory);
     if (out_flags != NULL) {
         *out_flags = flags;
     }
-    return SQLITE_OK;
-}
-
-/* Such a file was left by a plain database of the same name, and must not be played back. */
-static bool is_hidden(const char *name)
-{
-    return sql_file_is_beside(name, "-journal") || sql_file_is_beside(name, "-wal");
+    return sql_journal_open((struct sql_journal *)file, name);
 }
 
 static int delete_file(sqlite3_vfs *vfs, const char *name, int syncs)
