@@ -31,6 +31,10 @@ DGRAFT_WEB_PACKAGES=(chromium prometheus)
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_SQLITE_PACKAGES=(python3-django gunicorn subversion)
 
+# Only for `tests/run sqlite-debug`, which builds SQLite.
+# shellcheck disable=SC2034 # used by tests/run
+DGRAFT_SQLITE_SOURCE_PACKAGES=(tcl xz-utils)
+
 # Only for `tests/run packages`, and for `tests/run debian`.
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_LINTIAN_PACKAGES=("${DGRAFT_PACKAGING_PACKAGES[@]}" lintian man-db systemd) DGRAFT_DEBIAN_PACKAGES=(debootstrap)
