@@ -4,13 +4,12 @@
 #include "temp_directory.h"
 
 #include <dgraft/sqlite.h>
-#include <errno.h>
 #include <sqlite3.h>
 #include <stdbool.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define JOURNAL_HEADER_BYTES 28u
+#define JOURNAL_HEADER_BYTES 28
 
 struct shim_file {
     sqlite3_file base;
@@ -18,7 +17,8 @@ struct shim_file {
 };
 
 static sqlite3_vfs *dgraft_vfs;
-static sqlite3_vfs system_vfs; /* as it was */
+static sqlite3_vfs system_vfs;                   /* as it was */
+static const sqlite3_io_methods *system_methods; /* of its journals */
 static unsigned system_journals;
 static bool refuses_journal_headers;
 
@@ -68,22 +68,27 @@ static int open_shim(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
     return code;
 }
 
+/* A file system that copies on write needs room to overwrite. */
+static int write_journal(sqlite3_file *file, const void *bytes, int size, sqlite3_int64 at)
+{
+    const bool refuses = refuses_journal_headers && size == JOURNAL_HEADER_BYTES && at == 0;
+    return refuses ? SQLITE_FULL : system_methods->xWrite(file, bytes, size, at);
+}
+
 static int open_system(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
     CHECK((flags & SQLITE_OPEN_MAIN_DB) == 0 || (flags & SQLITE_OPEN_URI) != 0 || sqlite3_uri_key(name, 0) == NULL,
           "a build with SQLITE_DEBUG aborts if %s has parameters without SQLITE_OPEN_URI", name);
-    system_journals += (flags & SQLITE_OPEN_MAIN_JOURNAL) != 0;
-    return system_vfs.xOpen(vfs, name, file, flags, out_flags);
-}
-
-/* A file system that copies on write needs room to overwrite. */
-static ssize_t write_system(int file, const void *bytes, size_t size, off64_t at)
-{
-    if (refuses_journal_headers && size == JOURNAL_HEADER_BYTES && at == 0) {
-        errno = ENOSPC;
-        return -1;
+    const int code = system_vfs.xOpen(vfs, name, file, flags, out_flags);
+    if (code == SQLITE_OK && (flags & SQLITE_OPEN_MAIN_JOURNAL) != 0) {
+        static sqlite3_io_methods methods;
+        system_journals++;
+        system_methods = file->pMethods;
+        methods = *system_methods;
+        methods.xWrite = write_journal;
+        file->pMethods = &methods;
     }
-    return pwrite64(file, bytes, size, at);
+    return code;
 }
 
 static void stack_systems(void)
@@ -92,8 +97,6 @@ static void stack_systems(void)
     sqlite3_vfs *system = sqlite3_vfs_find("unix");
     system_vfs = *system;
     system->xOpen = open_system;
-    const char *call = system->xGetSystemCall(system, "pwrite64") != NULL ? "pwrite64" : "pwrite";
-    CHECK(system->xSetSystemCall(system, call, (sqlite3_syscall_ptr)write_system) == SQLITE_OK, "%s", call);
     CHECK(dgraft_sqlite_register(0) == SQLITE_OK, "the VFS is not registered");
     dgraft_vfs = sqlite3_vfs_find("dgraft");
     shim = *dgraft_vfs;

@@ -79,23 +79,40 @@ class Codes(Case):
             self.assertEqual(self.guest.sql("CREATE TABLE second(x)", "SELECT name FROM sqlite_master"),
                              ["first", "second"])
 
+    def prepare_end_of_member(self):
+        """The guest's `end_member` returns when the member's process is gone."""
+        self.guest.open()(f"""
+            import os, select, signal
+            member = os.pidfd_open({self.member.pid})
+            def end_member():
+                signal.pidfd_send_signal(member, signal.SIGKILL)
+                select.select([member], [], [])""")
+
+    def assert_unchanged(self):
+        self.restart_member()
+        self.assertEqual(self.guest.sql("INSERT INTO t VALUES (1)", "SELECT x FROM t"), [1])
+        self.assertEqual(self.member.sql("DELETE FROM t", "PRAGMA integrity_check"), ["ok"])
+        self.assertEqual(self.guest.sql("PRAGMA page_size"), [4096])
+
     def test_a_refused_backup_changes_nothing(self):
-        self.member.sql("INSERT INTO t VALUES (1)")
         for page_size in 512, 4096, 65536:
-            self.guest.open()(f"""
-                source = connect('file:plain{page_size}')
-                source.executescript('PRAGMA page_size = {page_size}; CREATE TABLE s AS {rows(9, 3000)}')
-                import os, select, signal
-                member = os.pidfd_open({self.member.pid})
-                def end_member(status, left, total):
-                    if left == 1:
-                        signal.pidfd_send_signal(member, signal.SIGKILL)
-                        select.select([member], [], [])""")
+            self.prepare_end_of_member()
+            self.guest(f"source = connect('file:plain{page_size}')")
+            self.guest.sql(f"PRAGMA page_size = {page_size}", f"CREATE TABLE s AS {rows(9, 3000)}", db="source")
             with self.fails(NOT_DONE):
-                self.guest("source.backup(db, pages=1, progress=end_member, sleep=0)")
-            self.restart_member()
-            self.assertEqual(self.guest.sql("UPDATE t SET x = 1", "SELECT x FROM t"), [1])
-            self.assertEqual(self.member.sql("PRAGMA integrity_check"), ["ok"])
+                self.guest("source.backup(db, pages=1, progress=lambda _, left, __: left == 1 and end_member())")
+            self.assert_unchanged()
+
+    def test_a_refused_vacuum_changes_nothing(self):
+        """The member ends when VACUUM begins to copy the table, whose page is in the cache."""
+        for page_size in 512, 4096, 65536:
+            self.prepare_end_of_member()
+            self.guest.sql("SELECT x FROM t", f"PRAGMA page_size = {page_size}")
+            self.guest("db.set_authorizer(lambda *a: a[:2] == (sqlite3.SQLITE_INSERT, 't') and end_member() or 0)")
+            with self.fails(NOT_DONE):
+                self.guest.sql("VACUUM")
+            self.guest("db.set_authorizer(None)")
+            self.assert_unchanged()
 
     def test_of_two_replicated_files_neither_is_stored_unless_the_code_is_unknown(self):
         """Without a super-journal, each file commits alone, in the order in which they were attached."""

@@ -36,6 +36,7 @@ class Stale(Case):
 
     def test_a_shared_cache_is_named_once_at_the_open(self):
         guest = self.start_guest().open(cache="private")
+        guest("db.close()")  # a build with SQLITE_DEBUG would share its cache
         self.assertEqual(self.warnings(SHARED), 0)
         for _ in range(3):
             guest.open(cache="shared")("db.close()")
