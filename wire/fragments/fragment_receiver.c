@@ -398,6 +398,7 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
         return false;
     }
     const bool missing = place(incoming, piece);
+    fragments->stats.peer_bytes += missing && incoming->source->peer ? piece->payload_bytes : 0;
     if (incoming->received == incoming->count) {
         acknowledge_whole(fragments, &datagram->source, piece);
         finish(fragments, incoming, message);

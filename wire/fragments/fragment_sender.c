@@ -583,6 +583,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
         message->base++;
     }
     fragments->stats.pieces_reordered += newly_acked.reordered;
+    fragments->stats.peer_bytes += lane->peer ? newly_acked.bytes : 0;
     dgraft_flow_acknowledged(&lane->flow, &lane->bounds, newly_acked.bytes);
     dgraft_delivery_add(&lane->path.delivery, now_ns, newly_acked.bytes);
     lane->advanced_ns = now_ns;

@@ -26,9 +26,7 @@ static struct call_progress measure_progress(const struct dgraft_driver_status *
 {
     const struct dgraft_core_status *core = &status->core;
     struct call_progress progress = {.done = core->commit + core->applied + program,
-                                     .transferred = core->received_bytes + status->fragments.pieces_sent -
-                                                    status->fragments.pieces_sent_again,
-                                     .datagrams = status->transport.received_datagrams};
+                                     .transferred = core->received_bytes + status->fragments.peer_bytes};
     for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
         progress.transferred += peer->voter ? peer->match + peer->snapshot_offset : 0;
     }
@@ -46,9 +44,7 @@ static bool transfers_help(const struct dgraft_driver_status *status)
 static bool has_advanced(const struct call_progress *before, const struct call_progress *now,
                          const struct dgraft_driver_status *status)
 {
-    const bool pieces_arrive = status->fragments.incoming_bytes > 0 && now->datagrams != before->datagrams;
-    return now->done != before->done ||
-           (transfers_help(status) && (now->transferred != before->transferred || pieces_arrive));
+    return now->done != before->done || (now->transferred != before->transferred && transfers_help(status));
 }
 
 /* Returns whether the program stores a batch, or a snapshot that has arrived is checked and loaded. */

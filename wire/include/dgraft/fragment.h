@@ -118,6 +118,7 @@ struct dgraft_fragments_stats {
     size_t outgoing_bytes;
     uint64_t pieces_overtaken; /* regarded as lost because later ones arrived; timeouts do not count */
     uint64_t pieces_reordered; /* those of them that arrived after all */
+    uint64_t peer_bytes;       /* that have arrived from peers or at peers; a piece counts once */
 };
 void dgraft_fragments_stats(const struct dgraft_fragments *fragments, struct dgraft_fragments_stats *stats);
 

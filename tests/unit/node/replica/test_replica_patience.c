@@ -1,0 +1,102 @@
+/* What counts as progress for a call with `keeps_waiting`, on a simulated clock and status. */
+#include "replica_call.h"
+
+#include <criterion/criterion.h>
+
+#define TIMEOUT_NS NS_PER_S
+#define LONG_NS    (600 * NS_PER_S)
+
+static struct dgraft_replica replica;
+static struct dgraft_driver_status status;
+static dgraft_time_ns now_ns = NS_PER_S;
+static uint64_t program_progress;
+static bool gives_up;
+
+static dgraft_time_ns read_clock(void *context)
+{
+    (void)context;
+    return now_ns;
+}
+
+static void copy_status(void *context, struct dgraft_driver_status *copy)
+{
+    (void)context;
+    *copy = status;
+}
+
+static bool keeps_waiting(void *argument, uint64_t *progress)
+{
+    (void)argument;
+    *progress = program_progress;
+    return !gives_up;
+}
+
+/* Returns how many whole seconds a call waits while a number grows, which ends after `grows_ns`. */
+static uint64_t seconds_waited(enum dgraft_health health, uint64_t *number, dgraft_time_ns grows_ns)
+{
+    const struct dgraft_replica_call options = {.keeps_waiting = keeps_waiting};
+    const dgraft_time_ns begin_ns = now_ns;
+    struct call_patience patience = {.options = &options, .timeout_ns = TIMEOUT_NS, .until_ns = now_ns + TIMEOUT_NS};
+    replica.host = (struct replica_host){.clock = read_clock, .status = copy_status};
+    status.health = health;
+    for (dgraft_time_ns at_ns = dgraft_patience_first_look(&patience); at_ns > now_ns;) {
+        now_ns = at_ns;
+        *number += now_ns - begin_ns <= grows_ns;
+        replica.losses += health == DGRAFT_HEALTH_STATE_LOST && (now_ns - begin_ns) % (10 * NS_PER_S) == 0;
+        at_ns = dgraft_patience_look(&replica, &patience);
+    }
+    return (now_ns - begin_ns) / NS_PER_S;
+}
+
+Test(replica_patience, the_time_counts_from_the_last_progress)
+{
+    uint64_t *const numbers[] = {&status.core.commit,          &status.core.applied,        &status.core.received_bytes,
+                                 &status.fragments.peer_bytes, &status.core.peers[0].match, &program_progress};
+    status.core.peer_count = 1;
+    status.core.peers[0].voter = true;
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, numbers[i], LONG_NS), 601);
+        cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, numbers[i], 0), 1);
+    }
+}
+
+Test(replica_patience, a_growing_log_is_no_progress)
+{
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.last.index, LONG_NS), 1);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.durable, LONG_NS), 1);
+}
+
+Test(replica_patience, a_member_that_cannot_store_makes_no_progress)
+{
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_STORED, &status.core.commit, LONG_NS), 1);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_STORED, &program_progress, LONG_NS), 1);
+}
+
+Test(replica_patience, a_state_that_is_lost_again_and_again_makes_no_progress)
+{
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_STATE_LOST, &program_progress, LONG_NS), 20);
+}
+
+Test(replica_patience, bytes_that_lead_nowhere_are_no_progress)
+{
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NO_LEADER, &status.fragments.peer_bytes, LONG_NS), 1);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_UNHEARD, &status.fragments.peer_bytes, LONG_NS), 1);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_COMMITTING, &status.fragments.peer_bytes, LONG_NS), 1);
+    status.lacks_room = true;
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.core.received_bytes, LONG_NS), 1);
+}
+
+Test(replica_patience, a_sync_or_a_load_gets_a_minute)
+{
+    replica.function = "commit";
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_STUCK, &program_progress, 0), 61);
+    replica.function = NULL;
+    status.core.snapshot.position.index = 1;
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &program_progress, 0), 61);
+}
+
+Test(replica_patience, the_program_can_give_up)
+{
+    gives_up = true;
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.commit, LONG_NS), 0);
+}
