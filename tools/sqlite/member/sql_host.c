@@ -67,10 +67,14 @@ static bool admit_guest(const struct sql_host *host, int socket, struct sql_acce
     struct sql_hello hello;
     sql_socket_limit(socket, HELLO_MS);
     const int file = sql_socket_receive_hello(socket, &hello);
-    sql_socket_limit(socket, 0);
     if (file < 0) {
-        return refuse_guest(socket, "the member's process has too many open files: raise its limit");
+        return refuse_guest(
+            socket, errno == EMFILE ? "the member's process has too many open files: raise its limit"
+                    : errno == EAGAIN
+                        ? "the guest was silent after it had connected: open the database again"
+                        : "the guest has not passed its descriptor of the card: check that it may pass descriptors");
     }
+    sql_socket_limit(socket, 0);
     const int mode = fcntl(file, F_GETFL) & (O_ACCMODE | O_PATH);
     const bool is_card = sql_is_file_at(file, host->queue->cluster->path);
     (void)close(file);

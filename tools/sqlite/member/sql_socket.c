@@ -92,9 +92,13 @@ int sql_socket_receive_hello(int socket, struct sql_hello *hello)
     struct msghdr message = message_of(&part, &control);
     int card = -1;
     *hello = (struct sql_hello){.format = 0};
-    if (recvmsg(socket, &message, MSG_CMSG_CLOEXEC) > 0 && control.head.cmsg_type == SCM_RIGHTS &&
-        control.head.cmsg_len == CMSG_LEN(sizeof card)) {
+    ssize_t got;
+    while ((got = recvmsg(socket, &message, MSG_CMSG_CLOEXEC)) < 0 && errno == EINTR) {
+    }
+    if (got > 0 && control.head.cmsg_type == SCM_RIGHTS && control.head.cmsg_len == CMSG_LEN(sizeof card)) {
         memcpy(&card, control.bytes + CMSG_LEN(0), sizeof card);
+    } else if (got >= 0) {
+        errno = (message.msg_flags & MSG_CTRUNC) != 0 ? EMFILE : EPROTO;
     }
     return card;
 }

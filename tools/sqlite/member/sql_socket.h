@@ -38,7 +38,7 @@ void sql_socket_limit(int socket, unsigned ms);
 
 bool sql_socket_send_hello(int socket, struct sql_hello hello, int card);
 
-/* Returns the descriptor of the card, or -1. */
+/* Returns the descriptor of the card, or -1 and errno. EMFILE: it was sent, and this process cannot take it. */
 int sql_socket_receive_hello(int socket, struct sql_hello *hello);
 
 #endif
