@@ -5,6 +5,12 @@ dgraft_test_program(kv_snapshot FILES kv_snapshot LINKS dgraft_kv)
 dgraft_test_program(cli_file FILES cli_file LINKS dgraft_cli)
 dgraft_test_program(load_end FILES load_end LINKS raftctl_store)
 
+if(TARGET sql_member)
+    dgraft_test_program(sql_pace FILES sql_pace LINKS sql_member)
+else()
+    dgraft_omit_tests(sql_pace)
+endif()
+
 set(raftd "${PROJECT_SOURCE_DIR}/tools/raftd")
 dgraft_test_program(tools CASES explore_search
     SOURCES directory_rig.c "${raftd}/raftd_arguments.c" "${raftd}/raftd_cgroups.c" "${raftd}/raftd_figures.c"

@@ -8,6 +8,7 @@
 #define STREAK_MAX   4u
 #define TICK_NS      (10 * NS_PER_MS)
 #define ASK_EVERY_NS (250 * NS_PER_MS)
+#define REMIND_NS    (500 * NS_PER_MS)
 #define PLACE_NS     (5 * NS_PER_MS)   /* how long a place is kept for a program that sleeps elsewhere */
 #define STARVED_NS   (250 * NS_PER_MS) /* after so long, it is kept for twice that program's pause */
 #define PLACE_MAX_NS NS_PER_S
@@ -73,17 +74,39 @@ static void end_answer(void *argument, enum dgraft_replica_end end, const struct
     (void)pthread_mutex_unlock(lock_of(queue));
 }
 
-static void answer_others(struct sql_queue *queue, enum sql_command_kind kind)
+static void ignore_end(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    (void)argument, (void)end, (void)result;
+}
+
+static bool start_command(struct sql_queue *queue, enum sql_command_kind kind, const struct dgraft_replica_call *call)
 {
     const struct sql_cluster *cluster = queue->cluster;
     const struct sql_command command = {
         .kind = kind, .member = cluster->id, .flags = queue->waiters != NULL ? SQL_WANTS_AGAIN : 0};
-    const struct dgraft_replica_call call = {.done = end_answer, .argument = queue};
     uint8_t bytes[SQL_COMMAND_HEAD_BYTES];
-    if (!queue->giving && !queue->keeping && !cluster->closed &&
-        dgraft_replica_submit_async(cluster->replica, bytes, sql_command_encode(&command, bytes), &call) ==
-            DGRAFT_REPLICA_STARTED) {
+    return !cluster->closed && dgraft_replica_submit_async(cluster->replica, bytes, sql_command_encode(&command, bytes),
+                                                           call) == DGRAFT_REPLICA_STARTED;
+}
+
+static void answer_others(struct sql_queue *queue, enum sql_command_kind kind)
+{
+    const struct dgraft_replica_call call = {.done = end_answer, .argument = queue};
+    if (!queue->giving && !queue->keeping && start_command(queue, kind, &call)) {
         *(kind == SQL_COMMAND_GIVE ? &queue->giving : &queue->keeping) = true;
+    }
+}
+
+static bool needs_timer(const struct sql_queue *queue)
+{
+    return owes_write_token(queue) || queue->remind_ns != 0;
+}
+
+static void wake_timer(struct sql_queue *queue)
+{
+    if (queue->timer_sleeps && needs_timer(queue)) {
+        queue->timer_sleeps = false;
+        (void)pthread_cond_signal(&queue->timer_woken);
     }
 }
 
@@ -100,10 +123,7 @@ static void advance_queue(void *context)
     if (first != NULL && queue->writer == NULL) {
         (void)pthread_cond_signal(&first->woken);
     }
-    if (queue->timer_sleeps && owes_write_token(queue)) {
-        queue->timer_sleeps = false;
-        (void)pthread_cond_signal(&queue->timer_woken);
-    }
+    wake_timer(queue);
 }
 
 /* Short transactions answer with their COMMIT, so KEEP waits for a tick. */
@@ -113,7 +133,7 @@ static void *run_timer(void *argument)
     (void)pthread_mutex_lock(lock_of(queue));
     while (!queue->cluster->closed) {
         const uint64_t answer_by_ns = ledger_of(queue)->answer_by_ns;
-        queue->timer_sleeps = !owes_write_token(queue);
+        queue->timer_sleeps = !needs_timer(queue);
         if (queue->timer_sleeps) {
             (void)pthread_cond_wait(&queue->timer_woken, lock_of(queue));
             continue;
@@ -123,6 +143,10 @@ static void *run_timer(void *argument)
         if (owes_write_token(queue) && answer_by_ns != 0 && ledger_of(queue)->answer_by_ns == answer_by_ns &&
             queue->writer != NULL) {
             answer_others(queue, SQL_COMMAND_KEEP);
+        }
+        if (queue->remind_ns != 0 && sql_now_ns() >= queue->remind_ns) {
+            queue->remind_ns = sql_now_ns() + REMIND_NS;
+            (void)start_command(queue, SQL_COMMAND_KEEP, &(struct dgraft_replica_call){.done = ignore_end});
         }
     }
     (void)pthread_mutex_unlock(lock_of(queue));
@@ -244,6 +268,12 @@ void sql_queue_stamp(struct sql_queue *queue, struct sql_command *command)
     } else {
         command->flags = queue->writer_slept ? SQL_WANTS_AGAIN : 0;
     }
+    if (command->kind != SQL_COMMAND_PART) {
+        queue->remind_ns = 0;
+    } else if (queue->remind_ns == 0) {
+        queue->remind_ns = sql_now_ns() + REMIND_NS;
+        wake_timer(queue);
+    }
     (void)pthread_mutex_unlock(lock_of(queue));
 }
 
@@ -254,6 +284,7 @@ void sql_queue_leave(struct sql_queue *queue, struct sql_waiter *waiter)
     waiter->insists = false;
     if (queue->writer == waiter) {
         queue->writer = NULL;
+        queue->remind_ns = 0;
     }
     advance_queue(queue);
     (void)pthread_mutex_unlock(lock_of(queue));

@@ -6,6 +6,7 @@
 #define SQL_QUEUE_H
 
 #include "sql_cluster.h"
+#include "sql_pace.h"
 
 struct sql_waiter {
     struct sql_waiter *next;
@@ -21,14 +22,16 @@ struct sql_queue {
     struct sql_cluster *cluster;
     struct sql_waiter *waiters;
     struct sql_waiter *writer;
-    bool writer_slept; /* the database is busy, so this member will probably write again, and can save that TAKE */
-    unsigned streak;   /* transactions under this write token while another member waited */
-    uint64_t asked_ns; /* of the last TAKE */
-    bool taking;       /* these commands are under way */
+    bool writer_slept;  /* the database is busy, so this member will probably write again, and can save that TAKE */
+    unsigned streak;    /* transactions under this write token while another member waited */
+    uint64_t asked_ns;  /* of the last TAKE */
+    uint64_t remind_ns; /* when the next KEEP is sent unasked; 0: the writer sends no parts */
+    bool taking;        /* these commands are under way */
     bool giving;
     bool keeping;
     bool timer_sleeps;
     pthread_cond_t timer_woken;
+    struct sql_pace pace; /* belongs to the writer, and needs no lock */
 };
 
 /* Starts the queue's thread. The replica must be open, and the queue is never freed. */
@@ -41,7 +44,8 @@ int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64
 /* Sleeps for the busy handler, but only until another try is worthwhile. */
 void sql_queue_sleep(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t duration_ns);
 
-/* Sets the member, epoch and flags of the writer's next command. */
+/* Sets the member, epoch and flags of the writer's next command. From its first PART to its COMMIT, the writer says KEEP unasked,
+ * because a TAKE reaches it only after the parts that precede it in the log. */
 void sql_queue_stamp(struct sql_queue *queue, struct sql_command *command);
 
 /* Ends the waiter's writing or waiting. */

@@ -1,6 +1,8 @@
 /* Turns what SQLite writes into commands (sql_transaction.h). */
 #include "sql_transaction.h"
 
+#include "sql_process.h"
+
 #include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -130,12 +132,17 @@ static int finish_file(struct sql_transaction *transaction, uint64_t *file_bytes
                              : sql_transaction_write(transaction, *file_bytes, zeros, -*file_bytes % sizeof zeros, why);
 }
 
+/* A COMMIT with parts is not timed, because it has to write them all. */
 static int submit_changes(struct sql_transaction *transaction, struct sql_command *command, uint8_t *bytes,
                           struct sql_why *why)
 {
     sql_queue_stamp(transaction->queue, command);
+    const uint64_t begin_ns = sql_now_ns();
     const int code =
         sql_cluster_submit(transaction->queue->cluster, command, bytes, &transaction->view, transaction->caller, why);
+    if (code == SQLITE_OK && (command->kind == SQL_COMMAND_PART || command->staged_bytes == 0)) {
+        sql_pace_note(&transaction->queue->pace, command->change_bytes, begin_ns, sql_now_ns());
+    }
     command->staged_bytes += command->change_bytes;
     command->change_bytes = 0;
     return code;
@@ -157,11 +164,13 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
     }
     command.transaction |= 1;
     const uint32_t count = sql_block_count(command.file_bytes);
+    size_t part_bytes = sql_pace_part_bytes(&transaction->queue->pace, sql_now_ns());
     for (uint32_t block = 0; code == SQLITE_OK && sql_map_find(&transaction->slots, &block) && block < count; block++) {
         uint8_t before[SQL_BLOCK_BYTES];
         uint8_t after[SQL_BLOCK_BYTES];
-        if (command.change_bytes + SQL_CHANGE_BYTES_MAX > room) {
+        if (command.change_bytes + SQL_CHANGE_BYTES_MAX > part_bytes) {
             code = submit_changes(transaction, &command, bytes, why);
+            part_bytes = sql_pace_part_bytes(&transaction->queue->pace, sql_now_ns());
         }
         if (code == SQLITE_OK && (code = read_base(transaction, block, before, why)) == SQLITE_OK &&
             (code = read_block(transaction, block, after, why)) == SQLITE_OK) {
