@@ -12,6 +12,7 @@
 #include <semaphore.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static uint64_t ns_of(const struct timespec *time)
@@ -166,6 +167,7 @@ FAKE(int, sem_timedwait, sem_t *semaphore, const struct timespec *end)
 
 STUB(world.process != NULL ? (pid_t)world.process->id : -1, pid_t, getpid, void)
 STUB(0, uid_t, geteuid, void)
+STUB(0, int, utimensat, int folder, const char *path, const struct timespec times[2], int flags)
 STUB(0, int, poll, struct pollfd *files, nfds_t count, int timeout_ms)
 STUB((sqlsim_fail("a member has lost its log"), NULL), struct dgraft_replica *, dgraft_rejoin_replica,
      const struct dgraft_replica_options *options, char *why, size_t why_bytes)

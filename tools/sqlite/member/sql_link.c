@@ -2,6 +2,7 @@
 #include "sql_link.h"
 
 #include "sql_process.h"
+#include "sql_startup.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -63,7 +64,8 @@ static int try_member(struct sql_link *link, const struct sql_start *start, int 
     return code == SQLITE_OK ? code : SQL_FAIL(&link->why, code, "%s", as_guest.text);
 }
 
-/* Waits for a member until `end_ns`, or for one that is starting until `start_end_ns`. */
+/* Waits for a member until `end_ns`, or for one that is starting until `start_end_ns`. A restart that goes on moves
+ * both. */
 static int find_member(struct sql_link *link, const struct sql_start *start, uint64_t end_ns, uint64_t start_end_ns)
 {
     const int card = open_card(link);
@@ -71,9 +73,15 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
         return SQL_FAIL(&link->why, SQLITE_CANTOPEN, "cannot open it: %s", strerror(errno));
     }
     int code;
+    uint64_t progress = 0;
+    uint64_t renewed_ns = 0;
     for (uint64_t waited_ns = sql_now_ns(); (code = try_member(link, start, card)) != SQLITE_OK;) {
         const bool waits = code == SQLITE_BUSY || code == SQL_MEMBER_GONE;
-        if (sql_now_ns() >= (!waits ? waited_ns + EARLY_NS : code == SQLITE_BUSY ? start_end_ns : end_ns)) {
+        const uint64_t before = progress;
+        progress = sql_startup_progress(link->directory);
+        renewed_ns = before != 0 && progress != before ? sql_now_ns() + link->access.wait_ms * NS_PER_MS : renewed_ns;
+        const uint64_t limit_ns = code == SQLITE_BUSY ? start_end_ns : end_ns;
+        if (sql_now_ns() >= (!waits ? waited_ns + EARLY_NS : limit_ns > renewed_ns ? limit_ns : renewed_ns)) {
             break;
         }
         waited_ns = waits ? sql_now_ns() : waited_ns;

@@ -5,6 +5,7 @@
 #include "file_names.h"
 #include "replica_rejoin.h"
 #include "sql_process.h"
+#include "sql_startup.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -304,7 +305,10 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
     (void)snprintf(member->path, sizeof member->path, "%s", start->path);
     (void)sql_member_directory(start->path, member->directory);
     close_unwanted();
-    if (!open_with_card(member, start, why)) {
+    struct sql_startup *startup = has_log(member->directory) ? sql_startup_begin(member->directory) : NULL;
+    const bool opened = open_with_card(member, start, why);
+    sql_startup_end(startup);
+    if (!opened) {
         free(member);
         return SQLITE_CANTOPEN;
     }
