@@ -10,7 +10,7 @@
  *
  *     FROM TO SETTING=VALUE...   changes the way from one node to another; FROM and TO are a node's number, * for every
  *                                node, or 0 for the clients. Settings keep their value until they are given another:
- *           lose=PERCENT repeat=PERCENT reorder=PERCENT delay=MS jitter=MS cut=0|1
+ *           lose=PERCENT repeat=PERCENT reorder=PERCENT delay=MS jitter=MS cut=0|1 rate=KBIT_PER_SECOND
  *     counts [FROM TO]           taken=N bytes=N lost=N cut=N repeated=N reordered=N delayed=N overflowed=N
  *
  * What is cut comes back with cut=0, and the other settings hold again. It ends when its input does, so that it
@@ -46,19 +46,19 @@ static bool range_read(const char *text, int *first, int *last)
 /* Changes one setting. Returns false when it is none, or the value is out of its bounds. */
 static bool rule_set(struct relay_rule *rule, const char *setting)
 {
-    static const char *const names[] = {"lose=", "repeat=", "reorder=", "delay=", "jitter=", "cut="};
+    static const char *const names[] = {"lose=", "repeat=", "reorder=", "delay=", "jitter=", "cut=", "rate="};
     double *const percents[] = {&rule->lose_percent, &rule->repeat_percent, &rule->reorder_percent};
     unsigned which = 0;
-    while (which < 6 && strncmp(setting, names[which], strlen(names[which])) != 0) {
+    while (which < 7 && strncmp(setting, names[which], strlen(names[which])) != 0) {
         which++;
     }
-    if (which == 6) {
+    if (which == 7) {
         return false;
     }
     char *end;
     const char *text = setting + strlen(names[which]);
     const double value = strtod(text, &end);
-    const double most = which < 3 ? 100 : which < 5 ? 60000 : 1;
+    const double most = which < 3 ? 100 : which < 5 ? 60000 : which == 5 ? 1 : 1e9;
     if (end == text || *end != 0 || !(value >= 0 && value <= most)) {
         return false;
     }
@@ -66,8 +66,10 @@ static bool rule_set(struct relay_rule *rule, const char *setting)
         *percents[which] = value;
     } else if (which < 5) {
         *(which == 3 ? &rule->delay_ns : &rule->jitter_ns) = (uint64_t)(value * 1e6);
-    } else {
+    } else if (which == 5) {
         rule->cut = value != 0;
+    } else {
+        rule->kbit_per_second = value;
     }
     return true;
 }

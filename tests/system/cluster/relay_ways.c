@@ -10,7 +10,8 @@
 struct way {
     struct relay_rule rule;
     struct relay_counts counts;
-    uint64_t random; /* of its own, so that the fates of one way do not depend on what others carry */
+    uint64_t busy_until_ns; /* with the datagrams that queue for its link */
+    uint64_t random;        /* of its own, so that the fates of one way do not depend on what others carry */
 };
 
 /* A datagram on its way; the one that is due first is first in the heap. */
@@ -153,6 +154,17 @@ static void fly(struct relay_ways *ways, struct way *way, uint64_t due_ns, int f
     way->counts.overflowed++;
 }
 
+/* Returns how long a datagram takes to pass the way's link. */
+static uint64_t queue_for_link(struct way *way, uint64_t now_ns, size_t size)
+{
+    if (way->rule.kbit_per_second <= 0) {
+        return 0;
+    }
+    const uint64_t begin_ns = way->busy_until_ns > now_ns ? way->busy_until_ns : now_ns;
+    way->busy_until_ns = begin_ns + (uint64_t)((double)size * 8e6 / way->rule.kbit_per_second);
+    return way->busy_until_ns - now_ns;
+}
+
 void relay_ways_carry(struct relay_ways *ways, uint64_t now_ns, int from, int to, const uint8_t *bytes, size_t size)
 {
     struct way *way = way_of(ways, from, to);
@@ -173,7 +185,7 @@ void relay_ways_carry(struct relay_ways *ways, uint64_t now_ns, int from, int to
     way->counts.reordered += reordered;
     way->counts.repeated += repeated;
     way->counts.delayed += delay_ns > 0;
-    const uint64_t wait_ns = delay_ns + (reordered ? held_ns : 0);
+    const uint64_t wait_ns = queue_for_link(way, now_ns, size) + delay_ns + (reordered ? held_ns : 0);
     if (wait_ns == 0) {
         ways->deliver(ways->context, from, to, bytes, size);
     } else {

@@ -16,7 +16,8 @@ struct relay_rule {
     double repeat_percent;
     double reorder_percent; /* held back for up to 5 ms, so that others overtake */
     uint64_t delay_ns;
-    uint64_t jitter_ns; /* and up to so much more */
+    uint64_t jitter_ns;     /* and up to so much more */
+    double kbit_per_second; /* datagrams queue for a link of this rate; 0: no limit */
     bool cut;
 };
 

@@ -25,13 +25,13 @@ set_tests_properties(sqlite/write_token sqlite/signals sqlite/card_sync sqlite/s
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
-    foreach(preloaded stopped_log_time fast_watcher)
+    foreach(preloaded stopped_log_time fast_watcher held_start)
         add_library(${preloaded} MODULE ${preloaded}.c)
         dgraft_compile_options(${preloaded})
         target_compile_definitions(${preloaded} PRIVATE _GNU_SOURCE)
     endforeach()
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
-    foreach(name bank members outcomes disks tool scripts processes pager codes lost stale cards readme)
+    foreach(name bank members outcomes waits disks tool scripts processes pager codes lost stale cards readme)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
                  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
         set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}
