@@ -399,7 +399,7 @@ struct dgraft_replica_call {
 
     /* For the _with functions: `timeout_ms` counts from this member's last progress, so the call waits for as long as
      * the member catches up. It makes progress while commands or a saved state are transferred, committed or applied,
-     * and for up to a minute in one `commit` or load. It makes none while it cannot store its state.
+     * and for up to a minute in one step of that, such as a sync. It makes none while it cannot store its state.
      *
      * The function is called on the caller's thread, about ten times a second, and must not call the replica. It may set
      * *progress to a number that changes while a long `apply` or load advances. If it returns false, the time is up.

@@ -47,12 +47,21 @@ static bool has_advanced(const struct call_progress *before, const struct call_p
     return now->done != before->done || (now->transferred != before->transferred && transfers_help(status));
 }
 
-/* Returns whether the program stores a batch, or a snapshot that has arrived is checked and loaded. */
-static bool works_unseen(struct dgraft_replica *replica, const struct dgraft_driver_status *status)
+static bool program_changes_state(struct dgraft_replica *replica)
 {
     const char *function = atomic_load(&replica->function);
-    return (function != NULL && strcmp(function, "commit") == 0) ||
-           (status->health == DGRAFT_HEALTH_CATCHING_UP && status->core.snapshot.position.index > status->core.applied);
+    return function != NULL &&
+           (strcmp(function, "apply") == 0 || strcmp(function, "commit") == 0 || strncmp(function, "load", 4) == 0);
+}
+
+/* Returns whether a member that is behind writes to its disk, or checks and loads a snapshot that has arrived. */
+static bool stores_backlog(const struct dgraft_driver_status *status)
+{
+    const struct dgraft_core_status *core = &status->core;
+    const bool has_arrived =
+        core->receiving.position.index > core->applied && core->received_bytes >= core->receiving.size;
+    return status->health == DGRAFT_HEALTH_CATCHING_UP && !status->lacks_room &&
+           (status->disk_wait_ns > 0 || has_arrived || core->snapshot.position.index > core->applied);
 }
 
 /* Such a member does the same work again and again. */
@@ -81,7 +90,8 @@ dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_
     } else if (!fails_to_store(replica, patience, &status)) {
         const bool advanced = has_advanced(&patience->progress, &progress, &status);
         patience->advanced_at_ns = advanced ? now_ns : patience->advanced_at_ns;
-        if (advanced || (works_unseen(replica, &status) && now_ns - patience->advanced_at_ns < UNSEEN_WORK_NS)) {
+        const bool works = program_changes_state(replica) || stores_backlog(&status);
+        if (advanced || (works && now_ns - patience->advanced_at_ns < UNSEEN_WORK_NS)) {
             patience->until_ns = now_ns + patience->timeout_ns;
         }
     }

@@ -91,6 +91,11 @@ Test(replica_patience, a_sync_or_a_load_gets_a_minute)
     replica.function = "commit";
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_STUCK, &program_progress, 0), 61);
     replica.function = NULL;
+    status.core.receiving = (struct dgraft_snapshot){.position.index = 1, .size = 100};
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &program_progress, 0), 1);
+    status.core.received_bytes = 100;
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &program_progress, 0), 61);
+    status.core.receiving.position.index = 0;
     status.core.snapshot.position.index = 1;
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &program_progress, 0), 61);
 }
