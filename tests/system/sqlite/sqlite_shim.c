@@ -18,9 +18,11 @@ struct shim_file {
 
 static sqlite3_vfs *dgraft_vfs;
 static sqlite3_vfs system_vfs;                   /* as it was */
-static const sqlite3_io_methods *system_methods; /* of its journals */
+static const sqlite3_io_methods *system_methods; /* of its journals and temporary files */
 static unsigned system_journals;
 static bool refuses_journal_headers;
+static bool fills_at_commit; /* the disk is full once a replicated file has committed */
+static bool is_full;
 
 static sqlite3_file *below(sqlite3_file *file)
 {
@@ -42,9 +44,14 @@ PASS(xFileSize, (sqlite3_file * file, sqlite3_int64 *size), below(file), size)
 PASS(xLock, (sqlite3_file * file, int level), below(file), level)
 PASS(xUnlock, (sqlite3_file * file, int level), below(file), level)
 PASS(xCheckReservedLock, (sqlite3_file * file, int *reserved), below(file), reserved)
-PASS(xFileControl, (sqlite3_file * file, int operation, void *argument), below(file), operation, argument)
 PASS(xSectorSize, (sqlite3_file * file), below(file))
 PASS(xDeviceCharacteristics, (sqlite3_file * file), below(file))
+
+static int control_shim(sqlite3_file *file, int operation, void *argument)
+{
+    is_full = is_full || (fills_at_commit && operation == SQLITE_FCNTL_COMMIT_PHASETWO);
+    return below(file)->pMethods->xFileControl(below(file), operation, argument);
+}
 
 static int open_shim(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
@@ -58,7 +65,7 @@ static int open_shim(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
                                                .xLock = pass_xLock,
                                                .xUnlock = pass_xUnlock,
                                                .xCheckReservedLock = pass_xCheckReservedLock,
-                                               .xFileControl = pass_xFileControl,
+                                               .xFileControl = control_shim,
                                                .xSectorSize = pass_xSectorSize,
                                                .xDeviceCharacteristics = pass_xDeviceCharacteristics};
     (void)vfs;
@@ -69,9 +76,9 @@ static int open_shim(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
 }
 
 /* A file system that copies on write needs room to overwrite. */
-static int write_journal(sqlite3_file *file, const void *bytes, int size, sqlite3_int64 at)
+static int write_system(sqlite3_file *file, const void *bytes, int size, sqlite3_int64 at)
 {
-    const bool refuses = refuses_journal_headers && size == JOURNAL_HEADER_BYTES && at == 0;
+    const bool refuses = is_full || (refuses_journal_headers && size == JOURNAL_HEADER_BYTES && at == 0);
     return refuses ? SQLITE_FULL : system_methods->xWrite(file, bytes, size, at);
 }
 
@@ -80,12 +87,12 @@ static int open_system(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, i
     CHECK((flags & SQLITE_OPEN_MAIN_DB) == 0 || (flags & SQLITE_OPEN_URI) != 0 || sqlite3_uri_key(name, 0) == NULL,
           "a build with SQLITE_DEBUG aborts if %s has parameters without SQLITE_OPEN_URI", name);
     const int code = system_vfs.xOpen(vfs, name, file, flags, out_flags);
-    if (code == SQLITE_OK && (flags & SQLITE_OPEN_MAIN_JOURNAL) != 0) {
+    if (code == SQLITE_OK && (flags & SQLITE_OPEN_MAIN_DB) == 0) {
         static sqlite3_io_methods methods;
-        system_journals++;
+        system_journals += (flags & SQLITE_OPEN_MAIN_JOURNAL) != 0;
         system_methods = file->pMethods;
         methods = *system_methods;
-        methods.xWrite = write_journal;
+        methods.xWrite = write_system;
         file->pMethods = &methods;
     }
     return code;
@@ -145,6 +152,21 @@ static void check_late_failure_of_plain_file(void)
     (void)sqlite3_close(db);
 }
 
+/* VACUUM flushes its temporary file after it has committed, if that is larger than the cache. */
+static void check_late_failure_of_vacuum(void)
+{
+    sqlite3 *db = open_database();
+    run_sql(db,
+            "DELETE FROM t; INSERT INTO t VALUES (zeroblob(1e6)); PRAGMA temp_store = FILE; PRAGMA cache_size = 200");
+    fills_at_commit = true;
+    const int code = sqlite3_exec(db, "VACUUM", NULL, NULL, NULL);
+    CHECK(is_full && code != SQLITE_FULL, "VACUUM returns %d", code);
+    run_sql(db, "SELECT 1 FROM t");
+    CHECK(sqlite3_exec(db, "CREATE TEMP TABLE large AS SELECT zeroblob(1e7)", NULL, NULL, NULL) == SQLITE_FULL,
+          "a later statement: %s", sqlite3_errmsg(db));
+    (void)sqlite3_close(db);
+}
+
 /* The member runs until its process ends. */
 int main(void)
 {
@@ -156,6 +178,7 @@ int main(void)
         stack_systems();
         check_journal_of_replicated_file();
         check_late_failure_of_plain_file();
+        check_late_failure_of_vacuum();
         return 0;
     }
     (void)wait(&status);

@@ -9,6 +9,7 @@
 #include "sql_file.h"
 
 #include "sql_journal.h"
+#include "sql_plain.h"
 #include "sql_process.h"
 #include "sql_watch.h"
 
@@ -43,6 +44,7 @@ struct sql_file {
     enum file_phase phase;
     uint64_t size;
     bool was_empty; /* when SQLite last unlocked it */
+    bool vacuums;   /* in this transaction */
     bool has_header;
     uint8_t header[SQL_HEADER_BYTES];
     struct sql_why last_error;
@@ -171,6 +173,7 @@ static int lock_file(sqlite3_file *base, int level)
     struct sql_file *file = file_of(base);
     int code = file->phase == PHASE_UNKNOWN ? SQL_UNKNOWN : SQLITE_OK;
     this_thread.refused = 0;
+    sql_plain_end_vacuum_flush();
     if (file->phase == PHASE_IDLE && (code = fetch_header(file, SQL_CALL_BEGIN_READ)) == SQLITE_OK) {
         file->phase = PHASE_READING;
         sql_watch_begin(&file->watch, file->header);
@@ -190,6 +193,7 @@ static int lock_file(sqlite3_file *base, int level)
 static int unlock_file(sqlite3_file *base, int level)
 {
     struct sql_file *file = file_of(base);
+    file->vacuums = false;
     if (file->phase == PHASE_RESERVED || file->phase == PHASE_WRITTEN || file->phase == PHASE_SYNCED) {
         (void)call_quietly(file, (struct sql_call){.kind = SQL_CALL_END_WRITE}, NULL);
         file->phase = PHASE_READING;
@@ -235,6 +239,9 @@ static int commit_second_phase(struct sql_file *file)
     if (code == SQLITE_OK) {
         this_thread.half_committed = true;
         sql_watch_advance(&file->watch);
+        if (file->vacuums) {
+            sql_plain_begin_vacuum_flush();
+        }
         return code;
     }
     if (this_thread.half_committed) {
@@ -276,6 +283,9 @@ static int control_file(sqlite3_file *base, int operation, void *argument)
         return commit_first_phase(file, argument);
     case SQLITE_FCNTL_COMMIT_PHASETWO:
         return commit_second_phase(file);
+    case SQLITE_FCNTL_OVERWRITE:
+        file->vacuums = true;
+        return SQLITE_OK;
     case SQLITE_FCNTL_PRAGMA:
         return answer_pragma(file, argument);
     case SQLITE_FCNTL_VFSNAME:

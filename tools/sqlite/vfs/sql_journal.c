@@ -1,16 +1,9 @@
 #include "sql_journal.h"
 
 #include "sql_directory.h"
-#include "sql_process.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-#define HEADER_BYTES 28
-
-/* The methods that the system's VFS gives to journals, and a copy with another xWrite. They are set once. */
-static const sqlite3_io_methods *plain_methods;
-static sqlite3_io_methods guarded_methods;
 
 static struct sql_spool *spool_of(sqlite3_file *base)
 {
@@ -117,24 +110,4 @@ int sql_journal_open(struct sql_journal *journal, const char *name)
     memcpy(mempcpy(directory, name, length), SQL_DIRECTORY_SUFFIX, sizeof SQL_DIRECTORY_SUFFIX);
     *journal = (struct sql_journal){{&methods}, directory, {.directory = directory}};
     return SQLITE_OK;
-}
-
-static int write_plain(sqlite3_file *base, const void *bytes, int amount, sqlite3_int64 at)
-{
-    const int code = plain_methods->xWrite(base, bytes, amount, at);
-    return code == SQLITE_FULL && at == 0 && amount == HEADER_BYTES ? SQLITE_IOERR_WRITE : code;
-}
-
-void sql_journal_guard_plain(sqlite3_file *journal)
-{
-    sql_process_lock();
-    if (plain_methods == NULL) {
-        plain_methods = journal->pMethods;
-        guarded_methods = *plain_methods;
-        guarded_methods.xWrite = write_plain;
-    }
-    sql_process_unlock();
-    if (journal->pMethods == plain_methods) {
-        journal->pMethods = &guarded_methods;
-    }
 }

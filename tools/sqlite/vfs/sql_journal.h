@@ -16,10 +16,6 @@ struct sql_journal {
 /* `name` is that of the card, followed by the suffix. */
 int sql_journal_open(struct sql_journal *journal, const char *name);
 
-/* Takes the open journal of a plain file. With journal_mode=PERSIST, SQLite clears its header in the second phase, when
- * a replicated file may have committed. That write then does not fail with SQLITE_FULL, which means "not stored". */
-void sql_journal_guard_plain(sqlite3_file *journal);
-
 /* Methods that it shares with the database file. */
 int sql_io_ignore(sqlite3_file *base, int flags);
 int sql_io_not_reserved(sqlite3_file *base, int *reserved);

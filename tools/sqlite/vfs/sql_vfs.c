@@ -3,6 +3,7 @@
 
 #include "cli_nearest.h"
 #include "sql_journal.h"
+#include "sql_plain.h"
 #include "sql_process.h"
 
 #include <stdlib.h>
@@ -201,8 +202,8 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
     }
     if (name == NULL || (flags & (SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_WAL)) == 0 || !is_hidden(name)) {
         const int code = system_vfs->xOpen(system_vfs, name, file, flags, out_flags);
-        if (code == SQLITE_OK && (flags & SQLITE_OPEN_MAIN_JOURNAL) != 0) {
-            sql_journal_guard_plain(file);
+        if (code == SQLITE_OK && (flags & (SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_TEMP_DB)) != 0) {
+            sql_plain_guard(file);
         }
         return code;
     }
