@@ -36,7 +36,8 @@ node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early
     snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_publish.c snapshotter_rebuild.c
     snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_send.c snapshotter_stream.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)
-node_folder(driver/health assessor_judge.c assessor_stalls.c assessor_standing.c assessor_stop.c assessor_watch.c)
+node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_standing.c assessor_stop.c
+    assessor_watch.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_fitness.c driver_flight.c driver_forward.c
     driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c driver_reorder.c driver_start.c
     driver_status.c driver_step.c driver_turn.c options_check.c)

@@ -178,7 +178,8 @@ static int64_t posix_free_bytes(struct dgraft_fs *fs, int file)
     if (fstatvfs(file, &facts) < 0) {
         return -errno;
     }
-    return __builtin_mul_overflow(facts.f_bavail, facts.f_frsize, &bytes) ? INT64_MAX : bytes;
+    /* A file system without a limit has no blocks. */
+    return facts.f_blocks == 0 || __builtin_mul_overflow(facts.f_bavail, facts.f_frsize, &bytes) ? INT64_MAX : bytes;
 }
 
 static int posix_describe(struct dgraft_fs *fs, const char *path, struct dgraft_fs_stat *facts)

@@ -32,6 +32,7 @@ void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
     if (dgraft_assessor_disk_event(&driver->assessor, &event)) {
         dgraft_driver_step(driver, &event);
     }
+    dgraft_assessor_watch_room(&driver->assessor);
     dgraft_applier_watch_loss(&driver->applier);
     if (dgraft_assessor_reluctance_event(&driver->assessor, &event)) {
         dgraft_driver_step(driver, &event);

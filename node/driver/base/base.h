@@ -111,6 +111,11 @@ void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char
 /* Writes "node 1", or "nodes 1, 2 and 3". Returns `text`. */
 enum { NODES_TEXT_BYTES = 80 };
 const char *dgraft_nodes_text(dgraft_node_set nodes, char text[NODES_TEXT_BYTES]);
+/* Returns the size of the log's segments. */
+static inline uint64_t dgraft_base_segment_bytes(const struct base *base)
+{
+    return base->options.storage.segment_bytes != 0 ? base->options.storage.segment_bytes : UINT64_C(8) << 20;
+}
 /* Returns the current time, to measure how long something takes; 0: there is no clock. */
 dgraft_time_ns dgraft_base_clock_ns(const struct base *base);
 /* Returns the size of the memory chunks that hold records: smaller for a node with a small cache. */

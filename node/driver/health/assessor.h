@@ -67,6 +67,13 @@ struct assessor_watch {
     enum health_cause logged;
 };
 
+struct assessor_room {
+    enum dgraft_consent_kind kind; /* at the last look; 0: there was none */
+    dgraft_index commit;
+    dgraft_time_ns looked_at_ns;
+    dgraft_time_ns told_at_ns;
+};
+
 struct assessor {
     struct base *base;
     const struct jobs *jobs;
@@ -80,8 +87,15 @@ struct assessor {
     struct assessor_stalls stalls;
     struct assessor_watch watch;
     struct assessor_stop stop;
+    struct assessor_room room;
     dgraft_index joined_by; /* see dgraft_driver_note_joined; 0: unknown */
 };
+
+/* assessor_room.c */
+
+void dgraft_assessor_watch_room(struct assessor *assessor);
+/* `status` has its members, and those that are silent. */
+bool dgraft_assessor_majority_lacks_room(const struct assessor *assessor, const struct dgraft_driver_status *status);
 
 /* assessor_watch.c */
 

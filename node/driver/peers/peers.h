@@ -127,6 +127,7 @@ struct peer_record {
     struct peer_consent pause_request;
     struct peer_consent pause_answer;
     struct peer_consent suspect;
+    struct peer_consent room;
     struct peer_wish wish;
     struct configured_address configured;
     uint64_t lag_bytes; /* as last reported */
@@ -311,7 +312,7 @@ dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers);
 void dgraft_peers_send_consent(struct peers *peers, dgraft_node_id id, struct dgraft_consent consent);
 /* Keeps a CONSENT, and returns true, if its sender is a member. */
 bool dgraft_peers_take_consent(struct peers *peers, const struct dgraft_frame *frame);
-/* Returns the kind of one of a member's three if its present process has sent that lately; otherwise 0. */
+/* Returns the kind of one of a member's four if its present process has sent that lately; otherwise 0. */
 uint32_t dgraft_peers_consent_kind(const struct peers *peers, dgraft_node_id id, const struct peer_consent *said);
 
 /* peers_silence.c */

@@ -20,8 +20,6 @@
 #define SHRUNK_TIMES     4u
 #define SHRUNK_BYTES_MIN (UINT64_C(1) << 20)
 
-#define USUAL_SEGMENT_BYTES (UINT64_C(8) << 20)
-
 static uint64_t state_bytes(const struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
@@ -103,8 +101,7 @@ static bool log_nears_disk_end(struct snapshotter *snapshotter, uint64_t expecte
 {
     const struct base *base = snapshotter->base;
     struct dgraft_storage *storage = snapshotter->log->storage;
-    const uint64_t segment =
-        base->options.storage.segment_bytes != 0 ? base->options.storage.segment_bytes : USUAL_SEGMENT_BYTES;
+    const uint64_t segment = dgraft_base_segment_bytes(base);
     const uint64_t bytes = dgraft_storage_bytes_after(storage, snapshotter->making.tried) -
                            dgraft_storage_bytes_after(storage, snapshotter->applier->applied);
     if (bytes < segment / 2 || base->health.reported_full) {

@@ -619,6 +619,7 @@ struct dgraft_driver_status {
     struct dgraft_history history; /* all zero until there is a snapshot */
     struct dgraft_leaders leaders; /* from the options */
     bool stands_in;                /* the leader is not in that list, and hands over when it can */
+    bool majority_lacks_room;      /* as in replica.h */
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -356,6 +356,9 @@ struct dgraft_replica_status {
     char difference[DGRAFT_REPLICA_WHY_BYTES]; /* if either is set: which members and entries, and what to do */
     uint64_t time_ahead_ns; /* how far the log's time is ahead of this member's clock, because a leader's clock was */
     bool stands_in;         /* the leader is not in `leaders`, and hands over when it can */
+    /* Members with `commit` report when their disks run short, and too few voters are left. The logs still take some MiB
+     * of commands, so send only those that must get through. */
+    bool majority_lacks_room;
 };
 
 /* Reports this member's status, without waiting for others. It reflects every call that has ended on this member. If

@@ -22,6 +22,7 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
         (void)snprintf(status->why, sizeof status->why, "%s", node.unhealthy_why);
     }
     status->stands_in = node.stands_in;
+    status->majority_lacks_room = node.majority_lacks_room;
     status->version = node.version;
     status->states_differ = node.comparison.states.members != 0 || node.wrong_from != 0;
     status->results_differ = node.comparison.results.members != 0;

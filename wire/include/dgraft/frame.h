@@ -103,7 +103,10 @@ enum dgraft_consent_kind {
     DGRAFT_CONSENT_PAUSE_REFUSED = 3,
     DGRAFT_CONSENT_SUSPECT_WITHHELD = 4, /* the snapshot that the receiver needs may hold a wrong state */
     DGRAFT_CONSENT_SUSPECT_OFFERED = 5,  /* the same, and no voter has a better one; it also follows each chunk */
-    DGRAFT_CONSENT_SUSPECT_ACCEPTED = 6
+    DGRAFT_CONSENT_SUSPECT_ACCEPTED = 6,
+    DGRAFT_CONSENT_ROOM_SHORT = 7, /* the sender's state has no room, or its disk has less than a segment */
+    DGRAFT_CONSENT_ROOM_ENDS = 8,  /* its log is in the last segment that it has room for */
+    DGRAFT_CONSENT_ROOM_AGAIN = 9
 };
 
 struct dgraft_consent {

@@ -194,6 +194,7 @@
     X(STORED_FULL_IN_COMMIT, "batches that found no room in `commit`")                                                 \
     X(STORED_FULL_IN_LOAD, "states that found no room in `load` or `clear`")                                           \
     X(STORED_LOG_FULL, "logs that ran full beside a stored state")                                                     \
+    X(STORED_MAJORITY_SHORT, "turns in which a member knew that the majority lacks room")                              \
     X(STORED_READ_WITHOUT_ROOM, "reads of a state without room")                                                       \
     X(STORED_PAUSED, "members without room that stopped storing")                                                      \
     X(STORED_SAVE_FAILED, "saves of a stored state that failed")                                                       \

@@ -22,6 +22,7 @@
  *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
+ *   I-ROOM     No member says that the majority lacks room, long after all have some again.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
  *   L-NEEDED   A member whose state has no room votes and stores, if the others need it. */
 #ifndef SIM_STORED_H
@@ -160,6 +161,7 @@ struct sim_stored_world {
     uint64_t errors;    /* how many states were made wrong */
     uint64_t confirmed; /* the last of those errors that a majority has turned out to share during a save */
     uint32_t losses;
+    uint64_t short_ns;                                            /* when a member was last seen without room */
     struct sim_stored_member members[SIM_STORED_MEMBERS_MAX + 1]; /* by id */
     struct sim_stored_member *last;
     struct sim_stored_member *busy; /* the one whose turn waits for its program; NULL: none */

@@ -10,6 +10,9 @@
 /* A member with room has written its marks this long after it was outvoted. A failed write is repeated after 1 s. */
 #define MARKED_NS (1500 * NS_PER_MS)
 
+/* A notice whose withdrawal is lost counts for five seconds. */
+#define NOTICE_NS (6000 * NS_PER_MS)
+
 void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number)
 {
     struct sim_stored_world *world = member->world;
@@ -152,6 +155,23 @@ static void watch_error(struct sim_stored_member *member)
     }
 }
 
+static void check_room(struct sim_stored_member *member)
+{
+    struct sim_stored_world *world = member->world;
+    const struct dgraft_driver_status *status = &member->status;
+    for (const struct sim_stored_member *other = &world->members[1]; other <= world->last; other++) {
+        const bool is_short = other->disk_bytes != UINT64_MAX || other->status.lacks_room ||
+                              other->status.waits_for_room || other->status.health == DGRAFT_HEALTH_NOT_STORED;
+        world->short_ns = is_short || world->faulty ? world->now_ns : world->short_ns;
+    }
+    if (status->majority_lacks_room) {
+        sim_stored_note(member, SIM_COUNT_STORED_MAJORITY_SHORT);
+    }
+    if (status->majority_lacks_room && world->now_ns > world->short_ns + NOTICE_NS) {
+        sim_stored_fail(member, "I-ROOM", "says that the majority lacks room");
+    }
+}
+
 static void check_status(struct sim_stored_member *member)
 {
     const struct dgraft_driver_status *status = &member->status;
@@ -161,6 +181,7 @@ static void check_status(struct sim_stored_member *member)
     if (status->poisoned && !status->waits_for_room && !member->world->may_refuse) {
         sim_stored_fail(member, "L-ROOM", "stops taking part: %s", status->poisoned_why.text);
     }
+    check_room(member);
     check_kept(member);
     check_suspect_taken(member);
     watch_error(member);

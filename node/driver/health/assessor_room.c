@@ -1,0 +1,71 @@
+/* Tells the other members when this node's disk runs short, and judges whether a majority has room.
+ *
+ * A log cannot refuse an entry and take the next. So a program that needs small commands even when all disks are full
+ * must stop sending large ones in time. Only members with a state on a disk take part, because it competes with the log. */
+#include "assessor.h"
+
+#define LOOK_BUSY_NS (10 * NS_PER_MS)
+#define LOOK_IDLE_NS NS_PER_S /* a notice is repeated as often */
+
+static enum dgraft_consent_kind find_room(const struct assessor *assessor)
+{
+    const struct dgraft_driver_options *options = &assessor->base->options;
+    const uint64_t segment = dgraft_base_segment_bytes(assessor->base);
+    if (dgraft_log_lacks_space(assessor->log)) {
+        return DGRAFT_CONSENT_ROOM_ENDS;
+    }
+    const bool is_short =
+        dgraft_applier_is_stalled(assessor->applier) ||
+        (options->fs->ops->free_bytes != NULL && dgraft_storage_free_bytes(assessor->log->storage) < segment);
+    return is_short ? DGRAFT_CONSENT_ROOM_SHORT : DGRAFT_CONSENT_ROOM_AGAIN;
+}
+
+void dgraft_assessor_watch_room(struct assessor *assessor)
+{
+    const struct base *base = assessor->base;
+    const struct dgraft_members *members = &assessor->peers->members.now;
+    struct assessor_room *room = &assessor->room;
+    const bool is_busy = base->commit != room->commit || room->kind != DGRAFT_CONSENT_ROOM_AGAIN;
+    if (base->options.machine.apply_durably == NULL ||
+        base->now_ns - room->looked_at_ns < (is_busy ? LOOK_BUSY_NS : LOOK_IDLE_NS)) {
+        return;
+    }
+    const enum dgraft_consent_kind kind = find_room(assessor);
+    const bool has_changed = kind != (room->kind != 0 ? room->kind : DGRAFT_CONSENT_ROOM_AGAIN);
+    room->looked_at_ns = base->now_ns;
+    room->commit = base->commit;
+    room->kind = kind;
+    if (!has_changed && (kind == DGRAFT_CONSENT_ROOM_AGAIN || base->now_ns - room->told_at_ns < LOOK_IDLE_NS)) {
+        return;
+    }
+    room->told_at_ns = base->now_ns;
+    dgraft_base_note_change(assessor->base);
+    for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
+        if (member->id != base->identity.node) {
+            dgraft_peers_send_consent(assessor->peers, member->id, (struct dgraft_consent){.kind = kind});
+        }
+    }
+}
+
+/* A member that is short of room still stores what a majority needs it for, until its log is in its last segment. */
+bool dgraft_assessor_majority_lacks_room(const struct assessor *assessor, const struct dgraft_driver_status *status)
+{
+    const struct peers *peers = assessor->peers;
+    unsigned voters = 0;
+    unsigned with_room = 0;
+    unsigned ending = 0;
+    unsigned storing = 0;
+    for (uint32_t i = 0; i < status->members.count; i++) {
+        const dgraft_node_id id = status->members.items[i].id;
+        const uint32_t kind = id == assessor->base->identity.node
+                                  ? assessor->room.kind
+                                  : dgraft_peers_consent_kind(peers, id, &peers->of[id].room);
+        if ((status->members.items[i].roles & DGRAFT_MEMBER_VOTER) != 0) {
+            voters++;
+            with_room += kind != DGRAFT_CONSENT_ROOM_SHORT && kind != DGRAFT_CONSENT_ROOM_ENDS;
+            ending += kind == DGRAFT_CONSENT_ROOM_ENDS;
+            storing += kind != DGRAFT_CONSENT_ROOM_ENDS && !dgraft_node_set_has(status->silent, id);
+        }
+    }
+    return voters > 0 && (with_room <= voters / 2 || (ending > 0 && storing <= voters / 2));
+}
