@@ -60,18 +60,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     free(line);
     require(sql_directory_renew(&state) == 0);
     committed = viewed[0] = viewed[1] = (struct model){.bytes = {0}};
-    sql_view_open(&views[0], state.image, 0);
-    sql_view_open(&views[1], state.image, 0);
+    sql_state_open_view(&state, &views[0]);
+    sql_state_open_view(&state, &views[1]);
     for (uint64_t time_ns = 1; input.left > 0; time_ns += 700000000) {
         const size_t low = input_byte(&input);
         const struct input bytes = input_take(&input, low + 256u * input_byte(&input));
         struct sql_command command;
+        const uint64_t old_bytes = state.ledger.file_bytes;
         sql_command_describe(bytes.at, bytes.left, text, sizeof text);
         if (!sql_command_decode(bytes.at, bytes.left, &command) || command.file_bytes > sizeof committed.bytes ||
             !sql_rules_apply(&state.ledger, &command, time_ns)) {
             continue;
         }
         require(sql_state_store(&state, &command, &(_Atomic uint64_t){0}) == 0);
+        require(sql_state_trim(&state, old_bytes) == 0);
         require(state.ledger.holder != 0 ? !sql_rules_is_waiting(&state.ledger, state.ledger.holder)
                                          : state.ledger.waiting == 0);
         if (command.changes != NULL) {
@@ -82,7 +84,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             const unsigned which = command.member % 2;
             check_and_close(&views[which], &viewed[which]);
             viewed[which] = committed = staged;
-            sql_view_open(&views[which], state.image, state.ledger.version);
+            sql_state_open_view(&state, &views[which]);
         }
     }
     sql_state_clear(&state);

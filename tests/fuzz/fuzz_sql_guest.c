@@ -76,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     require(close(ends[0]) == 0 && close(ends[1]) == 0);
     require(queue.writer == NULL && queue.waiters == NULL && host.busy_guests == 0);
     require(cluster.machine.fault == 0 && ((choice & 1) == 0 || cluster.machine.state.ledger.holder == 0));
-    sql_view_open(&view, cluster.machine.state.image, 0);
+    sql_state_open_view(&cluster.machine.state, &view);
     for (uint32_t block = 0; block < sql_block_count(view.size); block++) {
         uint8_t bytes[SQL_BLOCK_BYTES];
         require(sql_view_read(&view, block, bytes) == 0);

@@ -25,7 +25,7 @@ set_tests_properties(sqlite/write_token sqlite/signals sqlite/card_sync sqlite/s
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
-    foreach(preloaded stopped_log_time fast_watcher held_start)
+    foreach(preloaded stopped_log_time fast_watcher hindered_writes held_start)
         add_library(${preloaded} MODULE ${preloaded}.c)
         dgraft_compile_options(${preloaded})
         target_compile_definitions(${preloaded} PRIVATE _GNU_SOURCE)
@@ -37,5 +37,8 @@ if(NOT DGRAFT_SANITIZE)
         set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}
                              ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
     endforeach()
+    add_test(NAME sqlite/no_room COMMAND ${DGRAFT_SYSTEM_PYTHON} -B "${CMAKE_CURRENT_SOURCE_DIR}/test_no_room.py" -v)
+    set_tests_properties(sqlite/no_room PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
+                         ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
     set_tests_properties(sqlite/readme PROPERTIES LABELS unit) # short enough for the usual kinds
 endif()

@@ -103,7 +103,10 @@ class Case(harness.Case):
 
     def stop_log_time(self):
         """Stops the log's time for later workers, so that no delay costs a writer its write token."""
-        self.environment["LD_PRELOAD"] = str(BUILD / "tests/system/sqlite/libstopped_log_time.so")
+        self.preload("stopped_log_time")
+
+    def preload(self, name):
+        self.environment["LD_PRELOAD"] = str(BUILD / f"tests/system/sqlite/lib{name}.so")
         assert Path(self.environment["LD_PRELOAD"]).exists(), "the loader would only warn of a missing library"
 
     def alone(self, *arguments, **settings):

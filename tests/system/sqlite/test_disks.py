@@ -1,6 +1,5 @@
 """Damage, full disks, restarts and snapshots."""
 
-import resource
 import shutil
 from pathlib import Path
 
@@ -70,21 +69,48 @@ class Disks(Case):
         second.open("m2")
         self.assert_equal_files(members)
 
-    def test_a_commit_that_cannot_be_stored_here_is_not_read_as_zeros(self):
+    def test_a_commit_that_is_half_written_is_done_and_readers_keep_the_old_version(self):
+        self.preload("hindered_writes")
         member = self.alone()
-        member.sql(f"CREATE TABLE filler AS {rows(3000, 3000)}", "INSERT INTO t VALUES (1), (2)")
-        guest = self.worker().open(local=1)
-        member.open(local=1)
-        member("import resource; resource.setrlimit(resource.RLIMIT_FSIZE, (12 << 20, -1))")
-        member("cursor = db.execute('SELECT x FROM t'); blob = b'x' * 600000")
-        member.send("db.execute('INSERT INTO t VALUES (?)', (blob,)).rowcount")
-        until("the failure", lambda: "lost" in guest.status()["why"])
-        resource.prlimit(member.pid, resource.RLIMIT_FSIZE, (-1, -1))  # the commit ends when the file is rebuilt
-        member.receive()
+        member.sql(f"INSERT INTO t {rows(100, 3000)}")
+        Path("same").hardlink_to(data("m1"))
+        reader = self.worker().open(local=1)
+        before = reader.sql("SELECT x FROM t")
+        member.open(local=1, wait_ms=300)
         member("pinned = db.execute('SELECT rowid FROM t')")
+        Path("refuse").touch()
+        member.outcome("UPDATE t SET x = zeroblob(3000)")  # on a slow machine, the outcome may be unknown
+        until("the failure", lambda: "No space" in reader.status()["why"])
         member.sql("PRAGMA shrink_memory")
-        with self.fails("SQLITE_IOERR"):
-            member.sql("SELECT x FROM t WHERE rowid = 3")
+        with self.fails("SQLITE_IOERR.*"):  # its own view is gone, and must not give zeros or old rows
+            member.sql("SELECT x FROM t WHERE rowid = 90")
+        self.assertTrue(reader.open(local=1).sql("SELECT x FROM t") == before)
+        self.assertEqual(reader.open().outcome("SELECT count(*) FROM t"), "SQLITE_FULL")
+        Path("refuse").unlink()
+        until("the new version", lambda: reader.outcome("SELECT count(*) FROM t WHERE x = zeroblob(3000)") == [100])
+        self.assertTrue(data("m1").samefile("same"))
+
+    def test_local_readers_go_on_while_a_large_commit_is_written(self):
+        self.preload("hindered_writes")
+        member = self.alone()
+        member.sql(f"INSERT INTO t {rows(1000, 3000)}")
+        reader = self.worker().open(local=1)
+        before = reader.sql("SELECT x FROM t")
+        Path("hold").touch()
+        member.send("db.execute('UPDATE t SET x = zeroblob(3100)').rowcount")
+        until("the writing", Path("held").exists)
+        self.assertTrue(reader.open(local=1).sql("SELECT x FROM t") == before)
+        Path("hold").unlink()
+        self.assertEqual(member.receive(), 1000)
+        self.assertEqual(reader.sql("SELECT DISTINCT x FROM t"), [bytes(3100)])
+
+    def test_a_checkpoint_does_not_wait_for_a_save(self):
+        member = self.alone(save_after_mib=1000)
+        member.sql(*[f"INSERT INTO t {rows(10, 2**20)}"] * 8)
+        checkpoint = Path("m1.dgraft/checkpoint")  # has four bytes for each block
+        until("the checkpoint", lambda: checkpoint.exists() and checkpoint.stat().st_size > 64 * 1024)
+        member.crash()
+        self.assertEqual(self.worker().open().sql("PRAGMA integrity_check", "SELECT count(*) FROM t"), [80])
 
     def test_a_restart_keeps_the_file(self):
         self.alone(save_after_mib=1).end()

@@ -32,7 +32,7 @@ static bool has_died(const struct sql_caller *caller)
 static int check_usable(struct sql_cluster *cluster, struct sql_why *why)
 {
     (void)pthread_mutex_lock(&cluster->machine.lock);
-    const int fault = cluster->machine.fault;
+    const int fault = cluster->machine.full != 0 ? cluster->machine.full : cluster->machine.fault;
     (void)pthread_mutex_unlock(&cluster->machine.lock);
     if (cluster->closed) {
         return SQL_FAIL(why, SQL_NOT_DONE, "the member's process is ending");
@@ -53,11 +53,16 @@ static struct dgraft_replica_call patient_call(struct sql_cluster *cluster, unsi
     return (struct dgraft_replica_call){.argument = cluster, .timeout_ms = wait_ms, .keeps_waiting = report_progress};
 }
 
+/* A log that has run full lets calls wait until their time is up. */
 static int fail_to_begin(struct sql_cluster *cluster, const char *what, const struct dgraft_replica_result *result,
                          struct sql_why *why)
 {
     const int code = check_usable(cluster, why);
-    return code != SQLITE_OK ? code : SQL_FAIL(why, SQL_NOT_DONE, "%s: %s", what, result->why);
+    if (code != SQLITE_OK) {
+        return code;
+    }
+    const bool is_full = sql_machine_check_room(&cluster->machine, 0, 0) != 0;
+    return SQL_FAIL(why, is_full ? SQLITE_FULL : SQL_NOT_DONE, "%s: %s", what, result->why);
 }
 
 /* Waits for a state of this freshness. A local one has to wait only while it is rebuilt. */
@@ -155,19 +160,6 @@ int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql
     }
 }
 
-/* A state that is being rebuilt passes through old versions, which nobody may see. */
-static bool try_open_view(struct sql_machine *machine, struct sql_view *view)
-{
-    (void)pthread_mutex_lock(&machine->lock);
-    const bool readable =
-        machine->fault == 0 && !machine->unconfirmed && machine->state.ledger.version == machine->newest_version;
-    if (readable) {
-        sql_view_open(view, machine->state.image, machine->newest_version);
-    }
-    (void)pthread_mutex_unlock(&machine->lock);
-    return readable;
-}
-
 static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why)
 {
     (void)pthread_mutex_lock(&cluster->machine.lock);
@@ -184,7 +176,7 @@ int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshn
     if (freshness == SQL_FRESHNESS_NEWEST && (code = sql_cluster_settle(cluster, wait_ms, why)) == SQLITE_OK) {
         code = await_state(cluster, freshness, wait_ms, why);
     }
-    for (uint64_t end_ns = 0; code == SQLITE_OK && !try_open_view(&cluster->machine, view);) {
+    for (uint64_t end_ns = 0; code == SQLITE_OK && !sql_machine_open_view(&cluster->machine, view);) {
         if (freshness == SQL_FRESHNESS_STORED || (end_ns != 0 && sql_now_ns() >= end_ns)) {
             return SQL_FAIL(why, SQL_NOT_DONE, "this member is still rebuilding its file");
         }

@@ -15,6 +15,7 @@ struct sql_cluster {
     unsigned id;
     struct dgraft_replica *replica;
     atomic_bool closed;
+    _Atomic uint64_t has_room_until_ns; /* for so long a majority is taken to have room (sql_space.h) */
     /* The rest is under the machine's lock. A commit of an epoch below this one may still be under way: one that has no
      * result, one of a dead guest, or one of the member's last process. 0 until the member has caught up. */
     uint64_t settled_epoch;

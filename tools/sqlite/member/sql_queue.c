@@ -2,6 +2,7 @@
 #include "sql_queue.h"
 
 #include "sql_process.h"
+#include "sql_space.h"
 
 #include <utlist.h>
 
@@ -167,7 +168,10 @@ static int ask_for_write_token(struct sql_queue *queue, unsigned wait_ms, struct
 {
     queue->taking = true;
     (void)pthread_mutex_unlock(lock_of(queue));
-    const int code = sql_cluster_tell(queue->cluster, (struct sql_command){.kind = SQL_COMMAND_TAKE}, wait_ms, why);
+    int code = sql_space_check(queue->cluster, 0, 0, why);
+    code = code != SQLITE_OK
+               ? code
+               : sql_cluster_tell(queue->cluster, (struct sql_command){.kind = SQL_COMMAND_TAKE}, wait_ms, why);
     (void)pthread_mutex_lock(lock_of(queue));
     queue->taking = false;
     queue->asked_ns = code == SQLITE_OK ? sql_now_ns() : 0;

@@ -2,6 +2,7 @@
 #include "sql_transaction.h"
 
 #include "sql_process.h"
+#include "sql_space.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -136,10 +137,14 @@ static int finish_file(struct sql_transaction *transaction, uint64_t *file_bytes
 static int submit_changes(struct sql_transaction *transaction, struct sql_command *command, uint8_t *bytes,
                           struct sql_why *why)
 {
+    struct sql_cluster *cluster = transaction->queue->cluster;
+    int code = command->staged_bytes > 0 ? sql_space_check(cluster, command->change_bytes, command->file_bytes, why)
+                                         : SQLITE_OK;
     sql_queue_stamp(transaction->queue, command);
     const uint64_t begin_ns = sql_now_ns();
-    const int code =
-        sql_cluster_submit(transaction->queue->cluster, command, bytes, &transaction->view, transaction->caller, why);
+    code = code != SQLITE_OK
+               ? code
+               : sql_cluster_submit(cluster, command, bytes, &transaction->view, transaction->caller, why);
     if (code == SQLITE_OK && (command->kind == SQL_COMMAND_PART || command->staged_bytes == 0)) {
         sql_pace_note(&transaction->queue->pace, command->change_bytes, begin_ns, sql_now_ns());
     }
@@ -152,7 +157,8 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
 {
     struct sql_command command = {.kind = SQL_COMMAND_PART, .version = transaction->view.version};
     int code = finish_file(transaction, &command.file_bytes, why);
-    if (code != SQLITE_OK) {
+    if (code != SQLITE_OK || (code = sql_space_check(transaction->queue->cluster, transaction->written.size,
+                                                     command.file_bytes, why)) != SQLITE_OK) {
         return code;
     }
     const size_t room = sql_min((uint64_t)sql_block_count(transaction->written.size) * SQL_CHANGE_BYTES_MAX,

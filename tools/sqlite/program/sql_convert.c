@@ -232,6 +232,7 @@ static bool fetch_from_member(struct conversion *job)
     sql_explain(job->why, "%s%s", link.why.text,
                 code == SQL_NOT_DONE ? "; --accept-loss reads the member's log instead" : "");
     sql_link_close(&link);
+    job->machine.state.ledger.file_bytes = link.file_bytes;
     return code == SQLITE_OK && check_io(job, sql_image_resize(image, link.file_bytes), job->to);
 }
 
@@ -253,7 +254,7 @@ static bool publish_plain(struct conversion *job)
 {
     struct sql_view view;
     const mode_t mask = umask(0077);
-    sql_view_open(&view, job->machine.state.image, 0);
+    sql_state_open_view(&job->machine.state, &view);
     int error = sql_view_sync(&view);
     for (uint32_t block = 0; error == 0 && block < sql_block_count(view.size); block++) {
         uint8_t bytes[SQL_BLOCK_BYTES];

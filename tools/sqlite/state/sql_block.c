@@ -1,5 +1,6 @@
 #include "sql_block.h"
 
+#include "file_errors.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -30,6 +31,11 @@ int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
     }
     memset(bytes + done, 0, SQL_BLOCK_BYTES - done);
     return 0;
+}
+
+bool sql_is_full(int error)
+{
+    return error != 0 && file_error_status(error) == DGRAFT_STATUS_FULL;
 }
 
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size)

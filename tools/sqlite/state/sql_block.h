@@ -38,6 +38,9 @@ uint32_t sql_block_checksum(const uint8_t bytes[SQL_BLOCK_BYTES]);
 /* Bytes beyond the end of the file are zero. */
 int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES]);
 
+/* Returns whether an error only means that a file cannot grow now. */
+bool sql_is_full(int error);
+
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size);
 
 /* Replaces a descriptor below 3, which would receive the output of a program that has closed its own. -1 stays. */

@@ -164,8 +164,5 @@ int sql_checkpoint_read(struct sql_state *state, uint8_t bookmark[DGRAFT_REPLICA
     const uint64_t expected = XXH3_64bits_digest(file.hash);
     error = error != 0 ? error : read_bytes(&file, hash, sizeof hash);
     close_checkpoint(&file);
-    if (error == 0 && sql_get(&(const uint8_t *){hash}, sizeof hash) != expected) {
-        return EBADMSG;
-    }
-    return error != 0 ? error : sql_image_resize(state->image, state->ledger.file_bytes);
+    return error == 0 && sql_get(&(const uint8_t *){hash}, sizeof hash) != expected ? EBADMSG : error;
 }

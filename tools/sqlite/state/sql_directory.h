@@ -5,6 +5,7 @@
  *   closed      empty; says that `data` is not ahead of the checkpoint
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
  *   data.lost   a file whose log was lost; only the operator removes it
+ *   reserve     allocated space without contents (sql_room.h)
  *   raft/       the replica's directory
  *   socket      for guests; the member's process also holds a flock on the directory */
 #ifndef SQL_DIRECTORY_H
@@ -21,6 +22,7 @@
 #define SQL_LOST_DATA_NAME   "data.lost"
 #define SQL_CHECKPOINT_NAME  "checkpoint"
 #define SQL_CLOSED_NAME      "closed"
+#define SQL_RESERVE_NAME     "reserve"
 #define SQL_REPLICA_NAME     "raft"
 #define SQL_SOCKET_NAME      "socket"
 
@@ -45,7 +47,7 @@ int sql_directory_renew(struct sql_state *state);
 int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
                          uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
 
-/* Fills a cleared state, and gives the file the size that it had then. */
+/* Fills a cleared state. The file keeps its size, so that the commands after the checkpoint need no new space. */
 int sql_checkpoint_read(struct sql_state *state, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
 
 #endif

@@ -107,6 +107,13 @@ static void release_copy(struct copies *copies, uint32_t copy)
     }
 }
 
+static int use_copy(struct sql_view *view, uint32_t block, uint32_t copy)
+{
+    struct sql_map *users = &view->image->copies.users;
+    const int error = sql_map_set(&view->copies, block, copy);
+    return error != 0 ? error : sql_map_set(users, copy, sql_map_get(users, copy) + 1);
+}
+
 /* A failure concerns only the views. */
 static void keep_for_views(struct sql_image *image, uint32_t block)
 {
@@ -116,9 +123,7 @@ static void keep_for_views(struct sql_image *image, uint32_t block)
             continue;
         }
         view->error = copy == 0 ? make_copy(image, block, &copy) : 0;
-        if (view->error == 0 && (view->error = sql_map_set(&view->copies, block, copy)) == 0) {
-            (void)sql_map_set(&image->copies.users, copy, sql_map_get(&image->copies.users, copy) + 1);
-        }
+        view->error = view->error != 0 ? view->error : use_copy(view, block, copy);
     }
     if (copy != 0) {
         release_copy(&image->copies, copy);
@@ -161,21 +166,34 @@ int sql_image_change(struct sql_image *image, const struct sql_change *change)
     return sql_write_at(image->file, offset + begin, has_gaps ? block + begin : change->bytes, end - begin);
 }
 
+int sql_image_allocate(struct sql_image *image, uint64_t size)
+{
+    int error = size > image->size ? EINTR : 0;
+    while (error == EINTR) {
+        error = posix_fallocate(image->file, (off_t)image->size, (off_t)(size - image->size));
+    }
+    if (error != 0) {
+        return ftruncate(image->file, (off_t)image->size) == 0 ? error : errno;
+    }
+    image->size = size > image->size ? size : image->size;
+    return 0;
+}
+
+/* After a crash the file may have this size already, and the checksums still cover a longer one. */
 int sql_image_resize(struct sql_image *image, uint64_t size)
 {
-    const uint32_t old_count = sql_block_count(sql_min(image->size, SQL_FILE_BYTES_MAX));
-    if (size == image->size) {
-        return 0;
-    }
-    for (uint32_t block = (uint32_t)(size / SQL_BLOCK_BYTES); block < old_count; block++) {
+    for (uint32_t block = (uint32_t)(size / SQL_BLOCK_BYTES); sql_map_find(&image->checksums, &block); block++) {
         const uint32_t checksum = block < sql_block_count(size) ? sql_map_get(&image->checksums, block) : 0;
-        const int error = sql_image_expect(image, block, checksum);
+        const int error = checksum == 0 || size < image->size ? sql_image_expect(image, block, checksum) : 0;
         if (error != 0) {
             return error;
         }
     }
+    if (size != image->size && ftruncate(image->file, (off_t)size) != 0) {
+        return errno;
+    }
     image->size = size;
-    return ftruncate(image->file, (off_t)size) == 0 ? 0 : errno;
+    return 0;
 }
 
 uint64_t sql_image_digest(const struct sql_image *image)
@@ -183,12 +201,29 @@ uint64_t sql_image_digest(const struct sql_image *image)
     return image->digest;
 }
 
-void sql_view_open(struct sql_view *view, struct sql_image *image, uint64_t version)
+void sql_view_open(struct sql_view *view, struct sql_image *image, uint64_t version, uint64_t size)
 {
-    *view = (struct sql_view){.image = image, .version = version, .size = image->size};
+    *view = (struct sql_view){.image = image, .version = version, .size = size};
     (void)pthread_mutex_lock(&image->lock);
     LL_PREPEND(image->views, view);
     (void)pthread_mutex_unlock(&image->lock);
+}
+
+int sql_view_share(struct sql_view *view, const struct sql_view *other)
+{
+    struct sql_image *image = other->image;
+    *view = (struct sql_view){.image = image, .version = other->version, .size = other->size};
+    (void)pthread_mutex_lock(&image->lock);
+    LL_PREPEND(image->views, view);
+    int error = other->error;
+    for (uint32_t block = 0; error == 0 && sql_map_find(&other->copies, &block); block++) {
+        error = use_copy(view, block, sql_map_get(&other->copies, block));
+    }
+    (void)pthread_mutex_unlock(&image->lock);
+    if (error != 0) {
+        sql_view_close(view);
+    }
+    return error;
 }
 
 void sql_view_close(struct sql_view *view)

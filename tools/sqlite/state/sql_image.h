@@ -1,8 +1,8 @@
 /* A member's copy of the database file, with the checksum of each block.
  *
  * A view reads the file as it was when the view was opened: before a block is changed, one copy of it is kept for all
- * views that need it. Any thread may read and close its own view at any time. All other calls for one image must come
- * one at a time. */
+ * views that need it. Any thread may open, read and close its own view at any time, but not open one while blocks that it
+ * covers change. All other calls for one image must come one at a time. */
 #ifndef SQL_IMAGE_H
 #define SQL_IMAGE_H
 
@@ -30,13 +30,20 @@ void sql_image_close(struct sql_image *image);
 /* Sets the checksum of a block that is in the file already. */
 int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum);
 
+/* Allocates the file up to this size. After a failure it is as before. */
+int sql_image_allocate(struct sql_image *image, uint64_t size);
+
 int sql_image_change(struct sql_image *image, const struct sql_change *change);
 int sql_image_resize(struct sql_image *image, uint64_t size);
 
 /* Returns a hash of the checksums, in constant time. */
 uint64_t sql_image_digest(const struct sql_image *image);
 
-void sql_view_open(struct sql_view *view, struct sql_image *image, uint64_t version);
+void sql_view_open(struct sql_view *view, struct sql_image *image, uint64_t version, uint64_t size);
+
+/* Opens a view of the same version as `other`, also while blocks change. */
+int sql_view_share(struct sql_view *view, const struct sql_view *other);
+
 void sql_view_close(struct sql_view *view);
 
 /* Reads and checks a block. Beyond the view's size it is zero. ESTALE: the view is closed. */

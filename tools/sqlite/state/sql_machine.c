@@ -1,19 +1,15 @@
-/* The functions that the replica calls (sql_machine.h). */
-#include "sql_machine.h"
+/* Opens, replaces and closes the state, and reports its failures (sql_machine.h). */
+#include "sql_machine_parts.h"
+
+#include "sql_spool.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-struct saving {
-    struct sql_machine *machine;
-    struct sql_frozen frozen;
-    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
-};
 
 struct loading {
     struct sql_machine *machine;
@@ -28,14 +24,29 @@ const char *sql_error_text(int error)
                               : strerror(error);
 }
 
-static void lose_state(struct sql_machine *machine, struct dgraft_replica *replica, int error)
+static const char *explain(const struct sql_machine *machine, int error, char why[DGRAFT_REPLICA_WHY_BYTES])
+{
+    (void)snprintf(why, DGRAFT_REPLICA_WHY_BYTES, "%.300s/" SQL_DATA_NAME ": %s", machine->directory,
+                   sql_error_text(error));
+    return why;
+}
+
+void sql_machine_lose(struct sql_machine *machine, struct dgraft_replica *replica, int error)
 {
     char why[DGRAFT_REPLICA_WHY_BYTES];
     (void)pthread_mutex_lock(&machine->lock);
     machine->fault = error;
     (void)pthread_mutex_unlock(&machine->lock);
-    (void)snprintf(why, sizeof why, "%.300s/" SQL_DATA_NAME ": %s", machine->directory, sql_error_text(error));
-    dgraft_replica_state_lost(replica, why);
+    dgraft_replica_state_lost(replica, explain(machine, error, why));
+}
+
+void sql_machine_stall(struct sql_machine *machine, int error)
+{
+    char why[DGRAFT_REPLICA_WHY_BYTES];
+    (void)pthread_mutex_lock(&machine->lock);
+    machine->full = error;
+    (void)pthread_mutex_unlock(&machine->lock);
+    dgraft_replica_not_stored(NULL, explain(machine, error, why));
 }
 
 void sql_machine_report(struct sql_machine *machine, struct dgraft_replica *replica, const struct sql_view *view,
@@ -45,141 +56,38 @@ void sql_machine_report(struct sql_machine *machine, struct dgraft_replica *repl
     const bool is_news = machine->fault == 0 && view->image == machine->state.image;
     (void)pthread_mutex_unlock(&machine->lock);
     if (is_news && (error == EBADMSG || error == EIO)) {
-        lose_state(machine, replica, error);
+        sql_machine_lose(machine, replica, error);
     }
 }
 
-/* Returns the view of the awaited commit, closed, if the ledger shows that commit for the first time. */
-static struct sql_view *note_commits(struct sql_machine *machine)
+/* A state that is being rebuilt passes through old versions, which nobody may see. */
+bool sql_machine_open_view(struct sql_machine *machine, struct sql_view *view)
 {
-    const struct sql_ledger *ledger = &machine->state.ledger;
-    struct sql_awaited *awaited = machine->awaited;
-    if (ledger->version > machine->newest_version) {
-        machine->newest_version = ledger->version;
-    }
-    if (awaited == NULL || awaited->committed ||
-        ledger->members[awaited->member - 1].last_transaction != awaited->transaction) {
-        return NULL;
-    }
-    awaited->committed = true;
-    sql_view_close(awaited->view);
-    return awaited->view;
-}
-
-/* The result is one byte: whether the command was accepted. */
-static size_t apply_command(void *context, const void *bytes, size_t size, void *result)
-{
-    struct sql_machine *machine = context;
-    struct sql_state *state = &machine->state;
-    struct dgraft_replica_context entry;
-    struct sql_command command;
-    int error = 0;
-    (void)dgraft_replica_get_context(&entry);
     (void)pthread_mutex_lock(&machine->lock);
-    const bool accepted =
-        sql_command_decode(bytes, size, &command) && sql_rules_apply(&state->ledger, &command, entry.time_ns);
-    if (accepted) {
-        struct sql_view *view = note_commits(machine);
-        if ((error = sql_state_store(state, &command, &machine->progress)) != 0) {
-            machine->fault = error;
-        } else if (view != NULL) {
-            sql_view_open(view, state->image, state->ledger.version);
-        }
+    bool readable =
+        machine->fault == 0 && !machine->unconfirmed && machine->state.ledger.version == machine->newest_version;
+    if (readable && machine->before.image != NULL) {
+        readable = sql_view_share(view, &machine->before) == 0;
+    } else if (readable) {
+        sql_state_open_view(&machine->state, view);
     }
     (void)pthread_mutex_unlock(&machine->lock);
-    if (error != 0) {
-        lose_state(machine, NULL, error);
-    }
-    *(uint8_t *)result = accepted;
-    return 1;
+    return readable;
 }
 
-/* Returns NULL if the state is lost. Needs the lock. */
-static struct saving *begin_saving(struct sql_machine *machine)
+int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, uint64_t file_bytes)
 {
-    struct saving *saving = machine->fault == 0 ? malloc(sizeof *saving) : NULL;
-    if (saving != NULL) {
-        saving->machine = machine;
-        sql_state_freeze(&machine->state, &saving->frozen);
-        memcpy(saving->bookmark, machine->bookmark, sizeof saving->bookmark);
-    }
-    return saving;
-}
-
-static void end_saving(struct saving *saving)
-{
-    sql_frozen_free(&saving->frozen);
-    free(saving);
-}
-
-static bool may_checkpoint(const struct saving *saving)
-{
-    static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
-    return memcmp(saving->bookmark, none, sizeof none) != 0 &&
-           sql_is_file_at(saving->machine->held, saving->machine->directory);
-}
-
-/* A missing checkpoint only slows down the next start. But after a failed sync, the file's contents are unknown. */
-static void try_checkpoint(struct saving *saving)
-{
-    if (!may_checkpoint(saving)) {
-        return;
-    }
-    const int error = sql_view_sync(&saving->frozen.view);
-    if (error != 0) {
-        lose_state(saving->machine, NULL, error);
-    } else {
-        (void)sql_checkpoint_write(saving->machine->directory, &saving->frozen, saving->bookmark);
-    }
-}
-
-static void end_batch(void *context, const void *bookmark)
-{
-    struct sql_machine *machine = context;
     (void)pthread_mutex_lock(&machine->lock);
-    memcpy(machine->bookmark, bookmark, sizeof machine->bookmark);
-    struct saving *saving = machine->needs_checkpoint ? begin_saving(machine) : NULL;
-    machine->needs_checkpoint = false;
-    if (machine->changed != NULL) {
-        machine->changed(machine->context);
-    }
+    const int full = machine->full;
+    const uint64_t old_bytes = machine->state.ledger.file_bytes;
     (void)pthread_mutex_unlock(&machine->lock);
-    if (saving != NULL) {
-        try_checkpoint(saving);
-        end_saving(saving);
+    const uint64_t growth = file_bytes > old_bytes ? file_bytes - old_bytes : 0;
+    const uint64_t staged = change_bytes > SQL_SPOOL_MEMORY_BYTES ? change_bytes : 0;
+    struct rlimit limit;
+    if (growth > 0 && getrlimit(RLIMIT_FSIZE, &limit) == 0 && file_bytes > limit.rlim_cur) {
+        return EFBIG;
     }
-}
-
-static void *freeze_state(void *context)
-{
-    struct sql_machine *machine = context;
-    (void)pthread_mutex_lock(&machine->lock);
-    struct saving *saving = machine->unconfirmed ? NULL : begin_saving(machine);
-    if (machine->unconfirmed) {
-        dgraft_replica_save_later(machine->state.ledger.version);
-    }
-    (void)pthread_mutex_unlock(&machine->lock);
-    return saving;
-}
-
-static int write_saved(void *writer, uint8_t *bytes, size_t size)
-{
-    dgraft_replica_write(writer, bytes, size);
-    return dgraft_replica_save_is_wanted(writer) ? 0 : ECANCELED;
-}
-
-/* Without the checkpoint, a start would find the saved state newer than the file, and copy it. */
-static bool save_state(void *view, struct dgraft_replica_writer *writer)
-{
-    struct saving *saving = view;
-    const int error = sql_frozen_save(&saving->frozen, SQL_CONTENTS_ALL, (struct sql_stream){write_saved, writer});
-    if (error == 0) {
-        try_checkpoint(saving);
-    } else {
-        sql_machine_report(saving->machine, NULL, &saving->frozen.view, error);
-    }
-    end_saving(saving);
-    return error == 0;
+    return full != 0 ? full : sql_room_check(&machine->room, old_bytes, change_bytes + staged + growth);
 }
 
 static int read_saved(void *context, uint8_t *bytes, size_t size)
@@ -189,20 +97,43 @@ static int read_saved(void *context, uint8_t *bytes, size_t size)
     return dgraft_replica_take(loading->reader, bytes, size) == size ? 0 : ENODATA;
 }
 
-/* Without a reader, the new state is empty. Local reads use the old one meanwhile, unless it is lost. */
+/* Needs the lock. */
+static void drop_state(struct sql_machine *machine)
+{
+    sql_view_close(&machine->before);
+    sql_state_clear(&machine->state);
+}
+
+/* Local reads use the old file during a load, unless it is lost, or the new one needs its space. Returns false if even
+ * that would not be enough. */
+static bool make_room(struct sql_machine *machine, uint64_t bytes)
+{
+    const uint64_t free_bytes = sql_room_free_bytes(&machine->room);
+    (void)pthread_mutex_lock(&machine->lock);
+    const bool fits =
+        machine->fault != 0 || bytes <= free_bytes || bytes - free_bytes <= machine->state.ledger.file_bytes;
+    if (fits && (machine->fault != 0 || bytes > free_bytes)) {
+        machine->fault = machine->fault != 0 ? machine->fault : ESTALE;
+        drop_state(machine);
+    }
+    (void)pthread_mutex_unlock(&machine->lock);
+    return fits;
+}
+
+/* Without a reader, the new state is empty. */
 static bool load_state(void *context, struct dgraft_replica_reader *reader)
 {
     struct sql_machine *machine = context;
     struct sql_state loaded = {.directory = machine->directory};
     if (!sql_is_file_at(machine->held, machine->directory)) {
-        lose_state(machine, NULL, ENOENT);
+        sql_machine_lose(machine, NULL, ENOENT);
         return false;
     }
-    (void)pthread_mutex_lock(&machine->lock);
-    if (machine->fault != 0) {
-        sql_state_clear(&machine->state); /* the disk may not have space for both */
+    if (!make_room(machine, reader != NULL ? dgraft_replica_bytes_left(reader) : 0)) {
+        sql_machine_stall(machine, ENOSPC);
+        return false;
     }
-    (void)pthread_mutex_unlock(&machine->lock);
+    sql_saving_forget(machine);
     int error = sql_directory_renew(&loaded);
     if (error == 0 && reader != NULL) {
         error = sql_state_load(&loaded, SQL_CONTENTS_ALL,
@@ -211,16 +142,17 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
     if (error != 0) {
         sql_state_clear(&loaded);
         (void)sql_directory_remove(machine->directory, SQL_DATA_NAME);
-        lose_state(machine, NULL, error);
+        if (sql_is_full(error)) {
+            sql_machine_stall(machine, error); /* so that the next attempt comes soon */
+        }
+        sql_machine_lose(machine, NULL, error);
         return false;
     }
     (void)pthread_mutex_lock(&machine->lock);
-    sql_state_clear(&machine->state);
+    drop_state(machine);
     machine->state = loaded;
     machine->fault = 0;
-    machine->needs_checkpoint = true;
-    memset(machine->bookmark, 0, sizeof machine->bookmark);
-    (void)note_commits(machine);
+    sql_apply_restart(machine);
     (void)pthread_mutex_unlock(&machine->lock);
     return true;
 }
@@ -247,10 +179,10 @@ struct dgraft_replica_options sql_machine_options(struct sql_machine *machine)
 {
     return (struct dgraft_replica_options){.program = SQL_PROGRAM,
                                            .state = machine,
-                                           .apply = apply_command,
-                                           .commit = end_batch,
-                                           .freeze = freeze_state,
-                                           .save = save_state,
+                                           .apply = sql_apply_command,
+                                           .commit = sql_apply_end_batch,
+                                           .freeze = sql_saving_freeze,
+                                           .save = sql_saving_save,
                                            .load_from = load_state,
                                            .clear = clear_state,
                                            .is_empty = is_empty,
@@ -259,8 +191,10 @@ struct dgraft_replica_options sql_machine_options(struct sql_machine *machine)
 
 int sql_machine_open(struct sql_machine *machine, const char *directory)
 {
-    *machine = (struct sql_machine){
-        .directory = directory, .lock = PTHREAD_MUTEX_INITIALIZER, .state = {.directory = directory}};
+    *machine = (struct sql_machine){.directory = directory,
+                                    .lock = PTHREAD_MUTEX_INITIALIZER,
+                                    .state = {.directory = directory},
+                                    .checkpoints = {.lock = PTHREAD_MUTEX_INITIALIZER}};
     machine->held = sql_above_stdio(open(directory, O_PATH | O_CLOEXEC));
     const int closed = sql_directory_remove(directory, SQL_CLOSED_NAME);
     int error = closed != 0 && closed != ENOENT ? closed : sql_checkpoint_read(&machine->state, machine->bookmark);
@@ -270,7 +204,9 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
         memset(machine->bookmark, 0, sizeof machine->bookmark);
         sql_directory_set_aside(directory, SQL_OLD_DATA_NAME);
         error = sql_directory_renew(&machine->state);
+        machine->checkpoints.has_none = true;
     }
+    sql_room_open(&machine->room, directory, machine->state.ledger.file_bytes);
     machine->newest_version = machine->state.ledger.version;
     machine->fault = error;
     return error;
@@ -280,17 +216,11 @@ void sql_machine_close(struct sql_machine *machine)
 {
     char path[PATH_MAX];
     (void)pthread_mutex_lock(&machine->lock);
-    struct saving *saving = begin_saving(machine);
     const bool is_whole = !machine->unconfirmed && machine->state.ledger.version == machine->newest_version;
-    machine->fault = ESHUTDOWN;
-    sql_state_clear(&machine->state);
     (void)pthread_mutex_unlock(&machine->lock);
-    if (saving != NULL && may_checkpoint(saving) && sql_view_sync(&saving->frozen.view) == 0 &&
-        sql_checkpoint_write(machine->directory, &saving->frozen, saving->bookmark) == 0 && is_whole) {
+    if (sql_saving_end(machine) && is_whole) {
         (void)mknod(sql_directory_path(machine->directory, SQL_CLOSED_NAME, path), S_IFREG | 0600, 0);
     }
-    if (saving != NULL) {
-        end_saving(saving);
-    }
+    sql_room_close(&machine->room);
     (void)close(machine->held);
 }

@@ -1,16 +1,21 @@
 /* The state machine that replica.h runs.
  *
- * A checkpoint is written only with each save, after a load, and at the end. So after a crash the file is ahead of it,
- * and is not a database until all commands that it has seen are applied again. The member knows that they are once it
- * has caught up with a majority. */
+ * A checkpoint is written with each save, after a load, after 64 MiB of commands, and at the end. So after a crash the
+ * file is ahead of it, and is not a database until all commands that it has seen are applied again. The member knows that
+ * they are once it has caught up with a majority. */
 #ifndef SQL_MACHINE_H
 #define SQL_MACHINE_H
 
 #include "sql_directory.h"
+#include "sql_room.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #define SQL_PROGRAM "dgraft-sqlite"
+
+#define SQL_BATCH_MAX   256u /* as `commit` in replica.h says */
+#define SQL_ENTRY_BYTES 64u  /* about what the log adds to a command */
 
 /* A commit of this member that is under way. When it is applied, its view moves to the new version, or is closed if that
  * is not possible. */
@@ -21,16 +26,47 @@ struct sql_awaited {
     bool committed;
 };
 
+struct sql_result {
+    uint64_t index;
+    bool accepted;
+};
+
+/* The newest commands, by their indexes. Only the replica's functions use it. */
+struct sql_batch {
+    uint64_t applied;
+    uint64_t handed;     /* below `applied` while a batch is handed over again */
+    uint64_t bookmarked; /* the last one before the bookmark */
+    unsigned count;
+    struct sql_result results[SQL_BATCH_MAX];
+};
+
+/* A save, a thread of their own and the end of a batch all write checkpoints, so these are numbered. */
+struct sql_checkpoints {
+    uint64_t log_bytes; /* since the last one of a batch. Only the replica's functions use the fields up to `lock` */
+    bool has_none;
+    bool is_replaced; /* the state, by the batch that is open */
+    bool has_thread;
+    pthread_t thread;
+    uint64_t begun;
+    pthread_mutex_t lock; /* is held while one is written */
+    uint64_t written;
+    atomic_int sync_error;
+};
+
 struct sql_machine {
     const char *directory;          /* retained */
     int held;                       /* that directory. Once its name leads elsewhere, no file is written by name */
     void (*changed)(void *context); /* is called with the lock, after each batch of commands; may be NULL */
     void *context;
     _Atomic uint64_t progress; /* grows while a large commit is written or a saved state is loaded */
-    pthread_mutex_t lock;      /* for the rest */
+    struct sql_room room;
+    struct sql_batch batch;
+    struct sql_checkpoints checkpoints;
+    pthread_mutex_t lock; /* for the rest. Only the replica's functions change `state`, so they read it without */
     struct sql_state state;
+    struct sql_view before; /* is open while a commit is partly written; readers then share it */
+    int full;               /* why the next command or a saved state cannot be stored; 0: they can */
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
-    bool needs_checkpoint;
     bool unconfirmed;        /* the member did not close properly, and has not caught up since */
     int fault;               /* why the state is lost; 0: it is not */
     uint64_t newest_version; /* above the state's while that is rebuilt */
@@ -42,6 +78,12 @@ int sql_machine_open(struct sql_machine *machine, const char *directory);
 
 /* Returns the options that concern the state. */
 struct dgraft_replica_options sql_machine_options(struct sql_machine *machine);
+
+/* Opens a view of the newest version here. Returns false if there is none that may be read now. */
+bool sql_machine_open_view(struct sql_machine *machine, struct sql_view *view);
+
+/* Fails unless this member has room for a commit with that many bytes of changes, which gives the file that size. */
+int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, uint64_t file_bytes);
 
 /* Has the replica rebuild the state, if this error of a view shows damage. Call it without the lock. */
 void sql_machine_report(struct sql_machine *machine, struct dgraft_replica *replica, const struct sql_view *view,

@@ -8,11 +8,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#define MEMORY_BYTES_MAX ((size_t)2 << 20)
+#define REFUSED_BLOCKS_MAX 16384u
 
 struct spool_file {
     int descriptor;
     struct sql_map checksums;
+    struct sql_map slots; /* for each block that the disk has refused, 1 + its place in `refused` */
+    uint8_t **refused;
+    uint32_t refused_count;
     uint32_t open_block; /* was written last, and is not in the file yet */
     uint8_t open_bytes[SQL_BLOCK_BYTES];
 };
@@ -45,12 +48,41 @@ static struct spool_file *open_file(const char *directory)
 
 static int read_block(const struct spool_file *file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
 {
-    if (block == file->open_block) {
-        memcpy(bytes, file->open_bytes, SQL_BLOCK_BYTES);
+    const uint32_t slot = sql_map_get(&file->slots, block);
+    if (block == file->open_block || slot != 0) {
+        memcpy(bytes, block == file->open_block ? file->open_bytes : file->refused[slot - 1], SQL_BLOCK_BYTES);
         return 0;
     }
     const int error = sql_block_read(file->descriptor, block, bytes);
     return error == 0 && sql_block_checksum(bytes) != sql_map_get(&file->checksums, block) ? EBADMSG : error;
+}
+
+/* Gives the open block a place in memory, and returns whether there is one. */
+static bool add_refused(struct spool_file *file)
+{
+    if (file->refused == NULL) {
+        file->refused = malloc(REFUSED_BLOCKS_MAX * sizeof *file->refused);
+    }
+    uint8_t *bytes = file->refused != NULL && file->refused_count < REFUSED_BLOCKS_MAX ? malloc(SQL_BLOCK_BYTES) : NULL;
+    if (bytes == NULL || sql_map_set(&file->slots, file->open_block, file->refused_count + 1) != 0) {
+        free(bytes);
+        return false;
+    }
+    file->refused[file->refused_count++] = bytes;
+    return true;
+}
+
+static int store_open_block(struct spool_file *file)
+{
+    const uint32_t block = file->open_block;
+    if (sql_map_get(&file->slots, block) == 0) {
+        const int error = sql_write_at(file->descriptor, sql_block_offset(block), file->open_bytes, SQL_BLOCK_BYTES);
+        if (!sql_is_full(error) || !add_refused(file)) {
+            return error != 0 ? error : sql_map_set(&file->checksums, block, sql_block_checksum(file->open_bytes));
+        }
+    }
+    memcpy(file->refused[sql_map_get(&file->slots, block) - 1], file->open_bytes, SQL_BLOCK_BYTES);
+    return 0;
 }
 
 /* The bytes are within one block. */
@@ -59,10 +91,8 @@ static int write_to_file(struct spool_file *file, uint64_t offset, const uint8_t
     const uint32_t block = (uint32_t)(offset / SQL_BLOCK_BYTES);
     if (block != file->open_block) {
         uint8_t next[SQL_BLOCK_BYTES] = {0};
-        const uint64_t at = sql_block_offset(file->open_block);
         int error = size < SQL_BLOCK_BYTES ? read_block(file, block, next) : 0;
-        if (error != 0 || (error = sql_write_at(file->descriptor, at, file->open_bytes, SQL_BLOCK_BYTES)) != 0 ||
-            (error = sql_map_set(&file->checksums, file->open_block, sql_block_checksum(file->open_bytes))) != 0) {
+        if (error != 0 || (error = store_open_block(file)) != 0) {
             return error;
         }
         memcpy(file->open_bytes, next, sizeof next);
@@ -74,8 +104,8 @@ static int write_to_file(struct spool_file *file, uint64_t offset, const uint8_t
 
 static bool grow_memory(struct sql_spool *spool, uint64_t size)
 {
-    if (sql_min(size, MEMORY_BYTES_MAX) > spool->memory_bytes) {
-        const size_t bytes = sql_min(2 * size + 2 * SQL_BLOCK_BYTES, MEMORY_BYTES_MAX);
+    if (sql_min(size, SQL_SPOOL_MEMORY_BYTES) > spool->memory_bytes) {
+        const size_t bytes = sql_min(2 * size + 2 * SQL_BLOCK_BYTES, SQL_SPOOL_MEMORY_BYTES);
         uint8_t *memory = realloc(spool->memory, bytes);
         if (memory == NULL) {
             return false;
@@ -91,19 +121,19 @@ int sql_spool_write(struct sql_spool *spool, uint64_t offset, const uint8_t *byt
     if (!grow_memory(spool, offset + size)) {
         return ENOMEM;
     }
-    if (spool->size < sql_min(offset, MEMORY_BYTES_MAX)) {
-        memset(spool->memory + spool->size, 0, sql_min(offset, MEMORY_BYTES_MAX) - spool->size);
+    if (spool->size < sql_min(offset, SQL_SPOOL_MEMORY_BYTES)) {
+        memset(spool->memory + spool->size, 0, sql_min(offset, SQL_SPOOL_MEMORY_BYTES) - spool->size);
     }
     for (size_t part; size > 0; offset += part, bytes += part, size -= part) {
         part = sql_block_part(offset, size);
-        if (offset < MEMORY_BYTES_MAX) {
+        if (offset < SQL_SPOOL_MEMORY_BYTES) {
             memcpy(spool->memory + offset, bytes, part);
             continue;
         }
         if (spool->file == NULL && (spool->file = open_file(spool->directory)) == NULL) {
             return errno;
         }
-        const int error = write_to_file(spool->file, offset - MEMORY_BYTES_MAX, bytes, part);
+        const int error = write_to_file(spool->file, offset - SQL_SPOOL_MEMORY_BYTES, bytes, part);
         if (error != 0) {
             return error;
         }
@@ -117,11 +147,12 @@ int sql_spool_read(const struct sql_spool *spool, uint64_t offset, uint8_t *byte
     for (size_t part; size > 0; offset += part, bytes += part, size -= part) {
         uint8_t block[SQL_BLOCK_BYTES];
         part = sql_block_part(offset, size);
-        if (offset < MEMORY_BYTES_MAX) {
+        if (offset < SQL_SPOOL_MEMORY_BYTES) {
             memcpy(bytes, spool->memory + offset, part);
             continue;
         }
-        const int error = read_block(spool->file, (uint32_t)((offset - MEMORY_BYTES_MAX) / SQL_BLOCK_BYTES), block);
+        const int error =
+            read_block(spool->file, (uint32_t)((offset - SQL_SPOOL_MEMORY_BYTES) / SQL_BLOCK_BYTES), block);
         if (error != 0) {
             return error;
         }
@@ -135,6 +166,11 @@ void sql_spool_clear(struct sql_spool *spool)
     if (spool->file != NULL) {
         (void)close(spool->file->descriptor);
         sql_map_clear(&spool->file->checksums);
+        sql_map_clear(&spool->file->slots);
+        while (spool->file->refused_count > 0) {
+            free(spool->file->refused[--spool->file->refused_count]);
+        }
+        free((void *)spool->file->refused);
     }
     free(spool->file);
     free(spool->memory);

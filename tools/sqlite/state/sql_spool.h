@@ -1,9 +1,12 @@
 /* Temporary bytes. The first 2 MiB are in memory, and the rest in a file without a name. That file's blocks have
- * checksums, because damage there would otherwise be committed. Set `directory` in a zeroed struct to begin. */
+ * checksums, because damage there would otherwise be committed. Up to 64 MiB that the disk has no room for stay in
+ * memory, too. Set `directory` in a zeroed struct to begin. */
 #ifndef SQL_SPOOL_H
 #define SQL_SPOOL_H
 
 #include "sql_map.h"
+
+#define SQL_SPOOL_MEMORY_BYTES ((size_t)2 << 20)
 
 struct sql_spool {
     const char *directory; /* for the file, retained; $TMPDIR or /var/tmp if this user cannot write there */

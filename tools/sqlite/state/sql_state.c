@@ -31,17 +31,17 @@ static void release_staged(struct sql_staged **staged)
     *staged = NULL;
 }
 
-static int stage_changes(struct sql_state *state, const uint8_t *bytes, size_t size)
+static int stage_changes(const char *directory, struct sql_staged **staged, const uint8_t *bytes, size_t size)
 {
-    if (state->staged == NULL) {
-        if ((state->staged = malloc(sizeof *state->staged)) == NULL) {
+    if (*staged == NULL) {
+        if ((*staged = malloc(sizeof **staged)) == NULL) {
             return ENOMEM;
         }
-        *state->staged = (struct sql_staged){1, PTHREAD_MUTEX_INITIALIZER, {.directory = state->directory}};
+        **staged = (struct sql_staged){1, PTHREAD_MUTEX_INITIALIZER, {.directory = directory}};
     }
-    (void)pthread_mutex_lock(&state->staged->lock);
-    const int error = sql_spool_write(&state->staged->changes, state->staged->changes.size, bytes, size);
-    (void)pthread_mutex_unlock(&state->staged->lock);
+    (void)pthread_mutex_lock(&(*staged)->lock);
+    const int error = sql_spool_write(&(*staged)->changes, (*staged)->changes.size, bytes, size);
+    (void)pthread_mutex_unlock(&(*staged)->lock);
     return error;
 }
 
@@ -76,23 +76,40 @@ static int write_commit(struct sql_state *state, const struct sql_command *comma
         error = error != 0 ? error : write_changes(state->image, piece, size, &used);
         (*progress)++;
     }
-    error = error != 0 ? error : write_changes(state->image, command->changes, command->change_bytes, &used);
-    return error != 0 ? error : sql_image_resize(state->image, command->file_bytes);
+    return error != 0 ? error : write_changes(state->image, command->changes, command->change_bytes, &used);
+}
+
+/* The changes of an earlier transaction stay until the first ones of this one are staged. */
+static int stage_part(struct sql_state *state, const struct sql_command *command)
+{
+    struct sql_staged *staged = command->staged_bytes == 0 ? NULL : state->staged;
+    const int error = stage_changes(state->directory, &staged, command->changes, command->change_bytes);
+    if (command->staged_bytes == 0) {
+        release_staged(error == 0 ? &state->staged : &staged);
+        state->staged = error == 0 ? staged : state->staged;
+    }
+    return error;
 }
 
 int sql_state_store(struct sql_state *state, const struct sql_command *command, _Atomic uint64_t *progress)
 {
-    if (command->kind == SQL_COMMAND_PART) {
-        if (command->staged_bytes == 0) {
-            release_staged(&state->staged);
-        }
-        return stage_changes(state, command->changes, command->change_bytes);
-    }
-    const int error = command->kind == SQL_COMMAND_COMMIT ? write_commit(state, command, progress) : 0;
+    return command->kind == SQL_COMMAND_PART     ? stage_part(state, command)
+           : command->kind == SQL_COMMAND_COMMIT ? write_commit(state, command, progress)
+                                                 : 0;
+}
+
+int sql_state_trim(struct sql_state *state, uint64_t old_bytes)
+{
+    const uint64_t size = state->ledger.file_bytes;
     if (state->ledger.staged_bytes == 0) {
         release_staged(&state->staged);
     }
-    return error;
+    return size < old_bytes || size % SQL_BLOCK_BYTES != 0 ? sql_image_resize(state->image, size) : 0;
+}
+
+void sql_state_open_view(const struct sql_state *state, struct sql_view *view)
+{
+    sql_view_open(view, state->image, state->ledger.version, state->ledger.file_bytes);
 }
 
 uint64_t sql_state_digest(const struct sql_state *state)
@@ -139,7 +156,7 @@ int sql_state_load(struct sql_state *state, enum sql_contents contents, struct s
         uint8_t piece[PIECE_BYTES];
         const size_t size = sql_min(sizeof piece, state->ledger.staged_bytes - at);
         error = stream.transfer(stream.context, piece, size);
-        error = error != 0 ? error : stage_changes(state, piece, size);
+        error = error != 0 ? error : stage_changes(state->directory, &state->staged, piece, size);
     }
     for (uint32_t block = 0; error == 0 && block < sql_block_count(state->ledger.file_bytes); block++) {
         error = load_block(state->image, block, contents, stream);
@@ -162,7 +179,7 @@ void sql_state_freeze(const struct sql_state *state, struct sql_frozen *frozen)
     if (frozen->staged != NULL) {
         atomic_fetch_add(&frozen->staged->users, 1);
     }
-    sql_view_open(&frozen->view, state->image, state->ledger.version);
+    sql_state_open_view(state, &frozen->view);
 }
 
 static int save_block(struct sql_view *view, uint32_t block, enum sql_contents contents, struct sql_stream stream)

@@ -30,9 +30,14 @@ struct sql_stream {
     void *context;
 };
 
-/* Stores the changes of a command that sql_rules_apply has accepted. After a failure the state must be replaced.
- * *progress grows while staged changes are written. */
+/* Stores the changes of a command that sql_rules_apply has accepted. After a failure for lack of room it can be called
+ * again; after any other, the state must be replaced. *progress grows while staged changes are written. */
 int sql_state_store(struct sql_state *state, const struct sql_command *command, _Atomic uint64_t *progress);
+
+/* Frees what the state no longer needs, once its ledger shows that command. The file had `old_bytes` before it. */
+int sql_state_trim(struct sql_state *state, uint64_t old_bytes);
+
+void sql_state_open_view(const struct sql_state *state, struct sql_view *view);
 
 uint64_t sql_state_digest(const struct sql_state *state);
 

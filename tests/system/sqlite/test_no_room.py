@@ -1,0 +1,123 @@
+"""Members on small disks that run full. It needs a mount namespace, so run it as a script."""
+
+import unittest
+from pathlib import Path
+
+from harness import fill_disk, run, small_disk, until, use_own_mounts
+from sql_rig import MEMBERS, RAFTCTL, Case, data, rows, uri
+
+FULL = "SQLITE_FULL"
+COUNT = "SELECT count(*) FROM t"
+MIB = 2**20
+
+
+def name(n):
+    return f"disk{n}/m"
+
+
+class NoRoom(Case):
+    def start(self, count, mib=100, **settings):
+        """Returns that many members, each on a disk of its own, whose table t has one row."""
+        self.disks = {n: self.enterContext(small_disk(Path(f"disk{n}").resolve(), mib)) for n in range(1, count + 1)}
+        if count > 1:
+            run(RAFTCTL, "key", "new", "key")
+            settings |= {"members": MEMBERS, "key": "key"}
+        members = [self.worker() for _ in self.disks]
+        for n, member in enumerate(members, 1):
+            member.send(f"db = connect({uri(name(n), id=n, **settings)!r})")
+        for member in members:
+            member.receive()
+        members[0].sql("CREATE TABLE t(x)", "INSERT INTO t VALUES (1)")
+        for n, member in enumerate(members, 1):
+            self.assertEqual(member.sql(COUNT), [1])
+            until("the next segment", lambda: len(list(Path(f"{name(n)}.dgraft/raft").glob("log-*"))) > 2)
+        return members
+
+    def fill(self, *numbers):
+        for n in numbers:
+            fill_disk(self.disks[n])
+
+    def free(self, *numbers):
+        for n in numbers:
+            (self.disks[n] / "filler").unlink()
+
+    def await_write(self, member):
+        until("a write", lambda: member.outcome("INSERT INTO t VALUES (1)") != FULL)
+
+    def test_an_only_member_reads_after_kills_and_restarts_on_a_full_disk(self):
+        member, = self.start(1)
+        member.sql(f"INSERT INTO t {rows(1500, 3000)}")  # a start has to stage these parts again
+        Path("disk1/same").hardlink_to(data(name(1)))
+        for stop in "crash", "crash", "end", "crash", "end":
+            self.fill(1)
+            self.assertEqual(member.outcome("INSERT INTO t VALUES (2)"), FULL)
+            self.assertEqual(member.sql(COUNT), [1501])
+            getattr(member, stop)()
+            self.fill(1)
+            member = self.worker().open(name(1))
+            self.assertEqual(member.sql(COUNT), [1501])
+        self.assertTrue(data(name(1)).samefile("disk1/same"))
+        self.free(1)
+        self.await_write(member)
+        self.assertEqual(member.sql("PRAGMA integrity_check", COUNT), [1502])
+
+    def test_a_database_that_fills_all_disks_stays_readable(self):
+        members = self.start(3, mib=64)
+        count = 1
+        while (outcome := members[0].outcome(f"INSERT INTO t {rows(100, 3000)}")) == []:
+            count += 100
+        self.assertEqual(outcome, FULL)
+        for member in members:
+            self.assertEqual(member.sql(COUNT), [count])
+        self.fill(1, 2, 3)
+        for member in members:
+            member.crash()
+        members = [self.worker().open(name(n)) for n in self.disks]
+        for member in members:
+            self.assertEqual((member.sql(COUNT), member.outcome("DELETE FROM t")), ([count], FULL))
+
+    def test_a_full_member_keeps_its_file_while_the_others_write(self):
+        first, second, third = self.start(3, leaders=1)
+        Path("disk3/same").hardlink_to(data(name(3)))
+        self.fill(3)
+        self.assertEqual(third.outcome("INSERT INTO t VALUES (2)"), FULL)
+        for _ in range(10):
+            second.sql(f"INSERT INTO t {rows(100, 3000)}")
+        self.assertEqual(third.outcome(COUNT), FULL)
+        self.assertIn("No space", until("the cause", lambda: third.status()["why"]))
+        seen = third.open(name(3), db="local", local=1).sql(COUNT, db="local")
+        third.end()
+        self.fill(3)
+        third = self.worker().open(name(3), local=1)
+        self.assertGreaterEqual(third.sql(COUNT), seen)
+        self.assertEqual(third.sql("PRAGMA integrity_check"), ["ok"])
+        self.free(3)
+        self.await_write(third.open(name(3)))
+        self.assertEqual(first.sql(COUNT), [1002])
+        self.assertEqual(data(name(3)).read_bytes(), data(name(1)).read_bytes())
+        self.assertTrue(data(name(3)).samefile("disk3/same"))
+
+    def test_writes_stop_before_the_logs_of_a_majority_run_full(self):
+        members = first, *_ = self.start(3, leaders=1)
+        self.fill(2, 3)
+        outcomes = (first.outcome("UPDATE t SET x = randomblob(50000)") for _ in range(1000))
+        self.assertEqual(next(filter(None, outcomes)), FULL)
+        self.fill(1)
+        first.crash()
+        members[0] = self.worker().open(name(1))
+        for member in members:
+            self.assertEqual(member.sql(COUNT), [1])
+        self.free(1, 2)
+        self.await_write(members[0])
+
+    def test_space_comes_back_after_a_vacuum(self):
+        member, = self.start(1, mib=400, save_after_mib=1)
+        member.sql(f"INSERT INTO t {rows(40, MIB)}")
+        until("a save", lambda: any(path.stat().st_size > 10 * MIB for path in Path("disk1").rglob("snapshot-*")))
+        member.sql("PRAGMA secure_delete = OFF", "DELETE FROM t", "VACUUM")
+        until("a small save", lambda: sum(path.stat().st_size for path in Path("disk1").rglob("snapshot-*")) < MIB)
+
+
+if __name__ == "__main__":
+    use_own_mounts()
+    unittest.main()

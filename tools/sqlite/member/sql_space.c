@@ -1,0 +1,32 @@
+#include "sql_space.h"
+
+#include "sql_process.h"
+
+/* The replica's status is too slow to get for each small commit. */
+#define ASK_EVERY_NS    (10 * NS_PER_MS)
+#define ASK_ABOVE_BYTES (UINT64_C(64) << 10)
+
+static bool majority_lacks_room(struct sql_cluster *cluster, uint64_t change_bytes)
+{
+    const uint64_t now_ns = sql_now_ns();
+    if (cluster->closed || (change_bytes <= ASK_ABOVE_BYTES && now_ns < cluster->has_room_until_ns)) {
+        return false;
+    }
+    struct dgraft_replica_status status = {.majority_lacks_room = false};
+    dgraft_replica_get_status(cluster->replica, &status);
+    cluster->has_room_until_ns = status.majority_lacks_room ? 0 : now_ns + ASK_EVERY_NS;
+    return status.majority_lacks_room;
+}
+
+int sql_space_check(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t file_bytes, struct sql_why *why)
+{
+    const int error = sql_machine_check_room(&cluster->machine, change_bytes, file_bytes);
+    if (error != 0) {
+        return SQL_FAIL(why, SQLITE_FULL, "not committed: %s has no room for it and %u MiB more (%s): make room there",
+                        cluster->machine.directory, (unsigned)(SQL_MARGIN_BYTES >> 20), sql_error_text(error));
+    }
+    if (majority_lacks_room(cluster, change_bytes)) {
+        return SQL_FAIL(why, SQLITE_FULL, "not committed: too many members' disks are full: make room on them");
+    }
+    return SQLITE_OK;
+}

@@ -1,0 +1,120 @@
+#include "sql_room.h"
+
+#include "sql_directory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define COMMITS_BYTES (UINT64_C(2) << 20)
+#define STARTS_BYTES  (UINT64_C(2) << 20)
+#define START_BYTES   (UINT64_C(512) << 10) /* for a small segment, a marker file and some names */
+#define STEP_BYTES    (UINT64_C(64) << 10)
+
+static uint64_t checkpoint_bytes(uint64_t database_bytes)
+{
+    return (4 * (uint64_t)sql_block_count(database_bytes) / STEP_BYTES + 2) * STEP_BYTES;
+}
+
+static uint64_t whole_bytes(uint64_t database_bytes)
+{
+    return COMMITS_BYTES + STARTS_BYTES + checkpoint_bytes(database_bytes);
+}
+
+/* Frees up to `bytes`, but none of the first `kept`, and returns how many. Needs the lock. */
+static uint64_t spend(struct sql_room *room, uint64_t bytes, uint64_t kept)
+{
+    const uint64_t freed = room->size > kept ? sql_min(bytes, room->size - kept) : 0;
+    if (freed == 0 || ftruncate(room->file, (off_t)(room->size - freed)) != 0) {
+        return 0;
+    }
+    room->size -= freed;
+    return freed;
+}
+
+bool sql_room_spend_on_commit(struct sql_room *room, uint64_t database_bytes)
+{
+    (void)pthread_mutex_lock(&room->lock);
+    const uint64_t freed = spend(room, COMMITS_BYTES, whole_bytes(database_bytes) - COMMITS_BYTES);
+    (void)pthread_mutex_unlock(&room->lock);
+    return freed > 0;
+}
+
+bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes)
+{
+    (void)pthread_mutex_lock(&room->lock);
+    const uint64_t freed = spend(room, checkpoint_bytes(database_bytes), 0);
+    room->lent += freed;
+    (void)pthread_mutex_unlock(&room->lock);
+    return freed > 0;
+}
+
+uint64_t sql_room_free_bytes(const struct sql_room *room)
+{
+    struct statvfs facts;
+    return fstatvfs(room->file, &facts) == 0 && facts.f_blocks != 0 ? (uint64_t)facts.f_bavail * facts.f_frsize
+                                                                    : UINT64_MAX;
+}
+
+/* A quota shows only when the allocation fails. */
+static int allocate(struct sql_room *room, uint64_t bytes)
+{
+    const int error = bytes > 0 ? posix_fallocate(room->file, (off_t)room->size, (off_t)bytes) : 0;
+    if (error == 0) {
+        room->size += bytes;
+    } else {
+        (void)!ftruncate(room->file, (off_t)room->size);
+    }
+    return sql_is_full(error) ? error : 0;
+}
+
+int sql_room_refill(struct sql_room *room, uint64_t database_bytes)
+{
+    const uint64_t size = whole_bytes(database_bytes);
+    int error = 0;
+    (void)pthread_mutex_lock(&room->lock);
+    if (room->lent > 0) {
+        (void)allocate(room, sql_min(room->lent, sql_room_free_bytes(room)));
+        room->lent = 0;
+    }
+    if (room->size >= size) {
+        (void)spend(room, UINT64_MAX, size + STEP_BYTES);
+    } else if (room->file >= 0) {
+        const uint64_t missing = size - room->size;
+        error = sql_room_free_bytes(room) >= missing + SQL_MARGIN_BYTES ? allocate(room, missing) : ENOSPC;
+    }
+    (void)pthread_mutex_unlock(&room->lock);
+    return error;
+}
+
+int sql_room_check(struct sql_room *room, uint64_t database_bytes, uint64_t bytes)
+{
+    const int error = sql_room_refill(room, database_bytes);
+    return error == 0 && sql_room_free_bytes(room) < bytes + SQL_MARGIN_BYTES ? ENOSPC : error;
+}
+
+void sql_room_open(struct sql_room *room, const char *directory, uint64_t database_bytes)
+{
+    char path[PATH_MAX];
+    (void)sql_directory_path(directory, SQL_RESERVE_NAME, path);
+    *room = (struct sql_room){.lock = PTHREAD_MUTEX_INITIALIZER,
+                              .file = sql_above_stdio(open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600))};
+    const off_t size = lseek(room->file, 0, SEEK_END);
+    room->size = size > 0 ? (uint64_t)size : 0;
+    const uint64_t free_bytes = sql_room_free_bytes(room);
+    if (free_bytes < START_BYTES) {
+        room->lent = spend(room, START_BYTES - free_bytes, 0);
+    } else {
+        (void)sql_room_refill(room, database_bytes);
+    }
+}
+
+void sql_room_close(struct sql_room *room)
+{
+    (void)pthread_mutex_lock(&room->lock);
+    (void)close(room->file);
+    room->file = -1;
+    room->size = 0;
+    (void)pthread_mutex_unlock(&room->lock);
+}

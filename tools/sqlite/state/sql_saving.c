@@ -1,0 +1,175 @@
+/* Saves the state for the replica, and writes checkpoints (sql_machine.h). */
+#include "sql_machine_parts.h"
+
+#include "library_thread.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* After this much log a checkpoint is begun, and the one before it is awaited. So a start applies twice as much at
+ * most, besides one large commit. */
+#define CHECKPOINT_AFTER_BYTES (UINT64_C(64) << 20)
+
+/* Without a checkpoint, a start builds a second file. On a full disk the reserve has room for one of this size. */
+#define FIRST_CHECKPOINT_BYTES (UINT64_C(1) << 20)
+
+struct saving {
+    struct sql_machine *machine;
+    uint64_t number;
+    struct sql_frozen frozen;
+    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+};
+
+/* Returns NULL if the state is lost, or has no bookmark of its own. */
+static struct saving *begin_saving(struct sql_machine *machine)
+{
+    (void)pthread_mutex_lock(&machine->lock);
+    struct saving *saving = machine->fault == 0 && sql_apply_is_at_bookmark(machine) ? malloc(sizeof *saving) : NULL;
+    if (saving != NULL) {
+        saving->machine = machine;
+        saving->number = ++machine->checkpoints.begun;
+        sql_state_freeze(&machine->state, &saving->frozen);
+        memcpy(saving->bookmark, machine->bookmark, sizeof saving->bookmark);
+    }
+    (void)pthread_mutex_unlock(&machine->lock);
+    return saving;
+}
+
+static void end_saving(struct saving *saving)
+{
+    sql_frozen_free(&saving->frozen);
+    free(saving);
+}
+
+static bool may_checkpoint(const struct saving *saving)
+{
+    static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    const struct sql_machine *machine = saving->machine;
+    return saving->number > machine->checkpoints.written && machine->checkpoints.sync_error == 0 &&
+           memcmp(saving->bookmark, none, sizeof none) != 0 && sql_is_file_at(machine->held, machine->directory);
+}
+
+/* Returns whether it is written. A missing checkpoint only slows down the next start. */
+static bool try_checkpoint(struct saving *saving)
+{
+    struct sql_machine *machine = saving->machine;
+    struct sql_checkpoints *checkpoints = &machine->checkpoints;
+    int error = ECANCELED;
+    (void)pthread_mutex_lock(&checkpoints->lock);
+    if (may_checkpoint(saving) && (checkpoints->sync_error = sql_view_sync(&saving->frozen.view)) == 0) {
+        error = sql_checkpoint_write(machine->directory, &saving->frozen, saving->bookmark);
+        if (sql_is_full(error) && sql_room_lend_to_checkpoint(&machine->room, saving->frozen.ledger.file_bytes)) {
+            error = sql_checkpoint_write(machine->directory, &saving->frozen, saving->bookmark);
+            (void)sql_room_refill(&machine->room, saving->frozen.ledger.file_bytes);
+        }
+        checkpoints->written = saving->number;
+    }
+    (void)pthread_mutex_unlock(&checkpoints->lock);
+    return error == 0;
+}
+
+/* After a failed sync, the file's contents are unknown. Only the replica's threads can report that. */
+static void report_failed_sync(struct sql_machine *machine)
+{
+    const int error = machine->checkpoints.sync_error;
+    if (error != 0) {
+        sql_machine_lose(machine, NULL, error);
+    }
+}
+
+static void *run_checkpoint(void *saving)
+{
+    (void)try_checkpoint(saving);
+    end_saving(saving);
+    return NULL;
+}
+
+static void await_thread(struct sql_checkpoints *checkpoints)
+{
+    if (checkpoints->has_thread) {
+        (void)pthread_join(checkpoints->thread, NULL);
+        checkpoints->has_thread = false;
+    }
+}
+
+void sql_saving_note_batch(struct sql_machine *machine)
+{
+    struct sql_checkpoints *checkpoints = &machine->checkpoints;
+    const bool is_due = checkpoints->is_replaced || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES ||
+                        (checkpoints->has_none && machine->state.ledger.file_bytes > FIRST_CHECKPOINT_BYTES);
+    struct saving *saving = is_due ? begin_saving(machine) : NULL;
+    if (saving != NULL) {
+        await_thread(checkpoints);
+        checkpoints->has_thread =
+            !checkpoints->is_replaced && dgraft_thread_create(&checkpoints->thread, NULL, run_checkpoint, saving) == 0;
+        if (!checkpoints->has_thread) {
+            (void)run_checkpoint(saving);
+        }
+        checkpoints->is_replaced = checkpoints->has_none = false;
+        checkpoints->log_bytes = 0;
+    }
+    report_failed_sync(machine);
+}
+
+void sql_saving_forget(struct sql_machine *machine)
+{
+    struct sql_checkpoints *checkpoints = &machine->checkpoints;
+    await_thread(checkpoints);
+    (void)pthread_mutex_lock(&checkpoints->lock);
+    checkpoints->written = checkpoints->begun;
+    checkpoints->sync_error = 0;
+    (void)pthread_mutex_unlock(&checkpoints->lock);
+    checkpoints->is_replaced = true;
+}
+
+bool sql_saving_end(struct sql_machine *machine)
+{
+    await_thread(&machine->checkpoints);
+    struct saving *saving = begin_saving(machine);
+    (void)pthread_mutex_lock(&machine->lock);
+    machine->fault = ESHUTDOWN;
+    sql_view_close(&machine->before);
+    sql_state_clear(&machine->state);
+    (void)pthread_mutex_unlock(&machine->lock);
+    const bool is_written = saving != NULL && try_checkpoint(saving);
+    if (saving != NULL) {
+        end_saving(saving);
+    }
+    return is_written;
+}
+
+/* Until the member has caught up after a crash, its file may be ahead of the ledger. */
+void *sql_saving_freeze(void *context)
+{
+    struct sql_machine *machine = context;
+    (void)pthread_mutex_lock(&machine->lock);
+    const bool unconfirmed = machine->unconfirmed;
+    (void)pthread_mutex_unlock(&machine->lock);
+    if (unconfirmed) {
+        dgraft_replica_save_later(machine->batch.applied);
+        return NULL;
+    }
+    return begin_saving(machine);
+}
+
+static int write_saved(void *writer, uint8_t *bytes, size_t size)
+{
+    dgraft_replica_write(writer, bytes, size);
+    return dgraft_replica_save_is_wanted(writer) ? 0 : ECANCELED;
+}
+
+/* Without the checkpoint, a start would find the saved state newer than the file, and copy it. */
+bool sql_saving_save(void *view, struct dgraft_replica_writer *writer)
+{
+    struct saving *saving = view;
+    const int error = sql_frozen_save(&saving->frozen, SQL_CONTENTS_ALL, (struct sql_stream){write_saved, writer});
+    if (error == 0) {
+        (void)try_checkpoint(saving);
+        report_failed_sync(saving->machine);
+    } else {
+        sql_machine_report(saving->machine, NULL, &saving->frozen.view, error);
+    }
+    end_saving(saving);
+    return error == 0;
+}
