@@ -25,17 +25,23 @@
     __typeof__(name) fake_##name;                                                                                      \
     type fake_##name(__VA_ARGS__)
 
-#define SQLSIM_MEMBERS_MAX 3u
-#define SQLSIM_NEVER       UINT64_MAX
-#define SQLSIM_CARD        "/app.db"
-#define SQLSIM_DATA        SQLSIM_CARD ".dgraft/data"
+#define SQLSIM_MEMBERS_MAX   3u
+#define SQLSIM_SEGMENT_BYTES (UINT64_C(8) << 20)
+#define SQLSIM_NEVER         UINT64_MAX
+#define SQLSIM_CARD          "/app.db"
+#define SQLSIM_DATA          SQLSIM_CARD ".dgraft/data"
 
 /* What a campaign counts, to show that it has tested something. */
 #define SQLSIM_COUNTS(X)                                                                                               \
     X(reads)                                                                                                           \
-    X(commits) X(large_commits) X(vacuums) X(refused) X(refused_as_full) X(unknown) X(plain_faults) X(kills)           \
-        X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves)      \
-            X(loads) X(not_stored) X(states_lost)
+    X(commits)                                                                                                         \
+    X(large_commits)                                                                                                   \
+    X(vacuums)                                                                                                         \
+    X(refused)                                                                                                         \
+    X(refused_as_full)                                                                                                 \
+    X(unknown)                                                                                                         \
+    X(plain_faults) X(kills) X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages)           \
+        X(late_commands) X(saves) X(loads) X(not_stored) X(states_lost)
 
 struct sqlsim_outcome {
     uint64_t hash;
@@ -52,8 +58,16 @@ enum sqlsim_trouble {
     SQLSIM_FULL,     /* its disk has a limit */
     SQLSIM_CROWDED,  /* so do the disks of a majority */
     SQLSIM_STRANDED, /* either of the two, unless all disks were filled at once while all was well */
-    SQLSIM_DAMAGED,  /* its file is */
+    SQLSIM_DAMAGED,  /* its file is, or has not been rebuilt since */
     SQLSIM_TROUBLES
+};
+
+/* Most faults wait for one of these on their member. */
+enum sqlsim_moment {
+    SQLSIM_WRITES, /* any change of a file */
+    SQLSIM_SYNCS,  /* a sync or a change of names */
+    SQLSIM_SENDS,  /* a PART or COMMIT */
+    SQLSIM_MOMENTS
 };
 
 struct sqlsim_snapshot {
@@ -67,17 +81,20 @@ struct sqlsim_member {
     struct sqlsim_process *process; /* NULL: it is down */
     struct dgraft_replica *replica; /* NULL: none is open */
     struct sim_disk *disk;
-    uint64_t limit_bytes; /* of files and log together; SQLSIM_NEVER: none */
-    unsigned strike_in;   /* a fault waits for so many more changes of files */
+    uint64_t limit_bytes;               /* of files and log together; SQLSIM_NEVER: none */
+    unsigned strike_in[SQLSIM_MOMENTS]; /* a fault waits for so many more */
     bool cut;
     bool damaged;
-    uint64_t apply_ns; /* while it is slow: the time for each command, and for each byte that it sends */
+    uint64_t rebuilt_at; /* the entry up to which it must apply after damage */
+    uint64_t apply_ns;   /* while it is slow: the time for each command, and for each byte that it sends */
     uint64_t byte_ns;
     uint64_t troubled_ns[SQLSIM_TROUBLES]; /* when each trouble last held */
 
     /* The replica's directory. It takes room on the disk, but has no files there. */
     uint64_t stored;
-    uint64_t log_bytes;
+    uint64_t log_begin; /* offsets in a row of segments */
+    uint64_t log_end;
+    uint64_t segments_end;
     uint64_t draft_bytes;
     struct sqlsim_snapshot snapshot;
     bool must_rebuild;
@@ -110,6 +127,7 @@ struct sqlsim_world {
     uint64_t delay_ns;       /* of a message, at most */
     uint64_t think_ns;       /* of a client, at most */
     unsigned save_every;     /* commands */
+    uint64_t entry_bytes;    /* that each command takes in the log besides its own */
     unsigned wait_ms;
     bool large; /* some rows need several commands */
     bool plain_faults;
@@ -144,7 +162,9 @@ void *sqlsim_allocate(size_t size);
 /* Runs the first thread. The extension's variables as they are now become those of each new process. */
 _Noreturn void sqlsim_threads_run(void *(*run)(void *));
 
-void sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*run)(void *), void *argument);
+/* Returns a number for sqlsim_join. */
+uint64_t sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*run)(void *), void *argument);
+void sqlsim_join(uint64_t number);
 const char *sqlsim_thread_name(void);
 void sqlsim_threads_end(const struct sqlsim_process *process);
 void sqlsim_threads_print(void);
@@ -167,13 +187,16 @@ int sqlsim_make_directory(const char *path);
 
 void sqlsim_plain_register(void);
 
-/* For the running thread: its so-manieth change of a plain file from now on fails; 0: none. */
-extern _Thread_local unsigned sqlsim_plain_fails_in;
+/* For the running thread: one of its next changes of a plain file may fail; and whether one has. */
+extern _Thread_local bool sqlsim_plain_may_fail;
 extern _Thread_local bool sqlsim_plain_failed;
 
 /* ---- sqlsim_faults.c ---- */
 
 void sqlsim_start_process(struct sqlsim_member *member);
+
+/* For the running process. Returns whether a fault is about to strike. */
+bool sqlsim_note_moment(enum sqlsim_moment moment);
 
 /* Returns once faults have ended, and all members run. */
 void sqlsim_run_faults(uint64_t duration_ns);

@@ -1,4 +1,5 @@
 /* Fakes of the calls that submit and read (sqlsim_replica.h). */
+#include "sql_command.h"
 #include "sqlsim_replica.h"
 
 #include <stdio.h>
@@ -82,6 +83,9 @@ static void begin_call(struct dgraft_replica *replica, struct sqlsim_call *call,
     call->has_index = call->has_index || options->local;
     LL_APPEND2(replica->calls, call, next_open);
     sqlsim_log_send(call);
+    if (call->size >= SQL_COMMAND_HEAD_BYTES) {
+        (void)sqlsim_note_moment(SQLSIM_SENDS);
+    }
     sqlsim_wake(replica->member);
 }
 

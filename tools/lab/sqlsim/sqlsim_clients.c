@@ -55,7 +55,7 @@ static bool is_excused(const struct client *client, int code)
         return lacks_copies || (!needs_nobody && (was(client, SQLSIM_APART) || was(client, SQLSIM_STRANDED)));
     }
     if (code == SQLITE_FULL) {
-        return was(client, SQLSIM_FULL);
+        return was(client, SQLSIM_FULL) || was(client, SQLSIM_CROWDED);
     }
     /* A member that is too slow to answer loses the write token. */
     return was(client, SQLSIM_APART) || (was(client, SQLSIM_CROWDED) && was(client, SQLSIM_STRANDED)) ||
@@ -114,7 +114,7 @@ static void begin_transaction(struct client *client, enum purpose purpose)
 
 static void end_transaction(struct client *client)
 {
-    sqlsim_plain_fails_in = 0;
+    sqlsim_plain_may_fail = false;
     if (sqlite3_get_autocommit(client->db) == 0) {
         (void)check_code(client, sqlite3_exec(client->db, "ROLLBACK", NULL, NULL, NULL), "ROLLBACK");
     }
@@ -133,7 +133,9 @@ static void check_row(struct client *client, uint32_t key, struct sqlsim_row row
     const uint8_t *bytes = found ? sqlite3_column_blob(select, 0) : NULL;
     bool equal = found ? row.stamp != 0 && (uint32_t)sqlite3_column_bytes(select, 0) == row.size : row.stamp == 0;
     for (uint32_t at = 0; found && equal && at < row.size / 4; at++) {
-        equal = memcmp(bytes + 4 * at, &(uint32_t){word_of(key, row, at)}, 4) == 0;
+        uint32_t word;
+        memcpy(&word, bytes + 4 * at, sizeof word);
+        equal = word == word_of(key, row, at);
     }
     if (client->code == SQLITE_OK && !equal) {
         sqlsim_fail("row %u is not as the transactions have left it", key);
@@ -177,15 +179,15 @@ static void read_rows(struct client *client)
 
 static void change_row(struct client *client, struct sqlsim_row rows[SQLSIM_ROWS])
 {
-    const uint32_t key = (uint32_t)draw(0, SQLSIM_ROWS - 1);
+    const uint32_t key = world.large && chance(15) ? LARGE_ROW : (uint32_t)draw(0, SQLSIM_ROWS - 1);
     struct sqlsim_row *row = &rows[key];
-    if (chance(key == LARGE_ROW ? 50 : 15)) {
+    if (chance(key == LARGE_ROW ? 30 : 15)) {
         execute(client, "DELETE FROM main.rows WHERE key = %u", key);
         *row = (struct sqlsim_row){0};
         return;
     }
     if (row->stamp == 0 || chance(40)) {
-        const bool large = key == LARGE_ROW && world.large && chance(50);
+        const bool large = key == LARGE_ROW && world.large && chance(70);
         row->size =
             4 * (uint32_t)(large ? draw(ROW_BYTES_MAX / 12, ROW_BYTES_MAX / 4) : draw(1, chance(70) ? 200 : 6000));
     }
@@ -229,7 +231,7 @@ static void commit_transaction(struct client *client, struct sqlsim_transaction 
     (void)step(client, open);
     if (client->code == SQLITE_OK) {
         const struct sqlsim_row *large = &transaction->rows[LARGE_ROW];
-        sqlsim_plain_fails_in = world.plain_faults && !world.healed && chance(30) ? (unsigned)draw(1, 12) : 0;
+        sqlsim_plain_may_fail = world.plain_faults && !world.healed && chance(50);
         client->purpose = FOR_COMMITTING;
         transaction->fate = SQLSIM_COMMITTING;
         execute(client, "COMMIT");
@@ -285,7 +287,7 @@ static bool open_connection(struct client *client)
     (void)snprintf(uri, sizeof uri, "file:" SQLSIM_CARD "?vfs=dgraft&id=%u&members=%.*s&wait_ms=%u&local=%d",
                    world.process->member->id, 6 * (int)world.member_count - 1, "1=a:1,2=b:1,3=c:1", world.wait_ms,
                    client->local);
-    client->has_other_file = chance(25);
+    client->has_other_file = chance(world.plain_faults ? 60 : 10);
     begin_transaction(client, FOR_READING);
     const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI;
     if (check_code(client, sqlite3_open_v2(uri, &client->db, flags, NULL), "open")) {
@@ -296,7 +298,7 @@ static bool open_connection(struct client *client)
     execute(client, "PRAGMA temp.cache_size = 2; CREATE TABLE temp.notes (key INTEGER PRIMARY KEY, bytes BLOB)");
     if (client->has_other_file) {
         execute(client, "ATTACH '/other.db' AS other; CREATE TABLE other.notes (key INTEGER PRIMARY KEY, bytes BLOB)");
-        execute(client, "PRAGMA other.journal_mode = %s", journals[draw(0, 4)]);
+        execute(client, "PRAGMA other.journal_mode = %s", journals[draw(1, 4)]);
     }
     if (chance(50)) {
         execute(client, "PRAGMA main.synchronous = OFF");

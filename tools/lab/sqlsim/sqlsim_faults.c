@@ -35,12 +35,13 @@ static void note_troubles(void)
     }
     const bool crowded = 2 * unlimited <= world.member_count;
     EACH_MEMBER (member) {
+        member->rebuilt_at = sqlsim_replica_applied(member) < member->rebuilt_at ? member->rebuilt_at : 0;
         const bool holds[SQLSIM_TROUBLES] = {[SQLSIM_APART] = is_away(member) || 2 * present <= world.member_count,
                                              [SQLSIM_SLOW] = member->apply_ns + member->byte_ns > 0,
                                              [SQLSIM_FULL] = is_limited(member),
                                              [SQLSIM_CROWDED] = crowded,
                                              [SQLSIM_STRANDED] = (crowded || is_limited(member)) && !world.all_full,
-                                             [SQLSIM_DAMAGED] = member->damaged};
+                                             [SQLSIM_DAMAGED] = member->damaged || member->rebuilt_at > 0};
         for (size_t i = 0; i < SQLSIM_TROUBLES; i++) {
             member->troubled_ns[i] = holds[i] ? world.now_ns : member->troubled_ns[i];
         }
@@ -71,12 +72,23 @@ static void last_a_while(uint64_t most_ns)
     note_troubles();
 }
 
-/* Most faults strike in the middle of a member's work on its files. */
+bool sqlsim_note_moment(enum sqlsim_moment moment)
+{
+    unsigned *left = &world.process->member->strike_in[moment];
+    const bool strikes = *left > 0 && --*left == 0;
+    if (strikes) {
+        sqlsim_wake(left);
+    }
+    return strikes;
+}
+
 static void await_moment(struct sqlsim_member *member)
 {
-    if (chance(70)) {
-        member->strike_in = (unsigned)draw(1, chance(50) ? 10 : 300);
-        sqlsim_wait(&member->strike_in, world.now_ns + 2 * NS_PER_S, "a change of a file");
+    const uint64_t moment = draw(0, SQLSIM_MOMENTS);
+    if (moment < SQLSIM_MOMENTS) {
+        member->strike_in[moment] = (unsigned)draw(1, moment == SQLSIM_WRITES ? 100 : moment == SQLSIM_SYNCS ? 8 : 2);
+        sqlsim_wait(&member->strike_in[moment], world.now_ns + 3 * NS_PER_S, "its moment");
+        sqlsim_sleep(moment == SQLSIM_SENDS ? draw(1, world.delay_ns / 2) : 0);
     }
 }
 
@@ -146,7 +158,7 @@ static void cut_off(struct sqlsim_member *member)
 static void slow_down(struct sqlsim_member *member)
 {
     world.outcome->slowdowns++;
-    member->apply_ns = chance(50) ? draw(1, 200 * NS_PER_MS) : 0;
+    member->apply_ns = chance(50) ? draw(1, 500 * NS_PER_MS) : 0;
     member->byte_ns = member->apply_ns == 0 ? draw(1, 2500) : 0;
     sqlsim_trace("member %u is slow at %s", member->id, member->apply_ns > 0 ? "applying" : "sending");
     last_a_while(20 * NS_PER_S);
@@ -166,13 +178,18 @@ static void free_disk(struct sqlsim_member *member)
     member->limit_bytes = SQLSIM_NEVER;
 }
 
-/* Somebody else takes all space, or leaves some for the member to use up. A first start needs room. */
+/* Somebody else takes all space, and perhaps all that is freed, or leaves some for the member to use up. A first start
+ * needs room. */
 static void fill_disk(struct sqlsim_member *member)
 {
     await_moment(member);
     if (member->stored > 0) {
         world.outcome->fills++;
-        limit_disk(member, chance(40) ? 0 : draw(0, UINT64_C(1) << draw(12, 25)));
+        limit_disk(member, chance(40) ? 0 : draw(0, UINT64_C(1) << draw(16, 25)));
+        for (uint64_t left = chance(50) ? draw(0, 50) : 0; left > 0; left--) {
+            sqlsim_sleep(draw(0, 300 * NS_PER_MS));
+            limit_disk(member, 0);
+        }
         last_a_while(25 * NS_PER_S);
         free_disk(member);
     }
@@ -238,6 +255,7 @@ void sqlsim_run_faults(uint64_t duration_ns)
     const unsigned slow_percent = chance(30) ? 50 : 0;
     const unsigned fill_percent = chance(35) ? 50 : 0;
     const unsigned damage_percent = chance(15) ? 50 : 0;
+    world.entry_bytes = fill_percent > 0 && chance(50) ? 131072 : 128; /* so that logs fill up, too */
     faults_end_ns = world.now_ns + duration_ns;
     start_striker(fill_all_disks, world.members, fill_percent == 0 ? 30 : 0);
     EACH_MEMBER (member) {

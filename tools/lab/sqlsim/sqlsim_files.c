@@ -62,7 +62,8 @@ uint64_t sqlsim_used_bytes(const struct sqlsim_member *member)
 {
     const struct sim_disk *disk = member->disk;
     bool named[SIM_DISK_FILES_MAX] = {false};
-    uint64_t used = member->log_bytes + member->snapshot.size + member->draft_bytes;
+    uint64_t used = member->segments_end - member->log_begin / SQLSIM_SEGMENT_BYTES * SQLSIM_SEGMENT_BYTES +
+                    member->snapshot.size + member->draft_bytes;
     for (int i = 0; i < 2 * INODES_MAX; i++) {
         if (disk->names[i].path[0] != '\0' && disk->names[i].now >= 0) {
             named[disk->names[i].now] = true;
@@ -115,14 +116,9 @@ static void release_beyond(int file, uint64_t size)
 }
 
 /* Precedes each change. A fault that waits for this moment strikes meanwhile. */
-static void take_time(uint64_t most_ns)
+static void take_time(enum sqlsim_moment moment, uint64_t most_ns)
 {
-    struct sqlsim_member *member = world.process->member;
-    const bool strikes = member->strike_in > 0 && --member->strike_in == 0;
-    if (strikes) {
-        sqlsim_wake(&member->strike_in);
-    }
-    if (strikes || most_ns > 0) {
+    if (sqlsim_note_moment(moment) || most_ns > 0) {
         sqlsim_sleep(draw(1, most_ns + 1));
     } else {
         sqlsim_yield();
@@ -142,7 +138,7 @@ FAKE(int, open, const char *path, int flags, ...)
     if (handle >= 0 && (flags & O_TRUNC) != 0) {
         (void)DISK(truncate, handle, 0);
         release_beyond(handle + FIRST_DESCRIPTOR, 0);
-        take_time(50000);
+        take_time(SQLSIM_SYNCS, 50000);
     }
     return (int)set_errno(handle < 0 ? handle : handle + FIRST_DESCRIPTOR);
 }
@@ -172,7 +168,7 @@ FAKE(ssize_t, read, int file, void *bytes, size_t size)
 
 FAKE(bool, dgraft_write_all_at, int file, const void *bytes, size_t size, uint64_t offset)
 {
-    take_time(chance(10) ? 100000 : 0);
+    take_time(SQLSIM_WRITES, chance(10) ? 100000 : 0);
     const struct iovec piece = {(void *)(uintptr_t)bytes, allocate_range(file, offset, size)};
     const ssize_t written = piece.iov_len > 0 ? DISK(pwritev, file - FIRST_DESCRIPTOR, &piece, 1, offset) : 0;
     return set_errno(written >= 0 && piece.iov_len < size ? -ENOSPC : written) >= 0;
@@ -185,7 +181,7 @@ FAKE(off_t, lseek, int file, off_t offset, int whence)
 
 FAKE(int, ftruncate, int file, off_t size)
 {
-    take_time(50000);
+    take_time(SQLSIM_WRITES, 50000);
     release_beyond(file, (uint64_t)size);
     return (int)set_errno(DISK(truncate, file - FIRST_DESCRIPTOR, (uint64_t)size));
 }
@@ -193,7 +189,7 @@ FAKE(int, ftruncate, int file, off_t size)
 /* As with ext4, a failed call keeps what it has got. */
 FAKE(int, fallocate, int file, int mode, off_t offset, off_t size)
 {
-    take_time(50000);
+    take_time(SQLSIM_WRITES, 50000);
     const int64_t end = offset + (int64_t)allocate_range(file, (uint64_t)offset, (uint64_t)size);
     if ((mode & FALLOC_FL_KEEP_SIZE) == 0 && end > offset && end > DISK(size, file - FIRST_DESCRIPTOR)) {
         (void)DISK(truncate, file - FIRST_DESCRIPTOR, (uint64_t)end);
@@ -208,7 +204,7 @@ FAKE(int, posix_fallocate, int file, off_t offset, off_t size)
 
 FAKE(int, fdatasync, int file)
 {
-    take_time(5 * NS_PER_MS);
+    take_time(SQLSIM_SYNCS, 5 * NS_PER_MS);
     return (int)set_errno(DISK(sync, file - FIRST_DESCRIPTOR));
 }
 
@@ -220,7 +216,7 @@ FAKE(int, fsync, int file)
 static int sync_directory(struct dgraft_fs *fs, const char *path)
 {
     (void)fs;
-    take_time(5 * NS_PER_MS);
+    take_time(SQLSIM_SYNCS, 5 * NS_PER_MS);
     return DISK(sync_directory, strstr(path, "/..") != NULL || path[0] == '\0' ? "/" : path);
 }
 
@@ -241,7 +237,7 @@ FAKE(bool, dgraft_draft_sync_name, int file, const char *path)
 
 FAKE(int, rename, const char *from, const char *to)
 {
-    take_time(50000);
+    take_time(SQLSIM_SYNCS, 50000);
     sqlsim_trace("renames %s to %s", from, to);
     return (int)set_errno(DISK(rename, from, to));
 }
@@ -256,7 +252,7 @@ FAKE(enum draft_end, dgraft_draft_publish, int file, const char *draft, const ch
 
 FAKE(int, unlink, const char *path)
 {
-    take_time(50000);
+    take_time(SQLSIM_SYNCS, 50000);
     const int result = DISK(unlink, path);
     if (result == 0) {
         sqlsim_trace("removes %s", path);
@@ -267,7 +263,7 @@ FAKE(int, unlink, const char *path)
 FAKE(int, mkdir, const char *path, mode_t mode)
 {
     (void)mode;
-    take_time(50000);
+    take_time(SQLSIM_SYNCS, 50000);
     return (int)set_errno(DISK(make_directory, path));
 }
 

@@ -1,10 +1,10 @@
 /* Elects leaders, commits commands and copies them to the members (sqlsim_log.h). */
+#include "sql_command.h"
 #include "sqlsim_replica.h"
 
 #include <utlist.h>
 
-#define ENTRIES_MAX       200000u
-#define ENTRY_EXTRA_BYTES 128u
+#define ENTRIES_MAX 200000u
 
 static struct sqlsim_entry entries[ENTRIES_MAX];
 static uint64_t last;
@@ -45,21 +45,34 @@ uint64_t sqlsim_log_progress(const struct sqlsim_member *member)
     return 1 + member->stored + (sends ? world.now_ns : 0);
 }
 
-static bool has_room(const struct sqlsim_member *member, size_t size)
+/* A log allocates its next segment in advance. Returns whether it has one. */
+static bool keep_spare(struct sqlsim_member *member)
 {
-    return sqlsim_free_bytes(member) >= size + ENTRY_EXTRA_BYTES;
+    while (member->segments_end - member->log_end < SQLSIM_SEGMENT_BYTES) {
+        if (sqlsim_free_bytes(member) < SQLSIM_SEGMENT_BYTES) {
+            return false;
+        }
+        member->segments_end += SQLSIM_SEGMENT_BYTES;
+    }
+    return true;
+}
+
+static bool has_room(struct sqlsim_member *member, size_t size)
+{
+    return keep_spare(member) || member->segments_end - member->log_end >= size + world.entry_bytes;
 }
 
 static void store_next(struct sqlsim_member *member)
 {
-    member->log_bytes += entries[++member->stored].size + ENTRY_EXTRA_BYTES;
+    member->log_end += entries[++member->stored].size + world.entry_bytes;
+    (void)keep_spare(member);
     sqlsim_wake(member);
 }
 
 void sqlsim_log_compact(struct sqlsim_member *member, struct sqlsim_snapshot snapshot)
 {
     for (uint64_t index = member->snapshot.index + 1; index <= snapshot.index && index <= member->stored; index++) {
-        member->log_bytes -= entries[index].size + ENTRY_EXTRA_BYTES;
+        member->log_begin += entries[index].size + world.entry_bytes;
     }
     member->stored = member->stored > snapshot.index ? member->stored : snapshot.index;
     member->snapshot = snapshot;
@@ -69,6 +82,21 @@ void sqlsim_log_compact(struct sqlsim_member *member, struct sqlsim_snapshot sna
 static bool is_majority(unsigned count)
 {
     return 2 * count > world.member_count;
+}
+
+bool sqlsim_log_majority_lacks_room(void)
+{
+    unsigned with_room = 0;
+    unsigned ending = 0;
+    unsigned storing = 0;
+    EACH_MEMBER (member) {
+        const bool ends = is_connected(member) && !keep_spare(member);
+        const bool is_short = sqlsim_replica_is_stalled(member) || sqlsim_free_bytes(member) < SQLSIM_SEGMENT_BYTES;
+        with_room += !is_connected(member) || (!ends && !is_short);
+        ending += ends;
+        storing += is_connected(member) && !ends;
+    }
+    return !is_majority(with_room) || (ending > 0 && !is_majority(storing));
 }
 
 /* A member that cannot apply stores nothing while a majority commits without it. */
@@ -143,7 +171,7 @@ static void copy_entries(struct sqlsim_member *member, const struct sqlsim_membe
     }
     *next_ns = world.now_ns + draw(0, world.delay_ns);
     if (member->stored + world.save_every / 4 < source->snapshot.index) {
-        if (has_room(member, source->snapshot.size)) {
+        if (sqlsim_free_bytes(member) >= source->snapshot.size) {
             sqlsim_trace("member %u gets the snapshot at %llu", member->id, (unsigned long long)source->snapshot.index);
             sqlsim_log_compact(member, source->snapshot);
         }
@@ -181,25 +209,39 @@ void sqlsim_log_abandon(struct sqlsim_call *call)
     if (call->has_index) {
         return;
     }
-    if (call->bytes == NULL || call->arrives_ns == 0 || chance(40)) {
+    if (call->bytes == NULL || call->arrives_ns == 0 || chance(20)) {
         remove_sent(call);
-    } else if (chance(50)) {
-        call->arrives_ns = world.now_ns + draw(0, 4 * NS_PER_S);
+    } else if (chance(70)) {
+        call->lurks = chance(70);
+        call->arrives_ns = world.now_ns + draw(0, (call->lurks ? 60 : 2) * NS_PER_S);
     }
 }
 
-/* Returns whether the call has got its index. A member whose log is full lets commands wait. */
+static bool lets_lurker_pass(const struct sqlsim_call *call)
+{
+    for (struct sqlsim_call *other = sent; other != call && call->size >= SQL_COMMAND_HEAD_BYTES;
+         other = other->next_sent) {
+        if (other->lurks) {
+            other->lurks = false;
+            other->arrives_ns = world.now_ns;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns whether the call has got its index. A member without room lets commands wait. */
 static bool advance_call(struct sqlsim_call *call)
 {
-    const struct sqlsim_member *member = call->member;
+    struct sqlsim_member *member = call->member;
     uint64_t *free_ns = &link_free_ns[member->id - 1];
     if (call->arrives_ns == 0 && sqlsim_log_leader(member) != 0 &&
-        (call->bytes == NULL || has_room(member, call->size))) {
+        (call->bytes == NULL || (has_room(member, call->size) && !sqlsim_replica_is_stalled(member)))) {
         *free_ns = (*free_ns > world.now_ns ? *free_ns : world.now_ns) + call->size * member->byte_ns;
         call->arrives_ns = (call->bytes != NULL ? *free_ns : world.now_ns) + draw(1, world.delay_ns);
     }
     if (call->arrives_ns == 0 || world.now_ns < call->arrives_ns || leader == NULL ||
-        (!call->abandoned && !is_connected(member)) ||
+        (!call->abandoned && !is_connected(member)) || lets_lurker_pass(call) ||
         (call->bytes != NULL && !commit_entry(call->bytes, call->size))) {
         return false;
     }

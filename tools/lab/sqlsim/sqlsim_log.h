@@ -19,6 +19,7 @@ struct sqlsim_call {
     uint64_t end_ns;
     uint64_t arrives_ns; /* 0: it has not left its member */
     bool abandoned;      /* its member sends it no more */
+    bool lurks;          /* it arrives as late as it can do harm: just before the next command with changes */
     bool has_index;
     uint64_t index; /* of its entry; for a read, the last one that it must see */
     bool looks;
@@ -44,6 +45,9 @@ unsigned sqlsim_log_leader(const struct sqlsim_member *member);
 
 /* Returns a number above 0 that changes while a member receives entries, or sends commands over a slow link. */
 uint64_t sqlsim_log_progress(const struct sqlsim_member *member);
+
+/* As in the status of replica.h. */
+bool sqlsim_log_majority_lacks_room(void);
 
 /* Sends a command or a read, or sends it again. */
 void sqlsim_log_send(struct sqlsim_call *call);

@@ -13,13 +13,13 @@ struct plain_file {
     size_t size;
 };
 
-_Thread_local unsigned sqlsim_plain_fails_in;
+_Thread_local bool sqlsim_plain_may_fail;
 _Thread_local bool sqlsim_plain_failed;
 static _Thread_local char last_super_journal[64];
 
-static int fail_or_pass(int code)
+static int fail_or_pass(int code, unsigned percent)
 {
-    if (sqlsim_plain_fails_in == 0 || --sqlsim_plain_fails_in > 0) {
+    if (!sqlsim_plain_may_fail || sqlsim_plain_failed || !chance(percent)) {
         return SQLITE_OK;
     }
     sqlsim_trace("a plain file fails with %d", code);
@@ -59,7 +59,7 @@ static int read_file(sqlite3_file *base, void *bytes, int amount, sqlite3_int64 
 static int write_file(sqlite3_file *base, const void *bytes, int amount, sqlite3_int64 at)
 {
     struct plain_file *file = (struct plain_file *)base;
-    const int code = fail_or_pass(chance(70) ? SQLITE_FULL : SQLITE_IOERR_WRITE);
+    const int code = fail_or_pass(chance(70) ? SQLITE_FULL : SQLITE_IOERR_WRITE, at == 0 ? 20 : 3);
     if (code == SQLITE_OK) {
         if ((size_t)(at + amount) > file->size) {
             resize_file(file, (size_t)(at + amount));
@@ -71,7 +71,7 @@ static int write_file(sqlite3_file *base, const void *bytes, int amount, sqlite3
 
 static int truncate_file(sqlite3_file *base, sqlite3_int64 size)
 {
-    const int code = fail_or_pass(SQLITE_IOERR_TRUNCATE);
+    const int code = fail_or_pass(SQLITE_IOERR_TRUNCATE, 15);
     if (code == SQLITE_OK) {
         resize_file((struct plain_file *)base, (size_t)size);
     }
@@ -81,7 +81,7 @@ static int truncate_file(sqlite3_file *base, sqlite3_int64 size)
 static int sync_file(sqlite3_file *base, int flags)
 {
     (void)base, (void)flags;
-    return fail_or_pass(SQLITE_IOERR_FSYNC);
+    return fail_or_pass(SQLITE_IOERR_FSYNC, 15);
 }
 
 static int get_size(sqlite3_file *base, sqlite3_int64 *size)
@@ -150,7 +150,7 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *base, int
 static int delete_file(sqlite3_vfs *vfs, const char *name, int syncs)
 {
     (void)vfs, (void)name, (void)syncs;
-    return fail_or_pass(SQLITE_IOERR_DELETE);
+    return fail_or_pass(SQLITE_IOERR_DELETE, 15);
 }
 
 /* Only a super-journal is looked for after it was closed. SQLite would not roll back without it. */

@@ -12,6 +12,7 @@
 #include <semaphore.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -47,8 +48,14 @@ FAKE(int, dgraft_thread_create, pthread_t *thread, const pthread_attr_t *attribu
      void *context)
 {
     (void)attributes;
-    *thread = 0;
-    sqlsim_spawn(world.process, "thread", run, context);
+    *thread = (pthread_t)sqlsim_spawn(world.process, "thread", run, context);
+    return 0;
+}
+
+FAKE(int, pthread_join, pthread_t thread, void **result)
+{
+    (void)result;
+    sqlsim_join(thread);
     return 0;
 }
 
@@ -166,6 +173,8 @@ FAKE(int, sem_timedwait, sem_t *semaphore, const struct timespec *end)
     }
 
 STUB(world.process != NULL ? (pid_t)world.process->id : -1, pid_t, getpid, void)
+STUB((*limit = (struct rlimit){RLIM_INFINITY, RLIM_INFINITY}, 0), int, getrlimit, __rlimit_resource_t resource,
+     struct rlimit *limit)
 STUB(0, uid_t, geteuid, void)
 STUB(0, int, utimensat, int folder, const char *path, const struct timespec times[2], int flags)
 STUB(0, int, poll, struct pollfd *files, nfds_t count, int timeout_ms)

@@ -82,7 +82,10 @@ static bool end_batch(struct dgraft_replica *replica, uint64_t index)
         return false;
     }
     replica->applied = index;
-    replica->stalled = false;
+    replica->stalled = replica->stalled && index < replica->handed;
+    if (replica->stalled) {
+        return true;
+    }
     const uint64_t digest = options->digest(options->state, 1);
     struct sqlsim_entry *entry = sqlsim_log_entry(index);
     if (entry->digest != 0 && entry->digest != digest && !replica->failed) {
@@ -112,6 +115,7 @@ static void apply_batch(struct dgraft_replica *replica)
     const uint64_t most = replica->applied + draw(1, replica->member->apply_ns > 0 || chance(50) ? 3 : 256);
     const uint64_t last = most < replica->member->stored ? most : replica->member->stored;
     replica->failed = false;
+    replica->handed = last > replica->handed ? last : replica->handed;
     for (uint64_t index = replica->applied + 1; index <= last && !replica->failed; index++) {
         struct sqlsim_entry *entry = sqlsim_log_entry(replica->applying = index);
         if (entry->bytes != NULL) {
@@ -148,6 +152,7 @@ static void load_state(struct dgraft_replica *replica)
     world.outcome->loads++;
     replica->lost = true;
     replica->failed = false;
+    replica->handed = 0;
     replica->resume_ns = world.now_ns + draw(10 * NS_PER_MS, 2 * NS_PER_S);
     const bool was_damaged = member->damaged;
     if ((index > 0 ? replica->options.load_from(state, &reader) : replica->options.clear(state)) &&
@@ -155,6 +160,7 @@ static void load_state(struct dgraft_replica *replica)
         replica->lost = member->must_rebuild = false;
         replica->loaded = index;
         replica->resume_ns = replica->failed_loads = 0;
+        member->rebuilt_at = was_damaged ? sqlsim_log_last() : member->rebuilt_at;
         (void)sqlsim_was_troubled(member, SQLSIM_DAMAGED, 0);
         member->damaged = member->damaged && !was_damaged;
     } else {
@@ -220,8 +226,9 @@ static void save_if_due(struct dgraft_replica *replica)
 {
     const struct sqlsim_snapshot *old = &replica->member->snapshot;
     const bool has_shrunk = replica->noted_bytes > 0 && replica->noted_bytes < old->size / 4;
+    const bool is_large = sqlsim_log_entry(replica->applied)->size > DGRAFT_REPLICA_COMMAND_BYTES_MAX / 2;
     if (replica->writer.view != NULL || replica->lost || replica->stalled || world.now_ns < replica->save_ns ||
-        replica->applied < old->index + (has_shrunk ? 1 : world.save_every)) {
+        replica->applied < old->index + (has_shrunk || is_large ? 1 : world.save_every)) {
         return;
     }
     replica->save_ns = world.now_ns + draw(0, NS_PER_S);
@@ -289,6 +296,11 @@ FAKE(void, dgraft_replica_get_status_sized, const struct dgraft_replica_sizes *s
     *status = (struct dgraft_replica_status){
         .id = member->id, .leader = sqlsim_log_leader(member), .members = world.member_count, .version = 1};
     status->healthy = status->leader != 0 && !replica->lost && !replica->stalled;
+    EACH_MEMBER (other) {
+        const bool is_silent = other != member && (member->cut || other->cut || other->replica == NULL);
+        status->member[other->id - 1] = (struct dgraft_replica_member){other->id, .votes = true, .silent = is_silent};
+    }
+    status->majority_lacks_room = !member->cut && sqlsim_log_majority_lacks_room();
 }
 
 FAKE(void, dgraft_replica_close, struct dgraft_replica *replica)

@@ -25,13 +25,14 @@ struct dgraft_replica {
     uint64_t applied;
     uint64_t loaded;   /* the last entry that it has skipped */
     uint64_t applying; /* the entry in `apply` */
+    uint64_t handed;   /* the highest that has been there since the last load */
     uint64_t noted_bytes;
     uint64_t resume_ns; /* after a failure */
     uint64_t save_ns;   /* after a save that was put off or has failed */
     unsigned failed_loads;
     bool lost;
-    bool stalled;
-    bool failed; /* either was reported during this batch */
+    bool stalled; /* until `handed` is applied */
+    bool failed;  /* either was reported during this batch */
     bool closing;
     bool closed;
 };

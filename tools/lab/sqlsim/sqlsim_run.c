@@ -139,8 +139,8 @@ void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *outcome)
     world.member_count = chance(70) ? 3 : (unsigned)draw(1, 2);
     world.switch_percent = chance(50) ? 3 : 20;
     world.delay_ns = chance(70) ? 2 * NS_PER_MS : 20 * NS_PER_MS;
-    world.large = chance(15);
-    world.think_ns = draw(world.large ? 500 : 100, 1500) * NS_PER_MS;
+    world.large = chance(12);
+    world.think_ns = (chance(75) ? draw(world.large ? 1000 : 200, 1500) : 6000) * NS_PER_MS;
     world.save_every = chance(80) ? (unsigned)draw(5, 100) : 1000;
     world.wait_ms = chance(50) ? 5000 : 2000;
     world.plain_faults = chance(40);

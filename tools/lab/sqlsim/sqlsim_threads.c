@@ -20,6 +20,7 @@
 
 struct thread {
     bool runs;
+    uint64_t number;
     char name[32];
     struct sqlsim_process *process;
     void *(*run)(void *);
@@ -147,11 +148,13 @@ static void run_thread(void)
 {
     (void)current->run(current->argument);
     current->runs = false;
+    sqlsim_wake(current);
     sqlsim_wait(NULL, SQLSIM_NEVER, "nothing");
 }
 
-void sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*run)(void *), void *argument)
+uint64_t sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*run)(void *), void *argument)
 {
+    static uint64_t count;
     struct thread *thread = threads;
     while (thread < threads_end && thread->runs) {
         thread++;
@@ -172,6 +175,7 @@ void sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*run)
         process->variables = duplicate(first_variables, variable_bytes());
     }
     *thread = (struct thread){.runs = true,
+                              .number = ++count * THREADS_MAX + (uint64_t)(thread - threads),
                               .process = process,
                               .run = run,
                               .argument = argument,
@@ -185,6 +189,15 @@ void sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*run)
     context->uc_stack = (stack_t){.ss_sp = thread->stack, .ss_size = STACK_BYTES};
     makecontext(context, run_thread, 0);
     context->uc_stack.ss_size = 0; /* or the sanitizer would clear its marks of the whole stack at each switch */
+    return thread->number;
+}
+
+void sqlsim_join(uint64_t number)
+{
+    const struct thread *thread = &threads[number % THREADS_MAX];
+    while (thread->runs && thread->number == number) {
+        sqlsim_wait(thread, SQLSIM_NEVER, "a thread");
+    }
 }
 
 const char *sqlsim_thread_name(void)
