@@ -8,9 +8,9 @@ from sql_rig import DAY_MS, NOT_DONE, Case, rows
 
 class Outcomes(Case):
     def follower_behind_relay(self):
-        """Returns the leader and member 2. The election timeout is longer than the faults below."""
+        """Returns the leader and member 2."""
         self.start_relay()
-        first, second, _ = self.cluster(election_timeout_ms=2000, leaders=1)
+        first, second, _ = self.cluster(election_timeout_ms=700, leaders="1,3")
         until("member 1 to lead", lambda: second.status()["leader"] == 1)
         return first, second
 

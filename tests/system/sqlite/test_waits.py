@@ -15,9 +15,9 @@ PATIENCES_MS = 500, 2000, 8000
 
 
 class Waits(Case):
-    def cluster_behind_relay(self, **settings):
+    def cluster_behind_relay(self):
         self.start_relay()
-        members = self.cluster(election_timeout_ms=2000, leaders=1, **settings)
+        members = self.cluster(election_timeout_ms=700, leaders="1,2")
         until("member 1 to lead", lambda: members[2].status()["leader"] == 1)
         return members
 
