@@ -40,8 +40,9 @@
     X(refused)                                                                                                         \
     X(refused_as_full)                                                                                                 \
     X(unknown)                                                                                                         \
-    X(plain_faults) X(kills) X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages)           \
-        X(late_commands) X(saves) X(loads) X(not_stored) X(states_lost)
+    X(plain_faults)                                                                                                    \
+    X(kills) X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) \
+        X(loads) X(not_stored) X(states_lost)
 
 struct sqlsim_outcome {
     uint64_t hash;
@@ -119,6 +120,7 @@ struct sqlsim_world {
     struct sqlsim_process *process; /* of the running thread; NULL: it belongs to the simulator */
     unsigned member_count;
     struct sqlsim_member members[SQLSIM_MEMBERS_MAX];
+    uint64_t stray_ns; /* when changes were last committed that had been delayed for long */
     bool all_full;
     bool healed; /* faults have ended */
 

@@ -12,6 +12,8 @@
 static struct sqlsim_call *unknown_calls[CALLS_MAX]; /* by `sequence` */
 static uint64_t unknown_count;
 
+_Thread_local const struct sqlsim_call *sqlsim_last_commit;
+
 static enum dgraft_replica_end end_call(struct dgraft_replica *replica, struct sqlsim_call *call,
                                         struct dgraft_replica_result *result)
 {
@@ -65,7 +67,7 @@ static struct sqlsim_call *make_call(struct dgraft_replica *replica, const void 
     if (size > DGRAFT_REPLICA_COMMAND_BYTES_MAX) {
         sqlsim_fail("a command has %zu bytes", size);
     }
-    *call = (struct sqlsim_call){.member = replica->member, .size = size};
+    *call = (struct sqlsim_call){.member = replica->member, .size = size, .made_ns = world.now_ns};
     call->bytes = bytes != NULL ? memcpy(sqlsim_allocate(size), bytes, size) : NULL;
     return call;
 }
@@ -85,6 +87,7 @@ static void begin_call(struct dgraft_replica *replica, struct sqlsim_call *call,
     sqlsim_log_send(call);
     if (call->size >= SQL_COMMAND_HEAD_BYTES) {
         (void)sqlsim_note_moment(SQLSIM_SENDS);
+        sqlsim_last_commit = call->bytes[1] == SQL_COMMAND_COMMIT ? call : sqlsim_last_commit;
     }
     sqlsim_wake(replica->member);
 }

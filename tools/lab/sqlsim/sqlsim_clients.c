@@ -1,6 +1,7 @@
 /* Clients: each is a thread with one connection at a time, on which it runs random transactions. A statement may fail
  * only with an excuse, and only with the code that the manual gives for it. */
 #include "sqlsim_history.h"
+#include "sqlsim_replica.h"
 
 #include <sqlite3.h>
 #include <stdarg.h>
@@ -57,10 +58,11 @@ static bool is_excused(const struct client *client, int code)
     if (code == SQLITE_FULL) {
         return was(client, SQLSIM_FULL) || was(client, SQLSIM_CROWDED);
     }
-    /* A member that is too slow to answer loses the write token. */
+    /* A member that is too slow to answer loses the write token, and its commit may still overtake the next one. */
     return was(client, SQLSIM_APART) || (was(client, SQLSIM_CROWDED) && was(client, SQLSIM_STRANDED)) ||
            (code == SQLITE_IOERR_LOCK && client->purpose == FOR_COMMITTING &&
-            (client->writes_other_file || was(client, SQLSIM_SLOW) || was(client, SQLSIM_FULL)));
+            (client->writes_other_file || world.stray_ns >= client->began_ns || was(client, SQLSIM_SLOW) ||
+             was(client, SQLSIM_FULL)));
 }
 
 static bool check_code(struct client *client, int code, const char *sql)
@@ -268,14 +270,21 @@ static bool write_rows(struct client *client)
     return transaction != NULL && transaction->fate == SQLSIM_STORED;
 }
 
-/* It takes the lock and commits in one statement, and its outcome does not show in the rows. */
+/* It takes the lock and commits in one statement. Its outcome does not show in the rows, so the log must tell. */
 static void vacuum(struct client *client)
 {
     begin_transaction(client, FOR_WRITING);
     execute(client, "PRAGMA main.page_size = %u", 512u << draw(0, 5));
     client->purpose = FOR_COMMITTING;
     if (client->code == SQLITE_OK) {
+        sqlsim_last_commit = NULL;
+        sqlsim_plain_may_fail = world.plain_faults && !world.healed && chance(50);
         const int code = sqlite3_exec(client->db, "VACUUM main", NULL, NULL, NULL);
+        const bool is_refusal = code == SQLITE_BUSY || sqlsim_history_is_refusal(code);
+        sqlsim_plain_may_fail = false;
+        if (is_refusal && sqlsim_last_commit != NULL && sqlsim_log_entry(sqlsim_last_commit->index)->result[0] != 0) {
+            sqlsim_fail("a VACUUM is stored, although it has returned %d", code);
+        }
         world.outcome->vacuums += code != SQLITE_BUSY && check_code(client, code, "VACUUM");
     }
 }

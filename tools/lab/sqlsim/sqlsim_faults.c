@@ -195,13 +195,23 @@ static void fill_disk(struct sqlsim_member *member)
     }
 }
 
+static bool is_all_well(void)
+{
+    bool is_well = true;
+    EACH_MEMBER (member) {
+        is_well = is_well && !sqlsim_was_troubled(member, SQLSIM_APART, world.now_ns + RECOVERY_NS - NS_PER_S) &&
+                  !sqlsim_was_troubled(member, SQLSIM_DAMAGED, world.now_ns);
+    }
+    return is_well;
+}
+
 static void fill_all_disks(struct sqlsim_member *first)
 {
-    await_moment(first);
-    EACH_MEMBER (member) {
-        if (sqlsim_was_troubled(member, SQLSIM_APART, world.now_ns) || member->damaged) {
+    for (await_moment(first); !is_all_well(); await_moment(first)) {
+        if (world.now_ns > faults_end_ns) {
             return;
         }
+        sqlsim_sleep(500 * NS_PER_MS);
     }
     world.outcome->fills_of_all++;
     world.all_full = true;

@@ -94,13 +94,18 @@ static void note_unknown(struct sqlsim_transaction *transaction)
     world.outcome->unknown++;
 }
 
-/* This is the table in docs/sqlite.md. */
+bool sqlsim_history_is_refusal(int code)
+{
+    return code == SQLITE_IOERR_LOCK || code == SQLITE_IOERR_DATA || code == SQLITE_FULL;
+}
+
+/* Any other I/O error means that the outcome is unknown. */
 void sqlsim_history_end_write(struct sqlsim_transaction *transaction, int code)
 {
     if (code == SQLITE_OK) {
         note_stored(transaction);
         world.outcome->commits++;
-    } else if (code == SQLITE_IOERR_LOCK || code == SQLITE_IOERR_DATA || code == SQLITE_FULL) {
+    } else if (sqlsim_history_is_refusal(code)) {
         const bool was_seen = transaction->fate == SQLSIM_STORED;
         transaction->fate = SQLSIM_ABSENT;
         transaction->why_absent = code == SQLITE_FULL ? "COMMIT has returned SQLITE_FULL" : "COMMIT has refused it";

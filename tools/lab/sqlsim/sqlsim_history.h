@@ -48,6 +48,9 @@ struct sqlsim_transaction *sqlsim_history_end_read(const struct sqlsim_reading *
 
 struct sqlsim_transaction *sqlsim_history_begin_write(struct sqlsim_transaction *parent);
 
+/* Returns whether the manual says of this extended result code that nothing is stored. */
+bool sqlsim_history_is_refusal(int code);
+
 /* `code` is the extended result code of COMMIT. */
 void sqlsim_history_end_write(struct sqlsim_transaction *transaction, int code);
 

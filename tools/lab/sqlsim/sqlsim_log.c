@@ -248,6 +248,9 @@ static bool advance_call(struct sqlsim_call *call)
     call->has_index = true;
     call->index = last;
     world.outcome->late_commands += call->abandoned;
+    if (call->size >= SQL_COMMAND_HEAD_BYTES && (call->abandoned || world.now_ns > call->made_ns + NS_PER_S)) {
+        world.stray_ns = world.now_ns;
+    }
     sqlsim_wake(member);
     return true;
 }

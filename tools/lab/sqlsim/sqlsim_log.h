@@ -16,6 +16,7 @@ struct sqlsim_call {
     size_t size;
     void (*look)(void *state, void *argument);
     struct dgraft_replica_call options;
+    uint64_t made_ns;
     uint64_t end_ns;
     uint64_t arrives_ns; /* 0: it has not left its member */
     bool abandoned;      /* its member sends it no more */

@@ -37,6 +37,9 @@ struct dgraft_replica {
     bool closed;
 };
 
+/* The last COMMIT that the running thread has submitted. */
+extern _Thread_local const struct sqlsim_call *sqlsim_last_commit;
+
 /* Returns whether the member has reported dgraft_replica_not_stored, and has not stored a batch since. */
 bool sqlsim_replica_is_stalled(const struct sqlsim_member *member);
 
