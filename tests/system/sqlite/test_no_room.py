@@ -81,19 +81,20 @@ class NoRoom(Case):
         Path("disk3/same").hardlink_to(data(name(3)))
         self.fill(3)
         self.assertEqual(third.outcome("INSERT INTO t VALUES (2)"), FULL)
-        for _ in range(10):
-            second.sql(f"INSERT INTO t {rows(100, 3000)}")
+        for _ in range(20):  # more than a restart frees
+            second.sql(f"INSERT INTO t {rows(200, 3000)}")
         self.assertEqual(third.outcome(COUNT), FULL)
         self.assertIn("No space", until("the cause", lambda: third.status()["why"]))
         seen = third.open(name(3), db="local", local=1).sql(COUNT, db="local")
-        third.end()
-        self.fill(3)
-        third = self.worker().open(name(3), local=1)
-        self.assertGreaterEqual(third.sql(COUNT), seen)
-        self.assertEqual(third.sql("PRAGMA integrity_check"), ["ok"])
+        for stop in "crash", "end":
+            getattr(third, stop)()
+            self.fill(3)
+            third = self.worker().open(name(3), local=1)
+            self.assertGreaterEqual(third.sql(COUNT), seen)
+            self.assertEqual(third.sql("PRAGMA integrity_check"), ["ok"])
         self.free(3)
         self.await_write(third.open(name(3)))
-        self.assertEqual(first.sql(COUNT), [1002])
+        self.assertEqual(first.sql(COUNT), [4002])
         self.assertEqual(data(name(3)).read_bytes(), data(name(1)).read_bytes())
         self.assertTrue(data(name(3)).samefile("disk3/same"))
 

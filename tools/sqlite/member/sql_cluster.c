@@ -165,8 +165,11 @@ static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct s
     (void)pthread_mutex_lock(&cluster->machine.lock);
     const bool unconfirmed = cluster->machine.unconfirmed;
     (void)pthread_mutex_unlock(&cluster->machine.lock);
-    return unconfirmed ? sql_cluster_catch_up(cluster, wait_ms, why)
-                       : await_state(cluster, SQL_FRESHNESS_LOCAL, wait_ms, why);
+    if (!unconfirmed) {
+        return await_state(cluster, SQL_FRESHNESS_LOCAL, wait_ms, why);
+    }
+    const int code = sql_cluster_catch_up(cluster, wait_ms, why);
+    return code == SQLITE_FULL && sql_machine_confirm_by_reading(&cluster->machine) ? SQLITE_OK : code;
 }
 
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,

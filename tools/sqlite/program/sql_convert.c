@@ -256,10 +256,7 @@ static bool publish_plain(struct conversion *job)
     const mode_t mask = umask(0077);
     sql_state_open_view(&job->machine.state, &view);
     int error = sql_view_sync(&view);
-    for (uint32_t block = 0; error == 0 && block < sql_block_count(view.size); block++) {
-        uint8_t bytes[SQL_BLOCK_BYTES];
-        error = sql_view_read(&view, block, bytes);
-    }
+    error = error != 0 ? error : sql_view_check(&view);
     sql_view_close(&view);
     return check_io(job, error != 0 ? error : publish_data(job, job->mode & ~mask), job->to);
 }

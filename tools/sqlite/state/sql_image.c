@@ -269,6 +269,16 @@ int sql_view_read(struct sql_view *view, uint32_t block, uint8_t bytes[SQL_BLOCK
     return error == 0 && sql_block_checksum(bytes) != checksum ? EBADMSG : error;
 }
 
+int sql_view_check(struct sql_view *view)
+{
+    uint8_t bytes[SQL_BLOCK_BYTES];
+    int error = 0;
+    for (uint32_t block = 0; error == 0 && block < sql_block_count(view->size); block++) {
+        error = sql_view_read(view, block, bytes);
+    }
+    return error;
+}
+
 int sql_view_read_header(struct sql_view *view, uint8_t bytes[SQL_HEADER_BYTES])
 {
     struct sql_image *image = view->image;

@@ -49,7 +49,10 @@ void sql_view_close(struct sql_view *view);
 /* Reads and checks a block. Beyond the view's size it is zero. ESTALE: the view is closed. */
 int sql_view_read(struct sql_view *view, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES]);
 
-/* The same for the header, which needs no system call while it does not change. */
+/* Reads and checks all blocks. */
+int sql_view_check(struct sql_view *view);
+
+/* As sql_view_read for the header, which needs no system call while it does not change. */
 int sql_view_read_header(struct sql_view *view, uint8_t bytes[SQL_HEADER_BYTES]);
 
 int sql_view_checksum(struct sql_view *view, uint32_t block, uint32_t *checksum);

@@ -75,6 +75,24 @@ bool sql_machine_open_view(struct sql_machine *machine, struct sql_view *view)
     return readable;
 }
 
+/* A file that was rebuilt is whole at every old version, so that proves nothing. */
+bool sql_machine_confirm_by_reading(struct sql_machine *machine)
+{
+    struct sql_view view = {.image = NULL};
+    (void)pthread_mutex_lock(&machine->lock);
+    if (machine->fault == 0 && machine->keeps_old_file && machine->before.image == NULL) {
+        sql_state_open_view(&machine->state, &view);
+    }
+    (void)pthread_mutex_unlock(&machine->lock);
+    const bool is_whole = view.image != NULL && sql_view_check(&view) == 0;
+    (void)pthread_mutex_lock(&machine->lock);
+    machine->unconfirmed = machine->unconfirmed && !(is_whole && machine->keeps_old_file);
+    const bool is_confirmed = !machine->unconfirmed;
+    (void)pthread_mutex_unlock(&machine->lock);
+    sql_view_close(&view);
+    return is_confirmed;
+}
+
 int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, uint64_t file_bytes)
 {
     (void)pthread_mutex_lock(&machine->lock);
@@ -102,6 +120,7 @@ static void drop_state(struct sql_machine *machine)
 {
     sql_view_close(&machine->before);
     sql_state_clear(&machine->state);
+    machine->keeps_old_file = false;
 }
 
 /* Local reads use the old file during a load, unless it is lost, or the new one needs its space. Returns false if even
@@ -199,6 +218,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
     const int closed = sql_directory_remove(directory, SQL_CLOSED_NAME);
     int error = closed != 0 && closed != ENOENT ? closed : sql_checkpoint_read(&machine->state, machine->bookmark);
     machine->unconfirmed = closed != 0 || error != 0;
+    machine->keeps_old_file = error == 0;
     if (error == ENOENT || error == EBADMSG || error == ENOTSUP || error == EIO) {
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);

@@ -67,6 +67,7 @@ struct sql_machine {
     struct sql_view before; /* is open while a commit is partly written; readers then share it */
     int full;               /* why the next command or a saved state cannot be stored; 0: they can */
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    bool keeps_old_file;     /* the one that it had before its start */
     bool unconfirmed;        /* the member did not close properly, and has not caught up since */
     int fault;               /* why the state is lost; 0: it is not */
     uint64_t newest_version; /* above the state's while that is rebuilt */
@@ -81,6 +82,10 @@ struct dgraft_replica_options sql_machine_options(struct sql_machine *machine);
 
 /* Opens a view of the newest version here. Returns false if there is none that may be read now. */
 bool sql_machine_open_view(struct sql_machine *machine, struct sql_view *view);
+
+/* For a member that has no room to catch up: reads the whole file, and confirms the state if no block is ahead of it.
+ * Returns whether the state is confirmed. */
+bool sql_machine_confirm_by_reading(struct sql_machine *machine);
 
 /* Fails unless this member has room for a commit with that many bytes of changes, which gives the file that size. */
 int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, uint64_t file_bytes);

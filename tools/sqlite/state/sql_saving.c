@@ -96,8 +96,9 @@ static void await_thread(struct sql_checkpoints *checkpoints)
 void sql_saving_note_batch(struct sql_machine *machine)
 {
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
+    const uint64_t bytes = machine->state.ledger.file_bytes + checkpoints->log_bytes;
     const bool is_due = checkpoints->is_replaced || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES ||
-                        (checkpoints->has_none && machine->state.ledger.file_bytes > FIRST_CHECKPOINT_BYTES);
+                        (checkpoints->has_none && bytes > FIRST_CHECKPOINT_BYTES);
     struct saving *saving = is_due ? begin_saving(machine) : NULL;
     if (saving != NULL) {
         await_thread(checkpoints);

@@ -128,6 +128,21 @@ Test(stored_room, members_that_fill_together_all_go_on_storing)
     }
 }
 
+Test(stored_room, a_member_with_room_knows_whether_a_majority_has_some)
+{
+    const dgraft_node_id full = fill_the_leader();
+    const dgraft_node_id second = next_to(full);
+    const dgraft_node_id third = next_to(second);
+    cr_assert_not(rig_status(&cluster, third).majority_lacks_room);
+    members[second].is_full = true;
+    stored_add(third, 1);
+    rig_run(&cluster, 20000);
+    cr_assert(rig_status(&cluster, third).majority_lacks_room);
+    members[second].is_full = false;
+    rig_run(&cluster, 1500);
+    cr_assert_not(rig_status(&cluster, third).majority_lacks_room);
+}
+
 Test(stored_room, a_load_without_room_is_repeated)
 {
     stored_begin(1);
