@@ -41,8 +41,9 @@
     X(refused_as_full)                                                                                                 \
     X(unknown)                                                                                                         \
     X(plain_faults)                                                                                                    \
-    X(kills) X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) \
-        X(loads) X(not_stored) X(states_lost)
+    X(kills)                                                                                                           \
+    X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) X(loads) \
+        X(not_stored) X(states_lost)
 
 struct sqlsim_outcome {
     uint64_t hash;
@@ -183,6 +184,9 @@ void sqlsim_yield(void);
 
 uint64_t sqlsim_used_bytes(const struct sqlsim_member *member);
 uint64_t sqlsim_free_bytes(const struct sqlsim_member *member);
+
+/* Loses some of what was not synced. */
+void sqlsim_cut_power(struct sqlsim_member *member);
 
 /* Makes the replica's directory, in the running process. Returns 0 or an errno; EEXIST if it was complete. */
 int sqlsim_make_directory(const char *path);

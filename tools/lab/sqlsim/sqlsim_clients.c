@@ -21,6 +21,7 @@ struct client {
     /* Of the present transaction. */
     uint64_t began_ns;
     enum purpose purpose;
+    bool was_whole; /* the member had been read before */
     bool has_view;
     bool writes_other_file;
     int code; /* its first failure, after which statements are skipped */
@@ -52,7 +53,7 @@ static bool is_excused(const struct client *client, int code)
     if (client->purpose == FOR_READING) {
         /* A view's copies of more than 2 MiB need a file. */
         const bool lacks_copies = client->has_view && world.large && was(client, SQLSIM_FULL);
-        const bool needs_nobody = client->has_view || (client->local && world.process->has_read);
+        const bool needs_nobody = client->has_view || (client->local && client->was_whole);
         return lacks_copies || (!needs_nobody && (was(client, SQLSIM_APART) || was(client, SQLSIM_STRANDED)));
     }
     if (code == SQLITE_FULL) {
@@ -110,7 +111,8 @@ __attribute__((format(printf, 2, 3))) static void execute(struct client *client,
 
 static void begin_transaction(struct client *client, enum purpose purpose)
 {
-    *client = (struct client){client->db, client->local, client->has_other_file, world.now_ns, .purpose = purpose};
+    *client = (struct client){client->db,   client->local,      client->has_other_file,
+                              world.now_ns, .purpose = purpose, .was_whole = world.process->has_read};
     sqlsim_plain_failed = false;
 }
 

@@ -125,7 +125,7 @@ static void crash(struct sqlsim_member *member)
     if (chance(exits ? 20 : 50)) {
         sqlsim_trace("member %u loses its power", member->id);
         world.outcome->power_cuts++;
-        sim_disk_power_on(member->disk);
+        sqlsim_cut_power(member);
     } else {
         sqlsim_trace("member %u is down", member->id);
         world.outcome->kills += !exits;

@@ -106,12 +106,19 @@ static uint64_t allocate_range(int file, uint64_t offset, uint64_t size)
     return size;
 }
 
-static void release_beyond(int file, uint64_t size)
+static void release_beyond(struct space *space, uint64_t size)
 {
-    struct space *space = space_of(file);
     for (uint64_t block = (size + BLOCK_BYTES - 1) / BLOCK_BYTES; block < BLOCKS_MAX && space->blocks > 0; block++) {
         space->blocks -= space->allocated[block];
         space->allocated[block] = 0;
+    }
+}
+
+void sqlsim_cut_power(struct sqlsim_member *member)
+{
+    sim_disk_power_on(member->disk);
+    for (int i = 0; i < INODES_MAX; i++) {
+        release_beyond(&spaces[member->id - 1][i], member->disk->inodes[i].now_size);
     }
 }
 
@@ -137,7 +144,7 @@ FAKE(int, open, const char *path, int flags, ...)
     }
     if (handle >= 0 && (flags & O_TRUNC) != 0) {
         (void)DISK(truncate, handle, 0);
-        release_beyond(handle + FIRST_DESCRIPTOR, 0);
+        release_beyond(space_of(handle + FIRST_DESCRIPTOR), 0);
         take_time(SQLSIM_SYNCS, 50000);
     }
     return (int)set_errno(handle < 0 ? handle : handle + FIRST_DESCRIPTOR);
@@ -182,7 +189,7 @@ FAKE(off_t, lseek, int file, off_t offset, int whence)
 FAKE(int, ftruncate, int file, off_t size)
 {
     take_time(SQLSIM_WRITES, 50000);
-    release_beyond(file, (uint64_t)size);
+    release_beyond(space_of(file), (uint64_t)size);
     return (int)set_errno(DISK(truncate, file - FIRST_DESCRIPTOR, (uint64_t)size));
 }
 

@@ -71,7 +71,7 @@ FAKE(bool, dgraft_replica_get_context_sized, const struct dgraft_replica_sizes *
 static bool end_batch(struct dgraft_replica *replica, uint64_t index)
 {
     const struct dgraft_replica_options *options = &replica->options;
-    const uint64_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES / sizeof(uint64_t)] = {index, 1};
+    const uint64_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES / sizeof(uint64_t)] = {index};
     if (!replica->failed) {
         options->commit(options->state, bookmark);
     }
