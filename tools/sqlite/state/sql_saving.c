@@ -107,7 +107,8 @@ void sql_saving_note_batch(struct sql_machine *machine)
         if (!checkpoints->has_thread) {
             (void)run_checkpoint(saving);
         }
-        checkpoints->is_replaced = checkpoints->has_none = false;
+        checkpoints->is_replaced = false;
+        checkpoints->has_none = machine->state.ledger.version == 0; /* a cleared state has no bookmark */
         checkpoints->log_bytes = 0;
     }
     report_failed_sync(machine);
