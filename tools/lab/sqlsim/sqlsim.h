@@ -42,8 +42,9 @@
     X(unknown)                                                                                                         \
     X(plain_faults)                                                                                                    \
     X(kills)                                                                                                           \
-    X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) X(loads) \
-        X(not_stored) X(states_lost)
+    X(power_cuts)                                                                                                      \
+    X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) X(loads) X(not_stored) \
+        X(states_lost)
 
 struct sqlsim_outcome {
     uint64_t hash;

@@ -27,6 +27,12 @@ struct client {
     int code; /* its first failure, after which statements are skipped */
 };
 
+/* Since any connection last got the write lock. */
+static struct {
+    uint64_t first_ns;
+    unsigned count;
+} refusals;
+
 /* Most bytes depend on the key alone, and some rows have long runs of zeros, so commits change parts of blocks. */
 static uint32_t word_of(uint32_t key, struct sqlsim_row row, uint32_t at)
 {
@@ -37,6 +43,20 @@ static uint32_t word_of(uint32_t key, struct sqlsim_row row, uint32_t at)
 static bool was(const struct client *client, enum sqlsim_trouble trouble)
 {
     return sqlsim_was_troubled(world.process->member, trouble, client->began_ns);
+}
+
+/* A member that is away or full must not keep the others from writing. */
+static void note_busy(const struct client *client)
+{
+    bool is_fair = !was(client, SQLSIM_APART) && !was(client, SQLSIM_FULL) && !was(client, SQLSIM_CROWDED);
+    EACH_MEMBER (member) {
+        is_fair = is_fair && !sqlsim_was_troubled(member, SQLSIM_SLOW, client->began_ns);
+    }
+    refusals.first_ns = refusals.count == 0 ? world.now_ns : refusals.first_ns;
+    refusals.count = is_fair ? refusals.count + 1 : 0;
+    if (refusals.count > 10 && world.now_ns > refusals.first_ns + 10 * NS_PER_S) {
+        sqlsim_fail("the database is busy, although nobody has got the write lock for ten seconds");
+    }
 }
 
 static bool is_excused(const struct client *client, int code)
@@ -75,6 +95,9 @@ static bool check_code(struct client *client, int code, const char *sql)
     if (!is_excused(client, code)) {
         sqlsim_fail("`%s`%s fails without an excuse, with %d: %s", sql, client->local ? " with local=1" : "", code,
                     sqlite3_errmsg(client->db));
+    }
+    if (code == SQLITE_BUSY) {
+        note_busy(client);
     }
     client->code = code;
     return false;
@@ -257,6 +280,7 @@ static bool write_rows(struct client *client)
     struct sqlsim_transaction *transaction = head != NULL ? sqlsim_history_begin_write(head) : NULL;
     if (transaction != NULL) {
         execute(client, "PRAGMA main.user_version = %u", transaction->number);
+        refusals.count = client->code == SQLITE_OK ? 0 : refusals.count;
         if (head->number == 0) {
             execute(client, "CREATE TABLE main.rows (key INTEGER PRIMARY KEY, bytes BLOB)");
         }
@@ -287,6 +311,7 @@ static void vacuum(struct client *client)
         if (is_refusal && sqlsim_last_commit != NULL && sqlsim_log_entry(sqlsim_last_commit->index)->result[0] != 0) {
             sqlsim_fail("a VACUUM is stored, although it has returned %d", code);
         }
+        refusals.count = code != SQLITE_BUSY ? 0 : refusals.count;
         world.outcome->vacuums += code != SQLITE_BUSY && check_code(client, code, "VACUUM");
     }
 }
