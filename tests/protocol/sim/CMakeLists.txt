@@ -12,4 +12,10 @@ set_tests_properties(sim/slice sim/icmp sim/forward sim/programs sim/stored sim/
                      TIMEOUT ${DGRAFT_HANG_SECONDS} FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 set_tests_properties(sim/seeds PROPERTIES LABELS searches)
 
+if(TARGET dgraft_sqlite_sim)
+    add_test(NAME sim/sqlite COMMAND dgraft_sqlite_sim --seeds 25)
+    add_test(NAME sim/sqlite_twice COMMAND dgraft_sqlite_sim --from 26 --seeds 5 --twice)
+    set_tests_properties(sim/sqlite sim/sqlite_twice PROPERTIES LABELS sim TIMEOUT ${DGRAFT_HANG_SECONDS})
+endif()
+
 dgraft_long_tests(30 sim/seeds)

@@ -150,8 +150,12 @@ FAKE(int, open, const char *path, int flags, ...)
     return (int)set_errno(handle < 0 ? handle : handle + FIRST_DESCRIPTOR);
 }
 
+/* The disk remembers each deleted file until its directory is synced, which a file system also does by itself. */
 FAKE(int, mkostemp, char *path, int flags)
 {
+    if (own_disk()->change_count > INODES_MAX / 2) {
+        (void)DISK(sync_directory, SQLSIM_CARD ".dgraft");
+    }
     (void)snprintf(path + strlen(path) - 6, 7, "%06u", (unsigned)draw(0, 999999));
     return fake_open(path, flags | O_RDWR | O_CREAT | O_EXCL);
 }
