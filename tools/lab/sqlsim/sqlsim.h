@@ -43,7 +43,8 @@
     X(plain_faults)                                                                                                    \
     X(kills)                                                                                                           \
     X(power_cuts)                                                                                                      \
-    X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) X(loads) X(not_stored) \
+    X(exits)                                                                                                           \
+    X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) X(loads) X(not_stored)          \
         X(states_lost)
 
 struct sqlsim_outcome {
@@ -160,6 +161,9 @@ _Noreturn void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *out
 void sqlsim_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
 _Noreturn void sqlsim_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void *sqlsim_allocate(size_t size);
+
+/* Returns memory for `size` bytes that begins with the first `old_size` of `memory`, which is NULL or was returned here. */
+void *sqlsim_grow(void *memory, size_t old_size, size_t size);
 
 /* ---- sqlsim_threads.c ---- */
 

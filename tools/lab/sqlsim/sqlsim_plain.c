@@ -30,9 +30,7 @@ static int fail_or_pass(int code, unsigned percent)
 
 static void resize_file(struct plain_file *file, size_t size)
 {
-    if ((file->bytes = realloc(file->bytes, size + 1)) == NULL) { // NOLINT(bugprone-suspicious-realloc-usage)
-        sqlsim_fail("out of memory");
-    }
+    file->bytes = sqlsim_grow(file->bytes, file->size, size);
     if (size > file->size) {
         memset(file->bytes + file->size, 0, size - file->size);
     }

@@ -176,12 +176,8 @@ FAKE(void, dgraft_replica_write, struct dgraft_replica_writer *writer, const voi
     struct sqlsim_snapshot *snapshot = &writer->snapshot;
     writer->wanted = writer->wanted && sqlsim_free_bytes(writer->replica->member) >= size;
     if (writer->wanted) {
-        uint8_t *grown = realloc(snapshot->bytes, snapshot->size + size);
-        if (grown == NULL) {
-            sqlsim_fail("out of memory");
-        }
-        memcpy(grown + snapshot->size, bytes, size);
-        snapshot->bytes = grown;
+        snapshot->bytes = sqlsim_grow(snapshot->bytes, snapshot->size, snapshot->size + size);
+        memcpy(snapshot->bytes + snapshot->size, bytes, size);
         writer->replica->member->draft_bytes = snapshot->size += size;
     }
     sqlsim_sleep(chance(5) ? draw(0, 4 * world.delay_ns) : 0);

@@ -54,6 +54,24 @@ void *sqlsim_allocate(size_t size)
     return memory;
 }
 
+static size_t room_for(size_t size)
+{
+    size_t room = 4096;
+    while (room < size) {
+        room *= 2;
+    }
+    return room;
+}
+
+void *sqlsim_grow(void *memory, size_t old_size, size_t size)
+{
+    void *grown = memory != NULL && size <= room_for(old_size) ? memory : realloc(memory, room_for(size));
+    if (grown == NULL) {
+        sqlsim_fail("out of memory");
+    }
+    return grown;
+}
+
 /* SQLite's own lines name its version. */
 static void trace_log(void *unused, int code, const char *line)
 {

@@ -152,6 +152,14 @@ static void run_thread(void)
     sqlsim_wait(NULL, SQLSIM_NEVER, "nothing");
 }
 
+static void make_context(struct thread *thread)
+{
+    (void)getcontext(&thread->context);
+    thread->context.uc_stack = (stack_t){.ss_sp = thread->stack, .ss_size = STACK_BYTES};
+    makecontext(&thread->context, run_thread, 0);
+    thread->context.uc_stack.ss_size = 0; /* or the sanitizer would clear its marks of the whole stack at each switch */
+}
+
 uint64_t sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*run)(void *), void *argument)
 {
     static uint64_t count;
@@ -184,11 +192,7 @@ uint64_t sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*
                               .locals = duplicate(first_locals, local_bytes)};
     (void)snprintf(thread->name, sizeof thread->name, "%u/%s.%u", process != NULL ? process->member->id : 0, name,
                    (unsigned)(thread - threads));
-    ucontext_t *volatile context = &thread->context;
-    (void)getcontext(context);
-    context->uc_stack = (stack_t){.ss_sp = thread->stack, .ss_size = STACK_BYTES};
-    makecontext(context, run_thread, 0);
-    context->uc_stack.ss_size = 0; /* or the sanitizer would clear its marks of the whole stack at each switch */
+    make_context(thread);
     return thread->number;
 }
 
