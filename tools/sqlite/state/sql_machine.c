@@ -162,9 +162,10 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
         sql_state_clear(&loaded);
         (void)sql_directory_remove(machine->directory, SQL_DATA_NAME);
         if (sql_is_full(error)) {
-            sql_machine_stall(machine, error); /* so that the next attempt comes soon */
+            sql_machine_stall(machine, error); /* the old file is still open, unless it was dropped */
+        } else {
+            sql_machine_lose(machine, NULL, error);
         }
-        sql_machine_lose(machine, NULL, error);
         return false;
     }
     (void)pthread_mutex_lock(&machine->lock);
