@@ -32,20 +32,12 @@
 #define SQLSIM_DATA          SQLSIM_CARD ".dgraft/data"
 
 /* What a campaign counts, to show that it has tested something. */
-#define SQLSIM_COUNTS(X)                                                                                               \
-    X(reads)                                                                                                           \
-    X(commits)                                                                                                         \
-    X(large_commits)                                                                                                   \
-    X(vacuums)                                                                                                         \
-    X(refused)                                                                                                         \
-    X(refused_as_full)                                                                                                 \
-    X(unknown)                                                                                                         \
-    X(plain_faults)                                                                                                    \
-    X(kills)                                                                                                           \
-    X(power_cuts)                                                                                                      \
-    X(exits)                                                                                                           \
-    X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) X(loads) X(not_stored)          \
-        X(states_lost)
+/* clang-format off */
+#define SQLSIM_COUNTS(X) \
+    X(reads) X(commits) X(large_commits) X(vacuums) X(refused) X(refused_as_full) X(unknown) X(plain_faults) X(kills) \
+    X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) \
+    X(loads) X(not_stored) X(states_lost)
+/* clang-format on */
 
 struct sqlsim_outcome {
     uint64_t hash;
