@@ -151,7 +151,7 @@ static inline bool chance(unsigned percent)
 _Noreturn void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *outcome);
 
 void sqlsim_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
-_Noreturn void sqlsim_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void sqlsim_fail(const char *format, ...) __attribute__((noreturn, format(printf, 1, 2)));
 void *sqlsim_allocate(size_t size);
 
 /* Returns memory for `size` bytes that begins with the first `old_size` of `memory`, which is NULL or was returned here. */
