@@ -109,8 +109,10 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
         dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
     }
     const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
-    if (step != LOADER_DONE && (applier->base->turns == 0 || !dgraft_applier_notice_loss(applier))) {
-        return step; /* a node that runs rebuilds a lost state later */
+    const bool tries_again = step != LOADER_DONE && dgraft_applier_notice_loss(applier) &&
+                             (applier->base->turns != 0 || applier->rebuild.why.code == DGRAFT_STATUS_FULL);
+    if (step != LOADER_DONE && !tries_again) {
+        return step; /* a start fails, unless the state only waits for room */
     }
     dgraft_applier_await_restore(applier, loader);
     adopt_snapshot(applier, loader);

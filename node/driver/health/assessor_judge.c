@@ -265,7 +265,9 @@ static void judge_progress(const struct assessor *assessor, struct dgraft_driver
                  "the leader, member %u, does not hear this member: check the network and firewalls in that direction",
                  status->core.leader);
     } else if (awaits_snapshot(assessor, &status->core)) {
-        conclude(status, DGRAFT_HEALTH_CATCHING_UP, "this member is receiving or loading a snapshot: wait for it");
+        conclude(status, DGRAFT_HEALTH_CATCHING_UP, "%s",
+                 status->lacks_room ? "this member needs a snapshot, and its disk is short of space: make room there"
+                                    : "this member is receiving or loading a snapshot: wait for it");
     } else if (called_at_ns != 0 && status->at_ns - called_at_ns > LAG_NS) {
         conclude_stuck(status, status->at_ns - called_at_ns);
     } else if (!progress_at(assessor, status->at_ns).caught_up) {

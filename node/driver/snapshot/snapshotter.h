@@ -128,6 +128,9 @@ struct snapshot_receiving {
     uint64_t suspect;            /* digest of the last one whose chunks came with an offer of a suspect one */
     uint64_t warned;             /* digest of the last one for which a problem was logged */
     dgraft_index no_space_at;    /* the next index to apply when it did not fit on the disk; 0: it did */
+    dgraft_time_ns store_at_ns;  /* before this it is not begun again */
+    bool does_not_fit;           /* the job's verdict on the free space, before a first chunk */
+    bool did_not_fit;            /* as of the last job that has finished */
     enum receive_step next;      /* RECEIVE_NONE: none is completely stored */
     enum receive_step job;       /* the step whose job is under way */
     struct dgraft_snapshot snapshot;

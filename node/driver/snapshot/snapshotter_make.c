@@ -266,6 +266,11 @@ static void make(struct snapshotter *snapshotter)
         not_stored(snapshotter, DGRAFT_STATUS_FULL, &applier->stall.why);
         return;
     }
+    struct dgraft_why why;
+    if (dgraft_retry_check_room(snapshotter, &why) != DGRAFT_OK) {
+        not_stored(snapshotter, DGRAFT_STATUS_FULL, &why);
+        return;
+    }
     const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
     dgraft_quarantine_begin_save(snapshotter->quarantine, position.index);

@@ -121,6 +121,12 @@ void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter);
 
 /* snapshotter_retry.c */
 
+/* Returns FULL if the disk is known to lack space for a snapshot of that size. An attempt would fill it for a moment,
+ * for the log and for other programs. Any thread may call it. */
+enum dgraft_status dgraft_snapshotter_check_room(const struct snapshotter *snapshotter, uint64_t bytes,
+                                                 struct dgraft_why *why);
+/* The same for the snapshot that is begun, if a state on a disk has told its size. */
+enum dgraft_status dgraft_retry_check_room(const struct snapshotter *snapshotter, struct dgraft_why *why);
 /* Notes that a snapshot is begun, that a newer one is stored, or that one has failed for this reason. */
 void dgraft_retry_note_begun(struct snapshotter *snapshotter);
 void dgraft_retry_note_stored(struct snapshotter *snapshotter);

@@ -8,6 +8,9 @@
 /* How long to wait when the state machine cannot begin to load a snapshot, or there is no memory for it. */
 #define LOAD_AGAIN_NS (250 * NS_PER_MS)
 
+/* The same when the disk has no room for it. The leader sends it again at once. */
+#define STORE_AGAIN_NS NS_PER_S
+
 void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
                                    const struct log_records *chunk)
 {
@@ -70,6 +73,10 @@ static void write_chunk(void *owner, struct job_result *result)
         result->status = dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_RECEIVED, &chunk->snapshot, chunk->size,
                                                        &result->why);
     }
+    if (chunk->offset == 0 && result->status == DGRAFT_OK) {
+        result->status = dgraft_snapshotter_check_room(snapshotter, chunk->snapshot.size, &result->why);
+        snapshotter->receiving.does_not_fit = result->status != DGRAFT_OK;
+    }
     if (result->status == DGRAFT_OK) {
         result->status = dgraft_storage_snapshot_write(storage, DGRAFT_SNAPSHOT_RECEIVED, chunk->offset, chunk->bytes,
                                                        chunk->size, &result->why);
@@ -84,8 +91,15 @@ static bool finish_chunk(void *owner, const struct job_result *result, struct dg
     receiving->queue_first = (receiving->queue_first + 1) % SNAPSHOT_QUEUE_MAX;
     receiving->queue_count--;
     dgraft_buffer_release(chunk.buffer);
+    if (chunk.offset == 0 && result->status == DGRAFT_OK && receiving->did_not_fit) {
+        receiving->no_space_at = 0; /* a quota, in contrast, may strike again */
+    }
+    receiving->did_not_fit = receiving->does_not_fit;
+    if (result->status == DGRAFT_STATUS_FULL) {
+        receiving->no_space_at = snapshotter->applier->applied + 1;
+        receiving->store_at_ns = snapshotter->base->now_ns + STORE_AGAIN_NS;
+    }
     if (result->status != DGRAFT_OK) {
-        receiving->no_space_at = result->status == DGRAFT_STATUS_FULL ? snapshotter->applier->applied + 1 : 0;
         *event = begin_anew(snapshotter, &chunk.snapshot, result->why.text);
         return true;
     }
@@ -315,6 +329,9 @@ bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     if (receiving->queue_count > 0) {
         if (receiving->queue[receiving->queue_first].offset == 0) {
+            if (snapshotter->base->now_ns < receiving->store_at_ns) {
+                return false;
+            }
             dgraft_snapshotter_drop_received(snapshotter);
         }
         dgraft_jobs_plan(snapshotter->jobs, &chunk_job, snapshotter);

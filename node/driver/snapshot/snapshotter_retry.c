@@ -26,6 +26,29 @@ static uint64_t state_bytes(const struct snapshotter *snapshotter)
     return machine->state_bytes != NULL ? machine->state_bytes(machine->context) : 0;
 }
 
+enum dgraft_status dgraft_snapshotter_check_room(const struct snapshotter *snapshotter, uint64_t bytes,
+                                                 struct dgraft_why *why)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    const uint64_t free_bytes =
+        options->fs->ops->free_bytes != NULL ? dgraft_storage_free_bytes(snapshotter->log->storage) : UINT64_MAX;
+    if (bytes <= free_bytes) {
+        return DGRAFT_OK;
+    }
+    (void)dgraft_why_set(why, DGRAFT_STATUS_FULL, "%.300s: No space left for %llu bytes, only %llu are free",
+                         options->directory, (unsigned long long)bytes, (unsigned long long)free_bytes);
+    dgraft_why_remedy(why, "; ", "make room on this file system");
+    return DGRAFT_STATUS_FULL;
+}
+
+/* The program's figure may be too high. So the save is tried anyway once the pauses are long, or the log needs it. */
+enum dgraft_status dgraft_retry_check_room(const struct snapshotter *snapshotter, struct dgraft_why *why)
+{
+    const bool asks = snapshotter->base->options.machine.apply_durably != NULL &&
+                      snapshotter->retry.pause_ns < PAUSE_MAX_NS && !snapshotter->base->health.reported_full;
+    return asks ? dgraft_snapshotter_check_room(snapshotter, state_bytes(snapshotter), why) : DGRAFT_OK;
+}
+
 void dgraft_retry_note_begun(struct snapshotter *snapshotter)
 {
     snapshotter->retry.owed = true;

@@ -359,6 +359,7 @@ struct dgraft_replica_status {
     /* Members with `commit` report when their disks run short, and too few voters are left. The logs still take some MiB
      * of commands, so send only those that must get through. */
     bool majority_lacks_room;
+    bool lacks_room; /* this member, for its log, its state, or a snapshot that it needs */
 };
 
 /* Reports this member's status, without waiting for others. It reflects every call that has ended on this member. If

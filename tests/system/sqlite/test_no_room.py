@@ -61,6 +61,14 @@ class NoRoom(Case):
         self.await_write(member)
         self.assertEqual(member.sql("PRAGMA integrity_check", COUNT), [1502])
 
+    def test_a_database_without_a_checkpoint_is_rebuilt_from_the_reserve(self):
+        member, = self.start(1, election_timeout_ms=100)
+        for _ in range(4):
+            member.crash()
+            self.fill(1)
+            member = self.worker().open(name(1))
+            self.assertEqual(member.sql(COUNT), [1])
+
     def test_a_database_that_fills_all_disks_stays_readable(self):
         members = self.start(3, mib=64)
         count = 1

@@ -62,7 +62,8 @@ class Status(Structure):
     _fields_ = [('id', c_uint), ('leader', c_uint), ('members', c_uint), ('healthy', c_bool),
                 ('why', c_char * WHY_BYTES), ('member', Member * MEMBERS_MAX), ('version', c_uint),
                 ('states_differ', c_bool), ('results_differ', c_bool), ('difference', c_char * WHY_BYTES),
-                ('time_ahead_ns', c_uint64), ('stands_in', c_bool), ('majority_lacks_room', c_bool)]
+                ('time_ahead_ns', c_uint64), ('stands_in', c_bool), ('majority_lacks_room', c_bool),
+                ('lacks_room', c_bool)]
 
 
 class Call(Structure):

@@ -53,7 +53,7 @@ static struct dgraft_replica_call patient_call(struct sql_cluster *cluster, unsi
     return (struct dgraft_replica_call){.argument = cluster, .timeout_ms = wait_ms, .keeps_waiting = report_progress};
 }
 
-/* A log that has run full lets calls wait until their time is up. */
+/* A member without room for its log or a snapshot lets calls wait until their time is up. */
 static int fail_to_begin(struct sql_cluster *cluster, const char *what, const struct dgraft_replica_result *result,
                          struct sql_why *why)
 {
@@ -61,7 +61,9 @@ static int fail_to_begin(struct sql_cluster *cluster, const char *what, const st
     if (code != SQLITE_OK) {
         return code;
     }
-    const bool is_full = sql_machine_check_room(&cluster->machine, 0, 0) != 0;
+    struct dgraft_replica_status status = {.lacks_room = false};
+    dgraft_replica_get_status(cluster->replica, &status);
+    const bool is_full = status.lacks_room || sql_machine_check_room(&cluster->machine, 0, 0) != 0;
     return SQL_FAIL(why, is_full ? SQLITE_FULL : SQL_NOT_DONE, "%s: %s", what, result->why);
 }
 

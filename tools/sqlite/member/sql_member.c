@@ -33,6 +33,7 @@ struct sql_member {
     struct sql_member *next;
     unsigned generation; /* of its process */
     bool runs;           /* under the process's lock */
+    bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
     int lock;
     struct stat identity; /* of the directory */
     char path[PATH_MAX];
@@ -256,6 +257,8 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
         sql_machine_close(&cluster->machine);
         return false;
     }
+    sql_machine_keep_room(&cluster->machine);
+    member->may_be_lost = is_new && start->directory_lost;
     warn_of_risks(member, card);
     return true;
 }
@@ -278,14 +281,29 @@ static bool open_with_card(struct sql_member *member, const struct sql_start *st
     return opened;
 }
 
+/* Members that have lost their cards, too, cannot tell themselves from new ones. */
+static void warn_if_empty(struct sql_member *member)
+{
+    (void)pthread_mutex_lock(&member->cluster.machine.lock);
+    const bool is_empty = member->cluster.machine.state.ledger.version == 0;
+    (void)pthread_mutex_unlock(&member->cluster.machine.lock);
+    if (member->may_be_lost && is_empty) {
+        sql_log(SQLITE_WARNING, member->path,
+                "the database is empty, although it was opened with directory_lost=1. If it had data, no member has it "
+                "any more: end all members, remove their files, and use `" SQL_PROGRAM " restore` or `import`");
+    }
+}
+
 /* A member that no connection uses must catch up, too, or it could not save. */
 static void *catch_up(void *argument)
 {
-    struct sql_cluster *cluster = argument;
+    struct sql_member *member = argument;
+    struct sql_cluster *cluster = &member->cluster;
     struct sql_why ignored;
     while (!cluster->closed) {
         if (sql_cluster_catch_up(cluster, 0, &ignored) == SQLITE_OK) {
             (void)sql_directory_remove(cluster->machine.directory, SQL_OLD_DATA_NAME);
+            warn_if_empty(member);
             break;
         }
         sql_pause_ms(100);
@@ -314,8 +332,7 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
     }
     start_closer();
     sql_explain(why, "cannot start a thread");
-    const bool runs = sql_queue_start(&member->queue, &member->cluster) &&
-                      sql_thread_start(catch_up, &member->cluster) &&
+    const bool runs = sql_queue_start(&member->queue, &member->cluster) && sql_thread_start(catch_up, member) &&
                       sql_host_start(&member->host, &member->queue, why);
     if (!runs) {
         close_cluster(&member->cluster);

@@ -66,7 +66,7 @@ static bool apply_new(struct sql_machine *machine, const void *bytes, size_t siz
     struct sql_command command = {.transaction = 0};
     *accepted = sql_command_decode(bytes, size, &command) && sql_rules_apply(&next, &command, time_ns);
     int error = *accepted ? store_command(machine, &command, &next) : 0;
-    if (sql_is_full(error) && sql_room_spend_on_commit(&machine->room, machine->state.ledger.file_bytes)) {
+    if (sql_is_full(error) && sql_room_lend_to_commit(&machine->room, machine->state.ledger.file_bytes)) {
         error = store_command(machine, &command, &next);
     }
     if (sql_is_full(error)) {

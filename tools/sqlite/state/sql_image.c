@@ -196,6 +196,14 @@ int sql_image_resize(struct sql_image *image, uint64_t size)
     return 0;
 }
 
+bool sql_image_has_views(struct sql_image *image, const struct sql_view *except)
+{
+    (void)pthread_mutex_lock(&image->lock);
+    const bool has_views = image->views != NULL && (image->views != except || except->next != NULL);
+    (void)pthread_mutex_unlock(&image->lock);
+    return has_views;
+}
+
 uint64_t sql_image_digest(const struct sql_image *image)
 {
     return image->digest;

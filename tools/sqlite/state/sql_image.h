@@ -36,6 +36,9 @@ int sql_image_allocate(struct sql_image *image, uint64_t size);
 int sql_image_change(struct sql_image *image, const struct sql_change *change);
 int sql_image_resize(struct sql_image *image, uint64_t size);
 
+/* Returns whether any other view than this one is open. */
+bool sql_image_has_views(struct sql_image *image, const struct sql_view *except);
+
 /* Returns a hash of the checksums, in constant time. */
 uint64_t sql_image_digest(const struct sql_image *image);
 

@@ -93,6 +93,14 @@ bool sql_machine_confirm_by_reading(struct sql_machine *machine)
     return is_confirmed;
 }
 
+void sql_machine_keep_room(struct sql_machine *machine)
+{
+    (void)pthread_mutex_lock(&machine->lock);
+    const uint64_t file_bytes = machine->state.ledger.file_bytes;
+    (void)pthread_mutex_unlock(&machine->lock);
+    (void)sql_room_refill(&machine->room, file_bytes);
+}
+
 int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, uint64_t file_bytes)
 {
     (void)pthread_mutex_lock(&machine->lock);
@@ -123,14 +131,19 @@ static void drop_state(struct sql_machine *machine)
     machine->keeps_old_file = false;
 }
 
+/* Returns the space that dropping the state would free. A transaction that reads it would keep its file. Needs the lock. */
+static uint64_t freed_bytes(const struct sql_machine *machine)
+{
+    return sql_image_has_views(machine->state.image, &machine->before) ? 0 : machine->state.ledger.file_bytes;
+}
+
 /* Local reads use the old file during a load, unless it is lost, or the new one needs its space. Returns false if even
  * that would not be enough. */
 static bool make_room(struct sql_machine *machine, uint64_t bytes)
 {
     const uint64_t free_bytes = sql_room_free_bytes(&machine->room);
     (void)pthread_mutex_lock(&machine->lock);
-    const bool fits =
-        machine->fault != 0 || bytes <= free_bytes || bytes - free_bytes <= machine->state.ledger.file_bytes;
+    const bool fits = machine->fault != 0 || bytes <= free_bytes || bytes - free_bytes <= freed_bytes(machine);
     if (fits && (machine->fault != 0 || bytes > free_bytes)) {
         machine->fault = machine->fault != 0 ? machine->fault : ESTALE;
         drop_state(machine);

@@ -44,7 +44,7 @@ struct sql_batch {
 struct sql_checkpoints {
     uint64_t log_bytes; /* since the last one of a batch. Only the replica's functions use the fields up to `lock` */
     bool has_none;
-    bool is_replaced; /* the state, by the batch that is open */
+    bool is_replaced; /* the state, since the last one */
     bool has_thread;
     pthread_t thread;
     uint64_t begun;
@@ -86,6 +86,9 @@ bool sql_machine_open_view(struct sql_machine *machine, struct sql_view *view);
 /* For a member that has no room to catch up: reads the whole file, and confirms the state if no block is ahead of it.
  * Returns whether the state is confirmed. */
 bool sql_machine_confirm_by_reading(struct sql_machine *machine);
+
+/* Takes back the reserve that the start has not used. */
+void sql_machine_keep_room(struct sql_machine *machine);
 
 /* Fails unless this member has room for a commit with that many bytes of changes, which gives the file that size. */
 int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, uint64_t file_bytes);

@@ -9,7 +9,6 @@
 
 #define COMMITS_BYTES (UINT64_C(2) << 20)
 #define STARTS_BYTES  (UINT64_C(2) << 20)
-#define START_BYTES   (UINT64_C(512) << 10) /* for a small segment, a marker file and some names */
 #define STEP_BYTES    (UINT64_C(64) << 10)
 
 static uint64_t checkpoint_bytes(uint64_t database_bytes)
@@ -33,21 +32,23 @@ static uint64_t spend(struct sql_room *room, uint64_t bytes, uint64_t kept)
     return freed;
 }
 
-bool sql_room_spend_on_commit(struct sql_room *room, uint64_t database_bytes)
+static bool lend(struct sql_room *room, uint64_t bytes, uint64_t kept)
 {
     (void)pthread_mutex_lock(&room->lock);
-    const uint64_t freed = spend(room, COMMITS_BYTES, whole_bytes(database_bytes) - COMMITS_BYTES);
+    const uint64_t freed = spend(room, bytes, kept);
+    room->lent += freed;
     (void)pthread_mutex_unlock(&room->lock);
     return freed > 0;
 }
 
+bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes)
+{
+    return lend(room, COMMITS_BYTES, whole_bytes(database_bytes) - COMMITS_BYTES);
+}
+
 bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes)
 {
-    (void)pthread_mutex_lock(&room->lock);
-    const uint64_t freed = spend(room, checkpoint_bytes(database_bytes), 0);
-    room->lent += freed;
-    (void)pthread_mutex_unlock(&room->lock);
-    return freed > 0;
+    return lend(room, checkpoint_bytes(database_bytes), 0);
 }
 
 uint64_t sql_room_free_bytes(const struct sql_room *room)
@@ -69,16 +70,20 @@ static int allocate(struct sql_room *room, uint64_t bytes)
     return sql_is_full(error) ? error : 0;
 }
 
+static void take_back(struct sql_room *room)
+{
+    const uint64_t bytes = room->lent > 0 ? sql_min(room->lent, sql_room_free_bytes(room)) : 0;
+    room->lent -= allocate(room, bytes) == 0 ? bytes : 0;
+}
+
 int sql_room_refill(struct sql_room *room, uint64_t database_bytes)
 {
     const uint64_t size = whole_bytes(database_bytes);
     int error = 0;
     (void)pthread_mutex_lock(&room->lock);
-    if (room->lent > 0) {
-        (void)allocate(room, sql_min(room->lent, sql_room_free_bytes(room)));
-        room->lent = 0;
-    }
+    take_back(room);
     if (room->size >= size) {
+        room->lent = 0;
         (void)spend(room, UINT64_MAX, size + STEP_BYTES);
     } else if (room->file >= 0) {
         const uint64_t missing = size - room->size;
@@ -103,8 +108,8 @@ void sql_room_open(struct sql_room *room, const char *directory, uint64_t databa
     const off_t size = lseek(room->file, 0, SEEK_END);
     room->size = size > 0 ? (uint64_t)size : 0;
     const uint64_t free_bytes = sql_room_free_bytes(room);
-    if (free_bytes < START_BYTES) {
-        room->lent = spend(room, START_BYTES - free_bytes, 0);
+    if (free_bytes < room->size) { /* the log may have to write its last batch again, in a new segment */
+        (void)lend(room, room->size - free_bytes, 0);
     } else {
         (void)sql_room_refill(room, database_bytes);
     }
@@ -113,6 +118,7 @@ void sql_room_open(struct sql_room *room, const char *directory, uint64_t databa
 void sql_room_close(struct sql_room *room)
 {
     (void)pthread_mutex_lock(&room->lock);
+    take_back(room);
     (void)close(room->file);
     room->file = -1;
     room->size = 0;

@@ -42,12 +42,17 @@ static void end_saving(struct saving *saving)
     free(saving);
 }
 
-static bool may_checkpoint(const struct saving *saving)
+static bool is_bookmark(const uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES])
 {
     static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    return memcmp(bookmark, none, sizeof none) != 0;
+}
+
+static bool may_checkpoint(const struct saving *saving)
+{
     const struct sql_machine *machine = saving->machine;
     return saving->number > machine->checkpoints.written && machine->checkpoints.sync_error == 0 &&
-           memcmp(saving->bookmark, none, sizeof none) != 0 && sql_is_file_at(machine->held, machine->directory);
+           is_bookmark(saving->bookmark) && sql_is_file_at(machine->held, machine->directory);
 }
 
 /* Returns whether it is written. A missing checkpoint only slows down the next start. */
@@ -97,9 +102,11 @@ void sql_saving_note_batch(struct sql_machine *machine)
 {
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
     const uint64_t bytes = machine->state.ledger.file_bytes + checkpoints->log_bytes;
-    const bool is_due = checkpoints->is_replaced || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES ||
-                        (checkpoints->has_none && bytes > FIRST_CHECKPOINT_BYTES);
-    struct saving *saving = is_due ? begin_saving(machine) : NULL;
+    const bool has_grown =
+        checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES || (checkpoints->has_none && bytes > FIRST_CHECKPOINT_BYTES);
+    /* Within a large commit, each checkpoint would repeat all its parts. */
+    const bool is_due = checkpoints->is_replaced || (has_grown && machine->state.ledger.staged_bytes == 0);
+    struct saving *saving = is_due && is_bookmark(machine->bookmark) ? begin_saving(machine) : NULL;
     if (saving != NULL) {
         await_thread(checkpoints);
         checkpoints->has_thread =

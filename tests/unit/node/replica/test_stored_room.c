@@ -157,6 +157,21 @@ Test(stored_room, a_load_without_room_is_repeated)
     cr_assert(rig_status(&cluster, 1).healthy && members[1].disk.count == 3);
 }
 
+Test(stored_room, a_start_goes_on_if_its_load_has_no_room)
+{
+    stored_begin(1);
+    stored_save(1);
+    stored_add(1, 2);
+    members[1].is_full = true;
+    dgraft_replica_state_lost(&members[1].replica, "it is damaged");
+    stored_start(1);
+    rig_run(&cluster, 5000);
+    cr_assert_eq(rig_status(&cluster, 1).health, DGRAFT_HEALTH_STATE_LOST);
+    members[1].is_full = false;
+    rig_run(&cluster, 3000);
+    cr_assert(rig_status(&cluster, 1).healthy && members[1].disk.count == 3);
+}
+
 Test(stored_room, a_save_that_is_put_off_fails_only_after_a_minute_without_progress)
 {
     stored_begin(1);
@@ -229,6 +244,41 @@ Test(stored_room, a_save_without_room_is_made_soon_after_there_is_some)
     leave_room(200000);
     rig_run(&cluster, 1100);
     cr_assert_eq(rig_status(&cluster, 1).snapshots.made, 1);
+}
+
+Test(stored_room, a_save_that_cannot_fit_is_not_begun)
+{
+    stored_begin(1);
+    members[1].padding = 100000;
+    members[1].tells_size = true;
+    stored_add(1, 1);
+    leave_room(50000);
+    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[1].driver), DGRAFT_OK);
+    rig_run(&cluster, 80000);
+    cr_assert(rig_status(&cluster, 1).snapshot_failed && members[1].saves == 0);
+    leave_room(200000);
+    rig_run(&cluster, 1100);
+    cr_assert_eq(rig_status(&cluster, 1).snapshots.made, 1);
+}
+
+Test(stored_room, a_snapshot_that_cannot_fit_is_not_received_again_and_again)
+{
+    stored_begin(3);
+    stored_kill(1);
+    members[2].padding = members[3].padding = 3000000;
+    rig_run(&cluster, 2000);
+    const dgraft_node_id leader = rig_lead(&cluster);
+    stored_add(leader, 20);
+    stored_save(leader);
+    leave_room(2000000);
+    stored_start(1);
+    rig_run(&cluster, 10000);
+    const struct dgraft_driver_status status = rig_status(&cluster, 1);
+    cr_assert(status.lacks_room && strstr(status.unhealthy_why, "make room") != NULL, "%s", status.unhealthy_why);
+    cr_assert(status.snapshots.chunks_stored == 0 && status.frames_received < 10000);
+    leave_room(8000000);
+    stored_await_count(1, 21, 5000);
+    cr_assert_not(rig_status(&cluster, 1).lacks_room);
 }
 
 Test(stored_room, a_state_that_has_shrunk_is_saved_once)
