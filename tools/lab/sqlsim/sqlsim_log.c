@@ -84,6 +84,11 @@ static bool is_majority(unsigned count)
     return 2 * count > world.member_count;
 }
 
+bool sqlsim_log_lacks_room(struct sqlsim_member *member)
+{
+    return !keep_spare(member);
+}
+
 bool sqlsim_log_majority_lacks_room(void)
 {
     unsigned with_room = 0;

@@ -48,6 +48,7 @@ unsigned sqlsim_log_leader(const struct sqlsim_member *member);
 uint64_t sqlsim_log_progress(const struct sqlsim_member *member);
 
 /* As in the status of replica.h. */
+bool sqlsim_log_lacks_room(struct sqlsim_member *member);
 bool sqlsim_log_majority_lacks_room(void);
 
 /* Sends a command or a read, or sends it again. */

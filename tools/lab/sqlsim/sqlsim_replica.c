@@ -287,7 +287,7 @@ FAKE(struct dgraft_replica *, dgraft_replica_open_sized, const struct dgraft_rep
 FAKE(void, dgraft_replica_get_status_sized, const struct dgraft_replica_sizes *sizes, struct dgraft_replica *replica,
      struct dgraft_replica_status *status)
 {
-    const struct sqlsim_member *member = replica->member;
+    struct sqlsim_member *member = replica->member;
     (void)sizes;
     *status = (struct dgraft_replica_status){
         .id = member->id, .leader = sqlsim_log_leader(member), .members = world.member_count, .version = 1};
@@ -296,6 +296,7 @@ FAKE(void, dgraft_replica_get_status_sized, const struct dgraft_replica_sizes *s
         const bool is_silent = other != member && (member->cut || other->cut || other->replica == NULL);
         status->member[other->id - 1] = (struct dgraft_replica_member){other->id, .votes = true, .silent = is_silent};
     }
+    status->lacks_room = replica->stalled || sqlsim_log_lacks_room(member);
     status->majority_lacks_room = !member->cut && sqlsim_log_majority_lacks_room();
 }
 
