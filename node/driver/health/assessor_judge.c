@@ -296,6 +296,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     status->disk_wait_ns = dgraft_assessor_disk_wait_ns(assessor, assessor->base->now_ns);
     status->commit_wait_ns = assessor->base->leads ? assessor->stalls.uncommitted_ns : 0;
     status->unfit = find_unfit(assessor, status);
+    status->leader_commit = assessor->progress.leader_commit;
     if (status->removed) {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
                  "member %u was removed from the cluster, and takes no part: stop it, or add it again", core->self);

@@ -620,6 +620,7 @@ struct dgraft_driver_status {
     struct dgraft_leaders leaders; /* from the options */
     bool stands_in;                /* the leader is not in that list, and hands over when it can */
     bool majority_lacks_room;      /* as in replica.h */
+    dgraft_index leader_commit;    /* as the leader has last told it; UINT64_MAX: it sends a snapshot */
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -402,8 +402,9 @@ struct dgraft_replica_call {
     unsigned char reserved[7]; /* 0 */
 
     /* For the _with functions: `timeout_ms` counts from this member's last progress, so the call waits for as long as
-     * the member catches up. It makes progress while commands or a saved state are transferred, committed or applied,
-     * and for up to a minute in one step of that, such as a sync. It makes none while it cannot store its state.
+     * the member catches up. It makes progress while it transfers, commits or applies a backlog or a saved state, and
+     * for up to a minute in one step of that, such as a sync. It makes none while it cannot store its state, or merely
+     * keeps up with the commands of others.
      *
      * The function is called on the caller's thread, about ten times a second, and must not call the replica. It may set
      * *progress to a number that changes while a long `apply` or load advances. If it returns false, the time is up.

@@ -36,6 +36,8 @@ enum call_place { PLACE_MAJORITY = 0, PLACE_LOCAL = 1, PLACE_KINDS = 2 };
 struct call_progress {
     uint64_t done;        /* with commands that are committed or applied */
     uint64_t transferred; /* with bytes that are on their way to that */
+    uint64_t program;     /* as `keeps_waiting` says */
+    dgraft_index goal;    /* the newest entry that is known to be committed */
 };
 
 /* The wait of a call with `keeps_waiting`. It belongs to the caller's thread. */

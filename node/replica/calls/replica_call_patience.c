@@ -25,8 +25,11 @@ dgraft_time_ns dgraft_patience_first_look(const struct call_patience *patience)
 static struct call_progress measure_progress(const struct dgraft_driver_status *status, uint64_t program)
 {
     const struct dgraft_core_status *core = &status->core;
-    struct call_progress progress = {.done = core->commit + core->applied + program,
-                                     .transferred = core->received_bytes + status->fragments.peer_bytes};
+    struct call_progress progress = {.done = core->commit + core->applied,
+                                     .transferred = core->received_bytes + status->fragments.peer_bytes,
+                                     .program = program,
+                                     .goal =
+                                         status->leader_commit > core->commit ? status->leader_commit : core->commit};
     for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
         progress.transferred += peer->voter ? peer->match + peer->snapshot_offset : 0;
     }
@@ -41,10 +44,15 @@ static bool transfers_help(const struct dgraft_driver_status *status)
            status->health != DGRAFT_HEALTH_DISK_HANGS;
 }
 
+/* A member that keeps up with the commands of others gets no nearer to the end of its own call. */
 static bool has_advanced(const struct call_progress *before, const struct call_progress *now,
                          const struct dgraft_driver_status *status)
 {
-    return now->done != before->done || (now->transferred != before->transferred && transfers_help(status));
+    const bool is_behind = status->core.applied < before->goal || status->health == DGRAFT_HEALTH_CATCHING_UP ||
+                           status->health == DGRAFT_HEALTH_STATE_LOST;
+    return now->program != before->program ||
+           (now->done != before->done && is_behind && status->health != DGRAFT_HEALTH_UNHEARD) ||
+           (now->transferred != before->transferred && transfers_help(status));
 }
 
 static bool program_changes_state(struct dgraft_replica *replica)
@@ -90,7 +98,8 @@ dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_
     } else if (!fails_to_store(replica, patience, &status)) {
         const bool advanced = has_advanced(&patience->progress, &progress, &status);
         patience->advanced_at_ns = advanced ? now_ns : patience->advanced_at_ns;
-        const bool works = program_changes_state(replica) || stores_backlog(&status);
+        const bool works =
+            status.health != DGRAFT_HEALTH_DISK_HANGS && (program_changes_state(replica) || stores_backlog(&status));
         if (advanced || (works && now_ns - patience->advanced_at_ns < UNSEEN_WORK_NS)) {
             patience->until_ns = now_ns + patience->timeout_ns;
         }

@@ -18,6 +18,7 @@ struct sql_sending {
     struct sql_caller caller;
     bool commits;
     uint32_t epoch;
+    uint64_t version; /* that its transaction has read */
     struct sql_awaited awaited;
 };
 
@@ -212,10 +213,17 @@ static bool hears_majority(struct sql_cluster *cluster)
     return lead > 0;
 }
 
+/* Returns whether another transaction has committed first. Needs the lock. */
+static bool is_overtaken(const struct sql_sending *sending)
+{
+    return !sending->awaited.committed && sending->cluster->machine.state.ledger.version > sending->version;
+}
+
 /* Returns SQL_UNKNOWN if the commit can still take effect. Needs the lock. */
 static int read_outcome(const struct sql_cluster *cluster, const struct sql_sending *sending)
 {
-    return sending->awaited.committed ? SQLITE_OK : epoch_of(cluster) > sending->epoch ? SQL_NOT_DONE : SQL_UNKNOWN;
+    const bool is_void = epoch_of(cluster) > sending->epoch || is_overtaken(sending);
+    return sending->awaited.committed ? SQLITE_OK : is_void ? SQL_NOT_DONE : SQL_UNKNOWN;
 }
 
 /* Fences a commit that has no result. An election or a long round trip can outlast `wait_ms`, so a FENCE that has timed
@@ -248,7 +256,7 @@ static int judge_changes(struct sql_cluster *cluster, const struct sql_sending *
         (judged ? result->bytes[0] != 0 : end == DGRAFT_REPLICA_DONE && !sending->commits)) {
         return SQLITE_OK;
     }
-    if (judged) {
+    if (judged || is_overtaken(sending)) {
         return SQL_FAIL(why, SQL_NOT_DONE, "not committed, because another member has written meanwhile: run it again");
     }
     if (end == DGRAFT_REPLICA_NOT_DONE || !sending->commits) {
@@ -262,11 +270,14 @@ static int judge_changes(struct sql_cluster *cluster, const struct sql_sending *
                              : SQL_FAIL(why, code, "not committed, because it was delayed on its way: run it again");
 }
 
-/* The command of a guest that has died is not sent again. */
+/* A command that would be refused, or that of a guest that has died, is not sent again. */
 static bool keeps_sending(void *argument, uint64_t *progress)
 {
     const struct sql_sending *sending = argument;
-    return report_progress(sending->cluster, progress) && !has_died(&sending->caller);
+    (void)pthread_mutex_lock(&sending->cluster->machine.lock);
+    const bool is_useless = is_overtaken(sending);
+    (void)pthread_mutex_unlock(&sending->cluster->machine.lock);
+    return report_progress(sending->cluster, progress) && !is_useless && !has_died(&sending->caller);
 }
 
 /* A guest's death is checked only after the command is published. Otherwise:
@@ -282,6 +293,7 @@ int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *co
         .caller = caller,
         .commits = command->kind == SQL_COMMAND_COMMIT,
         .epoch = command->epoch,
+        .version = command->version,
         .awaited = {.member = cluster->id, .transaction = command->transaction, .view = view}};
     const struct dgraft_replica_call call = {
         .argument = &sending, .timeout_ms = caller.wait_ms, .keeps_waiting = keeps_sending};

@@ -244,9 +244,12 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
         sql_directory_set_aside(member->directory, SQL_LOST_DATA_NAME);
     }
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
-        options.bookmark = memcpy(bookmark, cluster->machine.bookmark, sizeof bookmark);
-        cluster->replica = is_new && has_run_before ? dgraft_rejoin_replica(&options, why->text, sizeof why->text)
-                                                    : dgraft_replica_open(&options, why->text, sizeof why->text);
+        unsigned attempt = 0;
+        do {
+            options.bookmark = memcpy(bookmark, cluster->machine.bookmark, sizeof bookmark);
+            cluster->replica = is_new && has_run_before ? dgraft_rejoin_replica(&options, why->text, sizeof why->text)
+                                                        : dgraft_replica_open(&options, why->text, sizeof why->text);
+        } while (cluster->replica == NULL && !is_new && sql_room_lend_to_start(&cluster->machine.room, attempt++));
     }
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {

@@ -9,6 +9,7 @@
 
 #define COMMITS_BYTES (UINT64_C(2) << 20)
 #define STARTS_BYTES  (UINT64_C(2) << 20)
+#define START_BYTES   (UINT64_C(192) << 10) /* for a small segment and some marker files */
 #define STEP_BYTES    (UINT64_C(64) << 10)
 
 static uint64_t checkpoint_bytes(uint64_t database_bytes)
@@ -49,6 +50,12 @@ bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes)
 bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes)
 {
     return lend(room, checkpoint_bytes(database_bytes), 0);
+}
+
+/* Another program may take what is lent, so a start gets little at first. */
+bool sql_room_lend_to_start(struct sql_room *room, unsigned attempt)
+{
+    return sql_room_free_bytes(room) < SQL_MARGIN_BYTES && lend(room, START_BYTES << attempt, 0);
 }
 
 uint64_t sql_room_free_bytes(const struct sql_room *room)
@@ -107,12 +114,7 @@ void sql_room_open(struct sql_room *room, const char *directory, uint64_t databa
                               .file = sql_above_stdio(open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600))};
     const off_t size = lseek(room->file, 0, SEEK_END);
     room->size = size > 0 ? (uint64_t)size : 0;
-    const uint64_t free_bytes = sql_room_free_bytes(room);
-    if (free_bytes < room->size) { /* the log may have to write its last batch again, in a new segment */
-        (void)lend(room, room->size - free_bytes, 0);
-    } else {
-        (void)sql_room_refill(room, database_bytes);
-    }
+    (void)sql_room_refill(room, database_bytes);
 }
 
 void sql_room_close(struct sql_room *room)

@@ -18,8 +18,7 @@ struct sql_room {
     uint64_t lent; /* is taken back as soon as it is free */
 };
 
-/* `database_bytes` is the size of the database here and below, on which that of a checkpoint depends. On a full disk
- * this lends the reserve to the start. */
+/* `database_bytes` is the size of the database here and below, on which that of a checkpoint depends. */
 void sql_room_open(struct sql_room *room, const char *directory, uint64_t database_bytes);
 void sql_room_close(struct sql_room *room);
 
@@ -33,6 +32,7 @@ int sql_room_refill(struct sql_room *room, uint64_t database_bytes);
 int sql_room_check(struct sql_room *room, uint64_t database_bytes, uint64_t bytes);
 
 /* These free a part of the reserve, and return whether they did. */
+bool sql_room_lend_to_start(struct sql_room *room, unsigned attempt); /* counted from 0, after it has failed */
 bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes);
 bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes);
 

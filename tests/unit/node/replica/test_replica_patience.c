@@ -60,6 +60,20 @@ Test(replica_patience, the_time_counts_from_the_last_progress)
     }
 }
 
+Test(replica_patience, the_commands_of_others_count_only_while_the_member_is_behind)
+{
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.applied, LONG_NS), 1);
+    status.leader_commit = status.core.applied + 100; /* ten seconds of looks */
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_UNHEARD, &status.core.commit, LONG_NS), 1);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.applied, LONG_NS), 10);
+}
+
+Test(replica_patience, a_disk_that_hangs_gets_no_minute)
+{
+    replica.function = "apply";
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_DISK_HANGS, &program_progress, 0), 1);
+}
+
 Test(replica_patience, a_growing_log_is_no_progress)
 {
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.last.index, LONG_NS), 1);
