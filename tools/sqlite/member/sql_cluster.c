@@ -41,11 +41,15 @@ static int check_usable(struct sql_cluster *cluster, struct sql_why *why)
     return sql_fail_io(why, fault, "this member cannot store the database") == SQLITE_FULL ? SQLITE_FULL : SQLITE_OK;
 }
 
+/* A member that runs out of room ends the calls that wait, as it refuses new ones. */
 static bool report_progress(void *argument, uint64_t *progress)
 {
     struct sql_cluster *cluster = argument;
+    (void)pthread_mutex_lock(&cluster->machine.lock);
+    const bool is_full = cluster->machine.full != 0;
+    (void)pthread_mutex_unlock(&cluster->machine.lock);
     *progress = cluster->machine.progress;
-    return true;
+    return !is_full;
 }
 
 /* Returns the options of a call that waits until this member has made no progress for `wait_ms`. */
