@@ -31,6 +31,7 @@ class Lost(Case):
         self.assertRegex(worker.logged(), REMEDIES)
 
     def test_members_that_are_all_lost_name_the_remedies(self):
+        Path("m1.dgraft/data.lost").write_text("from an earlier loss")
         shutil.rmtree("m1.dgraft/raft")
         shutil.rmtree("m2.dgraft")
         for path in Path("m3.dgraft/raft").iterdir():
@@ -44,7 +45,8 @@ class Lost(Case):
         for n in 1, 2, 3:
             self.assert_refused(self.begin_open(n))
         self.assert_refused(self.begin_open(1, directory_lost=1, members=MEMBERS.split(",")[0]))
-        run(TOOL, "import", "m1.dgraft/data.lost", "new", "--id", "1")
+        self.assertIn("half a transaction", run(TOOL, "import", "m1.dgraft/data.lost", "new", "--id", "1"))
+        self.assertEqual(Path("m1.dgraft/data.lost.1").read_text(), "from an earlier loss")
         self.assertEqual(self.worker().open("new").sql("SELECT x FROM t"), [7])
 
     def test_new_members_found_nothing_with_a_lost_one(self):

@@ -24,7 +24,7 @@
 #define ALL_LOST_TEXT                                                                                                  \
     "If no member can supply the data, set all members up again under a new name: with `" SQL_PROGRAM                  \
     " restore` from a backup, or with `" SQL_PROGRAM " import` from the newest `" SQL_LOST_DATA_NAME                   \
-    "` or `" SQL_DATA_NAME "` in their directories that is not empty"
+    "` or `" SQL_DATA_NAME "` in their directories that is not empty; after a crash it may hold half a transaction"
 
 struct sql_member {
     struct sql_cluster cluster;
@@ -241,7 +241,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     const bool has_run_before = has_run(card, member->directory);
     if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
-        sql_directory_set_aside(member->directory, SQL_LOST_DATA_NAME);
+        sql_directory_keep_lost(member->directory);
     }
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
         unsigned attempt = 0;
@@ -293,7 +293,8 @@ static void warn_if_empty(struct sql_member *member)
     if (member->may_be_lost && is_empty) {
         sql_log(SQLITE_WARNING, member->path,
                 "the database is empty, although it was opened with directory_lost=1. If it had data, no member has it "
-                "any more: end all members, remove their files, and use `" SQL_PROGRAM " restore` or `import`");
+                "any more: end all members, and set them up under a new name with `" SQL_PROGRAM
+                " restore` or `import`");
     }
 }
 

@@ -190,9 +190,29 @@ static int load_plain(struct sql_state *state, int file)
     return error != 0 ? error : sql_image_resize(state->image, size);
 }
 
+/* A member's own file has no journal, so SQLite cannot see that a commit is half written. */
+static void warn_of_member_file(const char *from)
+{
+    char folder[PATH_MAX];
+    char path[PATH_MAX];
+    char *slash = realpath(from, folder) != NULL ? strrchr(folder, '/') : NULL;
+    const size_t suffix = strlen(SQL_DIRECTORY_SUFFIX);
+    if (slash == NULL || (size_t)(slash - folder) < suffix ||
+        strncmp(slash - suffix, SQL_DIRECTORY_SUFFIX, suffix) != 0) {
+        return;
+    }
+    *slash = '\0';
+    if (strcmp(slash + 1, SQL_DATA_NAME) != 0 || access(sql_directory_path(folder, SQL_CLOSED_NAME, path), F_OK) != 0) {
+        sql_log(SQLITE_WARNING, from,
+                "unless its member ended properly, this file may hold half a transaction, or lack recent ones: check "
+                "the data, or restore a backup instead");
+    }
+}
+
 static bool import_plain(struct conversion *job)
 {
     char path[PATH_MAX];
+    warn_of_member_file(job->from);
     if (!copy_plain(job, sql_directory_path(job->work, "copy", path))) {
         return false;
     }

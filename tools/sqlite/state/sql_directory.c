@@ -59,6 +59,23 @@ void sql_directory_set_aside(const char *directory, const char *name)
     }
 }
 
+void sql_directory_keep_lost(const char *directory)
+{
+    char lost[PATH_MAX];
+    char earlier[PATH_MAX];
+    char name[sizeof SQL_LOST_DATA_NAME + 12];
+    struct stat facts;
+    if (stat(sql_directory_path(directory, SQL_DATA_NAME, lost), &facts) != 0 || facts.st_size == 0) {
+        return;
+    }
+    unsigned number = 0;
+    do {
+        (void)snprintf(name, sizeof name, SQL_LOST_DATA_NAME ".%u", ++number);
+    } while (access(sql_directory_path(directory, name, earlier), F_OK) == 0);
+    (void)rename(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), earlier);
+    sql_directory_set_aside(directory, SQL_LOST_DATA_NAME);
+}
+
 int sql_directory_renew(struct sql_state *state)
 {
     char path[PATH_MAX];

@@ -4,7 +4,7 @@
  *   checkpoint  a bookmark, the state at that bookmark (sql_state.h), and the XXH3 of both (8 bytes)
  *   closed      empty; says that `data` is not ahead of the checkpoint
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
- *   data.lost   a file whose log was lost; only the operator removes it
+ *   data.lost   the newest file whose log was lost; earlier ones are data.lost.1 and so on. Only the operator removes them
  *   reserve     allocated space without contents (sql_room.h)
  *   raft/       the replica's directory
  *   socket      for guests; the member's process also holds a flock on the directory */
@@ -39,6 +39,9 @@ int sql_directory_remove(const char *directory, const char *name);
 
 /* Renames a `data` that is not empty, because it may be the last copy. An older file of that name is kept instead. */
 void sql_directory_set_aside(const char *directory, const char *name);
+
+/* The same for a `data` whose log is lost, but the older file makes way. */
+void sql_directory_keep_lost(const char *directory);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
 int sql_directory_renew(struct sql_state *state);
