@@ -76,16 +76,46 @@ void sql_directory_keep_lost(const char *directory)
     sql_directory_set_aside(directory, SQL_LOST_DATA_NAME);
 }
 
-int sql_directory_renew(struct sql_state *state)
+int sql_directory_discard_data(const char *directory)
 {
     char path[PATH_MAX];
-    const int error = sql_directory_remove(state->directory, SQL_CHECKPOINT_NAME);
+    const int error = sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     if (error != 0 && error != ENOENT) {
         return error;
     }
-    (void)unlink(sql_directory_path(state->directory, SQL_DATA_NAME, path));
-    state->image = sql_image_open(path, O_CREAT | O_EXCL, state->directory);
+    (void)unlink(sql_directory_path(directory, SQL_DATA_NAME, path));
+    return 0;
+}
+
+static int create_image(struct sql_state *state, const char *name)
+{
+    char path[PATH_MAX];
+    state->image = sql_image_open(sql_directory_path(state->directory, name, path), O_CREAT | O_EXCL, state->directory);
     return state->image != NULL ? 0 : errno;
+}
+
+int sql_directory_begin_data(struct sql_state *state)
+{
+    (void)sql_directory_remove(state->directory, SQL_NEW_DATA_NAME);
+    return create_image(state, SQL_NEW_DATA_NAME);
+}
+
+int sql_directory_publish_data(const char *directory)
+{
+    char draft[PATH_MAX];
+    char path[PATH_MAX];
+    const int error = sql_directory_discard_data(directory);
+    if (error != 0 || rename(sql_directory_path(directory, SQL_NEW_DATA_NAME, draft),
+                             sql_directory_path(directory, SQL_DATA_NAME, path)) != 0) {
+        return error != 0 ? error : errno;
+    }
+    return sql_directory_sync(directory);
+}
+
+int sql_directory_renew(struct sql_state *state)
+{
+    const int error = sql_directory_discard_data(state->directory);
+    return error != 0 ? error : create_image(state, SQL_DATA_NAME);
 }
 
 static bool open_checkpoint(struct checkpoint_file *file, const char *path, int flags)

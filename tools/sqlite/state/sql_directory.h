@@ -3,6 +3,7 @@
  *   data        the database file. Commits do not sync it, because the log has them
  *   checkpoint  a bookmark, the state at that bookmark (sql_state.h), and the XXH3 of both (8 bytes)
  *   closed      empty; says that `data` is not ahead of the checkpoint
+ *   data.new    a file that is being loaded
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
  *   data.lost   the newest file whose log was lost; earlier ones are data.lost.1 and so on. Only the operator removes them
  *   reserve     allocated space without contents (sql_room.h)
@@ -18,6 +19,7 @@
 
 #define SQL_DIRECTORY_SUFFIX ".dgraft"
 #define SQL_DATA_NAME        "data"
+#define SQL_NEW_DATA_NAME    "data.new"
 #define SQL_OLD_DATA_NAME    "data.old"
 #define SQL_LOST_DATA_NAME   "data.lost"
 #define SQL_CHECKPOINT_NAME  "checkpoint"
@@ -45,6 +47,11 @@ void sql_directory_keep_lost(const char *directory);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
 int sql_directory_renew(struct sql_state *state);
+
+/* The same in steps, between which the new file is filled. The first is needed only to free the old one's space early. */
+int sql_directory_discard_data(const char *directory);
+int sql_directory_begin_data(struct sql_state *state);
+int sql_directory_publish_data(const char *directory);
 
 /* The file must have been synced since the state was frozen. */
 int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,

@@ -152,6 +152,26 @@ static bool make_room(struct sql_machine *machine, uint64_t bytes)
     return fits;
 }
 
+/* The old file keeps its name until the new one is whole, unless it was dropped. */
+static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *reader, struct sql_state *loaded)
+{
+    int error = 0;
+    if (machine->state.image == NULL) {
+        sql_saving_forget(machine);
+        error = sql_directory_discard_data(machine->directory);
+    }
+    error = error != 0 ? error : sql_directory_begin_data(loaded);
+    if (error == 0 && reader != NULL) {
+        error = sql_state_load(loaded, SQL_CONTENTS_ALL,
+                               (struct sql_stream){read_saved, &(struct loading){machine, reader}});
+    }
+    if (error != 0) {
+        return error;
+    }
+    sql_saving_forget(machine);
+    return sql_directory_publish_data(machine->directory);
+}
+
 /* Without a reader, the new state is empty. */
 static bool load_state(void *context, struct dgraft_replica_reader *reader)
 {
@@ -165,17 +185,12 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
         sql_machine_stall(machine, ENOSPC);
         return false;
     }
-    sql_saving_forget(machine);
-    int error = sql_directory_renew(&loaded);
-    if (error == 0 && reader != NULL) {
-        error = sql_state_load(&loaded, SQL_CONTENTS_ALL,
-                               (struct sql_stream){read_saved, &(struct loading){machine, reader}});
-    }
+    const int error = load_file(machine, reader, &loaded);
     if (error != 0) {
         sql_state_clear(&loaded);
-        (void)sql_directory_remove(machine->directory, SQL_DATA_NAME);
+        (void)sql_directory_remove(machine->directory, SQL_NEW_DATA_NAME);
         if (sql_is_full(error)) {
-            sql_machine_stall(machine, error); /* the old file is still open, unless it was dropped */
+            sql_machine_stall(machine, error);
         } else {
             sql_machine_lose(machine, NULL, error);
         }
@@ -229,6 +244,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
                                     .state = {.directory = directory},
                                     .checkpoints = {.lock = PTHREAD_MUTEX_INITIALIZER}};
     machine->held = sql_above_stdio(open(directory, O_PATH | O_CLOEXEC));
+    (void)sql_directory_remove(directory, SQL_NEW_DATA_NAME);
     const int closed = sql_directory_remove(directory, SQL_CLOSED_NAME);
     int error = closed != 0 && closed != ENOENT ? closed : sql_checkpoint_read(&machine->state, machine->bookmark);
     machine->unconfirmed = closed != 0 || error != 0;

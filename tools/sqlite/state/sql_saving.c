@@ -62,7 +62,11 @@ static bool try_checkpoint(struct saving *saving)
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
     int error = ECANCELED;
     (void)pthread_mutex_lock(&checkpoints->lock);
-    if (may_checkpoint(saving) && (checkpoints->sync_error = sql_view_sync(&saving->frozen.view)) == 0) {
+    const bool is_wanted = may_checkpoint(saving);
+    if (is_wanted) {
+        checkpoints->sync_error = sql_view_sync(&saving->frozen.view);
+    }
+    if (is_wanted && checkpoints->sync_error == 0) {
         error = sql_checkpoint_write(machine->directory, &saving->frozen, saving->bookmark);
         if (sql_is_full(error) && sql_room_lend_to_checkpoint(&machine->room, saving->frozen.ledger.file_bytes)) {
             error = sql_checkpoint_write(machine->directory, &saving->frozen, saving->bookmark);
