@@ -45,18 +45,36 @@ static bool was(const struct client *client, enum sqlsim_trouble trouble)
     return sqlsim_was_troubled(world.process->member, trouble, client->began_ns);
 }
 
+static bool was_any(const struct client *client, enum sqlsim_trouble trouble)
+{
+    bool found = false;
+    EACH_MEMBER (member) {
+        found = found || sqlsim_was_troubled(member, trouble, client->began_ns);
+    }
+    return found;
+}
+
 /* A member that is away or full must not keep the others from writing. */
 static void note_busy(const struct client *client)
 {
-    bool is_fair = !was(client, SQLSIM_APART) && !was(client, SQLSIM_FULL) && !was(client, SQLSIM_CROWDED);
-    EACH_MEMBER (member) {
-        is_fair = is_fair && !sqlsim_was_troubled(member, SQLSIM_SLOW, client->began_ns);
-    }
+    const bool is_fair = !was(client, SQLSIM_APART) && !was(client, SQLSIM_FULL) && !was(client, SQLSIM_CROWDED) &&
+                         !was_any(client, SQLSIM_SLOW);
     refusals.first_ns = refusals.count == 0 ? world.now_ns : refusals.first_ns;
     refusals.count = is_fair ? refusals.count + 1 : 0;
     if (refusals.count > 10 && world.now_ns > refusals.first_ns + 10 * NS_PER_S) {
         sqlsim_fail("the database is busy, although nobody has got the write lock for ten seconds");
     }
+}
+
+/* A member that does not answer in time loses the write token, and may then commit beside the next holder. */
+static bool may_be_overtaken(const struct client *client)
+{
+    for (enum sqlsim_trouble trouble = 0; trouble < SQLSIM_TROUBLES; trouble++) {
+        if (was_any(client, trouble)) {
+            return true;
+        }
+    }
+    return world.stray_ns >= client->began_ns;
 }
 
 static bool is_excused(const struct client *client, int code)
@@ -79,11 +97,9 @@ static bool is_excused(const struct client *client, int code)
     if (code == SQLITE_FULL) {
         return was(client, SQLSIM_FULL) || was(client, SQLSIM_CROWDED);
     }
-    /* A member that is too slow to answer loses the write token, and its commit may still overtake the next one. */
     return was(client, SQLSIM_APART) || (was(client, SQLSIM_CROWDED) && was(client, SQLSIM_STRANDED)) ||
            (code == SQLITE_IOERR_LOCK && client->purpose == FOR_COMMITTING &&
-            (client->writes_other_file || world.stray_ns >= client->began_ns || was(client, SQLSIM_SLOW) ||
-             was(client, SQLSIM_FULL)));
+            (client->writes_other_file || may_be_overtaken(client)));
 }
 
 static bool check_code(struct client *client, int code, const char *sql)
