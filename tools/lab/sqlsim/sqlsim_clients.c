@@ -18,6 +18,7 @@ struct client {
     sqlite3 *db;
     bool local;
     bool has_other_file;
+    bool has_failed_file; /* SQLite may find a temporary or attached file corrupt after a failed write */
     /* Of the present transaction. */
     uint64_t began_ns;
     enum purpose purpose;
@@ -150,8 +151,13 @@ __attribute__((format(printf, 2, 3))) static void execute(struct client *client,
 
 static void begin_transaction(struct client *client, enum purpose purpose)
 {
-    *client = (struct client){client->db,   client->local,      client->has_other_file,
-                              world.now_ns, .purpose = purpose, .was_whole = world.process->has_read};
+    *client = (struct client){client->db,
+                              client->local,
+                              client->has_other_file,
+                              client->has_failed_file || sqlsim_plain_failed,
+                              world.now_ns,
+                              .purpose = purpose,
+                              .was_whole = world.process->has_read};
     sqlsim_plain_failed = false;
 }
 
@@ -256,7 +262,7 @@ static void change_something(struct client *client, struct sqlsim_transaction *t
         change_row(client, undone.rows);
         change_row(client, undone.rows);
         execute(client, "ROLLBACK TO inner");
-    } else if (kind <= 2) {
+    } else if (kind <= 2 && !client->has_failed_file) {
         const bool is_temporary = kind == 1 || !client->has_other_file;
         client->writes_other_file |= !is_temporary;
         execute(client, "REPLACE INTO %s.notes VALUES (%u, randomblob(%u))", is_temporary ? "temp" : "other",
@@ -339,6 +345,7 @@ static bool open_connection(struct client *client)
     (void)snprintf(uri, sizeof uri, "file:" SQLSIM_CARD "?vfs=dgraft&id=%u&members=%.*s&wait_ms=%u&local=%d",
                    world.process->member->id, 6 * (int)world.member_count - 1, "1=a:1,2=b:1,3=c:1", world.wait_ms,
                    client->local);
+    client->has_failed_file = sqlsim_plain_failed = false;
     client->has_other_file = chance(world.plain_faults ? 60 : 10);
     begin_transaction(client, FOR_READING);
     const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI;
@@ -374,7 +381,6 @@ static void keep_connected(struct client *client)
     }
 }
 
-/* A plain file that has failed may be damaged, so its connection is closed. */
 void *sqlsim_run_client(void *unused)
 {
     struct client client = {.local = chance(30)};
@@ -389,7 +395,7 @@ void *sqlsim_run_client(void *unused)
         } else {
             vacuum(&client);
         }
-        if (finished || chance(2) || (sqlsim_plain_failed && client.writes_other_file)) {
+        if (finished || chance(2)) {
             close_connection(&client);
         }
         sqlsim_sleep(draw(1, chance(30) ? NS_PER_MS : world.think_ns));
