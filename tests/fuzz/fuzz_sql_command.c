@@ -47,6 +47,7 @@ static void check_and_close(struct sql_view *view, const struct model *model)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    static _Atomic uint64_t progress;
     static struct model committed;
     static struct model staged;
     static struct model viewed[2];
@@ -72,7 +73,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             !sql_rules_apply(&state.ledger, &command, time_ns)) {
             continue;
         }
-        require(sql_state_store(&state, &command, &(_Atomic uint64_t){0}) == 0);
+        require(sql_state_store(&state, &command, &progress) == 0);
         require(sql_state_trim(&state, old_bytes) == 0);
         require(state.ledger.holder != 0 ? !sql_rules_is_waiting(&state.ledger, state.ledger.holder)
                                          : state.ledger.waiting == 0);
