@@ -79,6 +79,7 @@ struct sqlsim_member {
     struct sim_disk *disk;
     uint64_t limit_bytes;               /* of files and log together; SQLSIM_NEVER: none */
     unsigned strike_in[SQLSIM_MOMENTS]; /* a fault waits for so many more */
+    bool robbed;                        /* somebody takes at once what a truncation frees */
     bool cut;
     bool damaged;
     uint64_t rebuilt_at; /* the entry up to which it must apply after damage */

@@ -176,6 +176,7 @@ static void free_disk(struct sqlsim_member *member)
 {
     sqlsim_trace("member %u has room", member->id);
     member->limit_bytes = SQLSIM_NEVER;
+    member->robbed = false;
 }
 
 /* Somebody else takes all space, and perhaps all that is freed, or leaves some for the member to use up. A first start
@@ -185,6 +186,7 @@ static void fill_disk(struct sqlsim_member *member)
     await_moment(member);
     if (member->stored > 0) {
         world.outcome->fills++;
+        member->robbed = chance(30);
         limit_disk(member, chance(40) ? 0 : draw(0, UINT64_C(1) << draw(16, 25)));
         for (uint64_t left = chance(50) ? draw(0, 50) : 0; left > 0; left--) {
             sqlsim_sleep(draw(0, 300 * NS_PER_MS));

@@ -193,7 +193,9 @@ FAKE(off_t, lseek, int file, off_t offset, int whence)
 FAKE(int, ftruncate, int file, off_t size)
 {
     take_time(SQLSIM_WRITES, 50000);
+    struct sqlsim_member *member = world.process->member;
     release_beyond(space_of(file), (uint64_t)size);
+    member->limit_bytes = member->robbed ? sqlsim_used_bytes(member) : member->limit_bytes;
     return (int)set_errno(DISK(truncate, file - FIRST_DESCRIPTOR, (uint64_t)size));
 }
 
