@@ -395,7 +395,8 @@ void *sqlsim_run_client(void *unused)
         } else {
             vacuum(&client);
         }
-        if (finished || chance(2)) {
+        /* With its journal in memory, an attached file stays half written, and fails each BEGIN IMMEDIATE. */
+        if (finished || chance(2) || (sqlsim_plain_failed && client.writes_other_file)) {
             close_connection(&client);
         }
         sqlsim_sleep(draw(1, chance(30) ? NS_PER_MS : world.think_ns));
