@@ -22,6 +22,7 @@ static int compare_input(void *input, uint8_t *bytes, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    static _Atomic uint64_t progress;
     uint8_t padded[5 * SQL_BLOCK_BYTES] = {0};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES] = {1};
     char directory[SCRATCH_PATH_BYTES];
@@ -39,10 +40,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         sql_frozen_free(&frozen);
         sql_state_clear(&state);
         require(sql_checkpoint_read(&state, bookmark) == 0 && sql_state_digest(&state) == digest);
-        (void)sql_state_store(&state, &(struct sql_command){.kind = SQL_COMMAND_COMMIT,
-                                                            .file_bytes = SQL_FILE_BYTES_MAX,
-                                                            .staged_bytes = state.ledger.staged_bytes,
-                                                            .changes = padded});
+        (void)sql_state_store(&state,
+                              &(struct sql_command){.kind = SQL_COMMAND_COMMIT,
+                                                    .file_bytes = SQL_FILE_BYTES_MAX,
+                                                    .staged_bytes = state.ledger.staged_bytes,
+                                                    .changes = padded},
+                              &progress);
     }
     sql_state_clear(&state);
     require(sql_directory_renew(&state) == 0);
