@@ -114,8 +114,9 @@ int sql_directory_publish_data(const char *directory)
 
 int sql_directory_renew(struct sql_state *state)
 {
-    const int error = sql_directory_discard_data(state->directory);
-    return error != 0 ? error : create_image(state, SQL_DATA_NAME);
+    int error = sql_directory_discard_data(state->directory);
+    error = error != 0 ? error : create_image(state, SQL_DATA_NAME);
+    return error != 0 ? error : sql_directory_sync(state->directory); /* or a checkpoint might meet the old file */
 }
 
 static bool open_checkpoint(struct checkpoint_file *file, const char *path, int flags)
