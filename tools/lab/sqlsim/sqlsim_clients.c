@@ -24,6 +24,7 @@ struct client {
     enum purpose purpose;
     bool was_whole; /* the member had been read before */
     bool has_view;
+    bool writes_temporary_file;
     bool writes_other_file;
     int code; /* its first failure, after which statements are skipped */
 };
@@ -161,8 +162,11 @@ static void begin_transaction(struct client *client, enum purpose purpose)
     sqlsim_plain_failed = false;
 }
 
+/* SQLite 3.40.1 can corrupt a temporary file with a tiny cache by rolling it back, also without the extension. */
 static void end_transaction(struct client *client)
 {
+    const bool is_undone = client->code != SQLITE_OK || sqlite3_get_autocommit(client->db) == 0;
+    client->has_failed_file |= client->writes_temporary_file && is_undone;
     sqlsim_plain_may_fail = false;
     if (sqlite3_get_autocommit(client->db) == 0) {
         (void)check_code(client, sqlite3_exec(client->db, "ROLLBACK", NULL, NULL, NULL), "ROLLBACK");
@@ -265,6 +269,7 @@ static void change_something(struct client *client, struct sqlsim_transaction *t
     } else if (kind <= 2 && !client->has_failed_file) {
         const bool is_temporary = kind == 1 || !client->has_other_file;
         client->writes_other_file |= !is_temporary;
+        client->writes_temporary_file |= is_temporary;
         execute(client, "REPLACE INTO %s.notes VALUES (%u, randomblob(%u))", is_temporary ? "temp" : "other",
                 (unsigned)draw(0, 3), (unsigned)draw(1, 40000));
     } else {
