@@ -29,10 +29,13 @@ static void note_troubles(void)
 {
     unsigned present = 0;
     unsigned unlimited = 0;
+    unsigned with_room = 0; /* a save may free some */
     EACH_MEMBER (member) {
         present += !is_away(member);
         unlimited += !is_away(member) && !is_limited(member);
+        with_room += sqlsim_free_bytes(member) >= SQLSIM_SEGMENT_BYTES;
     }
+    world.all_full = world.all_full && 2 * with_room <= world.member_count;
     const bool crowded = 2 * unlimited <= world.member_count;
     EACH_MEMBER (member) {
         member->rebuilt_at = sqlsim_replica_applied(member) < member->rebuilt_at ? member->rebuilt_at : 0;
@@ -216,10 +219,10 @@ static void fill_all_disks(struct sqlsim_member *first)
         sqlsim_sleep(500 * NS_PER_MS);
     }
     world.outcome->fills_of_all++;
-    world.all_full = true;
     EACH_MEMBER (member) {
         limit_disk(member, chance(50) ? 0 : draw(0, 65536));
     }
+    world.all_full = true;
     last_a_while(40 * NS_PER_S);
     EACH_MEMBER (member) {
         free_disk(member);
