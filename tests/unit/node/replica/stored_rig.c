@@ -71,6 +71,10 @@ static bool clear(void *state)
 static bool load(void *state, const void *bytes, size_t size)
 {
     struct stored_member *member = state;
+    if (member->load_lacks_room) {
+        dgraft_replica_not_stored(NULL, "the map is full");
+        return false;
+    }
     cr_assert(size >= offsetof(struct stored_data, bookmark) && clear(state));
     memcpy(&member->now, bytes, offsetof(struct stored_data, bookmark));
     member->now.error += member->load_is_bad;

@@ -23,6 +23,7 @@ struct stored_member {
     bool in_batch;
     bool is_full; /* commits fail */
     bool load_is_bad;
+    bool load_lacks_room;
     enum stored_save save;
     uint32_t padding; /* bytes that it saves besides */
     bool tells_size;

@@ -76,8 +76,8 @@ Test(replica_patience, a_disk_that_hangs_gets_no_minute)
 
 Test(replica_patience, a_growing_log_is_no_progress)
 {
-    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.last.index, LONG_NS), 1);
-    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.durable, LONG_NS), 1);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.core.last.index, LONG_NS), 1);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.core.durable, LONG_NS), 1);
 }
 
 Test(replica_patience, a_member_that_cannot_store_makes_no_progress)

@@ -162,12 +162,12 @@ Test(stored_room, a_start_goes_on_if_its_load_has_no_room)
     stored_begin(1);
     stored_save(1);
     stored_add(1, 2);
-    members[1].is_full = true;
+    members[1].load_lacks_room = true;
     dgraft_replica_state_lost(&members[1].replica, "it is damaged");
     stored_start(1);
     rig_run(&cluster, 5000);
     cr_assert_eq(rig_status(&cluster, 1).health, DGRAFT_HEALTH_STATE_LOST);
-    members[1].is_full = false;
+    members[1].load_lacks_room = false;
     rig_run(&cluster, 3000);
     cr_assert(rig_status(&cluster, 1).healthy && members[1].disk.count == 3);
 }
