@@ -24,6 +24,12 @@ static bool is_away(const struct sqlsim_member *member)
     return member->replica == NULL || member->cut;
 }
 
+/* The reserve has 2 MiB for commits that are under way when a disk fills up. */
+static bool outgrows_reserve(const struct sqlsim_member *member)
+{
+    return world.large && sqlsim_replica_is_stalled(member);
+}
+
 /* Call it before a trouble ends. */
 static void note_troubles(void)
 {
@@ -32,7 +38,7 @@ static void note_troubles(void)
     unsigned with_room = 0; /* a save may free some */
     EACH_MEMBER (member) {
         present += !is_away(member);
-        unlimited += !is_away(member) && !is_limited(member);
+        unlimited += !is_away(member) && !is_limited(member) && !sqlsim_replica_is_stalled(member);
         with_room += sqlsim_free_bytes(member) >= SQLSIM_SEGMENT_BYTES;
     }
     world.all_full = world.all_full && 2 * with_room <= world.member_count;
@@ -43,7 +49,8 @@ static void note_troubles(void)
                                              [SQLSIM_SLOW] = member->apply_ns + member->byte_ns > 0,
                                              [SQLSIM_FULL] = is_limited(member),
                                              [SQLSIM_CROWDED] = crowded,
-                                             [SQLSIM_STRANDED] = (crowded || is_limited(member)) && !world.all_full,
+                                             [SQLSIM_STRANDED] = (crowded || is_limited(member)) &&
+                                                                 (!world.all_full || outgrows_reserve(member)),
                                              [SQLSIM_DAMAGED] = member->damaged || member->rebuilt_at > 0};
         for (size_t i = 0; i < SQLSIM_TROUBLES; i++) {
             member->troubled_ns[i] = holds[i] ? world.now_ns : member->troubled_ns[i];
