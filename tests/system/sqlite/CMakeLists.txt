@@ -12,15 +12,13 @@ add_test(NAME threads/sqlite COMMAND sqlite_threads)
 set_tests_properties(threads/sqlite PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
 
-dgraft_test_helper(sqlite_write_token LINKS harness sql_state)
-add_test(NAME sqlite/write_token COMMAND sqlite_write_token)
 dgraft_test_helper(sqlite_signals LINKS harness sql_member)
 add_test(NAME sqlite/signals COMMAND sqlite_signals)
 dgraft_test_helper(sqlite_card_sync LINKS harness sql_member temp_directory)
 add_test(NAME sqlite/card_sync COMMAND sqlite_card_sync)
 dgraft_test_helper(sqlite_shim LINKS harness dgraft_sqlite SQLite::SQLite3 temp_directory)
 add_test(NAME sqlite/shim COMMAND sqlite_shim)
-set_tests_properties(sqlite/write_token sqlite/signals sqlite/card_sync sqlite/shim PROPERTIES LABELS unit
+set_tests_properties(sqlite/signals sqlite/card_sync sqlite/shim PROPERTIES LABELS unit
                      TIMEOUT ${DGRAFT_HANG_SECONDS} FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.

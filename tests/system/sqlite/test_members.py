@@ -23,7 +23,7 @@ class Members(Case):
         first, second, third = self.cluster()
 
         def ask_in_vain():
-            """BUSY comes only after the holder has answered. So it keeps the token: see sqlite_write_token.c."""
+            """BUSY comes only after the holder has answered. So it keeps the token: see test_sql_rules.c."""
             for pause in 0, 0.3:  # after which the member asks again
                 time.sleep(pause)
                 with self.fails("SQLITE_BUSY"):
