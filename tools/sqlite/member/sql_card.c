@@ -14,8 +14,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define STARTED_LINE_BYTES 16u
-
 #define VALUE_BYTES_MAX 960u      /* so that the line has at most CLI_TEXT_LINE_MAX */
 #define WAIT_MAX_MS     86400000u /* a day */
 
@@ -226,8 +224,11 @@ bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card
         }
     }
     memset(text + size, '\n', sizeof text - size);
-    /* The first start adds a line. A power failure could leave garbage if that made the file grow. */
-    size += sql_card_text(card, SQL_SETTING_STARTED) == NULL ? STARTED_LINE_BYTES : 0;
+    /* The first start adds a line. A power failure could leave zeros if that changed the file's size. */
+    if (sql_card_text(card, SQL_SETTING_STARTED) == NULL) {
+        size += (size_t)snprintf(NULL, 0, "%s = %u\n", sql_setting_kinds[SQL_SETTING_STARTED].name,
+                                 sql_card_number(card, SQL_SETTING_ID));
+    }
     const int file = sql_above_stdio(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, mode));
     if (file < 0) {
         return SQL_FAIL(why, false, "cannot write it: %s", strerror(errno));
