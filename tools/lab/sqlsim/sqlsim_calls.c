@@ -13,6 +13,12 @@ static struct sqlsim_call *unknown_calls[CALLS_MAX]; /* by `sequence` */
 static uint64_t unknown_count;
 
 _Thread_local const struct sqlsim_call *sqlsim_last_commit;
+_Thread_local bool sqlsim_commits_on_full_disk;
+
+bool sqlsim_is_disk_full(void)
+{
+    return sqlsim_free_bytes(world.process->member) < SQLSIM_SEGMENT_BYTES / 8;
+}
 
 static enum dgraft_replica_end end_call(struct dgraft_replica *replica, struct sqlsim_call *call,
                                         struct dgraft_replica_result *result)
@@ -137,6 +143,10 @@ FAKE(enum dgraft_replica_end, dgraft_replica_submit_with_sized, const struct dgr
     if (call == NULL || call->bytes == NULL || call->size != size || memcmp(call->bytes, command, size) != 0) {
         sqlsim_fail("a retry does not continue an unknown command");
     }
+    if (sqlsim_commits_on_full_disk && call->bytes[1] >= SQL_COMMAND_PART && sqlsim_is_disk_full()) {
+        sqlsim_fail("a member sends a commit although its disk is full");
+    }
+    sqlsim_commits_on_full_disk = false;
     const enum dgraft_replica_end end = await_call(replica, call, *options, result);
     return retries && end == DGRAFT_REPLICA_UNKNOWN && replica->closing ? DGRAFT_REPLICA_GIVEN_UP : end;
 }

@@ -288,7 +288,9 @@ static void commit_transaction(struct client *client, struct sqlsim_transaction 
         sqlsim_plain_may_fail = world.plain_faults && !world.healed && chance(50);
         client->purpose = FOR_COMMITTING;
         transaction->fate = SQLSIM_COMMITTING;
+        sqlsim_commits_on_full_disk = sqlsim_is_disk_full();
         execute(client, "COMMIT");
+        sqlsim_commits_on_full_disk = false;
         sqlsim_trace("transaction %u ends with %d", transaction->number, client->code);
         sqlsim_history_end_write(transaction, client->code);
         world.outcome->large_commits += client->code == SQLITE_OK && large->size >= ROW_BYTES_MAX / 3 &&

@@ -40,6 +40,10 @@ struct dgraft_replica {
 /* The last COMMIT that the running thread has submitted. */
 extern _Thread_local const struct sqlsim_call *sqlsim_last_commit;
 
+/* The member's disk was full when this thread began its COMMIT. */
+extern _Thread_local bool sqlsim_commits_on_full_disk;
+bool sqlsim_is_disk_full(void);
+
 /* Returns whether the member has reported dgraft_replica_not_stored, and has not stored a batch since. */
 bool sqlsim_replica_is_stalled(const struct sqlsim_member *member);
 
