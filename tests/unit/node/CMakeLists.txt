@@ -26,4 +26,7 @@ dgraft_test_program(restore FOLDER restore SEARCHES stored_model LINKS dgraft::n
 dgraft_test_program(admin FOLDER admin LINKS dgraft::node PkgConfig::JANSSON)
 dgraft_test_program(client FOLDER client SOURCES client/client_world.c client/fake_servers.c LINKS dgraft::node)
 dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)
+# It closes nodes on a bus, where nng can lose a message: see ../wire/CMakeLists.txt.
+set_tests_properties(unit/node PROPERTIES
+    ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/unit/wire/nng.supp:print_suppressions=0")
 dgraft_test_program(replica FOLDER replica SOURCES replica/stored_rig.c LINKS driver_rig)
