@@ -327,7 +327,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member's log is damaged, and it fetches the entries from other members: keep them running%s",
                  status->members.count == 0 && dgraft_machine_starts_quickly(&assessor->base->options.machine)
-                     ? ". If there are none, " KEEP_STATE_TEXT
+                     ? ". If this is the only member, " KEEP_STATE_TEXT
                      : "");
     } else if (core->leader == 0) {
         explain_no_leader(assessor, status);

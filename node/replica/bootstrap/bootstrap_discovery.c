@@ -164,8 +164,8 @@ static void take_objection(struct discovery_peer *peer, const struct dgraft_clie
     static const char other_list[] = "it was started with another list of members";
     static const char too_old[] = "it runs a version of dgraft before 0.3.0, which would give this learner a vote: "
                                   "upgrade it, or add the learner with dgraft_replica_add_member on a newer member";
-    static const char lost[] = "it has lost its directory, so start a member that has the data; if there is none, "
-                               "dgraft_replica_restore makes each member from a backup";
+    static const char lost[] = "it has lost its directory, so start a member that has the data. If no member has it, "
+                               "restore a backup on each with dgraft_replica_restore";
     if (answer->kind == REPLICA_WHO && answer->index == REPLICA_OBJECTS_LOST) {
         note_reason(peer, REASON_OBJECTION, lost, strlen(lost));
     } else if (answer->kind == REPLICA_LEARN && answer->result == DGRAFT_CLIENT_REFUSED) {

@@ -1,4 +1,4 @@
-/* Judges what clients see, by what they have done. It does not look into the members.
+/* Checks what clients read against what they have written. It does not look into the members.
  *
  * Each writing transaction reads the number of the one before it from the database, and writes its own there. So every
  * read names a transaction, and with it all earlier ones and the contents of each row. The transactions are strictly

@@ -194,8 +194,8 @@ static bool has_log(const char *directory)
     return access(sql_directory_path(directory, SQL_REPLICA_NAME "/" DGRAFT_STATE_FILE, path), F_OK) == 0;
 }
 
-/* `card` has the corrections: with another id it is a copy, for a new member. A card that was written anew does not
- * tell, but the data beside it does. */
+/* `card` already includes the URI's settings, so a card that was copied for a member with another id counts as new. A
+ * card that was written again no longer says that its member has run, but the data beside it does. */
 static bool has_run(const struct sql_card *card, const char *directory)
 {
     return sql_card_text(card, SQL_SETTING_STARTED) != NULL

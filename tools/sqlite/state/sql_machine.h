@@ -80,7 +80,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory);
 /* Returns the options that concern the state. */
 struct dgraft_replica_options sql_machine_options(struct sql_machine *machine);
 
-/* Opens a view of the newest version here. Returns false if there is none that may be read now. */
+/* Opens a view of the newest version here. Returns false if no version may be read now. */
 bool sql_machine_open_view(struct sql_machine *machine, struct sql_view *view);
 
 /* For a member that has no room to catch up: reads the whole file, and confirms the state if no block is ahead of it.

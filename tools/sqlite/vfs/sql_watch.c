@@ -17,7 +17,7 @@
 static struct sql_watch *watches;
 static atomic_uint watcher; /* 1 + the generation of the process in which the thread runs; 0: it does not run */
 
-/* Notes new views, and copies the path of one that is due. Returns false if there is none. */
+/* Notes new views, and copies the path of one that is due. Returns false if no view is due. */
 static bool find_due(uint64_t now_ns, char path[PATH_MAX])
 {
     bool found = false;

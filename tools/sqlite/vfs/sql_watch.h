@@ -13,7 +13,7 @@ struct sql_watch {
     struct sql_watch *next;
     const char *path;
     uint32_t views;        /* counts them */
-    _Atomic uint64_t view; /* its number in the upper half, and the header's change counter; 0: there is none */
+    _Atomic uint64_t view; /* its number in the upper half, and the header's change counter; 0: no view is open */
     uint64_t seen;         /* the view that the thread has seen last */
     uint64_t due_ns;       /* when the thread compares that with the newest version */
 };
