@@ -324,13 +324,19 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
                                     struct loss_marks *marks, struct dgraft_why *why)
 {
     struct marker_bytes lost;
+    struct marker_bytes unsaved = {.exists = false};
     struct marker rebuilt = {.kind = MARKER_REBUILT, .disk_id = disk_id};
     enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_LOST_FILE, &lost, why);
     if (status == DGRAFT_OK) {
         status = read_marker(fs, directory, &rebuilt, why);
     }
-    *marks = (struct loss_marks){
-        .lost = lost.exists, .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]}, .damaged = rebuilt.damaged};
+    if (status == DGRAFT_OK) {
+        status = read_marker_file(fs, directory, DGRAFT_UNSAVED_FILE, &unsaved, why);
+    }
+    *marks = (struct loss_marks){.lost = lost.exists,
+                                 .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
+                                 .damaged = rebuilt.damaged,
+                                 .unsaved = unsaved.exists};
     return status;
 }
 
@@ -343,14 +349,25 @@ enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, const char *direct
 }
 
 /* A file that exists is not made again, because a crash in between would leave none. */
-enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+static enum dgraft_status write_empty(struct dgraft_fs *fs, const char *directory, const char *name,
+                                      struct dgraft_why *why)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOST_FILE, directory);
+    (void)snprintf(path, sizeof path, "%s/%s", directory, name);
     const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
     const int result = file == -EEXIST ? fs->ops->sync_directory(fs, directory)
                                        : fill_file(fs, directory, file, (struct iovec){.iov_len = 0});
     return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
+}
+
+enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+{
+    return write_empty(fs, directory, DGRAFT_LOST_FILE, why);
+}
+
+enum dgraft_status dgraft_unsaved_mark(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+{
+    return write_empty(fs, directory, DGRAFT_UNSAVED_FILE, why);
 }
 
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)

@@ -107,6 +107,7 @@ struct loss_marks {
     bool lost; /* the state was lost, or was being replaced, or was loaded wrongly */
     struct rebuilt_state rebuilt;
     bool damaged; /* that file is, so `rebuilt` is unknown */
+    bool unsaved; /* the first start could not save the state, which may have data that the log lacks */
 };
 
 /* Returns whether the state with this bookmark must be replaced. */
@@ -127,6 +128,10 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const 
 /* Sets `lost` durably. Its file is empty, so that a full disk can take it. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
                                                     struct dgraft_why *why);
+
+/* The same for `unsaved`, which only the user clears. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_unsaved_mark(struct dgraft_fs *fs, const char *directory,
+                                                       struct dgraft_why *why);
 
 /* Clears `lost`. If that fails or is not durable, the next start only rebuilds the state again. */
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory);

@@ -80,10 +80,12 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
         if (status != DGRAFT_STATUS_UNSUPPORTED || program->is_empty != NULL) {
             return status == DGRAFT_OK;
         }
-        dgraft_replica_log(replica,
-                           "the state was not saved at the first start, and must be empty: a rebuild would erase "
-                           "any data that it has now");
-    } else if (program->is_empty != NULL) {
+        dgraft_replica_log(replica, "the state could not be saved at the first start. It must be empty if members are "
+                                    "to be added: they would not get any data that it has now");
+        return dgraft_replica_bootstrap(replica, keys, why) &&
+               dgraft_unsaved_mark(dgraft_fs_posix(), program->directory, why) == DGRAFT_OK;
+    }
+    if (program->is_empty != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
         return false;
     }

@@ -22,6 +22,7 @@
 #define DGRAFT_LOST_FILE          "lost.mark"
 #define DGRAFT_REBUILT_FILE       "rebuilt.mark"
 #define DGRAFT_REBUILT_DRAFT      "rebuilt.mark.new"
+#define DGRAFT_UNSAVED_FILE       "unsaved.mark"
 #define DGRAFT_CLUSTER_FILE       "cluster.mark"
 #define DGRAFT_APPLY_FILE         "apply.mark"
 #define DGRAFT_EXTRAS_FILE        "extras.mark"

@@ -142,10 +142,13 @@ bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
 void dgraft_applier_rebuild_empty(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
-    if (machine->extension->clear == NULL) {
-        dgraft_why_remedy(&applier->rebuild.why, "; ",
-                          "there is no saved state yet, and the program has no `clear`: start it again with an empty "
-                          "state and no `bookmark`");
+    if (machine->extension->clear == NULL || applier->stored.unsaved) {
+        dgraft_why_remedy(
+            &applier->rebuild.why, "; ",
+            applier->stored.unsaved
+                ? UNSAVED_TEXT
+                : "there is no saved state yet, and the program has no `clear`: start it again with an empty "
+                  "state and no `bookmark`");
         await_attempt(applier);
         applier->rebuild.at_ns = UINT64_MAX;
         return;

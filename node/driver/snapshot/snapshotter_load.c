@@ -160,6 +160,9 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
             !is_partial && (machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context));
         return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
     }
+    if (applier->stored.unsaved) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "there is no valid `bookmark`, but " UNSAVED_TEXT);
+    }
     dgraft_applier_log_replacement(applier, 0);
     if (!machine->extension->clear(machine->context)) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO,

@@ -150,6 +150,16 @@ static bool files_unavailable(const struct snapshotter *snapshotter)
     return dgraft_snapshotter_saves_in_one_call(snapshotter) && !dgraft_jobs_idle(snapshotter->jobs);
 }
 
+/* Returns whether a stored state may have data that no snapshot has, and that the log cannot rebuild. The first start of
+ * an only member saves it, but that may have failed, and version 0.3.0 did not. */
+static bool needs_first_snapshot(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
+    return snapshotter->making.tried == 0 && snapshotter->peers->members.applied.count == 1 &&
+           dgraft_machine_starts_quickly(machine) && dgraft_machine_saves(machine) &&
+           (machine->extension->is_empty == NULL || snapshotter->applier->stored.unsaved);
+}
+
 static bool is_due(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
@@ -168,7 +178,8 @@ static bool is_due(struct snapshotter *snapshotter)
         return false;
     }
     const bool many = every != 0 && snapshotter->applier->applied - making->tried >= every;
-    return (many || log_is_long(snapshotter) || dgraft_retry_frees_space(snapshotter)) &&
+    return (many || needs_first_snapshot(snapshotter) || log_is_long(snapshotter) ||
+            dgraft_retry_frees_space(snapshotter)) &&
            !is_sent(snapshotter, 0, &stored);
 }
 

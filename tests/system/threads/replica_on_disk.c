@@ -21,7 +21,7 @@ struct program {
     unsigned char bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
 
     atomic_uint applies, commits, loads, views, commit_ms, saved_version, replaced, damaged;
-    atomic_bool holds_commit, holds_save, saves_for_ever, is_full;
+    atomic_bool holds_commit, holds_save, saves_for_ever, is_full, cannot_freeze;
 };
 
 struct view {
@@ -77,6 +77,9 @@ static void commit(void *state, const void *bookmark)
 static void *freeze(void *state)
 {
     struct program *program = state;
+    if (program->cannot_freeze) {
+        return NULL;
+    }
     struct view *view = malloc(sizeof *view);
     CHECK(view != NULL && program->views++ == 0 && program->count == program->stored, "a second or early view");
     *view = (struct view){program, program->count};
@@ -417,6 +420,18 @@ static void data_from_before_the_first_start_is_kept(void)
     stop(founder);
 }
 
+static void data_that_the_first_start_could_not_save_is_kept(void)
+{
+    struct program *program = make(1, "unsaved", NULL);
+    program->stored = 1000;
+    program->cannot_freeze = true;
+    submit_many(restart(program), 1);
+    dgraft_replica_state_lost(restart(program)->replica, "a wrong checksum");
+    AWAIT(status_says(program, "has never been saved"));
+    stop(program);
+    CHECK(!try_restart(program) && strstr(why, "from_state") != NULL && program->stored == 1001, "%s", why);
+}
+
 static void damage_snapshot(const struct program *program, off_t offset)
 {
     char pattern[100];
@@ -524,6 +539,7 @@ int main(void)
     a_retry_gets_its_reply_or_is_told();
     a_sole_member_rebuilds_its_state();
     data_from_before_the_first_start_is_kept();
+    data_that_the_first_start_could_not_save_is_kept();
     a_first_snapshot_that_is_unfinished_or_damaged_erases_nothing();
     open_three();
     a_leader_without_a_state_hands_over_and_still_votes();

@@ -65,6 +65,48 @@ Test(stored_trust, data_from_before_the_first_start_is_refused_or_left_alone)
     cr_assert(members[1].replaced == 0 && members[1].now.count == 1000);
 }
 
+/* As in a directory of version 0.3.0, the first start has not saved the state. */
+Test(stored_trust, an_only_member_that_may_have_earlier_data_saves_it_before_it_needs_it)
+{
+    stored_open(1);
+    members[1].disk.count = 1000;
+    members[1].program.is_empty = NULL;
+    members[1].save = SAVE_FAILS;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    stored_add(1, 20);
+    cr_assert_eq(members[1].saves, 1);
+    members[1].save = SAVE_WORKS;
+    rig_run(&cluster, 6000);
+    dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
+    rig_run(&cluster, 2000);
+    cr_assert(members[1].replaced == 1 && members[1].disk.count == 1020 && members[1].saves == 2);
+}
+
+Test(stored_trust, a_state_that_could_never_be_saved_is_not_cleared)
+{
+    struct dgraft_why why;
+    stored_open(1);
+    members[1].disk.count = 1000;
+    members[1].program.is_empty = NULL;
+    members[1].save = SAVE_FAILS;
+    cr_assert_eq(dgraft_unsaved_mark(memory_fs_seam(cluster.nodes[1].disk), "node", &why), DGRAFT_OK);
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    stored_add(1, 1);
+    dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
+    rig_run(&cluster, 2000);
+    cr_assert_not_null(strstr(rig_status(&cluster, 1).unhealthy_why, "delete unsaved.mark"));
+    stored_kill(1);
+    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "from_state") != NULL);
+    cr_assert(members[1].replaced == 0 && members[1].disk.count == 1001);
+
+    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[1].disk);
+    cr_assert_eq(fs->ops->unlink(fs, "node/" DGRAFT_UNSAVED_FILE), 0);
+    stored_start(1);
+    stored_await_count(1, 1, 2000);
+}
+
 Test(stored_trust, a_state_that_may_have_commands_and_has_no_bookmark_is_cleared)
 {
     stored_begin(1);
