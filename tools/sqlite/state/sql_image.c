@@ -12,6 +12,9 @@
 #include <utlist.h>
 #include <xxhash.h>
 
+/* Every commit makes a few copies, so the memory of this many is kept for the next one. */
+#define KEPT_COPIES 16u
+
 /* The old contents of blocks. They are numbered from 1. */
 struct copies {
     struct sql_spool bytes;
@@ -53,7 +56,7 @@ static void unlock_and_free_unused(struct sql_image *image)
 {
     const bool unused = image->closed && image->views == NULL;
     struct copies *copies = &image->copies;
-    if (copies->in_use == 0) {
+    if (copies->in_use == 0 && (unused || copies->count > KEPT_COPIES)) {
         sql_spool_clear(&copies->bytes);
         sql_map_clear(&copies->checksums);
         sql_map_clear(&copies->users);
@@ -77,15 +80,17 @@ void sql_image_close(struct sql_image *image)
     }
 }
 
-/* The copy begins with one user. */
-static int make_copy(struct sql_image *image, uint32_t block, uint32_t *made)
+/* The copy begins with one user. `old` has the block's bytes; NULL: they are read. */
+static int make_copy(struct sql_image *image, uint32_t block, const uint8_t *old, uint32_t *made)
 {
     struct copies *copies = &image->copies;
     uint8_t bytes[SQL_BLOCK_BYTES];
     const uint32_t copy = copies->first_free != 0 ? copies->first_free : copies->count + 1;
     const uint32_t next_free = sql_map_get(&copies->users, copy);
-    int error = sql_block_read(image->file, block, bytes);
-    if (error != 0 || (error = sql_spool_write(&copies->bytes, sql_block_offset(copy - 1), bytes, sizeof bytes)) != 0 ||
+    int error = old == NULL ? sql_block_read(image->file, block, bytes) : 0;
+    if (error != 0 ||
+        (error = sql_spool_write(&copies->bytes, sql_block_offset(copy - 1), old != NULL ? old : bytes,
+                                 sizeof bytes)) != 0 ||
         (error = sql_map_set(&copies->checksums, copy, sql_map_get(&image->checksums, block))) != 0 ||
         (error = sql_map_set(&copies->users, copy, 1)) != 0) {
         return error;
@@ -115,14 +120,14 @@ static int use_copy(struct sql_view *view, uint32_t block, uint32_t copy)
 }
 
 /* A failure concerns only the views. */
-static void keep_for_views(struct sql_image *image, uint32_t block)
+static void keep_for_views(struct sql_image *image, uint32_t block, const uint8_t *old)
 {
     uint32_t copy = 0;
     for (struct sql_view *view = image->views; view != NULL; view = view->next) {
         if (view->error != 0 || block >= sql_block_count(view->size) || sql_map_get(&view->copies, block) != 0) {
             continue;
         }
-        view->error = copy == 0 ? make_copy(image, block, &copy) : 0;
+        view->error = copy == 0 ? make_copy(image, block, old, &copy) : 0;
         view->error = view->error != 0 ? view->error : use_copy(view, block, copy);
     }
     if (copy != 0) {
@@ -136,14 +141,19 @@ static uint64_t hash_of(uint32_t block, uint32_t checksum)
 }
 
 /* From here on, no open view reads the block in the file. */
-int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum)
+static int begin_change(struct sql_image *image, uint32_t block, const uint8_t *old, uint32_t checksum)
 {
     (void)pthread_mutex_lock(&image->lock);
-    keep_for_views(image, block);
+    keep_for_views(image, block, old);
     image->digest += hash_of(block, checksum) - hash_of(block, sql_map_get(&image->checksums, block));
     const int error = sql_map_set(&image->checksums, block, checksum);
     (void)pthread_mutex_unlock(&image->lock);
     return error;
+}
+
+int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum)
+{
+    return begin_change(image, block, NULL, checksum);
 }
 
 /* The lines between the changed ones are not checked here: after a crash they may be ahead of the commands. */
@@ -154,8 +164,8 @@ int sql_image_change(struct sql_image *image, const struct sql_change *change)
     const size_t end = SQL_BLOCK_BYTES - SQL_LINE_BYTES * (size_t)__builtin_clzll(change->lines);
     const bool has_gaps = end - begin > SQL_LINE_BYTES * (size_t)__builtin_popcountll(change->lines);
     const uint64_t offset = sql_block_offset(change->block);
-    int error = sql_image_expect(image, change->block, change->checksum);
-    if (error != 0 || (has_gaps && (error = sql_block_read(image->file, change->block, block)) != 0)) {
+    int error = has_gaps ? sql_block_read(image->file, change->block, block) : 0;
+    if (error != 0 || (error = begin_change(image, change->block, has_gaps ? block : NULL, change->checksum)) != 0) {
         return error;
     }
     const uint8_t *line = change->bytes;
