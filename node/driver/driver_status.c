@@ -36,12 +36,14 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
 {
     struct dgraft_transport *transport = driver->base.options.transport;
     struct dgraft_transport *clients = driver->base.options.client_transport;
+    const struct dgraft_members *members = &driver->peers.members.now;
     memset(status, 0, sizeof *status);
     dgraft_core_status(driver->core, &status->core);
     dgraft_driver_status_catch_up(driver, status);
     status->history = driver->compactor.history.known;
     status->identity = driver->base.identity;
-    status->members = driver->peers.members.now;
+    status->members.count = members->count; /* each answer may need a status, so only these are copied */
+    memcpy(status->members.items, members->items, members->count * sizeof *members->items);
     dgraft_peers_report_addresses(&driver->peers, &status->members);
     status->generation = driver->base.generation;
     memcpy(status->refused, driver->counts.refused, sizeof status->refused);
