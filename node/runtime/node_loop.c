@@ -27,6 +27,11 @@
 #define LONG_SLEEP_NS   (300 * NS_PER_US)
 #define SHORT_WAITS_MIN 4u
 
+/* Load is steady if no sleep has lasted IDLE_SLEEP_NS for STEADY_NS. Then the stall timer keeps running during a sleep,
+ * because the next work moves it before it expires, and each stop and start costs a system call. */
+#define IDLE_SLEEP_NS (4 * NS_PER_MS)
+#define STEADY_NS     (20 * NS_PER_MS)
+
 /* How long a thread may be without the processor after it yielded, and how long it does not yield again. */
 #define YIELD_MOST_NS  (2 * NS_PER_MS)
 #define YIELD_EVERY_NS (50 * NS_PER_US)
@@ -150,6 +155,7 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
                           dgraft_time_ns until)
 {
     static _Thread_local uint32_t short_waits; /* in a row, up to SHORT_WAITS_MIN */
+    static _Thread_local dgraft_time_ns idle_ended_ns;
     dgraft_time_ns now = dgraft_loop_now_ns();
     const dgraft_time_ns least = short_waits == SHORT_WAITS_MIN ? now + LOOK_NS : now;
     const dgraft_time_ns look_until = busy_until > least ? busy_until : least;
@@ -165,11 +171,13 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
         left = NS_PER_S;
     }
     struct timespec wait = timespec_of_ns(left);
-    dgraft_stall_timer_stop(&loop->stall);
-    (void)ppoll(files, count, &wait, NULL);
-    if (dgraft_loop_now_ns() - now >= LONG_SLEEP_NS) {
-        short_waits = 0;
+    if (idle_ended_ns == 0 || now - idle_ended_ns < STEADY_NS) {
+        dgraft_stall_timer_stop(&loop->stall);
     }
+    (void)ppoll(files, count, &wait, NULL);
+    const dgraft_time_ns slept_ns = dgraft_loop_now_ns() - now;
+    short_waits = slept_ns >= LONG_SLEEP_NS ? 0 : short_waits;
+    idle_ended_ns = slept_ns >= IDLE_SLEEP_NS ? now + slept_ns : idle_ended_ns;
 }
 
 static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraft_time_ns at)

@@ -1,5 +1,5 @@
 /* A timer that expires only if a sync, or a call of the state machine, lasts for 4 to 8 ms. The standby threads sleep on
- * it (node_loop.h). A busy loop moves it once in 4 ms, and one that goes to sleep stops it. */
+ * it (node_loop.h). A busy loop moves it once in 4 ms, and one that may sleep for long stops it. */
 #ifndef DGRAFT_NODE_STALL_TIMER_H
 #define DGRAFT_NODE_STALL_TIMER_H
 
