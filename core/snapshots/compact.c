@@ -21,7 +21,9 @@ enum dgraft_status dgraft_core_snapshot_made(struct step *step)
     }
     const bool replaces = made->position.index == core->snapshot.position.index && /* the earlier one was damaged */
                           made->digest != core->snapshot.digest;
-    if (made->position.index > core->snapshot.position.index || replaces) {
+    const bool keeps_less = made->position.index == core->snapshot.position.index &&
+                            step->event->u.snapshot.tail_begins > core->tail_begins;
+    if (made->position.index > core->snapshot.position.index || replaces || keeps_less) {
         core->snapshot = *made;
         core->tail_begins = step->event->u.snapshot.tail_begins;
         step->consider_compact = true;

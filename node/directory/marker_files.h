@@ -107,7 +107,7 @@ struct loss_marks {
     bool lost; /* the state was lost, or was being replaced, or was loaded wrongly */
     struct rebuilt_state rebuilt;
     bool damaged; /* that file is, so `rebuilt` is unknown */
-    bool unsaved; /* the first start could not save the state, which may have data that the log lacks */
+    bool unsaved; /* the state may have data from before the first start, which the log lacks */
 };
 
 /* Returns whether the state with this bookmark must be replaced. */

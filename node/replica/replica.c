@@ -210,6 +210,8 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
                                           .keep_log_ns = NS_PER_S * replica->program.keep_log_seconds,
                                           .forward = true};
     struct dgraft_driver_status status;
+    replica->extension.may_predate_log = replica->program.commit != NULL && replica->program.save != NULL &&
+                                         replica->program.is_empty == NULL && replica->list->count <= 1;
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }
@@ -307,6 +309,7 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
             take_options(replica, options, &cause) && open_with_key(replica, &cause)) {
             atomic_store(&replica->opener, 0);
             attach_calls(replica);
+            dgraft_replica_await_first_save(replica);
             return replica;
         }
         free_parts(replica);

@@ -29,7 +29,8 @@ static bool refuse_bookmark(const struct dgraft_replica *replica, struct dgraft_
 }
 
 /* Makes the state the first snapshot, with the log after it, so that every later member gets its data. The bookmark
- * spares the state from being loaded again. Returns as dgraft_restore. */
+ * spares the state from being loaded again. A state that is known to have data is saved in the program's version, because
+ * an older one may have no place for some of it. Returns as dgraft_restore. */
 static enum dgraft_status found_with_state(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
                                            struct dgraft_why *why)
 {
@@ -38,7 +39,8 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
                                         .cluster = REPLICA_CLUSTER,
                                         .members = program->members != NULL ? program->members : "1=" REPLICA_NOWHERE,
                                         .node = replica->id,
-                                        .machine = machine};
+                                        .machine = machine,
+                                        .version = program->is_empty != NULL ? program->version : 0};
     struct dgraft_inspect_summary made;
     enum dgraft_status status = dgraft_restore(&what, why);
     if (status == DGRAFT_OK) {
@@ -59,7 +61,7 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
     return DGRAFT_OK;
 }
 
-/* A program without `is_empty` may be one that cannot save before it runs. */
+/* A program without `is_empty` may be one that cannot save before it runs. The driver then saves as soon as it can. */
 bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
                                    const struct dgraft_key *keys, struct dgraft_why *why)
 {
@@ -68,7 +70,8 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
         return refuse_bookmark(replica, why);
     }
     if (machine->bookmark.position.term == REPLICA_RESTORING_TERM) {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, REPLICA_PARTIAL_TEXT ", or repeat the restore");
+        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                             REPLICA_PARTIAL_TEXT ", and remove its bookmark. Then restore again");
         return false;
     }
     if (program->commit == NULL || (program->is_empty != NULL && machine->extension->is_empty(replica))) {
@@ -78,18 +81,30 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
         const enum dgraft_status status =
             dgraft_replica_check_start(replica, why) ? found_with_state(replica, machine, why) : DGRAFT_STATUS_CONFIG;
         if (status != DGRAFT_STATUS_UNSUPPORTED || program->is_empty != NULL) {
+            if (status == DGRAFT_STATUS_UNSUPPORTED) {
+                dgraft_why_remedy(why, "; ",
+                                  "its data must be saved at the first start: start again when `save` works");
+            }
             return status == DGRAFT_OK;
         }
-        dgraft_replica_log(replica, "the state could not be saved at the first start. It must be empty if members are "
-                                    "to be added: they would not get any data that it has now");
-        return dgraft_replica_bootstrap(replica, keys, why) &&
-               dgraft_unsaved_mark(dgraft_fs_posix(), program->directory, why) == DGRAFT_OK;
-    }
-    if (program->is_empty != NULL) {
+    } else if (program->is_empty != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
         return false;
     }
     return dgraft_replica_bootstrap(replica, keys, why);
+}
+
+/* Commands could make the state fail, or take the room that its snapshot needs. */
+void dgraft_replica_await_first_save(struct dgraft_replica *replica)
+{
+    struct dgraft_driver_status status;
+    if (!replica->extension.may_predate_log) {
+        return;
+    }
+    dgraft_node_status(replica->node, &status);
+    if (status.core.snapshot.position.index == 0 && status.members.count == 1) {
+        (void)dgraft_replica_save(replica, NULL, 0); /* `log` gets the cause, and the driver tries again */
+    }
 }
 
 void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,

@@ -216,6 +216,23 @@ static dgraft_index find_needed(const struct stored *stored, struct dgraft_walk 
     return history.kept_segments != 0 && history.first <= before + 1 ? needed : 0;
 }
 
+/* Checks that the log was applied to an empty state. */
+static enum dgraft_status check_empty_beginning(const struct stored *stored, struct dgraft_why *why)
+{
+    const char *path = stored->source->path;
+    struct loss_marks marks;
+    const enum dgraft_status status =
+        dgraft_loss_read(stored->fs, path, stored->state->summary.identity.store, &marks, why);
+    if (status != DGRAFT_OK || !marks.unsaved) {
+        return status;
+    }
+    (void)dgraft_why_set(
+        why, DGRAFT_STATUS_NOT_FOUND,
+        "%.200s has no saved state to begin with, and its log may lack data from before the first start", path);
+    dgraft_why_remedy(why, "; ", "if that member's state began empty, delete " DGRAFT_UNSAVED_FILE " there");
+    return DGRAFT_STATUS_NOT_FOUND;
+}
+
 enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
 {
     const struct dgraft_stored_source *source = stored->source;
@@ -257,7 +274,7 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
         return status == DGRAFT_OK ? check_digest(stored, base, why) : status;
     }
     if (own_index == 0 || (stored->gone == 0 && read_entry(walk, 1, &step))) {
-        return DGRAFT_OK;
+        return check_empty_beginning(stored, why);
     }
     const struct dgraft_history history = dgraft_history_of(stored->fs, source->path, &stored->state->summary);
     if (history.kept_segments != 0 && !continued && within_limits(source, history.first, history.wall_ns)) {

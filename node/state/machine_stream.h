@@ -34,6 +34,9 @@ struct dgraft_machine_extension {
      * lost, and before it is replaced. The second has no effect on a state that is lost. */
     void (*distrust)(void *context);
     void (*trust)(void *context);
+
+    /* Nothing tells whether the state was empty at the first start, and this member may have founded its cluster. */
+    bool may_predate_log;
 };
 
 static inline bool dgraft_machine_freezes(const struct dgraft_state_machine *machine)

@@ -135,7 +135,8 @@ struct dgraft_event_leader_port {
     bool closed;
 };
 
-/* SNAPSHOT. All its entries must be applied. The core ignores it if it is older than the last one. */
+/* SNAPSHOT. All its entries must be applied. The core ignores it if it is older than the last one. The last one may
+ * be repeated with a higher `tail_begins`. */
 struct dgraft_event_snapshot {
     struct dgraft_snapshot snapshot;
     dgraft_index tail_begins; /* up to here the log takes too much space to be kept for any follower; 0: no limit */

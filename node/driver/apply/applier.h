@@ -90,7 +90,6 @@ struct apply_stored {
     struct rebuilt_state rebuilt;
     uint32_t stamps;  /* drawn since the start */
     bool unconfirmed; /* that replacement has not been confirmed, so a start would repeat it */
-    bool unsaved;     /* see struct loss_marks: only a snapshot may replace this state, and `clear` may not */
 };
 
 /* What a call of a durable state machine costs, however few commands it has. */
@@ -255,7 +254,7 @@ bool dgraft_applier_bookmark_fits(const struct applier *applier, struct dgraft_p
 /* Reports that. Returns FOREIGN. */
 enum dgraft_status dgraft_applier_bookmark_differs(const struct applier *applier, struct dgraft_why *why);
 /* At a start: takes what the directory says about earlier states. */
-void dgraft_applier_recall_marks(struct applier *applier, const struct loss_marks *marks);
+void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state rebuilt);
 /* Notes that the program has another state, whose bookmarks must differ from all that it was given. */
 void dgraft_applier_stamp_state(struct applier *applier);
 /* At a start: ignores the bookmark. The program may have stored any up to `last`. */

@@ -70,11 +70,9 @@ void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last)
     dgraft_applier_stamp_state(applier);
 }
 
-void dgraft_applier_recall_marks(struct applier *applier, const struct loss_marks *marks)
+void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state rebuilt)
 {
-    const struct rebuilt_state rebuilt = marks->rebuilt;
     applier->stored.rebuilt = rebuilt;
-    applier->stored.unsaved = marks->unsaved;
     applier->stored.handed_to =
         rebuilt.void_to > applier->stored.handed_to ? rebuilt.void_to : applier->stored.handed_to;
 }

@@ -142,10 +142,10 @@ bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
 void dgraft_applier_rebuild_empty(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
-    if (machine->extension->clear == NULL || applier->stored.unsaved) {
+    if (machine->extension->clear == NULL || applier->base->has_unlogged_data) {
         dgraft_why_remedy(
             &applier->rebuild.why, "; ",
-            applier->stored.unsaved
+            applier->base->has_unlogged_data
                 ? UNSAVED_TEXT
                 : "there is no saved state yet, and the program has no `clear`: start it again with an empty "
                   "state and no `bookmark`");

@@ -76,6 +76,7 @@ struct base {
     bool leads;
     bool more_waits; /* the next turn is due at once */
     bool closing;
+    bool has_unlogged_data; /* the state may have, so the log alone cannot rebuild it (snapshotter_first.c) */
     struct base_callbacks calls;
     struct base_lines lines;
     struct health health;

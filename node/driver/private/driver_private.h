@@ -214,11 +214,10 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
     "Start with an empty state, or found a new cluster: give every member a copy of this state, and a new directory "  \
     "from dgraft_replica_restore with `from_state`"
 
-/* Why `clear` is not called after a first start that could not save the state. */
+/* Why `clear` is not called for a state that may have data which the log lacks (snapshotter_first.c). */
 #define UNSAVED_TEXT                                                                                                   \
-    "the state has never been saved, and may have data from before the first start. To keep that, move the directory " \
-    "aside, and " FROM_STATE_TEXT ". If the state began empty, delete " DGRAFT_UNSAVED_FILE                            \
-    " in the directory, and start again"
+    "it was never saved, and may have data from before its first start. If it began empty, "                           \
+    "delete " DGRAFT_UNSAVED_FILE " and start again. Otherwise restore with `from_state`"
 
 /* Why a request for a snapshot is refused while `keeps_snapshot` is set. */
 #define KEEPS_SNAPSHOT_TEXT                                                                                            \

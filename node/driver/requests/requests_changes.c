@@ -225,6 +225,13 @@ static bool may_step(struct requests *requests, struct dgraft_change *change, st
     if (answer_outdated(requests, change, &core)) {
         return false;
     }
+    if (requests->base->has_unlogged_data && core.compacted.index == 0 &&
+        (change->kind == DGRAFT_CHANGE_ADD_LEARNER || change->kind == DGRAFT_CHANGE_ADD_VOTER)) {
+        refuse(
+            requests, change, DGRAFT_OUTCOME_CHANGING,
+            "a new member needs a saved state, and the leader has none yet: try again when its `save` has succeeded");
+        return false;
+    }
     if (!dgraft_changes_make_target(requests, change, target, why, sizeof why)) {
         answer_when_confirmed(requests, change, &core,
                               (struct dgraft_change_answer){

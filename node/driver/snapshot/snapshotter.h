@@ -279,6 +279,12 @@ void dgraft_snapshotter_keep_early(struct snapshotter *snapshotter, const struct
 bool dgraft_snapshotter_next_early(struct snapshotter *snapshotter, struct early_chunk *out);
 void dgraft_snapshotter_drop_early(struct snapshotter *snapshotter);
 
+/* snapshotter_first.c */
+
+/* Returns whether an event must follow START, so that the core does not replicate the log from entry 1. */
+bool dgraft_snapshotter_first_event(const struct snapshotter *snapshotter, const struct dgraft_found *found,
+                                    struct dgraft_event *event);
+
 /* snapshotter_load.c */
 
 /* Restores the state machine from the stored snapshot, if there is one. */

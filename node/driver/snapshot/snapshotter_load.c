@@ -160,8 +160,8 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
             !is_partial && (machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context));
         return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
     }
-    if (applier->stored.unsaved) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "there is no valid `bookmark`, but " UNSAVED_TEXT);
+    if (snapshotter->base->has_unlogged_data) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);
     }
     dgraft_applier_log_replacement(applier, 0);
     if (!machine->extension->clear(machine->context)) {
@@ -193,6 +193,10 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     status = is_newer ? load_snapshot(snapshotter, found, why) : clear_if_unmarked(snapshotter, found, why);
     if (status != DGRAFT_OK || !begins) {
         return status;
+    }
+    if (snapshotter->base->turns == 0 && dgraft_first_is_in_doubt(snapshotter, found) &&
+        (snapshotter->applier->bookmark.position.index != 0 || !has_command(snapshotter, found))) {
+        dgraft_first_mark(snapshotter);
     }
     if (found->damage_count == 0) {
         dgraft_applier_load_cache(snapshotter->applier);

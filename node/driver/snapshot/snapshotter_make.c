@@ -150,16 +150,6 @@ static bool files_unavailable(const struct snapshotter *snapshotter)
     return dgraft_snapshotter_saves_in_one_call(snapshotter) && !dgraft_jobs_idle(snapshotter->jobs);
 }
 
-/* Returns whether a stored state may have data that no snapshot has, and that the log cannot rebuild. The first start of
- * an only member saves it, but that may have failed, and version 0.3.0 did not. */
-static bool needs_first_snapshot(const struct snapshotter *snapshotter)
-{
-    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    return snapshotter->making.tried == 0 && snapshotter->peers->members.applied.count == 1 &&
-           dgraft_machine_starts_quickly(machine) && dgraft_machine_saves(machine) &&
-           (machine->extension->is_empty == NULL || snapshotter->applier->stored.unsaved);
-}
-
 static bool is_due(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
@@ -178,7 +168,7 @@ static bool is_due(struct snapshotter *snapshotter)
         return false;
     }
     const bool many = every != 0 && snapshotter->applier->applied - making->tried >= every;
-    return (many || needs_first_snapshot(snapshotter) || log_is_long(snapshotter) ||
+    return (many || dgraft_first_is_due(snapshotter) || log_is_long(snapshotter) ||
             dgraft_retry_frees_space(snapshotter)) &&
            !is_sent(snapshotter, 0, &stored);
 }
@@ -375,7 +365,7 @@ static dgraft_index tail_begins(const struct snapshotter *snapshotter, dgraft_in
         return last;
     }
     const uint64_t behind = dgraft_storage_bytes_after(snapshotter->log->storage, last);
-    dgraft_index from = 0;
+    dgraft_index from = dgraft_first_tail_begins(snapshotter);
     dgraft_index to = snapshotter->base->options.snapshot_tail_bytes != 0 ? last : 0;
     while (from < to) { /* finds the first entry after which little enough follows */
         const dgraft_index middle = from + (to - from) / 2;

@@ -245,7 +245,7 @@ struct dgraft_replica_options {
 
     /* Returns whether a state on a disk is as before the first command. It is asked at a start without a `bookmark`, if
      * the member has neither a command nor a saved state yet. Data that is there then comes from before dgraft. An only
-     * member with `save` makes it the first saved state of its new cluster, with version 1 of the commands. Any other
+     * member with `save` makes it the first saved state of its new cluster, which begins with its `version`. Any other
      * member is refused: give each the data with `from_state`. NULL: an only member with `save` saves its state
      * at the first start, or as soon as it can. In all other cases the state must be empty: a rebuild erases it. */
     bool (*is_empty)(void *state);

@@ -427,9 +427,40 @@ static void data_that_the_first_start_could_not_save_is_kept(void)
     program->cannot_freeze = true;
     submit_many(restart(program), 1);
     dgraft_replica_state_lost(restart(program)->replica, "a wrong checksum");
-    AWAIT(status_says(program, "has never been saved"));
+    AWAIT(status_says(program, "was never saved"));
     stop(program);
     CHECK(!try_restart(program) && strstr(why, "from_state") != NULL && program->stored == 1001, "%s", why);
+
+    struct program *other = make(2, "unsaved", NULL);
+    const struct dgraft_replica_source source = {.path = program->directory, .state_only = true};
+    CHECK(!dgraft_replica_restore(&other->options, &source, why, sizeof why) && strstr(why, "unsaved.mark") != NULL,
+          "%s", why);
+}
+
+/* The directory is then as one of version 0.3.0: its log begins at entry 1, and lacks the earlier data. */
+static void data_that_is_saved_late_reaches_new_members(void)
+{
+    char addresses[2][OWN_ADDRESS_BYTES];
+    char one[64];
+    char two[128];
+    (void)snprintf(one, sizeof one, "1=%s", own_address(addresses[0], 7013));
+    (void)snprintf(two, sizeof two, "%s,2=%s", one, own_address(addresses[1], 7014));
+    struct program *founder = make(1, "late", one);
+    founder->stored = 1000;
+    founder->cannot_freeze = true;
+    submit_many(restart(founder), 1);
+    CHECK(dgraft_replica_add_member(founder->replica, 2, addresses[1], NULL, 300) != DGRAFT_REPLICA_DONE,
+          "it is added");
+    stop(founder);
+    founder->cannot_freeze = false;
+    dgraft_replica_state_lost(restart(founder)->replica, "a wrong checksum");
+    CHECK(count_at(founder) == 1001 && founder->loads == 1, "a rebuild has lost it");
+
+    struct program *joiner = make(2, "late", two);
+    MUST(add_member, restart(founder)->replica, 2, addresses[1]);
+    CHECK(count_at(restart(joiner)) == 1001, "a new member lacks it");
+    stop(joiner);
+    stop(founder);
 }
 
 static void damage_snapshot(const struct program *program, off_t offset)
@@ -540,6 +571,7 @@ int main(void)
     a_sole_member_rebuilds_its_state();
     data_from_before_the_first_start_is_kept();
     data_that_the_first_start_could_not_save_is_kept();
+    data_that_is_saved_late_reaches_new_members();
     a_first_snapshot_that_is_unfinished_or_damaged_erases_nothing();
     open_three();
     a_leader_without_a_state_hands_over_and_still_votes();

@@ -22,7 +22,7 @@ class Durable(ABC):
                         whether the state is as before the first command. It is asked at a first start. An only member
                         keeps data that is there already. Any other does not open: give each the data with
                         Replica.restore and `from_state`. An exception is logged, and counts as False. Without this
-                        method, an only member keeps its data, and the others take their state for empty
+                        method, an only member with `save` keeps its data. Any other must begin with an empty state
 
         def roll_back(self) -> None:
                         undoes all changes since the last `commit`, if there are any. With it, the member waits for

@@ -72,6 +72,7 @@ Test(stored_trust, an_only_member_that_may_have_earlier_data_saves_it_before_it_
     members[1].disk.count = 1000;
     members[1].program.is_empty = NULL;
     members[1].save = SAVE_FAILS;
+    members[1].may_predate_log = true;
     stored_start(1);
     rig_run(&cluster, 1000);
     stored_add(1, 20);
@@ -83,6 +84,19 @@ Test(stored_trust, an_only_member_that_may_have_earlier_data_saves_it_before_it_
     cr_assert(members[1].replaced == 1 && members[1].disk.count == 1020 && members[1].saves == 2);
 }
 
+Test(stored_trust, a_log_that_may_lack_earlier_data_is_not_replicated_from_its_first_entry)
+{
+    stored_open(1);
+    cluster.nodes[1].options.core.compact_tail = 1000;
+    members[1].program.is_empty = NULL;
+    members[1].may_predate_log = true;
+    for (int starts = 0; starts < 2; starts++) {
+        stored_start(1);
+        rig_run(&cluster, 1000);
+        cr_assert(rig_status(&cluster, 1).core.compacted.index == 1 && members[1].saves == 1);
+    }
+}
+
 Test(stored_trust, a_state_that_could_never_be_saved_is_not_cleared)
 {
     struct dgraft_why why;
@@ -90,7 +104,7 @@ Test(stored_trust, a_state_that_could_never_be_saved_is_not_cleared)
     members[1].disk.count = 1000;
     members[1].program.is_empty = NULL;
     members[1].save = SAVE_FAILS;
-    cr_assert_eq(dgraft_unsaved_mark(memory_fs_seam(cluster.nodes[1].disk), "node", &why), DGRAFT_OK);
+    members[1].may_predate_log = true;
     stored_start(1);
     rig_run(&cluster, 1000);
     stored_add(1, 1);
