@@ -33,9 +33,9 @@ node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c app
 node_folder(driver/compact compactor.c compactor_history.c)
 node_folder(driver/quarantine quarantine.c quarantine_marks.c quarantine_peers.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
-    snapshotter_first.c
-    snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_publish.c snapshotter_rebuild.c
-    snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_send.c snapshotter_stream.c snapshotter_verify.c)
+    snapshotter_first.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c snapshotter_publish.c
+    snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_send.c
+    snapshotter_stream.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)
 node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_standing.c assessor_stop.c
     assessor_watch.c)

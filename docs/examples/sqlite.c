@@ -32,7 +32,7 @@ static bool check(sqlite3 *database, bool good)
 {
     const int code = sqlite3_errcode(database);
     const int cause = code == SQLITE_IOERR ? sqlite3_system_errno(database) : 0;
-    if (!good && (code == SQLITE_FULL || cause == ENOSPC || cause == EDQUOT)) {
+    if (!good && (code == SQLITE_FULL || code == SQLITE_BUSY || cause == ENOSPC || cause == EDQUOT)) {
         dgraft_replica_not_stored(NULL, sqlite3_errmsg(database));
     } else if (!good) {
         dgraft_replica_state_lost(NULL, sqlite3_errmsg(database));
@@ -110,7 +110,7 @@ static void *freeze(void *state)
     const struct notes *notes = state;
     sqlite3 *view = NULL;
     const bool opened = sqlite3_open_v2(notes->path, &view, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK;
-    if (!check(view, opened && run(view, "BEGIN; SELECT * FROM bookmark"))) {
+    if (!opened || !run(view, "BEGIN; SELECT * FROM bookmark")) { /* the replica tries again later */
         (void)sqlite3_close(view);
         return NULL;
     }

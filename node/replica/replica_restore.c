@@ -31,6 +31,13 @@ static bool holds_part(const struct restoring *restoring)
     return restoring->bookmark.position.term == REPLICA_RESTORING_TERM;
 }
 
+static bool is_only_member(const char *list)
+{
+    struct dgraft_members members;
+    char why[DGRAFT_WHY_BYTES];
+    return list == NULL || (dgraft_members_parse(list, &members, why, sizeof why) == DGRAFT_OK && members.count == 1);
+}
+
 static const char *state_source_fault(const struct restoring *restoring)
 {
     const struct dgraft_replica_options *options = &restoring->replica.program;
@@ -39,7 +46,7 @@ static const char *state_source_fault(const struct restoring *restoring)
         source->state_only) {
         return "`from_state` takes no files, no limit and no `state_only`: clear them";
     }
-    if (options->digest == NULL) {
+    if (options->digest == NULL && !is_only_member(options->members)) {
         return "`from_state` needs `digest`, to compare the members: set it";
     }
     if (holds_part(restoring)) {
@@ -170,6 +177,8 @@ static void log_replacement(struct restoring *restoring)
     struct dgraft_replica *replica = &restoring->replica;
     if (holds_part(restoring) || (replica->extension.is_empty != NULL && !replica->extension.is_empty(replica))) {
         dgraft_replica_log(replica, "the state is not empty, and the restore replaces it by a saved one");
+    } else if (replica->extension.is_empty == NULL && replica->program.commit != NULL) {
+        dgraft_replica_log(replica, "the restore replaces the state, and any data in it, by a saved one");
     }
 }
 
@@ -212,17 +221,14 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
     const struct dgraft_replica_source *source = restoring->source;
     const struct dgraft_bookmark *bookmark = &restoring->bookmark;
     struct dgraft_restore *what = &restoring->what;
-    struct dgraft_members members;
-    const bool continues = source->continue_log && bookmark->position.index != 0 &&
-                           dgraft_members_parse(what->members, &members, why->text, sizeof why->text) == DGRAFT_OK &&
-                           members.count == 1;
+    const bool continues = source->continue_log && bookmark->position.index != 0 && is_only_member(what->members);
     if (continues) {
         what->continues = (struct dgraft_log_point){bookmark->position, bookmark->log_time_ns};
     } else if (source->skip != 0) {
         what->continues = dgraft_restore_beginning(what);
     }
     what->version = source->version > 1 ? source->version : 1;
-    what->fingerprint = compute_digest(restoring, what->version);
+    what->fingerprint = restoring->machine.digest != NULL ? compute_digest(restoring, what->version) : 0;
     what->origin = (what->fingerprint << 1 | 1) ^ (uint64_t)(what->version - 1) << 32;
     if (dgraft_restore(what, why) != DGRAFT_OK) {
         return false;

@@ -4,6 +4,7 @@
 #include "stored_parts.h"
 #include "time_units.h"
 
+#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -93,7 +94,8 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct base *base
         break;
     }
     return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                          "%.300s holds the state of another program, or of a newer one", base->path);
+                          "%.300s holds the state of another program, or of a newer one%s", base->path,
+                          dgraft_remedy(", or the state machine has failed", ", or `load` has failed", ""));
 }
 
 enum dgraft_status dgraft_stored_refuse_early(const char *path, dgraft_index index, uint64_t time_ns,

@@ -212,7 +212,7 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 #define NOT_EMPTY_TEXT                                                                                                 \
     "the state is not empty, and has no `bookmark`, so other members would not have its data; nothing was changed. "   \
     "Start with an empty state, or found a new cluster: give every member a copy of this state, and a new directory "  \
-    "from dgraft_replica_restore with `from_state`"
+    "from dgraft_replica_restore with `from_state` and its `version`"
 
 /* Why `clear` is not called for a state that may have data which the log lacks (snapshotter_first.c). */
 #define UNSAVED_TEXT                                                                                                   \

@@ -322,7 +322,8 @@ class Replica(Generic[S]):
         backup          an older backup, which the directory at `path` continues
         accept_loss     accepts a directory that may lack commands which other members had
         accept_suspect  accepts files with a state that its member knew to be wrong
-        from_state      with `path` None: the cluster begins with the object as it is. It needs `digest`
+        from_state      with `path` None: the cluster begins with the object as it is. Several members need
+                        `digest`
         version         with `from_state`, the version of the commands that have made the state. 0: 1, but a state with
                         a bookmark is refused if its class has a higher `version`"""
         place = string('path', path) if flag('from_state', from_state) else required_string('path', path)
