@@ -46,19 +46,26 @@ static struct spool_file *open_file(const char *directory)
     return file;
 }
 
-static int read_block(const struct spool_file *file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
+/* Returns the memory of a block that the disk has refused; otherwise NULL. */
+static uint8_t *find_refused(const struct spool_file *file, uint32_t block)
 {
     const uint32_t slot = sql_map_get(&file->slots, block);
-    if (block == file->open_block || slot != 0) {
-        memcpy(bytes, block == file->open_block ? file->open_bytes : file->refused[slot - 1], SQL_BLOCK_BYTES);
+    return slot != 0 && file->refused != NULL ? file->refused[slot - 1] : NULL;
+}
+
+static int read_block(const struct spool_file *file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
+{
+    const uint8_t *in_memory = block == file->open_block ? file->open_bytes : find_refused(file, block);
+    if (in_memory != NULL) {
+        memcpy(bytes, in_memory, SQL_BLOCK_BYTES);
         return 0;
     }
     const int error = sql_block_read(file->descriptor, block, bytes);
     return error == 0 && sql_block_checksum(bytes) != sql_map_get(&file->checksums, block) ? EBADMSG : error;
 }
 
-/* Gives the open block a place in memory, and returns whether there is one. */
-static bool add_refused(struct spool_file *file)
+/* Gives the open block a place in memory, and returns it; NULL if there is no memory. */
+static uint8_t *add_refused(struct spool_file *file)
 {
     if (file->refused == NULL) {
         file->refused = malloc(REFUSED_BLOCKS_MAX * sizeof *file->refused);
@@ -66,22 +73,23 @@ static bool add_refused(struct spool_file *file)
     uint8_t *bytes = file->refused != NULL && file->refused_count < REFUSED_BLOCKS_MAX ? malloc(SQL_BLOCK_BYTES) : NULL;
     if (bytes == NULL || sql_map_set(&file->slots, file->open_block, file->refused_count + 1) != 0) {
         free(bytes);
-        return false;
+        return NULL;
     }
     file->refused[file->refused_count++] = bytes;
-    return true;
+    return bytes;
 }
 
 static int store_open_block(struct spool_file *file)
 {
     const uint32_t block = file->open_block;
-    if (sql_map_get(&file->slots, block) == 0) {
+    uint8_t *in_memory = find_refused(file, block);
+    if (in_memory == NULL) {
         const int error = sql_write_at(file->descriptor, sql_block_offset(block), file->open_bytes, SQL_BLOCK_BYTES);
-        if (!sql_is_full(error) || !add_refused(file)) {
+        if (!sql_is_full(error) || (in_memory = add_refused(file)) == NULL) {
             return error != 0 ? error : sql_map_set(&file->checksums, block, sql_block_checksum(file->open_bytes));
         }
     }
-    memcpy(file->refused[sql_map_get(&file->slots, block) - 1], file->open_bytes, SQL_BLOCK_BYTES);
+    memcpy(in_memory, file->open_bytes, SQL_BLOCK_BYTES);
     return 0;
 }
 
