@@ -190,6 +190,24 @@ void dgraft_writer_spare(struct dgraft_writer *writer)
     }
 }
 
+/* A segment with a later sequence is kept, because it shows that segments before it are missing. */
+bool dgraft_writer_drop_spare(struct dgraft_writer *writer)
+{
+    char name[DGRAFT_SEGMENT_NAME_BYTES];
+    (void)pthread_mutex_lock(&writer->spare_lock);
+    dgraft_segment_name(writer->sequence + 1, name);
+    const bool dropped = writer->spare_file >= 0 && writer->spare_sequence <= writer->sequence + 1 &&
+                         !atomic_load(&writer->failed) && dgraft_disk_unlink(writer->disk, name) == 0;
+    if (dropped) {
+        dgraft_disk_close(writer->disk, writer->spare_file);
+        writer->spare_file = -1;
+        atomic_store(&writer->lacks_room, true);
+        (void)dgraft_disk_sync_directory(writer->disk); /* some file systems free the space only then */
+    }
+    (void)pthread_mutex_unlock(&writer->spare_lock);
+    return dropped;
+}
+
 /* Extends the prepared segment for a large batch. After a failure it has its old size again, because a full disk needs
  * the space. Returns false and sets failure. */
 static bool extend_spare(struct dgraft_writer *writer, uint64_t bytes, const char *name)

@@ -73,6 +73,10 @@ void dgraft_writer_lack(struct dgraft_writer *writer);
  * checks whether there is enough space again. */
 void dgraft_writer_spare(struct dgraft_writer *writer);
 
+/* Removes the prepared segment to free its space, and returns whether there was one. The writer then lacks room until
+ * it has prepared another. Any thread may call it. */
+bool dgraft_writer_drop_spare(struct dgraft_writer *writer);
+
 /* Returns the next segment to the pool, where its contents do not count. If version 0.1.1 prepared it, it may
  * hold old batches without a placeholder (segment_pool.h). */
 void dgraft_writer_return(struct dgraft_writer *writer);

@@ -44,6 +44,15 @@ void dgraft_draft_end(struct dgraft_storage *storage, enum dgraft_snapshot_draft
     *draft = (struct dgraft_draft){.name = draft->name, .file = -1};
 }
 
+/* Only this node's next snapshot can free its log. So the log gives up the segment that it does not use yet, if that
+ * is enough for a snapshot as large as the last one. Returns whether there is more room now. */
+static bool takes_spare(struct dgraft_storage *storage, const struct dgraft_draft *draft, int result)
+{
+    return (result == -ENOSPC || result == -EDQUOT) && draft == &storage->drafts[DGRAFT_SNAPSHOT_OWN] &&
+           draft->offset + storage->writer.segment_bytes >= atomic_load(&storage->snapshot_bytes) &&
+           dgraft_writer_drop_spare(&storage->writer);
+}
+
 /* Writes the header block: zeros as long as its contents are unknown. */
 static int write_block(struct dgraft_storage *storage, const struct dgraft_draft *draft)
 {
@@ -81,6 +90,9 @@ enum dgraft_status dgraft_storage_snapshot_begin(struct dgraft_storage *storage,
         (void)XXH3_64bits_reset(draft->written);
     }
     int result = write_block(storage, draft);
+    if (takes_spare(storage, draft, result)) {
+        result = write_block(storage, draft);
+    }
     if (result >= 0) {
         result = dgraft_disk_sync_directory(&storage->disk);
     }
@@ -128,6 +140,9 @@ enum dgraft_status dgraft_storage_snapshot_write(struct dgraft_storage *storage,
          * sender has changed and sends more at once. */
         const size_t part = size < draft->header.chunk_bytes ? size : draft->header.chunk_bytes;
         int result = write_part(storage, draft, next, part);
+        if (takes_spare(storage, draft, result)) {
+            result = write_part(storage, draft, next, part);
+        }
         if (result >= 0) {
             result = dgraft_disk_sync(&storage->disk, draft->file);
         }

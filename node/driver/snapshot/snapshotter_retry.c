@@ -26,6 +26,16 @@ static uint64_t state_bytes(const struct snapshotter *snapshotter)
     return machine->state_bytes != NULL ? machine->state_bytes(machine->context) : 0;
 }
 
+/* Returns the size of the log's prepared segment, which a snapshot may take, if it then frees an older segment. */
+static uint64_t spare_bytes(const struct snapshotter *snapshotter)
+{
+    const uint64_t segment = dgraft_base_segment_bytes(snapshotter->base);
+    return !snapshotter->base->health.reported_full &&
+                   dgraft_storage_bytes_after(snapshotter->log->storage, 0) > segment
+               ? segment
+               : 0;
+}
+
 enum dgraft_status dgraft_snapshotter_check_room(const struct snapshotter *snapshotter, uint64_t bytes,
                                                  struct dgraft_why *why)
 {
@@ -46,7 +56,9 @@ enum dgraft_status dgraft_retry_check_room(const struct snapshotter *snapshotter
 {
     const bool asks = snapshotter->base->options.machine.apply_durably != NULL &&
                       snapshotter->retry.pause_ns < PAUSE_MAX_NS && !snapshotter->base->health.reported_full;
-    return asks ? dgraft_snapshotter_check_room(snapshotter, state_bytes(snapshotter), why) : DGRAFT_OK;
+    const uint64_t bytes = state_bytes(snapshotter);
+    const uint64_t spare = spare_bytes(snapshotter);
+    return asks && bytes > spare ? dgraft_snapshotter_check_room(snapshotter, bytes - spare, why) : DGRAFT_OK;
 }
 
 void dgraft_retry_note_begun(struct snapshotter *snapshotter)
@@ -133,7 +145,9 @@ static bool log_nears_disk_end(struct snapshotter *snapshotter, uint64_t expecte
     if (bytes / (segment / 2) != snapshotter->retry.looked_at_log) {
         const uint64_t free_bytes = dgraft_storage_free_bytes(storage);
         snapshotter->retry.looked_at_log = bytes / (segment / 2);
-        snapshotter->retry.is_short = free_bytes > expected && free_bytes - expected < bytes / 2 + segment;
+        snapshotter->retry.is_short = snapshotter->base->options.fs->ops->free_bytes != NULL &&
+                                      free_bytes + spare_bytes(snapshotter) > expected &&
+                                      free_bytes < expected + bytes / 2 + segment;
     }
     return snapshotter->retry.is_short;
 }
