@@ -68,4 +68,7 @@ bool dgraft_name_resembles_snapshot(const char *name);
 bool dgraft_name_is_restored(const char *name); /* a file that a restore makes, except `state` and `lock` */
 bool dgraft_name_is_reserved(const char *name); /* any file of a node */
 
+/* Returns whether the path is, or would be, a file of a node's directory. Any other file there may be a backup. */
+bool dgraft_path_is_reserved(const char *path);
+
 #endif

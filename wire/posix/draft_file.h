@@ -11,10 +11,11 @@
  * descriptor, which the caller closes; -1 and errno on failure. */
 int dgraft_draft_open(const char *target, char draft[PATH_MAX]);
 
-/* Returns false and errno on failure. If the owner and group cannot be set, the mode stays as it was. */
-bool dgraft_draft_set_access(int file, uid_t owner, gid_t group, mode_t mode);
+/* Also copies the access control list of the file `model`, if that exists. Returns false and errno on failure; the mode
+ * then stays as it was. */
+bool dgraft_draft_set_access(int file, const char *model, uid_t owner, gid_t group, mode_t mode);
 
-/* Gives a draft the owner, group and mode of the file `model`. Only root can give a file away: for other users the group
+/* Gives a draft the owner, group and permissions of the file `model`. Only root can give a file away: for other users the group
  * and mode are enough. Returns false and errno on failure; ENOENT: there is no such file. */
 bool dgraft_draft_copy_access(int file, const char *model);
 

@@ -3,6 +3,7 @@
  * ends, spaces, a byte-order mark, a second byte for each letter. All of that is ignored. */
 #include <dgraft/sealing.h>
 
+#include "draft_file.h"
 #include "file_errors.h"
 #include "write_all.h"
 
@@ -27,10 +28,10 @@ static const struct {
              {DGRAFT_KEY_CLIENTS, "dgraft clients key 1 "},
              {DGRAFT_KEY_MONITORS, "dgraft-monitor key 1 "}};
 
-static enum dgraft_status refused_by_system(const char *path, int error, char *why, size_t why_bytes)
+static enum dgraft_status refused_by_system(const char *verb, const char *path, int error, char *why, size_t why_bytes)
 {
     const char *remedy = error == ENOENT ? "; check the path" : error == EACCES ? "; give this user access to it" : "";
-    (void)snprintf(why, why_bytes, "cannot open the key file %s: %s%s", path, strerror(error), remedy);
+    (void)snprintf(why, why_bytes, "cannot %s the key file %s: %s%s", verb, path, strerror(error), remedy);
     if (error == ENOMEM) {
         return DGRAFT_STATUS_IO; /* sealing.h does not list NO_MEMORY */
     }
@@ -52,15 +53,16 @@ enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *k
         return DGRAFT_STATUS_NOT_EMPTY;
     }
     if (file < 0) {
-        return refused_by_system(path, errno, why, why_bytes);
+        return refused_by_system("open", path, errno, why, why_bytes);
     }
-    const bool written = dgraft_write_all(file, line, LINE_BYTES) && fsync(file) == 0;
+    const bool written =
+        dgraft_write_all(file, line, LINE_BYTES) && fsync(file) == 0 && dgraft_draft_sync_name(file, path);
     const int error = errno;
     explicit_bzero(line, sizeof line);
     (void)close(file);
     if (!written) {
         (void)unlink(path);
-        return refused_by_system(path, error, why, why_bytes);
+        return refused_by_system("write", path, error, why, why_bytes);
     }
     return DGRAFT_OK;
 }
@@ -196,13 +198,13 @@ enum dgraft_status dgraft_keys_read(const char *path, struct dgraft_key *out, st
     struct stat about;
     int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (file < 0) {
-        return refused_by_system(path, errno, why, why_bytes);
+        return refused_by_system("open", path, errno, why, why_bytes);
     }
     const ssize_t got = fstat(file, &about) == 0 ? read_all(file, line, sizeof line) : -1;
     const int error = errno;
     (void)close(file);
     if (got < 0) {
-        return refused_by_system(path, error, why, why_bytes);
+        return refused_by_system("open", path, error, why, why_bytes);
     }
     const size_t size = strip(line, (size_t)got);
     const bool parsed = parse_both(line, size, out, other);

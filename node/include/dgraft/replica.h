@@ -578,7 +578,8 @@ enum dgraft_replica_end dgraft_replica_save(struct dgraft_replica *replica, stru
 
 /* Writes a backup that includes every command that was done, on any member, before this call. This member saves its
  * state to a temporary file, and copies that to `file`; its log stays as it is. An older file is replaced only when the
- * new one is complete and checked. Needs `save` and `load`, and a majority. Give a large state a longer `timeout_ms`. */
+ * new one is complete and checked. It keeps its group and permissions; if it cannot, only this user can read it, and `why`
+ * says so although the call is DONE. Needs `save` and `load`, and a majority. Give a large state a longer `timeout_ms`. */
 enum dgraft_replica_end dgraft_replica_backup(struct dgraft_replica *replica, const char *file,
                                               struct dgraft_replica_result *result, unsigned timeout_ms);
 

@@ -3,6 +3,8 @@
  * A backup is a copy of a file that the driver has made. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
 #include "draft_file.h"
+#include "file_errors.h"
+#include "file_names.h"
 #include "replica_operate.h"
 #include "write_all.h"
 
@@ -37,9 +39,10 @@ static bool is_over(const struct backup *backup)
 /* Explains errno, and returns false. */
 static bool fail_file(const struct backup *backup, const char *verb, const char *path)
 {
-    (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE,
-                               "cannot %s %.300s: %s; check the path, its permissions and the free space", verb, path,
-                               strerror(errno));
+    (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE, "cannot %s %.300s: %s; %s", verb, path,
+                               strerror(errno),
+                               file_error_status(errno) == DGRAFT_STATUS_FULL ? "name a place with more room"
+                                                                              : "check the path and its permissions");
     return false;
 }
 
@@ -58,10 +61,13 @@ static bool open_part(struct backup *backup, const char *file)
     const bool inside = stat(folder, &found) == 0 && stat(backup->directory, &own) == 0 && found.st_dev == own.st_dev &&
                         found.st_ino == own.st_ino;
     const bool exists = lstat(backup->target, &found) == 0;
-    if (inside || (exists && !S_ISREG(found.st_mode))) {
+    const bool is_reserved = dgraft_path_is_reserved(backup->target);
+    if (inside || is_reserved || (exists && !S_ISREG(found.st_mode))) {
         (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE,
                                    "cannot write a backup to %.300s, which is %s: name another file", file,
-                                   inside ? "in this member's directory" : "not a regular file");
+                                   inside        ? "in this member's directory"
+                                   : is_reserved ? "for a node's own file"
+                                                 : "not a regular file");
         return false;
     }
     backup->file = dgraft_draft_open(backup->target, backup->part);
@@ -128,7 +134,11 @@ static bool check_copy(const struct backup *backup)
 
 static enum dgraft_replica_end publish_copy(const struct backup *backup)
 {
-    (void)dgraft_draft_copy_access(backup->file, backup->target); /* otherwise only this user can read it */
+    if (!dgraft_draft_copy_access(backup->file, backup->target) && errno != ENOENT) {
+        (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_DONE,
+                                   "only this user can read %.300s now, because its group cannot be kept: %s",
+                                   backup->target, strerror(errno));
+    }
     switch (dgraft_draft_publish(backup->file, backup->part, backup->target)) {
     case DRAFT_PUBLISHED:
         return DGRAFT_REPLICA_DONE;

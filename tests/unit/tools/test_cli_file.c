@@ -2,8 +2,10 @@
 #include "temp_directory.h"
 
 #include <cli_file.h>
+#include <draft_file.h>
 
 #include <criterion/criterion.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -13,6 +15,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 static char folder[] = "/tmp/cli_file.XXXXXX";
@@ -67,6 +70,9 @@ Test(cli_file, keeps_its_content_if_there_is_no_room_for_the_new_one)
     cr_assert_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
     cr_assert_not(cli_file_write("file", large, sizeof large));
     cr_assert_eq(errno, EFBIG);
+    const int held = open("file", O_RDONLY); /* such a file is written in place */
+    cr_assert_not(cli_file_write("file", large, sizeof large));
+    close(held);
     limit.rlim_cur = before;
     cr_assert_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
     expect("file", "old");
@@ -109,6 +115,26 @@ Test(cli_file, a_temporary_file_is_for_the_readers_of_the_old_one)
     cr_assert(cli_part_match(file, "new"));
     cli_part_drop();
     close(file);
+}
+
+/* In the kernel's format: the owner, a named user, the group, the mask, and others. Without the list, the group could read. */
+Test(cli_file, keeps_an_access_control_list)
+{
+    const uint32_t user = geteuid();
+    const uint32_t list[] = {2,          0x60001, UINT32_MAX, 0x40002, user,      0x4,
+                             UINT32_MAX, 0x40010, UINT32_MAX, 0x20,    UINT32_MAX};
+    uint32_t bytes[sizeof list / sizeof *list];
+    uint32_t found[sizeof list / sizeof *list];
+    for (size_t i = 0; i < sizeof list / sizeof *list; i++) {
+        bytes[i] = htole32(list[i]);
+    }
+    if (setxattr("file", "system.posix_acl_access", bytes, sizeof bytes, 0) != 0) {
+        cr_assert_eq(errno, ENOTSUP);
+        cr_skip_test("this file system has no access control lists");
+    }
+    cr_assert(cli_file_write("file", "new", 3));
+    cr_assert_eq(getxattr("file", "system.posix_acl_access", found, sizeof found), (ssize_t)sizeof found);
+    cr_assert_arr_eq(found, bytes, sizeof bytes);
 }
 
 Test(cli_file, writes_directly_what_cannot_be_replaced)
@@ -164,17 +190,13 @@ Test(cli_file, is_there_for_good_when_its_directory_was_synced)
     directories_synced = 0;
     cr_assert(cli_file_write("file", "new", 3));
     cr_assert_eq(directories_synced, 1);
-    int file = cli_part_open("file");
-    cr_assert(cli_part_keep(file, "file"));
-    close(file);
-    cr_assert_eq(directories_synced, 2);
     sync_error = EINVAL; /* a file system that cannot sync directories */
     cr_assert(cli_file_write("file", "newer", 5));
     sync_error = EIO;
     cr_assert_not(cli_file_write("file", "newest", 6));
     cr_assert_eq(errno, EIO);
-    file = cli_part_open("file");
-    cr_assert_not(cli_part_keep(file, "file"));
+    const int file = cli_part_open("file");
+    cr_assert_eq(dgraft_draft_publish(file, cli_part_name(), "file"), DRAFT_NOT_DURABLE);
     cr_assert_eq(errno, EIO);
     close(file);
 }

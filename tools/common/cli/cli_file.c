@@ -2,6 +2,7 @@
 #include "cli_file.h"
 
 #include "draft_file.h"
+#include "file_errors.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -48,11 +49,6 @@ bool cli_part_match(int file, const char *target)
     return dgraft_draft_copy_access(file, target) || errno == ENOENT;
 }
 
-bool cli_part_keep(int file, const char *target)
-{
-    return dgraft_draft_publish(file, part, target) == DRAFT_PUBLISHED;
-}
-
 void cli_part_drop(void)
 {
     const int error = errno;
@@ -72,10 +68,26 @@ bool cli_file_print(int file)
     return size == 0 && (fsync(STDOUT_FILENO) == 0 || errno == EINVAL || errno == EROFS);
 }
 
+/* Allocates first, so that a full disk leaves the old content. */
+static bool overwrite(int file, off_t old_size, const void *bytes, size_t size)
+{
+    const int error = size > 0 ? posix_fallocate(file, 0, (off_t)size) : 0;
+    if (file_error_status(error) == DGRAFT_STATUS_FULL) {
+        (void)!ftruncate(file, old_size);
+        errno = error;
+        return false;
+    }
+    return dgraft_write_all(file, bytes, size) && ftruncate(file, (off_t)size) == 0 &&
+           (fsync(file) == 0 || errno == EINVAL);
+}
+
 static bool write_directly(const char *path, const void *bytes, size_t size)
 {
-    const int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-    const bool written = file >= 0 && dgraft_write_all(file, bytes, size);
+    struct stat old;
+    const int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+    const bool written =
+        file >= 0 && fstat(file, &old) == 0 &&
+        (S_ISREG(old.st_mode) ? overwrite(file, old.st_size, bytes, size) : dgraft_write_all(file, bytes, size));
     const int error = errno;
     const bool closed = file >= 0 && close(file) == 0;
     errno = written ? errno : error;
@@ -120,7 +132,7 @@ bool cli_file_write(const char *path, const void *bytes, size_t size)
     if (file < 0) {
         return errno != ENOSPC && errno != EDQUOT && write_directly(path, bytes, size);
     }
-    const bool replaceable = dgraft_draft_set_access(file, found.st_uid, found.st_gid, found.st_mode & 07777);
+    const bool replaceable = dgraft_draft_set_access(file, target, found.st_uid, found.st_gid, found.st_mode & 07777);
     const bool written = replaceable && dgraft_write_all(file, bytes, size);
     const enum draft_end end = written ? dgraft_draft_publish(file, part, target) : DRAFT_NOT_SYNCED;
     const int error = errno;

@@ -10,16 +10,12 @@
  * can be one such file at a time. Returns its descriptor, which the caller closes; -1 and errno on failure. */
 int cli_part_open(const char *target);
 
-/* Returns the name of the temporary file. */
+/* Returns the name of the temporary file, for dgraft_draft_publish. */
 const char *cli_part_name(void);
 
 /* Gives the temporary file the mode, group and owner of the target, if there is one. If the owner cannot be kept, that
  * is no failure: who could read the old file can read the new one. Returns false and errno on failure. */
 bool cli_part_match(int file, const char *target);
-
-/* Puts the temporary file in the target's place, and makes that durable. Returns false and errno on failure; the target
- * may be the new file then. */
-bool cli_part_keep(int file, const char *target);
 
 /* Copies a file from its beginning to standard output, and syncs that if it is a file. Returns false and errno on
  * failure. */

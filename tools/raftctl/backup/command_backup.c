@@ -11,6 +11,7 @@
 #include <cli_escape.h>
 #include <cli_file.h>
 #include <cli_parse.h>
+#include <draft_file.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <file_names.h>
@@ -71,26 +72,6 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     }
 }
 
-/* Returns whether the path is, or would be, a file of a node's directory. Any other file there may be a backup. */
-static bool is_nodes_file(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    const int parent = slash != NULL ? (int)(slash - path) + 1 : 0;
-    char state[PATH_MAX];
-    char magic[4] = "";
-    if (!dgraft_name_is_reserved(path + parent) ||
-        snprintf(state, sizeof state, "%.*s" DGRAFT_STATE_FILE, parent, path) >= (int)sizeof state) {
-        return false;
-    }
-    const int file = open(state, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    const bool found = file >= 0 && pread(file, magic, sizeof magic, 0) == (ssize_t)sizeof magic &&
-                       memcmp(magic, "dgst", sizeof magic) == 0;
-    if (file >= 0) {
-        (void)close(file);
-    }
-    return found;
-}
-
 static const char *temporary_directory(void)
 {
     const char *directory = getenv("TMPDIR");
@@ -105,7 +86,7 @@ static bool find_target(struct backup *backup, const char *file)
     if (realpath(file, backup->target) == NULL) {
         (void)snprintf(backup->target, sizeof backup->target, "%s", file);
     }
-    if (is_nodes_file(backup->target)) {
+    if (dgraft_path_is_reserved(backup->target)) {
         (void)fprintf(stderr, "%s: %s is for a node's own file; give the name of a file outside of its directory\n",
                       backup->program, cli_escape_text(file, escaped, sizeof escaped));
         return false;
@@ -210,7 +191,10 @@ static bool store_backup(struct backup *backup)
         (void)fprintf(stderr, "%s: note: only you can read %s now, because its group cannot be kept: %s\n",
                       backup->program, cli_escape_text(backup->target, escaped, sizeof escaped), strerror(errno));
     }
-    return cli_part_keep(backup->file, backup->target) || backup_file_error(backup, "make", backup->target);
+    const enum draft_end end = dgraft_draft_publish(backup->file, cli_part_name(), backup->target);
+    return end == DRAFT_PUBLISHED ||
+           backup_file_error(backup, end == DRAFT_NOT_DURABLE ? "sync the directory after replacing" : "make",
+                             backup->target);
 }
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};

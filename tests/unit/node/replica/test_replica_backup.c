@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 #include <dgraft/replica.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -78,6 +79,20 @@ Test(replica_backup, keeps_the_owner_group_and_mode_of_an_older_file)
     cr_assert_eq(made.st_mode, old.st_mode);
     cr_assert_eq(made.st_gid, old.st_gid);
     cr_assert_eq(made.st_uid, old.st_uid);
+}
+
+Test(replica_backup, does_not_replace_a_file_of_another_member)
+{
+    const struct dgraft_replica_options options = {
+        .directory = "other", .apply = apply_nothing, .save = save_nothing, .load = load_nothing};
+    struct dgraft_replica_result result;
+    (void)back_up_to("backup");
+    struct dgraft_replica *other = dgraft_replica_open(&options, result.why, sizeof result.why);
+    cr_assert_not_null(other, "%s", result.why);
+    cr_assert_eq(dgraft_replica_backup(other, "member/state", &result, HANG_MS), DGRAFT_REPLICA_NOT_DONE);
+    cr_assert_not_null(strstr(result.why, "a node's own file"), "%s", result.why);
+    dgraft_replica_close(other);
+    (void)back_up_to("backup");
 }
 
 Test(replica_backup, is_durable_in_a_directory_that_cannot_be_read)
