@@ -324,6 +324,23 @@ Test(stored_room, a_log_is_dropped_while_a_snapshot_still_fits)
     cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);
 }
 
+/* The first snapshot lies in the segment that is being written, so it frees none. The next one has no other room. */
+Test(stored_room, a_snapshot_takes_the_room_of_the_prepared_segment)
+{
+    members[1].padding = 8000;
+    stored_open(1);
+    cluster.nodes[1].options.storage.segment_bytes = 32768;
+    cluster.nodes[1].options.snapshot_log_bytes = 1 << 30;
+    stored_start(1);
+    stored_add(1, 10);
+    stored_save(1);
+    leave_room(0);
+    stored_save(1);
+    stored_add(1, 1);
+    stored_save(1);
+    cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);
+}
+
 Test(stored_room, a_snapshot_that_is_to_free_space_keeps_no_log_before_it)
 {
     stored_open(1);
