@@ -225,6 +225,14 @@ bool dgraft_driver_found_new(const struct dgraft_driver *driver)
     return found.last.index <= 1 && found.snapshot.position.index == 0;
 }
 
+dgraft_index dgraft_driver_state_index(const struct dgraft_driver *driver)
+{
+    const struct applier *applier = &driver->applier;
+    const dgraft_index index =
+        dgraft_applier_machine_ahead(applier) ? applier->bookmark.position.index : applier->applied;
+    return index == 0 && driver->base.has_unlogged_data ? 1 : index;
+}
+
 bool dgraft_driver_compacts(const struct dgraft_driver *driver)
 {
     return !driver->base.health.poisoned && (driver->log.forget != 0 || driver->compactor.drop_due);

@@ -11,7 +11,7 @@
 static bool step_save(struct call *call, struct dgraft_driver *driver, const struct dgraft_driver_status *status)
 {
     struct operation *save = dgraft_calls_operation(call);
-    save->save_index = save->save_index != 0 ? save->save_index : status->core.applied;
+    save->save_index = save->save_index != 0 ? save->save_index : dgraft_driver_state_index(driver);
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_calls_release(call, 1);
     } else if (status->core.snapshot.position.index >= save->save_index && !status->files_lost) {

@@ -394,6 +394,18 @@ static void a_sole_member_rebuilds_its_state(void)
     stop(program);
 }
 
+/* The node has not applied its log again yet, so the state is ahead of it. */
+static void a_save_right_after_a_start_has_the_whole_state(void)
+{
+    struct program *program = make(1, "early", NULL);
+    program->options.is_empty = is_empty;
+    submit_many(restart(program), 3);
+    program->saved_version = 0;
+    MUST(save, restart(program)->replica);
+    CHECK(program->saved_version == 1, "nothing was saved");
+    stop(program);
+}
+
 static void data_from_before_the_first_start_is_kept(void)
 {
     char addresses[2][OWN_ADDRESS_BYTES];
@@ -569,6 +581,7 @@ int main(void)
     a_restored_state_is_committed();
     a_retry_gets_its_reply_or_is_told();
     a_sole_member_rebuilds_its_state();
+    a_save_right_after_a_start_has_the_whole_state();
     data_from_before_the_first_start_is_kept();
     data_that_the_first_start_could_not_save_is_kept();
     data_that_is_saved_late_reaches_new_members();
