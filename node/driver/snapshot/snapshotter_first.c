@@ -25,6 +25,12 @@ void dgraft_first_mark(struct snapshotter *snapshotter)
     }
 }
 
+bool dgraft_first_is_missing(const struct snapshotter *snapshotter)
+{
+    return snapshotter->base->has_unlogged_data &&
+           dgraft_storage_snapshot(snapshotter->log->storage).position.index == 0;
+}
+
 /* After one attempt, snapshotter_retry.c decides. */
 bool dgraft_first_is_due(const struct snapshotter *snapshotter)
 {

@@ -79,6 +79,9 @@ void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_statu
     retry->pause_ns = retry->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * retry->pause_ns;
     retry->pause_ns = retry->pause_ns < PAUSE_MAX_NS ? retry->pause_ns : PAUSE_MAX_NS;
     retry->at_ns = snapshotter->base->now_ns + retry->pause_ns;
+    if (status == DGRAFT_STATUS_FULL && dgraft_first_is_missing(snapshotter)) {
+        retry->at_ns = UINT64_MAX; /* a state that fails on the full disk could not be rebuilt */
+    }
     retry->look_at_ns = snapshotter->base->now_ns + LOOK_EVERY_NS;
     retry->put_off_since_ns = 0;
     const uint64_t free_bytes = dgraft_storage_free_bytes(snapshotter->log->storage); /* the draft is removed */

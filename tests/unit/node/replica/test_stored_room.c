@@ -246,6 +246,21 @@ Test(stored_room, a_save_without_room_is_made_soon_after_there_is_some)
     cr_assert_eq(rig_status(&cluster, 1).snapshots.made, 1);
 }
 
+/* Each attempt fills the disk, and a state that fails on that could not be rebuilt. */
+Test(stored_room, a_first_save_of_earlier_data_is_repeated_only_with_more_room)
+{
+    stored_open(1);
+    members[1].may_predate_log = true;
+    members[1].padding = 1000000;
+    leave_room(500000);
+    stored_start(1);
+    rig_run(&cluster, 30000);
+    cr_assert_eq(members[1].saves, 1);
+    leave_room(2000000);
+    rig_run(&cluster, 2000);
+    cr_assert_eq(rig_status(&cluster, 1).snapshots.made, 1);
+}
+
 Test(stored_room, a_save_that_cannot_fit_is_not_begun)
 {
     stored_begin(1);
