@@ -182,8 +182,8 @@ bool dgraft_driver_misses_leader(const struct dgraft_driver *driver);
 /* Returns whether the program has reported its state as lost, and that is not rebuilt yet. */
 bool dgraft_driver_rebuilds(const struct dgraft_driver *driver);
 
-/* Returns the index that a snapshot must reach to have all that the state has now. After a start, a stored state is ahead
- * of the entries that the node has applied. */
+/* After a start, a stored state is ahead of the entries that the node has applied. Returns the index that a snapshot
+ * must reach to have all of it; 0: the state is not ahead. */
 dgraft_index dgraft_driver_state_index(const struct dgraft_driver *driver);
 
 /* Returns whether files that a snapshot has made unnecessary are still to be removed. */

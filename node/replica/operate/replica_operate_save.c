@@ -11,7 +11,10 @@
 static bool step_save(struct call *call, struct dgraft_driver *driver, const struct dgraft_driver_status *status)
 {
     struct operation *save = dgraft_calls_operation(call);
-    save->save_index = save->save_index != 0 ? save->save_index : dgraft_driver_state_index(driver);
+    if (save->save_index == 0) {
+        const dgraft_index ahead = dgraft_driver_state_index(driver);
+        save->save_index = ahead > status->core.applied ? ahead : status->core.applied;
+    }
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_calls_release(call, 1);
     } else if (status->core.snapshot.position.index >= save->save_index && !status->files_lost) {

@@ -339,7 +339,7 @@ Test(stored_room, a_log_is_dropped_while_a_snapshot_still_fits)
     cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);
 }
 
-/* The first snapshot lies in the segment that is being written, so it frees none. The next one has no other room. */
+/* Otherwise the log would fill that segment, and nothing could ever free it. */
 Test(stored_room, a_snapshot_takes_the_room_of_the_prepared_segment)
 {
     members[1].padding = 8000;
@@ -350,7 +350,6 @@ Test(stored_room, a_snapshot_takes_the_room_of_the_prepared_segment)
     stored_add(1, 10);
     stored_save(1);
     leave_room(0);
-    stored_save(1);
     stored_add(1, 1);
     stored_save(1);
     cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);

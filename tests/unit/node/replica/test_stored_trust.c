@@ -87,7 +87,7 @@ Test(stored_trust, an_only_member_that_may_have_earlier_data_saves_it_before_it_
 Test(stored_trust, a_log_that_may_lack_earlier_data_is_not_replicated_from_its_first_entry)
 {
     stored_open(1);
-    cluster.nodes[1].options.core.compact_tail = 1000;
+    cluster.nodes[1].options.core.compact_tail = cluster.nodes[1].options.core.compact_slow_max = 1000;
     members[1].program.is_empty = NULL;
     members[1].may_predate_log = true;
     for (int starts = 0; starts < 2; starts++) {
