@@ -349,6 +349,7 @@ Test(stored_room, a_snapshot_takes_the_room_of_the_prepared_segment)
     stored_start(1);
     stored_add(1, 10);
     stored_save(1);
+    dgraft_driver_spare(cluster.nodes[1].driver);
     leave_room(0);
     stored_add(1, 1);
     stored_save(1);

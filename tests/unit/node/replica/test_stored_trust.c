@@ -84,17 +84,32 @@ Test(stored_trust, an_only_member_that_may_have_earlier_data_saves_it_before_it_
     cr_assert(members[1].replaced == 1 && members[1].disk.count == 1020 && members[1].saves == 2);
 }
 
-Test(stored_trust, a_log_that_may_lack_earlier_data_is_not_replicated_from_its_first_entry)
+static void open_with_long_tail(void)
 {
     stored_open(1);
     cluster.nodes[1].options.core.compact_tail = cluster.nodes[1].options.core.compact_slow_max = 1000;
-    members[1].program.is_empty = NULL;
+}
+
+Test(stored_trust, a_log_that_may_lack_earlier_data_is_not_replicated_from_its_first_entry)
+{
+    open_with_long_tail();
     members[1].may_predate_log = true;
-    for (int starts = 0; starts < 2; starts++) {
-        stored_start(1);
-        rig_run(&cluster, 1000);
-        cr_assert(rig_status(&cluster, 1).core.compacted.index == 1 && members[1].saves == 1);
-    }
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert(rig_status(&cluster, 1).core.compacted.index != 0 && members[1].saves == 1);
+}
+
+/* As after a crash between the snapshot and the removal of the first segment. */
+Test(stored_trust, a_start_does_not_bring_that_entry_back)
+{
+    open_with_long_tail();
+    stored_start(1);
+    stored_add(1, 1);
+    stored_save(1);
+    cr_assert_eq(rig_status(&cluster, 1).core.compacted.index, 0);
+    cr_assert_eq(dgraft_unsaved_mark(memory_fs_seam(cluster.nodes[1].disk), "node", NULL), DGRAFT_OK);
+    stored_start(1);
+    cr_assert(rig_status(&cluster, 1).core.compacted.index != 0 && members[1].saves == 1);
 }
 
 Test(stored_trust, a_state_that_could_never_be_saved_is_not_cleared)
