@@ -213,6 +213,17 @@ static void use_snapshot(struct dgraft_inspect_pass *pass, const struct dgraft_s
     pass->summary->suspect = header->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
 }
 
+/* As dgraft_recover_snapshot. A running node may replace the snapshot after it was listed. */
+static enum dgraft_status find_snapshot(struct dgraft_inspect_pass *pass, const struct dgraft_identity *identity,
+                                        struct dgraft_snapshot_header *header, struct dgraft_why *why)
+{
+    enum dgraft_status status = dgraft_recover_snapshot(&pass->disk, identity, 0, header, NULL, why);
+    for (int again = 0; again < 8 && status == DGRAFT_STATUS_NOT_FOUND && pass->summary->running; again++) {
+        status = dgraft_recover_snapshot(&pass->disk, identity, 0, header, NULL, why);
+    }
+    return status;
+}
+
 /* Returns whether entries between the newest snapshot and the log's beginning are missing. A running node may have made
  * a new snapshot, and removed earlier segments, since the inspection read the snapshot. */
 static bool has_hole(struct dgraft_inspect_pass *pass)
@@ -220,8 +231,7 @@ static bool has_hole(struct dgraft_inspect_pass *pass)
     struct dgraft_snapshot_header header;
     struct dgraft_inspect_summary *summary = pass->summary;
     const bool hole = !pass->broken && !pass->newer && pass->log.base.index > summary->snapshot.index;
-    if (hole && summary->running &&
-        dgraft_recover_snapshot(&pass->disk, &summary->identity, 0, &header, NULL, NULL) == DGRAFT_OK &&
+    if (hole && summary->running && find_snapshot(pass, &summary->identity, &header, NULL) == DGRAFT_OK &&
         header.refusal == DGRAFT_ACCEPT) {
         use_snapshot(pass, &header);
     }
@@ -304,11 +314,7 @@ static enum dgraft_status inspect_snapshot(struct dgraft_inspect_pass *pass, con
     char name[DGRAFT_SNAPSHOT_NAME_BYTES] = "";
     char path[DGRAFT_DISK_PATH_BYTES];
     struct dgraft_why why = {.text = ""};
-    enum dgraft_status status = dgraft_recover_snapshot(&pass->disk, identity, 0, &header, NULL, &why);
-    for (int again = 0; again < 8 && status == DGRAFT_STATUS_NOT_FOUND && pass->summary->running; again++) {
-        status =
-            dgraft_recover_snapshot(&pass->disk, identity, 0, &header, NULL, &why); /* a newer one has replaced it */
-    }
+    const enum dgraft_status status = find_snapshot(pass, identity, &header, &why);
     if (header.refusal == DGRAFT_ACCEPT) {
         dgraft_snapshot_name(header.snapshot.position, name);
     }

@@ -7,6 +7,7 @@
 #include <dgraft/log_walk.h>
 #include <dgraft/node.h>
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -20,7 +21,25 @@ static atomic_bool stopping;
 static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
 static atomic_bool doubts; /* the writer lets the other thread have that lock */
 static atomic_uint looks;
+static atomic_uint snapshots;
 static atomic_uint dropped_while_looking;
+
+/* Every other snapshot is gone when it is opened, as if a newer one had just replaced it. Now and then the log also moves
+ * on by a whole snapshot after one was opened. */
+static int open_late(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
+{
+    static unsigned opens;
+    const bool is_snapshot = strstr(path, "snapshot-") != NULL;
+    if (is_snapshot && opens++ % 2 == 0) {
+        return -ENOENT;
+    }
+    const int file = dgraft_fs_posix()->ops->open(fs, path, mode);
+    const unsigned before = atomic_load(&snapshots);
+    if (is_snapshot && opens % 128 == 2 && !atomic_load(&doubts)) {
+        AWAIT(atomic_load(&snapshots) > before + 1 || atomic_load(&stopping));
+    }
+    return file;
+}
 
 /* A file system without a way to change anything: a call of what is missing ends the process. */
 static struct dgraft_fs *readers_fs(void)
@@ -28,7 +47,7 @@ static struct dgraft_fs *readers_fs(void)
     static struct dgraft_fs_ops ops;
     static struct dgraft_fs fs = {&ops};
     const struct dgraft_fs_ops *posix = dgraft_fs_posix()->ops;
-    ops = (struct dgraft_fs_ops){.open = posix->open,
+    ops = (struct dgraft_fs_ops){.open = open_late,
                                  .close = posix->close,
                                  .pread = posix->pread,
                                  .size = posix->size,
@@ -162,6 +181,7 @@ int main(void)
         last += BATCH;
         if (batches % SNAPSHOT_EVERY == 0) {
             make_snapshot(storage, last - BATCH / 2);
+            atomic_fetch_add(&snapshots, 1);
         }
         (void)pthread_mutex_unlock(&writing);
     }
