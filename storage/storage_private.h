@@ -137,6 +137,7 @@ struct dgraft_storage {
 
     struct dgraft_snapshot snapshot; /* the newest one */
     _Atomic uint64_t snapshot_bytes; /* its size, for other threads */
+    atomic_bool offers_spare;        /* see dgraft_storage_offer_spare */
     int snapshot_file;
     struct dgraft_draft drafts[2];
     struct dgraft_dropping dropping;

@@ -44,13 +44,16 @@ void dgraft_draft_end(struct dgraft_storage *storage, enum dgraft_snapshot_draft
     *draft = (struct dgraft_draft){.name = draft->name, .file = -1};
 }
 
-/* Only this node's next snapshot can free its log. So the log gives up the segment that it does not use yet, if that
- * is enough for a snapshot as large as the last one. Returns whether there is more room now. */
+void dgraft_storage_offer_spare(struct dgraft_storage *storage, bool offers)
+{
+    atomic_store(&storage->offers_spare, offers);
+}
+
+/* Returns whether a write that has failed has more room now. */
 static bool takes_spare(struct dgraft_storage *storage, const struct dgraft_draft *draft, int result)
 {
     return (result == -ENOSPC || result == -EDQUOT) && draft == &storage->drafts[DGRAFT_SNAPSHOT_OWN] &&
-           draft->offset + storage->writer.segment_bytes >= atomic_load(&storage->snapshot_bytes) &&
-           dgraft_writer_drop_spare(&storage->writer);
+           atomic_load(&storage->offers_spare) && dgraft_writer_drop_spare(&storage->writer);
 }
 
 /* Writes the header block: zeros as long as its contents are unknown. */

@@ -272,6 +272,7 @@ static void make(struct snapshotter *snapshotter)
         not_stored(snapshotter, DGRAFT_STATUS_FULL, &why);
         return;
     }
+    dgraft_retry_offer_spare(snapshotter);
     const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
     dgraft_quarantine_begin_save(snapshotter->quarantine, position.index);

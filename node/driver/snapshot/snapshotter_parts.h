@@ -138,6 +138,8 @@ bool dgraft_retry_waits(const struct snapshotter *snapshotter);
 /* Returns whether a snapshot is due because the last one was not made, or because it would free needed space. */
 bool dgraft_retry_is_due(struct snapshotter *snapshotter);
 bool dgraft_retry_frees_space(struct snapshotter *snapshotter);
+/* Before a snapshot is begun: tells the storage whether it may take the space of the log's prepared segment. */
+void dgraft_retry_offer_spare(struct snapshotter *snapshotter);
 dgraft_time_ns dgraft_retry_wake_at(const struct snapshotter *snapshotter);
 
 /* snapshotter_verify.c */

@@ -26,14 +26,31 @@ static uint64_t state_bytes(const struct snapshotter *snapshotter)
     return machine->state_bytes != NULL ? machine->state_bytes(machine->context) : 0;
 }
 
-/* Returns the size of the log's prepared segment, which a snapshot may take, if it then frees an older segment. */
+static uint64_t expected_bytes(const struct snapshotter *snapshotter)
+{
+    const uint64_t saved = dgraft_storage_snapshot(snapshotter->log->storage).size;
+    const uint64_t now = state_bytes(snapshotter);
+    return now > saved ? now : saved;
+}
+
+/* Returns the size of the log's prepared segment if a snapshot may take its space, because it will free an older segment.
+ * With a state on a disk, the log needs that segment to go on while the state has no room. */
 static uint64_t spare_bytes(const struct snapshotter *snapshotter)
 {
-    const uint64_t segment = dgraft_base_segment_bytes(snapshotter->base);
-    return !snapshotter->base->health.reported_full &&
+    const struct base *base = snapshotter->base;
+    const uint64_t segment = dgraft_base_segment_bytes(base);
+    return base->options.machine.apply_durably == NULL && base->options.fs->ops->free_bytes != NULL &&
                    dgraft_storage_bytes_after(snapshotter->log->storage, 0) > segment
                ? segment
                : 0;
+}
+
+void dgraft_retry_offer_spare(struct snapshotter *snapshotter)
+{
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    const uint64_t spare = snapshotter->making.for_backup ? 0 : spare_bytes(snapshotter);
+    dgraft_storage_offer_spare(storage,
+                               spare != 0 && dgraft_storage_free_bytes(storage) + spare > expected_bytes(snapshotter));
 }
 
 enum dgraft_status dgraft_snapshotter_check_room(const struct snapshotter *snapshotter, uint64_t bytes,
@@ -56,9 +73,7 @@ enum dgraft_status dgraft_retry_check_room(const struct snapshotter *snapshotter
 {
     const bool asks = snapshotter->base->options.machine.apply_durably != NULL &&
                       snapshotter->retry.pause_ns < PAUSE_MAX_NS && !snapshotter->base->health.reported_full;
-    const uint64_t bytes = state_bytes(snapshotter);
-    const uint64_t spare = spare_bytes(snapshotter);
-    return asks && bytes > spare ? dgraft_snapshotter_check_room(snapshotter, bytes - spare, why) : DGRAFT_OK;
+    return asks ? dgraft_snapshotter_check_room(snapshotter, state_bytes(snapshotter), why) : DGRAFT_OK;
 }
 
 void dgraft_retry_note_begun(struct snapshotter *snapshotter)
@@ -148,9 +163,8 @@ static bool log_nears_disk_end(struct snapshotter *snapshotter, uint64_t expecte
     if (bytes / (segment / 2) != snapshotter->retry.looked_at_log) {
         const uint64_t free_bytes = dgraft_storage_free_bytes(storage);
         snapshotter->retry.looked_at_log = bytes / (segment / 2);
-        snapshotter->retry.is_short = snapshotter->base->options.fs->ops->free_bytes != NULL &&
-                                      free_bytes + spare_bytes(snapshotter) > expected &&
-                                      free_bytes < expected + bytes / 2 + segment;
+        snapshotter->retry.is_short =
+            free_bytes + spare_bytes(snapshotter) > expected && free_bytes < expected + bytes / 2 + segment;
     }
     return snapshotter->retry.is_short;
 }
@@ -169,7 +183,7 @@ bool dgraft_retry_frees_space(struct snapshotter *snapshotter)
         (before == 0 || now <= before / SHRUNK_TIMES)) {
         return true;
     }
-    return !snapshotter->retry.owed && log_nears_disk_end(snapshotter, now > saved ? now : saved);
+    return !snapshotter->retry.owed && log_nears_disk_end(snapshotter, expected_bytes(snapshotter));
 }
 
 dgraft_time_ns dgraft_retry_wake_at(const struct snapshotter *snapshotter)

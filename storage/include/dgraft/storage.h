@@ -205,6 +205,10 @@ void dgraft_storage_spare(struct dgraft_storage *storage);
 /* Returns whether dgraft_storage_spare should be called, because the log has begun a new segment. Any thread. */
 bool dgraft_storage_wants_spare(const struct dgraft_storage *storage);
 
+/* Sets whether the node's own snapshot may take the space of the prepared segment when the disk is full. At first it may
+ * not. The log then lacks room until it has prepared another, so offer it only to a snapshot that frees a segment. */
+void dgraft_storage_offer_spare(struct dgraft_storage *storage, bool offers);
+
 /* Returns true, with a sentence in `why`, if somebody deleted the directory's files. Writes to them still succeed, but
  * the data disappears when the files are closed. */
 bool dgraft_storage_deleted(struct dgraft_storage *storage, struct dgraft_why *why);

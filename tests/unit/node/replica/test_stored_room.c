@@ -339,21 +339,33 @@ Test(stored_room, a_log_is_dropped_while_a_snapshot_still_fits)
     cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);
 }
 
-/* Otherwise the log would fill that segment, and nothing could ever free it. */
-Test(stored_room, a_snapshot_takes_the_room_of_the_prepared_segment)
+/* Returns how many snapshots have failed after one was asked for on a full disk, with more than a segment of log. */
+static uint64_t save_on_full_disk(void)
 {
     members[1].padding = 8000;
-    stored_open(1);
     cluster.nodes[1].options.storage.segment_bytes = 32768;
-    cluster.nodes[1].options.snapshot_log_bytes = 1 << 30;
     stored_start(1);
-    stored_add(1, 10);
-    stored_save(1);
+    stored_add(1, 700);
     dgraft_driver_spare(cluster.nodes[1].driver);
     leave_room(0);
-    stored_add(1, 1);
-    stored_save(1);
-    cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 0);
+    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[1].driver), DGRAFT_OK);
+    rig_run(&cluster, 100);
+    return rig_status(&cluster, 1).snapshots.failed;
+}
+
+/* Otherwise the log would fill that segment, and nothing could ever free it. */
+Test(stored_room, a_state_in_memory_is_saved_in_the_room_of_the_prepared_segment)
+{
+    stored_open(1);
+    members[1].program.commit = NULL;
+    members[1].program.roll_back = NULL;
+    cr_assert(save_on_full_disk() == 0 && rig_status(&cluster, 1).snapshots.made == 1, "%s", members[1].log);
+}
+
+Test(stored_room, a_state_on_a_disk_leaves_the_prepared_segment_to_the_log)
+{
+    stored_open(1);
+    cr_assert(save_on_full_disk() == 1 && !rig_status(&cluster, 1).lacks_room, "%s", members[1].log);
 }
 
 Test(stored_room, a_snapshot_that_is_to_free_space_keeps_no_log_before_it)
