@@ -7,18 +7,19 @@
  *   - a restore needs a snapshot to begin with */
 #include "snapshotter_parts.h"
 
-bool dgraft_first_is_in_doubt(const struct snapshotter *snapshotter, const struct dgraft_found *found)
-{
-    const struct dgraft_machine_extension *extension = snapshotter->base->options.machine.extension;
-    return extension != NULL && extension->may_predate_log && found->snapshot.position.index == 0 &&
-           !snapshotter->applier->state_lost && !snapshotter->applier->stored.unconfirmed;
-}
-
-/* If the mark cannot be written, the next start comes to the same conclusion, unless the state is lost by then. */
-void dgraft_first_mark(struct snapshotter *snapshotter)
+/* Other members were filled from the log, so it is too late for them. If the mark cannot be written, the next start comes
+ * to the same conclusion, unless the state is lost by then. */
+void dgraft_snapshotter_mark_unsaved(struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     struct base *base = snapshotter->base;
+    const struct applier *applier = snapshotter->applier;
+    const struct dgraft_machine_extension *extension = base->options.machine.extension;
     struct dgraft_why why;
+    if (base->turns != 0 || extension == NULL || !extension->may_predate_log || found->snapshot.position.index != 0 ||
+        snapshotter->peers->members.now.count != 1 || applier->state_lost || applier->stored.unconfirmed ||
+        (applier->bookmark.position.index == 0 && dgraft_snapshotter_has_command(snapshotter, found))) {
+        return;
+    }
     base->has_unlogged_data = true;
     if (dgraft_unsaved_mark(base->options.fs, base->place, &why) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", why.text);
@@ -38,9 +39,13 @@ bool dgraft_first_is_due(const struct snapshotter *snapshotter)
            dgraft_machine_saves(&snapshotter->base->options.machine);
 }
 
+/* This costs only a snapshot's transfer, so it needs no mark: it also helps a cluster of 0.3.0 that began with data, once
+ * its members have saved. */
 dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter)
 {
-    return snapshotter->base->has_unlogged_data ? 1 : 0;
+    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
+    const bool cannot_tell = dgraft_machine_starts_quickly(machine) && machine->extension->is_empty == NULL;
+    return snapshotter->base->has_unlogged_data || cannot_tell ? 1 : 0;
 }
 
 /* The storage drops only whole segments, so a start finds entry 1 again. */

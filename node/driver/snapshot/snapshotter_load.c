@@ -128,7 +128,7 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
 }
 
 /* An entry that cannot be read may be a command. */
-static bool has_command(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+bool dgraft_snapshotter_has_command(const struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     struct dgraft_record record = {.entry.kind = DGRAFT_ENTRY_NOOP};
     struct dgraft_why why;
@@ -155,7 +155,7 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
     }
     const bool is_partial = machine->bookmark.position.index == 0 && machine->bookmark.position.term != 0; /* restore */
     if (machine->extension->clear == NULL ||
-        !(is_partial || applier->stored.unconfirmed || has_command(snapshotter, found))) {
+        !(is_partial || applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found))) {
         const bool is_empty =
             !is_partial && (machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context));
         return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
@@ -193,10 +193,6 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     status = is_newer ? load_snapshot(snapshotter, found, why) : clear_if_unmarked(snapshotter, found, why);
     if (status != DGRAFT_OK || !begins) {
         return status;
-    }
-    if (snapshotter->base->turns == 0 && dgraft_first_is_in_doubt(snapshotter, found) &&
-        (snapshotter->applier->bookmark.position.index != 0 || !has_command(snapshotter, found))) {
-        dgraft_first_mark(snapshotter);
     }
     if (found->damage_count == 0) {
         dgraft_applier_load_cache(snapshotter->applier);

@@ -153,9 +153,6 @@ void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter);
 
 /* snapshotter_first.c */
 
-/* Returns whether a start must assume data from before the log, if the state is one that it keeps. */
-bool dgraft_first_is_in_doubt(const struct snapshotter *snapshotter, const struct dgraft_found *found);
-void dgraft_first_mark(struct snapshotter *snapshotter);
 bool dgraft_first_is_missing(const struct snapshotter *snapshotter);
 bool dgraft_first_is_due(const struct snapshotter *snapshotter);
 /* Returns the index up to which no follower may be sent the log once there is a snapshot. */
@@ -163,6 +160,7 @@ dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter);
 
 /* snapshotter_load.c */
 
+bool dgraft_snapshotter_has_command(const struct snapshotter *snapshotter, const struct dgraft_found *found);
 /* Gives up what the state machine is still saving, because its state is about to be replaced. */
 void dgraft_snapshotter_end_saves(struct snapshotter *snapshotter);
 /* Returns the source that reads the newest snapshot. */

@@ -444,6 +444,7 @@ static void data_that_the_first_start_could_not_save_is_kept(void)
     CHECK(!try_restart(program) && strstr(why, "from_state") != NULL && program->stored == 1001, "%s", why);
 
     struct program *other = make(2, "unsaved", NULL);
+    other->options.id = 0;
     const struct dgraft_replica_source source = {.path = program->directory, .state_only = true};
     CHECK(!dgraft_replica_restore(&other->options, &source, why, sizeof why) && strstr(why, "unsaved.mark") != NULL,
           "%s", why);

@@ -99,7 +99,7 @@ Test(stored_trust, a_log_that_may_lack_earlier_data_is_not_replicated_from_its_f
     cr_assert(rig_status(&cluster, 1).core.compacted.index != 0 && members[1].saves == 1);
 }
 
-/* As after a crash between the snapshot and the removal of the first segment. */
+/* As if version 0.3.0 had made the snapshot, or a crash had come before the first segment was removed. */
 Test(stored_trust, a_start_does_not_bring_that_entry_back)
 {
     open_with_long_tail();
@@ -107,9 +107,21 @@ Test(stored_trust, a_start_does_not_bring_that_entry_back)
     stored_add(1, 1);
     stored_save(1);
     cr_assert_eq(rig_status(&cluster, 1).core.compacted.index, 0);
-    cr_assert_eq(dgraft_unsaved_mark(memory_fs_seam(cluster.nodes[1].disk), "node", NULL), DGRAFT_OK);
+    members[1].program.is_empty = NULL;
     stored_start(1);
     cr_assert(rig_status(&cluster, 1).core.compacted.index != 0 && members[1].saves == 1);
+}
+
+Test(stored_trust, one_of_several_members_is_rebuilt_from_the_log_alone)
+{
+    stored_begin(3);
+    members[1].may_predate_log = true; /* it has kept a list of one */
+    members[1].save = SAVE_FAILS;
+    stored_await_count(1, 1, 1000);
+    stored_start(1);
+    dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
+    rig_run(&cluster, 3000);
+    cr_assert(members[1].replaced == 1 && members[1].disk.count == 1);
 }
 
 Test(stored_trust, a_state_that_could_never_be_saved_is_not_cleared)
