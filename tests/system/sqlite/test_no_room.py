@@ -4,7 +4,7 @@ import unittest
 from pathlib import Path
 
 from harness import fill_disk, run, small_disk, until, use_own_mounts
-from sql_rig import MEMBERS, RAFTCTL, Case, data, rows, uri
+from sql_rig import MEMBERS, RAFTCTL, Case, Failure, data, rows, uri
 
 FULL = "SQLITE_FULL"
 COUNT = "SELECT count(*) FROM t"
@@ -68,6 +68,18 @@ class NoRoom(Case):
             self.fill(1)
             member = self.worker().open(name(1))
             self.assertEqual(member.sql(COUNT), [1])
+
+    def test_a_start_that_fails_for_another_cause_leaves_the_reserve_alone(self):
+        member, = self.start(1)
+        member.end()
+        folder = Path(f"{name(1)}.dgraft")
+        (folder / "raft/state").rename(folder / "state")
+        (folder / "raft/state").mkdir()
+        self.fill(1)
+        changed = (folder / "reserve").stat().st_mtime_ns
+        with self.assertRaises(Failure):
+            self.worker().open(name(1))
+        self.assertEqual((folder / "reserve").stat().st_mtime_ns, changed)
 
     def test_a_database_that_fills_all_disks_stays_readable(self):
         members = self.start(3, mib=64)

@@ -215,6 +215,12 @@ static struct sql_card correct_card(const struct sql_card *stored, const struct 
     return card;
 }
 
+/* A replica that does not open gives only a sentence. Space that is lent in vain may be taken by another program. */
+static bool names_full_disk(const struct sql_why *why)
+{
+    return strstr(why->text, strerror(ENOSPC)) != NULL || strstr(why->text, strerror(EDQUOT)) != NULL;
+}
+
 static bool open_cluster(struct sql_member *member, const struct sql_start *start, const struct sql_card *card,
                          struct sql_why *why)
 {
@@ -249,7 +255,8 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
             options.bookmark = memcpy(bookmark, cluster->machine.bookmark, sizeof bookmark);
             cluster->replica = is_new && has_run_before ? dgraft_rejoin_replica(&options, why->text, sizeof why->text)
                                                         : dgraft_replica_open(&options, why->text, sizeof why->text);
-        } while (cluster->replica == NULL && !is_new && sql_room_lend_to_start(&cluster->machine.room, attempt++));
+        } while (cluster->replica == NULL && !is_new && names_full_disk(why) &&
+                 sql_room_lend_to_start(&cluster->machine.room, attempt++));
     }
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {
