@@ -362,7 +362,7 @@ static void make_further(struct snapshotter *snapshotter)
  * was made to free space keeps none of it. */
 static dgraft_index tail_begins(const struct snapshotter *snapshotter, dgraft_index last)
 {
-    if (snapshotter->retry.is_short) {
+    if (dgraft_retry_keeps_no_tail(snapshotter)) {
         return last;
     }
     const uint64_t behind = dgraft_storage_bytes_after(snapshotter->log->storage, last);

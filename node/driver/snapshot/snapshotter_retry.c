@@ -186,6 +186,15 @@ bool dgraft_retry_frees_space(struct snapshotter *snapshotter)
     return !snapshotter->retry.owed && log_nears_disk_end(snapshotter, expected_bytes(snapshotter));
 }
 
+/* One that was due for another reason may itself have left the disk short. */
+bool dgraft_retry_keeps_no_tail(const struct snapshotter *snapshotter)
+{
+    const struct base *base = snapshotter->base;
+    return snapshotter->retry.is_short ||
+           (base->options.fs->ops->free_bytes != NULL &&
+            dgraft_storage_free_bytes(snapshotter->log->storage) < 2 * dgraft_base_segment_bytes(base));
+}
+
 dgraft_time_ns dgraft_retry_wake_at(const struct snapshotter *snapshotter)
 {
     const struct snapshot_retry *retry = &snapshotter->retry;

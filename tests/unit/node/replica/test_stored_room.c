@@ -381,6 +381,18 @@ Test(stored_room, a_snapshot_that_is_to_free_space_keeps_no_log_before_it)
     cr_assert_eq(status.core.compacted.index, status.core.snapshot.position.index);
 }
 
+Test(stored_room, a_snapshot_that_leaves_little_room_keeps_no_log_before_it)
+{
+    stored_open(1);
+    cluster.nodes[1].options.core.compact_tail = cluster.nodes[1].options.core.compact_slow_max = 100000;
+    stored_start(1);
+    stored_add(1, 10);
+    leave_room(16000);
+    stored_save(1);
+    const struct dgraft_driver_status status = rig_status(&cluster, 1);
+    cr_assert(!status.lacks_room && status.core.compacted.index == status.core.snapshot.position.index);
+}
+
 Test(stored_room, a_member_that_is_killed_with_a_full_log_starts_and_saves)
 {
     stored_open(1);
