@@ -56,4 +56,5 @@ target_link_options(dgraft-sqlite PRIVATE LINKER:--as-needed)
 foreach(target sql_state sql_member dgraft_sqlite dgraft_sqlite_preload dgraft-sqlite)
     dgraft_compile_options(${target})
     target_compile_definitions(${target} PRIVATE _GNU_SOURCE)
+    target_compile_options(${target} PRIVATE $<$<C_COMPILER_ID:GNU>:-fno-semantic-interposition>) # as -Bsymbolic
 endforeach()
