@@ -75,6 +75,7 @@ class NoRoom(Case):
         folder = Path(f"{name(1)}.dgraft")
         (folder / "raft/state").rename(folder / "state")
         (folder / "raft/state").mkdir()
+        (folder / "checkpoint").unlink()  # otherwise the failed start writes it again
         self.fill(1)
         changed = (folder / "reserve").stat().st_mtime_ns
         with self.assertRaises(Failure):

@@ -13,7 +13,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
 {
     struct stored_member *member = state;
     (void)command, (void)size;
-    member->in_batch = true;
+    member->in_batch = member->replica.program.commit != NULL;
     member->now.count++;
     memcpy(result, &member->now.count, sizeof member->now.count);
     return sizeof member->now.count;
