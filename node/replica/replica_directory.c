@@ -103,7 +103,7 @@ void dgraft_replica_await_first_save(struct dgraft_replica *replica)
     }
     dgraft_node_status(replica->node, &status);
     if (status.core.snapshot.position.index == 0 && status.members.count == 1) {
-        (void)dgraft_replica_save(replica, NULL, 0); /* `log` gets the cause, and the driver tries again */
+        (void)dgraft_replica_save_own(replica, NULL, 0); /* `log` gets the cause, and the driver tries again */
     }
 }
 
