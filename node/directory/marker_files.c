@@ -325,6 +325,7 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
 {
     struct marker_bytes lost;
     struct marker_bytes unsaved = {.exists = false};
+    struct marker_bytes empty = {.exists = false};
     struct marker rebuilt = {.kind = MARKER_REBUILT, .disk_id = disk_id};
     enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_LOST_FILE, &lost, why);
     if (status == DGRAFT_OK) {
@@ -333,10 +334,14 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     if (status == DGRAFT_OK) {
         status = read_marker_file(fs, directory, DGRAFT_UNSAVED_FILE, &unsaved, why);
     }
+    if (status == DGRAFT_OK) {
+        status = read_marker_file(fs, directory, DGRAFT_EMPTY_FILE, &empty, why);
+    }
     *marks = (struct loss_marks){.lost = lost.exists,
                                  .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
                                  .damaged = rebuilt.damaged,
-                                 .unsaved = unsaved.exists};
+                                 .unsaved = unsaved.exists,
+                                 .began_empty = empty.exists};
     return status;
 }
 
@@ -365,9 +370,10 @@ enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
     return write_empty(fs, directory, DGRAFT_LOST_FILE, why);
 }
 
-enum dgraft_status dgraft_unsaved_mark(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory, bool began_empty,
+                                         struct dgraft_why *why)
 {
-    return write_empty(fs, directory, DGRAFT_UNSAVED_FILE, why);
+    return write_empty(fs, directory, began_empty ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE, why);
 }
 
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)

@@ -145,7 +145,7 @@ static enum dgraft_status fail_no_memory(struct dgraft_why *why)
 static void step_start(struct dgraft_driver *driver, const struct dgraft_found *found, struct dgraft_event *event)
 {
     struct dgraft_event first;
-    dgraft_snapshotter_mark_unsaved(&driver->snapshotter, found);
+    dgraft_snapshotter_mark_beginning(&driver->snapshotter, found);
     dgraft_driver_step(driver, event);
     if (dgraft_snapshotter_first_event(&driver->snapshotter, found, &first)) {
         dgraft_driver_step(driver, &first);

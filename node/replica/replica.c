@@ -210,8 +210,8 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
                                           .keep_log_ns = NS_PER_S * replica->program.keep_log_seconds,
                                           .forward = true};
     struct dgraft_driver_status status;
-    replica->extension.may_predate_log = replica->program.commit != NULL && replica->program.save != NULL &&
-                                         replica->program.is_empty == NULL && replica->list->count <= 1;
+    replica->extension.may_predate_log =
+        replica->program.commit != NULL && replica->program.save != NULL && replica->past != REPLICA_PAST_BEGAN_EMPTY;
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }
@@ -343,6 +343,11 @@ struct dgraft_replica *dgraft_replica_open_own(const struct dgraft_replica_optio
 struct dgraft_replica *dgraft_rejoin_replica(const struct dgraft_replica_options *options, char *why, size_t why_bytes)
 {
     return open_uncancelled(options, REPLICA_PAST_HAS_RUN, why, why_bytes);
+}
+
+struct dgraft_replica *dgraft_resume_replica(const struct dgraft_replica_options *options, char *why, size_t why_bytes)
+{
+    return open_uncancelled(options, REPLICA_PAST_BEGAN_EMPTY, why, why_bytes);
 }
 
 void dgraft_replica_close(struct dgraft_replica *replica)

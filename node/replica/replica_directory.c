@@ -98,7 +98,9 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
 void dgraft_replica_await_first_save(struct dgraft_replica *replica)
 {
     struct dgraft_driver_status status;
-    if (!replica->extension.may_predate_log) {
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_UNSAVED_FILE, replica->program.directory);
+    if (!replica->extension.may_predate_log || access(path, F_OK) != 0) {
         return;
     }
     dgraft_node_status(replica->node, &status);

@@ -35,7 +35,7 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
-    /* Nothing tells whether the state was empty at the first start, and this member may have founded its cluster. */
+    /* The program has a stored state that it can save, and does not vouch that this began empty in every version. */
     bool may_predate_log;
 };
 

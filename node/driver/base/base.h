@@ -77,6 +77,7 @@ struct base {
     bool more_waits; /* the next turn is due at once */
     bool closing;
     bool has_unlogged_data; /* the state may have, so the log alone cannot rebuild it (snapshotter_first.c) */
+    bool began_empty;       /* the directory says that of the state */
     struct base_callbacks calls;
     struct base_lines lines;
     struct health health;

@@ -281,9 +281,9 @@ void dgraft_snapshotter_drop_early(struct snapshotter *snapshotter);
 
 /* snapshotter_first.c */
 
-/* At a start, once the state and the members are loaded: writes unsaved.mark if the state may have data from before the
- * log. */
-void dgraft_snapshotter_mark_unsaved(struct snapshotter *snapshotter, const struct dgraft_found *found);
+/* At a start, once the state and the members are loaded: notes in the directory whether the state may have data from
+ * before the log. */
+void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found);
 /* Returns whether an event must follow START, so that the core does not replicate the log from entry 1. */
 bool dgraft_snapshotter_first_event(const struct snapshotter *snapshotter, const struct dgraft_found *found,
                                     struct dgraft_event *event);

@@ -4,24 +4,34 @@
  * version 0.3.0 made none. Then the log begins at entry 1, and yet is not the whole history. unsaved.mark says so:
  *   - the state is saved as soon as possible; until then it is not cleared, and no member is added
  *   - afterwards the core does without entry 1, so that a new member gets the snapshot
- *   - a restore needs a snapshot to begin with */
+ *   - a restore needs a snapshot to begin with
+ * empty.mark says the opposite. A directory with neither is older than both, or its program has no `is_empty`. */
 #include "snapshotter_parts.h"
 
-/* Other members were filled from the log, so it is too late for them. If the mark cannot be written, the next start comes
- * to the same conclusion, unless the state is lost by then. */
-void dgraft_snapshotter_mark_unsaved(struct snapshotter *snapshotter, const struct dgraft_found *found)
+/* Other members were filled from the log, so it is too late for them. */
+static bool may_have_data(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+{
+    const struct applier *applier = snapshotter->applier;
+    const struct dgraft_members *members = &snapshotter->peers->members.now;
+    return members->count == 1 && members->items[0].id == found->identity.node && !applier->stored.unconfirmed &&
+           (applier->bookmark.position.index != 0 || !dgraft_snapshotter_has_command(snapshotter, found));
+}
+
+/* A start without a bookmark has asked `is_empty`, or cleared the state. If a mark cannot be written, the next start
+ * assumes data, unless the state is lost by then. */
+void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     struct base *base = snapshotter->base;
-    const struct applier *applier = snapshotter->applier;
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
     struct dgraft_why why;
     if (base->turns != 0 || extension == NULL || !extension->may_predate_log || found->snapshot.position.index != 0 ||
-        snapshotter->peers->members.now.count != 1 || applier->state_lost || applier->stored.unconfirmed ||
-        (applier->bookmark.position.index == 0 && dgraft_snapshotter_has_command(snapshotter, found))) {
+        base->began_empty || base->has_unlogged_data || snapshotter->applier->state_lost) {
         return;
     }
-    base->has_unlogged_data = true;
-    if (dgraft_unsaved_mark(base->options.fs, base->place, &why) != DGRAFT_OK) {
+    base->began_empty = extension->is_empty != NULL && snapshotter->applier->bookmark.position.index == 0;
+    base->has_unlogged_data = !base->began_empty && may_have_data(snapshotter, found);
+    if ((base->began_empty || base->has_unlogged_data) &&
+        dgraft_beginning_mark(base->options.fs, base->place, base->began_empty, &why) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", why.text);
     }
 }
@@ -44,7 +54,8 @@ bool dgraft_first_is_due(const struct snapshotter *snapshotter)
 dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    const bool cannot_tell = dgraft_machine_starts_quickly(machine) && machine->extension->is_empty == NULL;
+    const bool cannot_tell = dgraft_machine_starts_quickly(machine) && !snapshotter->base->began_empty &&
+                             (machine->extension->is_empty == NULL || machine->extension->may_predate_log);
     return snapshotter->base->has_unlogged_data || cannot_tell ? 1 : 0;
 }
 

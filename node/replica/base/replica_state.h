@@ -61,7 +61,7 @@ struct replica_batch {
     struct dgraft_bookmark stored; /* by the last `commit` */
 };
 
-enum replica_past { REPLICA_PAST_UNKNOWN, REPLICA_PAST_HAS_RUN /* see replica_rejoin.h */ };
+enum replica_past { REPLICA_PAST_UNKNOWN, REPLICA_PAST_HAS_RUN, REPLICA_PAST_BEGAN_EMPTY }; /* see replica_rejoin.h */
 
 struct dgraft_replica {
     struct dgraft_node *node;

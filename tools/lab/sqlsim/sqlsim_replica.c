@@ -1,6 +1,8 @@
 /* Opens a replica, and calls the functions of its state (sqlsim_replica.h). */
 #include "sqlsim_replica.h"
 
+#include "replica_rejoin.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -282,6 +284,12 @@ FAKE(struct dgraft_replica *, dgraft_replica_open_sized, const struct dgraft_rep
     sqlsim_spawn(world.process, "applier", run_applier, replica);
     sqlsim_sleep(draw(0, 20 * NS_PER_MS));
     return replica;
+}
+
+FAKE(struct dgraft_replica *, dgraft_resume_replica, const struct dgraft_replica_options *options, char *why,
+     size_t why_bytes)
+{
+    return fake_dgraft_replica_open_sized(NULL, options, why, why_bytes);
 }
 
 FAKE(void, dgraft_replica_get_status_sized, const struct dgraft_replica_sizes *sizes, struct dgraft_replica *replica,

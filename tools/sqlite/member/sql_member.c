@@ -253,8 +253,9 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
         unsigned attempt = 0;
         do {
             options.bookmark = memcpy(bookmark, cluster->machine.bookmark, sizeof bookmark);
-            cluster->replica = is_new && has_run_before ? dgraft_rejoin_replica(&options, why->text, sizeof why->text)
-                                                        : dgraft_replica_open(&options, why->text, sizeof why->text);
+            cluster->replica = !is_new          ? dgraft_resume_replica(&options, why->text, sizeof why->text)
+                               : has_run_before ? dgraft_rejoin_replica(&options, why->text, sizeof why->text)
+                                                : dgraft_replica_open(&options, why->text, sizeof why->text);
         } while (cluster->replica == NULL && !is_new && names_full_disk(why) &&
                  sql_room_lend_to_start(&cluster->machine.room, attempt++));
     }

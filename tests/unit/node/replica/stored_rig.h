@@ -20,7 +20,7 @@ struct stored_member {
     struct dgraft_replica_options program; /* of its next start */
     struct stored_data disk;               /* as of the last commit */
     struct stored_data now;
-    bool may_predate_log; /* as dgraft_replica_open finds for an only member */
+    bool may_predate_log; /* as dgraft_replica_open sets it */
     bool in_batch;
     bool is_full; /* commits fail */
     bool load_is_bad;

@@ -250,6 +250,7 @@ Test(stored_room, a_save_without_room_is_made_soon_after_there_is_some)
 Test(stored_room, a_first_save_of_earlier_data_is_repeated_only_with_more_room)
 {
     stored_open(1);
+    members[1].program.is_empty = NULL;
     members[1].may_predate_log = true;
     members[1].padding = 1000000;
     leave_room(500000);

@@ -93,6 +93,7 @@ static void open_with_long_tail(void)
 Test(stored_trust, a_log_that_may_lack_earlier_data_is_not_replicated_from_its_first_entry)
 {
     open_with_long_tail();
+    members[1].program.is_empty = NULL;
     members[1].may_predate_log = true;
     stored_start(1);
     rig_run(&cluster, 1000);
@@ -112,10 +113,41 @@ Test(stored_trust, a_start_does_not_bring_that_entry_back)
     cr_assert(rig_status(&cluster, 1).core.compacted.index != 0 && members[1].saves == 1);
 }
 
+/* The first start was one of version 0.3.0, which did not ask. */
+Test(stored_trust, a_program_that_has_gained_is_empty_still_saves_its_earlier_data)
+{
+    stored_open(1);
+    bool (*is_empty)(void *) = members[1].program.is_empty;
+    members[1].program.is_empty = NULL;
+    members[1].disk.count = 1000;
+    stored_start(1);
+    stored_add(1, 1);
+    members[1].program.is_empty = is_empty;
+    members[1].may_predate_log = true;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
+    rig_run(&cluster, 2000);
+    cr_assert(members[1].replaced == 1 && members[1].disk.count == 1001);
+}
+
+Test(stored_trust, a_state_that_began_empty_needs_no_first_snapshot)
+{
+    stored_open(1);
+    members[1].may_predate_log = true;
+    for (int starts = 0; starts < 2; starts++) {
+        stored_start(1);
+        stored_add(1, 1);
+    }
+    dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
+    rig_run(&cluster, 2000);
+    cr_assert(members[1].saves == 0 && members[1].replaced == 1 && members[1].disk.count == 2);
+}
+
 Test(stored_trust, one_of_several_members_is_rebuilt_from_the_log_alone)
 {
     stored_begin(3);
-    members[1].may_predate_log = true; /* it has kept a list of one */
+    members[1].may_predate_log = true;
     members[1].save = SAVE_FAILS;
     stored_await_count(1, 1, 1000);
     stored_start(1);
