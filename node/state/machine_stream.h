@@ -35,7 +35,7 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
-    /* The program has a stored state that it can save, and does not vouch that this began empty in every version. */
+    /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;
 };
 

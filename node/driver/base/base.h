@@ -76,8 +76,8 @@ struct base {
     bool leads;
     bool more_waits; /* the next turn is due at once */
     bool closing;
-    bool has_unlogged_data; /* the state may have, so the log alone cannot rebuild it (snapshotter_first.c) */
-    bool began_empty;       /* the directory says that of the state */
+    bool has_unlogged_data; /* the log alone may not be enough to rebuild the state (snapshotter_first.c) */
+    bool began_empty;       /* empty.mark says that it is enough */
     struct base_callbacks calls;
     struct base_lines lines;
     struct health health;

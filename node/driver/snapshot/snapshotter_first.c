@@ -3,12 +3,12 @@
  * An only member saves its state when it founds a cluster, and its log begins after that. But the save may have failed, and
  * version 0.3.0 made none. Then the log begins at entry 1, and yet is not the whole history. unsaved.mark says so:
  *   - the state is saved as soon as possible; until then it is not cleared, and no member is added
- *   - afterwards the core does without entry 1, so that a new member gets the snapshot
+ *   - afterwards entry 1 is compacted, so that a new member gets the snapshot
  *   - a restore needs a snapshot to begin with
  * empty.mark says the opposite. A directory with neither is older than both, or its program has no `is_empty`. */
 #include "snapshotter_parts.h"
 
-/* Other members were filled from the log, so it is too late for them. */
+/* Only a member that is alone can be protected: any others have been filled from the log already. */
 static bool may_have_data(const struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     const struct applier *applier = snapshotter->applier;

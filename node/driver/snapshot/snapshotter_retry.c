@@ -186,7 +186,7 @@ bool dgraft_retry_frees_space(struct snapshotter *snapshotter)
     return !snapshotter->retry.owed && log_nears_disk_end(snapshotter, expected_bytes(snapshotter));
 }
 
-/* One that was due for another reason may itself have left the disk short. */
+/* A snapshot that was due for another reason may itself have left the disk short. */
 bool dgraft_retry_keeps_no_tail(const struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
