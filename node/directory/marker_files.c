@@ -340,8 +340,9 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     *marks = (struct loss_marks){.lost = lost.exists,
                                  .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
                                  .damaged = rebuilt.damaged,
-                                 .unsaved = unsaved.exists,
-                                 .began_empty = empty.exists};
+                                 .beginning = empty.exists     ? BEGINNING_EMPTY
+                                              : unsaved.exists ? BEGINNING_UNSAVED
+                                                               : BEGINNING_UNKNOWN};
     return status;
 }
 
@@ -370,10 +371,10 @@ enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
     return write_empty(fs, directory, DGRAFT_LOST_FILE, why);
 }
 
-enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory, bool began_empty,
+enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory, enum state_beginning beginning,
                                          struct dgraft_why *why)
 {
-    return write_empty(fs, directory, began_empty ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE, why);
+    return write_empty(fs, directory, beginning == BEGINNING_EMPTY ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE, why);
 }
 
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)

@@ -102,13 +102,19 @@ struct rebuilt_state {
     uint64_t stamp;       /* up to there, its own have this in place of the disk id */
 };
 
+/* Whether a stored state can be built from the log alone. */
+enum state_beginning {
+    BEGINNING_UNKNOWN = 0,
+    BEGINNING_EMPTY,  /* `is_empty` or the operator has said so */
+    BEGINNING_UNSAVED /* the state may have data from before the first start, which the log lacks */
+};
+
 /* What a directory says about the state that its program stores. */
 struct loss_marks {
     bool lost; /* the state was lost, or was being replaced, or was loaded wrongly */
     struct rebuilt_state rebuilt;
-    bool damaged;     /* that file is, so `rebuilt` is unknown */
-    bool unsaved;     /* the state may have data from before the first start, which the log lacks */
-    bool began_empty; /* `is_empty` has said so */
+    bool damaged; /* that file is, so `rebuilt` is unknown */
+    enum state_beginning beginning;
 };
 
 /* Returns whether the state with this bookmark must be replaced. */
@@ -130,9 +136,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const 
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
                                                     struct dgraft_why *why);
 
-/* The same for `began_empty` if that is true, and otherwise for `unsaved`, which only the user clears. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory, bool began_empty,
-                                                         struct dgraft_why *why);
+/* The same for a `beginning` that is known. Only the operator changes it later. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory,
+                                                         enum state_beginning beginning, struct dgraft_why *why);
 
 /* Clears `lost`. If that fails or is not durable, the next start only rebuilds the state again. */
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory);

@@ -228,8 +228,12 @@ bool dgraft_driver_found_new(const struct dgraft_driver *driver)
 dgraft_index dgraft_driver_state_index(const struct dgraft_driver *driver)
 {
     const struct applier *applier = &driver->applier;
-    const dgraft_index index = dgraft_applier_machine_ahead(applier) ? applier->bookmark.position.index : 0;
-    return index == 0 && driver->base.has_unlogged_data ? 1 : index;
+    return dgraft_applier_machine_ahead(applier) ? applier->bookmark.position.index : 0;
+}
+
+bool dgraft_driver_lacks_first_save(const struct dgraft_driver *driver)
+{
+    return dgraft_first_is_missing(&driver->snapshotter);
 }
 
 bool dgraft_driver_compacts(const struct dgraft_driver *driver)

@@ -1,5 +1,6 @@
 /* Protects a stored state at a start whose directory is missing or refused. The state may be the only copy of its data. */
 #include "marker_files.h"
+#include "node_private.h"
 #include "only_voter.h"
 #include "replica_top.h"
 
@@ -97,14 +98,7 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
 /* Commands could make the state fail, or take the room that its snapshot needs. */
 void dgraft_replica_await_first_save(struct dgraft_replica *replica)
 {
-    struct dgraft_driver_status status;
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_UNSAVED_FILE, replica->program.directory);
-    if (!replica->extension.may_predate_log || access(path, F_OK) != 0) {
-        return;
-    }
-    dgraft_node_status(replica->node, &status);
-    if (status.core.snapshot.position.index == 0 && status.members.count == 1) {
+    if (replica->extension.may_predate_log && dgraft_node_lacks_first_save(replica->node)) {
         (void)dgraft_replica_save_own(replica, NULL, 0); /* `log` gets the cause, and the driver tries again */
     }
 }

@@ -21,7 +21,8 @@ struct restoring {
     const struct dgraft_replica_source *source;
     struct dgraft_state_machine machine;
     struct dgraft_restore what;
-    bool has_bookmark;               /* of any kind */
+    bool has_bookmark;               /* of any kind but REPLICA_RESTORED_TERM */
+    bool began_without_load;         /* the commands were applied to the state as it was */
     struct dgraft_bookmark bookmark; /* all zero if it is damaged */
     unsigned batch_commands;
 };
@@ -158,12 +159,13 @@ static const char *begin_empty(struct restoring *restoring)
 {
     struct dgraft_replica *replica = &restoring->replica;
     const struct dgraft_machine_extension *extension = &replica->extension;
-    if (extension->is_empty != NULL ? extension->is_empty(replica) : !holds_part(restoring)) {
+    restoring->began_without_load = true;
+    if (extension->is_empty != NULL ? extension->is_empty(replica) : restoring->bookmark.position.term == 0) {
         return NULL;
     }
     if (!holds_part(restoring)) {
         return "the state is not empty, and the commands would be added to its data: move it aside, and restore into "
-               "an empty state";
+               "an empty state without a bookmark";
     }
     if (extension->is_empty == NULL || extension->clear == NULL) {
         return REPLICA_PARTIAL_TEXT ", and remove its bookmark";
@@ -240,13 +242,16 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
     return true;
 }
 
-/* The state ends without a bookmark, so the first start loads what all members have. */
+/* The state ends without a position, so the first start loads what all members have. Without `is_empty`, only the
+ * bookmark can keep a repeated restore from applying the log twice. */
 static bool remove_bookmark(struct restoring *restoring, struct dgraft_why *why)
 {
     struct dgraft_replica *replica = &restoring->replica;
     struct dgraft_why cause;
     if (replica->program.commit != NULL) {
-        dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});
+        const bool marks = restoring->began_without_load && replica->program.is_empty == NULL;
+        dgraft_calls_apply_durably(replica, NULL, 0,
+                                   &(struct dgraft_bookmark){.position.term = marks ? REPLICA_RESTORED_TERM : 0});
     }
     if (!dgraft_replica_is_lost(replica, &cause)) {
         return true;
@@ -292,6 +297,7 @@ bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
     if (restoring.has_bookmark && !dgraft_replica_bookmark_decode(options->bookmark, &restoring.bookmark)) {
         restoring.bookmark = (struct dgraft_bookmark){.cluster = 0};
     }
+    restoring.has_bookmark = restoring.has_bookmark && restoring.bookmark.position.term != REPLICA_RESTORED_TERM;
     struct dgraft_why cause = {.text = "out of memory"};
     const char *fault = restore_fault(&restoring);
     int cancel_state;

@@ -225,13 +225,14 @@ static enum dgraft_status check_empty_beginning(const struct stored *stored, str
     struct loss_marks marks;
     const enum dgraft_status status =
         dgraft_loss_read(stored->fs, path, stored->state->summary.identity.store, &marks, why);
-    if (status != DGRAFT_OK || !marks.unsaved) {
+    if (status != DGRAFT_OK || marks.beginning != BEGINNING_UNSAVED) {
         return status;
     }
     (void)dgraft_why_set(
         why, DGRAFT_STATUS_NOT_FOUND,
         "%.200s has no saved state to begin with, and its log may lack data from before the first start", path);
-    dgraft_why_remedy(why, "; ", "if that member's state began empty, delete " DGRAFT_UNSAVED_FILE " there");
+    dgraft_why_remedy(
+        why, "; ", "if that member's state began empty, rename " DGRAFT_UNSAVED_FILE " to " DGRAFT_EMPTY_FILE " there");
     return DGRAFT_STATUS_NOT_FOUND;
 }
 

@@ -111,6 +111,14 @@ bool dgraft_node_has_member(struct dgraft_node *node, dgraft_node_id id)
     return has;
 }
 
+bool dgraft_node_lacks_first_save(struct dgraft_node *node)
+{
+    (void)pthread_mutex_lock(&node->loop.turn);
+    const bool lacks = dgraft_driver_lacks_first_save(node->loop.driver);
+    (void)pthread_mutex_unlock(&node->loop.turn);
+    return lacks;
+}
+
 dgraft_node_set dgraft_node_removed(struct dgraft_node *node)
 {
     (void)pthread_mutex_lock(&node->loop.turn);

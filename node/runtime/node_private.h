@@ -27,6 +27,9 @@ void dgraft_node_warn(struct dgraft_node *node, const char *text);
 /* As dgraft_driver_has_member. */
 bool dgraft_node_has_member(struct dgraft_node *node, dgraft_node_id id);
 
+/* As dgraft_driver_lacks_first_save. */
+bool dgraft_node_lacks_first_save(struct dgraft_node *node);
+
 /* As dgraft_driver_removed. */
 dgraft_node_set dgraft_node_removed(struct dgraft_node *node);
 

@@ -142,13 +142,13 @@ bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
 void dgraft_applier_rebuild_empty(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
-    if (machine->extension->clear == NULL || applier->base->has_unlogged_data) {
+    const bool is_unsaved = applier->base->beginning == BEGINNING_UNSAVED;
+    if (machine->extension->clear == NULL || is_unsaved) {
         dgraft_why_remedy(
             &applier->rebuild.why, "; ",
-            applier->base->has_unlogged_data
-                ? UNSAVED_TEXT
-                : "there is no saved state yet, and the program has no `clear`: start it again with an empty "
-                  "state and no `bookmark`");
+            is_unsaved ? UNSAVED_TEXT
+                       : "there is no saved state yet, and the program has no `clear`: start it again with an empty "
+                         "state and no `bookmark`");
         await_attempt(applier);
         applier->rebuild.at_ns = UINT64_MAX;
         return;

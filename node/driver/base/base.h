@@ -4,6 +4,7 @@
 #define DGRAFT_NODE_BASE_H
 
 #include "driver_private.h"
+#include "marker_files.h"
 #include "metrics_record.h"
 #include "time_units.h"
 
@@ -58,6 +59,7 @@ struct health {
     bool reported_full;     /* what the core was last told about the disk's space */
     bool reluctant;         /* what it was last told about leading */
     bool reopen_wanted;     /* the core has asked for the storage to be opened again */
+    bool save_failed;       /* the newest attempt to make a snapshot */
     struct health_damage damage;
 };
 
@@ -76,8 +78,7 @@ struct base {
     bool leads;
     bool more_waits; /* the next turn is due at once */
     bool closing;
-    bool has_unlogged_data; /* the log alone may not be enough to rebuild the state (snapshotter_first.c) */
-    bool began_empty;       /* empty.mark says that it is enough */
+    enum state_beginning beginning; /* see snapshotter_first.c */
     struct base_callbacks calls;
     struct base_lines lines;
     struct health health;

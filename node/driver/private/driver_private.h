@@ -186,6 +186,9 @@ bool dgraft_driver_rebuilds(const struct dgraft_driver *driver);
  * must reach to have all of it; 0: the state is not ahead. */
 dgraft_index dgraft_driver_state_index(const struct dgraft_driver *driver);
 
+/* Returns whether a stored state may have data that is neither in the log nor in a snapshot. */
+bool dgraft_driver_lacks_first_save(const struct dgraft_driver *driver);
+
 /* Returns whether files that a snapshot has made unnecessary are still to be removed. */
 bool dgraft_driver_compacts(const struct dgraft_driver *driver);
 
@@ -218,10 +221,13 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
     "Start with an empty state, or found a new cluster: give every member a copy of this state, and a new directory "  \
     "from dgraft_replica_restore with `from_state` and its `version`"
 
-/* Why `clear` is not called for a state that may have data which the log lacks (snapshotter_first.c). */
+/* How an operator says that a state has no data which the log lacks (snapshotter_first.c). */
+#define BEGAN_EMPTY_TEXT "rename " DGRAFT_UNSAVED_FILE " to " DGRAFT_EMPTY_FILE
+
+/* Why `clear` is not called for a state that may have such data. */
 #define UNSAVED_TEXT                                                                                                   \
-    "it was never saved, and may have data from before its first start. If it began empty, "                           \
-    "delete " DGRAFT_UNSAVED_FILE " and start again. Otherwise restore with `from_state`"
+    "it was never saved, and may have data from before its first start. If it began empty, " BEGAN_EMPTY_TEXT          \
+    " and start again. Otherwise keep it, and see \"A first start with data\" in docs/embedding.md"
 
 /* Why a request for a snapshot is refused while `keeps_snapshot` is set. */
 #define KEEPS_SNAPSHOT_TEXT                                                                                            \

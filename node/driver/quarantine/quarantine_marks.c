@@ -28,8 +28,7 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     const bool voided = status == DGRAFT_OK && dgraft_loss_voids(&loss, &applier->bookmark);
     const bool replaceable = found->snapshot.position.index != 0 || base->options.machine.extension->clear != NULL;
     dgraft_applier_recall_rebuilt(applier, loss.rebuilt);
-    base->has_unlogged_data = loss.unsaved;
-    base->began_empty = loss.began_empty;
+    base->beginning = loss.beginning;
     if (voided) {
         dgraft_applier_void_bookmark(applier, found->last.index);
     }

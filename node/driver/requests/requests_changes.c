@@ -209,6 +209,25 @@ static bool stays_in_reach(struct requests *requests, struct dgraft_change *chan
     return old == 0;
 }
 
+/* A new member must begin with the snapshot if the log may lack earlier data (snapshotter_first.c). */
+static bool new_member_gets_all(struct requests *requests, struct dgraft_change *change,
+                                const struct dgraft_core_status *core)
+{
+    if (requests->base->beginning != BEGINNING_UNSAVED || core->compacted.index != 0 ||
+        (change->kind != DGRAFT_CHANGE_ADD_LEARNER && change->kind != DGRAFT_CHANGE_ADD_VOTER)) {
+        return true;
+    }
+    if (requests->base->health.save_failed) {
+        refuse(requests, change, DGRAFT_OUTCOME_INVALID,
+               "the leader's `save` has failed, and its log may lack data from before its first start. Try again when "
+               "`save` works. If the state began empty, you can " BEGAN_EMPTY_TEXT " and restart the leader instead");
+    } else {
+        refuse(requests, change, DGRAFT_OUTCOME_CHANGING,
+               "a new member needs a saved state, and the leader has none yet: try again shortly");
+    }
+    return false;
+}
+
 /* Returns whether a change can be stepped now. If not, it is answered or held. */
 static bool may_step(struct requests *requests, struct dgraft_change *change, struct dgraft_membership *target)
 {
@@ -225,11 +244,7 @@ static bool may_step(struct requests *requests, struct dgraft_change *change, st
     if (answer_outdated(requests, change, &core)) {
         return false;
     }
-    if (requests->base->has_unlogged_data && core.compacted.index == 0 &&
-        (change->kind == DGRAFT_CHANGE_ADD_LEARNER || change->kind == DGRAFT_CHANGE_ADD_VOTER)) {
-        refuse(
-            requests, change, DGRAFT_OUTCOME_CHANGING,
-            "a new member needs a saved state, and the leader has none yet: try again when its `save` has succeeded");
+    if (!new_member_gets_all(requests, change, &core)) {
         return false;
     }
     if (!dgraft_changes_make_target(requests, change, target, why, sizeof why)) {

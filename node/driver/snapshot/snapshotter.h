@@ -204,7 +204,6 @@ struct snapshotter {
     dgraft_time_ns verify_at_ns;         /* a start has not checked it, and that follows at this time; 0: it has */
     bool rebuild_verified;    /* it was checked for the next attempt to rebuild the state, or is being checked */
     struct dgraft_why unread; /* why a loader could not read it */
-    bool failed;              /* the newest attempt to make a snapshot */
     struct dgraft_snapshots_stats stats;
 };
 
@@ -281,6 +280,8 @@ void dgraft_snapshotter_drop_early(struct snapshotter *snapshotter);
 
 /* snapshotter_first.c */
 
+/* Return whether the state may have data that the log lacks, and has no snapshot yet; whether to try the first one now. */
+bool dgraft_first_is_missing(const struct snapshotter *snapshotter);
 /* At a start, once the state and the members are loaded: notes in the directory whether the state may have data from
  * before the log. */
 void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found);

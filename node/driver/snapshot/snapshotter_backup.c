@@ -151,7 +151,7 @@ static void prepare_on_disk(struct snapshotter *snapshotter, struct backup *back
             return;
         }
         offer_file(snapshotter, backup, &newest, dgraft_backup_file_open(snapshotter->log->storage));
-    } else if (snapshotter->failed && snapshotter->stats.failed > backup->failed_before) {
+    } else if (snapshotter->base->health.save_failed && snapshotter->stats.failed > backup->failed_before) {
         fail_backup(snapshotter, backup, DGRAFT_STATUS_IO, "it cannot write a snapshot: see its log and its disk");
     } else {
         end_silent_stream(snapshotter);
@@ -184,7 +184,7 @@ static bool finish_discard(void *owner, const struct job_result *result, struct 
     (void)result;
     (void)event;
     snapshotter->backups.steps++;
-    snapshotter->failed = false;
+    snapshotter->base->health.save_failed = false;
     dgraft_snapshotter_drop_made(snapshotter);
     return false;
 }

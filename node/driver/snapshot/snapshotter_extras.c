@@ -22,12 +22,12 @@ bool dgraft_extras_want_snapshot(const struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
     return has_extras(&snapshotter->newest_lacks) && dgraft_machine_saves(&base->options.machine) &&
-           (!snapshotter->failed || base->now_ns >= snapshotter->making.replace_at_ns);
+           (!base->health.save_failed || base->now_ns >= snapshotter->making.replace_at_ns);
 }
 
 bool dgraft_extras_will_follow(const struct snapshotter *snapshotter)
 {
-    return !snapshotter->failed && dgraft_extras_want_snapshot(snapshotter) &&
+    return !snapshotter->base->health.save_failed && dgraft_extras_want_snapshot(snapshotter) &&
            dgraft_forwarder_can_close(snapshotter->applier->forwarder);
 }
 

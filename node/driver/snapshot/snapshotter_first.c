@@ -25,27 +25,30 @@ void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const st
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
     struct dgraft_why why;
     if (base->turns != 0 || extension == NULL || !extension->may_predate_log || found->snapshot.position.index != 0 ||
-        base->began_empty || base->has_unlogged_data || snapshotter->applier->state_lost) {
+        base->beginning != BEGINNING_UNKNOWN || snapshotter->applier->state_lost) {
         return;
     }
-    base->began_empty = extension->is_empty != NULL && snapshotter->applier->bookmark.position.index == 0;
-    base->has_unlogged_data = !base->began_empty && may_have_data(snapshotter, found);
-    if ((base->began_empty || base->has_unlogged_data) &&
-        dgraft_beginning_mark(base->options.fs, base->place, base->began_empty, &why) != DGRAFT_OK) {
+    if (extension->is_empty != NULL && snapshotter->applier->bookmark.position.index == 0) {
+        base->beginning = BEGINNING_EMPTY;
+    } else if (may_have_data(snapshotter, found)) {
+        base->beginning = BEGINNING_UNSAVED;
+    }
+    if (base->beginning != BEGINNING_UNKNOWN &&
+        dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &why) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", why.text);
     }
 }
 
 bool dgraft_first_is_missing(const struct snapshotter *snapshotter)
 {
-    return snapshotter->base->has_unlogged_data &&
+    return snapshotter->base->beginning == BEGINNING_UNSAVED &&
            dgraft_storage_snapshot(snapshotter->log->storage).position.index == 0;
 }
 
 /* After one attempt, snapshotter_retry.c decides. */
 bool dgraft_first_is_due(const struct snapshotter *snapshotter)
 {
-    return snapshotter->base->has_unlogged_data && snapshotter->making.tried == 0 &&
+    return snapshotter->base->beginning == BEGINNING_UNSAVED && snapshotter->making.tried == 0 &&
            dgraft_machine_saves(&snapshotter->base->options.machine);
 }
 
@@ -54,9 +57,10 @@ bool dgraft_first_is_due(const struct snapshotter *snapshotter)
 dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    const bool cannot_tell = dgraft_machine_starts_quickly(machine) && !snapshotter->base->began_empty &&
+    const bool cannot_tell = dgraft_machine_starts_quickly(machine) &&
+                             snapshotter->base->beginning != BEGINNING_EMPTY &&
                              (machine->extension->is_empty == NULL || machine->extension->may_predate_log);
-    return snapshotter->base->has_unlogged_data || cannot_tell ? 1 : 0;
+    return snapshotter->base->beginning == BEGINNING_UNSAVED || cannot_tell ? 1 : 0;
 }
 
 /* The storage drops only whole segments, so a start finds entry 1 again. */

@@ -160,7 +160,7 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
             !is_partial && (machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context));
         return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
     }
-    if (snapshotter->base->has_unlogged_data) {
+    if (snapshotter->base->beginning == BEGINNING_UNSAVED) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);
     }
     dgraft_applier_log_replacement(applier, 0);

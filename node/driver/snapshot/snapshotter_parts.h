@@ -155,8 +155,6 @@ void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter);
 
 /* snapshotter_first.c */
 
-/* Return whether the state may have data that the log lacks, and has no snapshot yet; whether to try the first one now. */
-bool dgraft_first_is_missing(const struct snapshotter *snapshotter);
 bool dgraft_first_is_due(const struct snapshotter *snapshotter);
 /* Returns the index up to which no follower may be sent the log once there is a snapshot. */
 dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter);

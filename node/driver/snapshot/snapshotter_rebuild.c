@@ -52,7 +52,7 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
         return;
     }
     snapshotter->making.tried = snapshot.position.index;
-    snapshotter->failed = false;
+    snapshotter->base->health.save_failed = false;
     if (snapshot.position.index != 0 && !snapshotter->rebuild_verified) {
         snapshotter->rebuild_verified = snapshotter->unverified = true;
         return;

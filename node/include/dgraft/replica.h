@@ -247,7 +247,8 @@ struct dgraft_replica_options {
      * the member has neither a command nor a saved state yet. Data that is there then comes from before dgraft. An only
      * member with `save` makes it the first saved state of its new cluster, which begins with its `version`. Any other
      * member is refused: give each the data with `from_state`. NULL: an only member with `save` saves its state
-     * at the first start, or as soon as it can. In all other cases the state must be empty: a rebuild erases it. */
+     * at the first start, or as soon as it can, in version 1. In all other cases the state must be empty: a rebuild erases
+     * it. */
     bool (*is_empty)(void *state);
 
     /* Undoes all changes since the last `commit`, if there are any. It ends a batch that has failed, on that batch's
@@ -616,7 +617,8 @@ struct dgraft_replica_source {
  *
  * It checks the directory and reads the files once before it touches the state. Then it calls `load`, `digest`, `apply`
  * and `save` on this thread, and refuses a state that differs from the saved one. `options->state` must be as before the
- * first command, so a `bookmark` is refused, and so is data that `is_empty` reports and no saved state replaces.
+ * first command, so a `bookmark` is refused. So is data that no saved state replaces, if `is_empty` reports it or the same
+ * restore has left it.
  *
  * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark of
  * its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or else

@@ -7,7 +7,7 @@
  *       48     12  0
  *       60      4  CRC32C of everything before
  *
- * Index 0 is written as all zero, except with REPLICA_RESTORING_TERM. */
+ * Index 0 is written as all zero, except with REPLICA_RESTORING_TERM or REPLICA_RESTORED_TERM. */
 #include "replica_state.h"
 
 #include <string.h>
@@ -20,7 +20,7 @@ void dgraft_replica_bookmark_encode(const struct dgraft_bookmark *bookmark,
                                     uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES])
 {
     memset(bytes, 0, DGRAFT_REPLICA_BOOKMARK_BYTES);
-    if (bookmark->position.index == 0 && bookmark->position.term != REPLICA_RESTORING_TERM) {
+    if (bookmark->position.index == 0 && bookmark->position.term < REPLICA_RESTORED_TERM) {
         return;
     }
     dgraft_put_u32(bytes, MAGIC);

@@ -21,6 +21,9 @@
 /* With index 0: the bookmark of a state that holds a part of a restore. To a start with a directory it is none. */
 #define REPLICA_RESTORING_TERM UINT64_MAX
 
+/* With index 0: a restore has succeeded, and one more would apply its commands again. To all else it is no bookmark. */
+#define REPLICA_RESTORED_TERM (UINT64_MAX - 1)
+
 #define REPLICA_PARTIAL_TEXT "the state holds a part of a restore that has failed: empty it"
 
 struct call_pool;

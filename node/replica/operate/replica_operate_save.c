@@ -15,6 +15,9 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
         const dgraft_index ahead = dgraft_driver_state_index(driver);
         save->save_index = ahead > status->core.applied ? ahead : status->core.applied;
     }
+    if (save->save_index == 0 && dgraft_driver_lacks_first_save(driver)) {
+        save->save_index = 1;
+    }
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_calls_release(call, 1);
     } else if (status->core.snapshot.position.index >= save->save_index && !status->files_lost) {

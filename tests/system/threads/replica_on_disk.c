@@ -441,13 +441,71 @@ static void data_that_the_first_start_could_not_save_is_kept(void)
     dgraft_replica_state_lost(restart(program)->replica, "a wrong checksum");
     AWAIT(status_says(program, "was never saved"));
     stop(program);
-    CHECK(!try_restart(program) && strstr(why, "from_state") != NULL && program->stored == 1001, "%s", why);
+    CHECK(!try_restart(program) && strstr(why, "keep it") != NULL && program->stored == 1001, "%s", why);
 
     struct program *other = make(2, "unsaved", NULL);
     other->options.id = 0;
     const struct dgraft_replica_source source = {.path = program->directory, .state_only = true};
     CHECK(!dgraft_replica_restore(&other->options, &source, why, sizeof why) && strstr(why, "unsaved.mark") != NULL,
           "%s", why);
+}
+
+static void expect_no_add_without_a_save(struct program *founder, const char *address)
+{
+    struct dgraft_replica_result result = {.size = 0};
+    CHECK(dgraft_replica_add_member(founder->replica, 2, address, &result, PATIENCE_MS) == DGRAFT_REPLICA_NOT_DONE &&
+              strstr(result.why, "`save` has failed") != NULL &&
+              strstr(result.why, "restart the leader instead") != NULL,
+          "%s", result.why);
+}
+
+static void a_state_that_began_empty_gets_members_without_a_save(void)
+{
+    char addresses[2][OWN_ADDRESS_BYTES];
+    char one[64];
+    char two[128];
+    char marks[2][100];
+    (void)snprintf(one, sizeof one, "1=%s", own_address(addresses[0], 7015));
+    (void)snprintf(two, sizeof two, "%s,2=%s", one, own_address(addresses[1], 7016));
+    struct program *founder = make(1, "never", one);
+    founder->cannot_freeze = true;
+    submit_many(restart(founder), 3);
+    expect_no_add_without_a_save(founder, addresses[1]);
+    stop(founder);
+    (void)snprintf(marks[0], sizeof marks[0], "%s/unsaved.mark", founder->directory);
+    (void)snprintf(marks[1], sizeof marks[1], "%s/empty.mark", founder->directory);
+    CHECK(rename(marks[0], marks[1]) == 0, "no mark");
+    MUST(add_member, restart(founder)->replica, 2, addresses[1]);
+    struct program *joiner = make(2, "never", two);
+    CHECK(count_at(restart(joiner)) == 3, "another state");
+    stop(joiner);
+    stop(founder);
+}
+
+static void a_repeated_restore_does_not_apply_the_log_twice(void)
+{
+    char path[80];
+    struct program *program = make(1, "logged", NULL);
+    program->options.is_empty = is_empty;
+    submit_many(restart(program), 3);
+    stop(program);
+    (void)snprintf(path, sizeof path, "%s", program->directory);
+    struct dgraft_replica_source source = {.path = path, .accept_loss = true, .state_only = true};
+    make(1, "repeated", NULL);
+    for (unsigned tries = 1; tries <= 2; tries++) {
+        CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why) == (tries == 1) &&
+                  program->stored == 3,
+              "%u commands: %s", program->stored, why);
+    }
+    CHECK(strstr(why, "not empty") != NULL, "%s", why);
+    CHECK(count_at(restart(program)) == 3, "the exported state cannot found a cluster");
+    stop(program);
+
+    source.state_only = false;
+    make(1, "once", NULL);
+    CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why), "%s", why);
+    CHECK(count_at(restart(program)) == 3, "another state");
+    stop(program);
 }
 
 /* The directory is then as one of version 0.3.0: its log begins at entry 1, and lacks the earlier data. */
@@ -462,8 +520,7 @@ static void data_that_is_saved_late_reaches_new_members(void)
     founder->stored = 1000;
     founder->cannot_freeze = true;
     submit_many(restart(founder), 1);
-    CHECK(dgraft_replica_add_member(founder->replica, 2, addresses[1], NULL, 300) != DGRAFT_REPLICA_DONE,
-          "it is added");
+    expect_no_add_without_a_save(founder, addresses[1]);
     stop(founder);
     founder->cannot_freeze = false;
     dgraft_replica_state_lost(restart(founder)->replica, "a wrong checksum");
@@ -586,6 +643,8 @@ int main(void)
     data_from_before_the_first_start_is_kept();
     data_that_the_first_start_could_not_save_is_kept();
     data_that_is_saved_late_reaches_new_members();
+    a_state_that_began_empty_gets_members_without_a_save();
+    a_repeated_restore_does_not_apply_the_log_twice();
     a_first_snapshot_that_is_unfinished_or_damaged_erases_nothing();
     open_three();
     a_leader_without_a_state_hands_over_and_still_votes();

@@ -169,13 +169,13 @@ Test(stored_trust, a_state_that_could_never_be_saved_is_not_cleared)
     stored_add(1, 1);
     dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
     rig_run(&cluster, 2000);
-    cr_assert_not_null(strstr(rig_status(&cluster, 1).unhealthy_why, "delete unsaved.mark"));
+    cr_assert_not_null(strstr(rig_status(&cluster, 1).unhealthy_why, "rename unsaved.mark to empty.mark"));
     stored_kill(1);
-    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "from_state") != NULL);
+    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "keep it") != NULL);
     cr_assert(members[1].replaced == 0 && members[1].disk.count == 1001);
 
     struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[1].disk);
-    cr_assert_eq(fs->ops->unlink(fs, "node/" DGRAFT_UNSAVED_FILE), 0);
+    cr_assert_eq(fs->ops->rename(fs, "node/" DGRAFT_UNSAVED_FILE, "node/" DGRAFT_EMPTY_FILE), 0);
     stored_start(1);
     stored_await_count(1, 1, 2000);
 }

@@ -202,6 +202,7 @@
     X(STORED_SLOW_CALL, "functions of a stored state that took long")                                                  \
     X(STORED_LOST, "stored states that were reported as lost")                                                         \
     X(STORED_CLEARED, "stored states that were cleared")                                                               \
+    X(STORED_UNSAVED, "states that were lost before their first save")                                                 \
     X(STORED_NOT_EMPTY, "first starts that were refused for their data")                                               \
     X(STORED_LOG_DAMAGED, "logs that were damaged before a rebuild")                                                   \
     X(STORED_MARK_UNWRITTEN, "marks of a loss that could not be written")                                              \

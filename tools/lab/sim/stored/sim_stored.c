@@ -1,7 +1,9 @@
 /* What a seed draws for the act "stored", and what its members must do once the faults have ended (sim_stored.h). */
 #include "sim_stored.h"
+#include "file_names.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define BEGIN_NS  (1000 * NS_PER_S) /* the same with and without the other acts */
 #define SETTLE_NS (6 * NS_PER_S)
@@ -51,13 +53,19 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     plan->work_ms = 8 + draw_rate(random, 400000, 150);
     plan->call_every_ns = sim_random_between(random, 25, 80) * NS_PER_MS;
     plan->fault_every_ns = sim_random_between(random, 150, 800) * NS_PER_MS;
+    if (plan->members == 1 && sim_random_chance(random, 500000)) {
+        plan->has_is_empty = false;
+        plan->has_earlier_data = sim_random_chance(random, 600000);
+        plan->late_saves = draw_rate(random, 800000, 1000000); /* other faults then come before the first save */
+    }
 }
 
-/* Starts the members that are down, and those without `clear` that have nothing to load. */
+/* Starts the members that are down, and those that have nothing to load and cannot clear their state. */
 static void start_members(struct sim_stored_world *world)
 {
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
-        if (!world->plan.has_clear && member->status.health == DGRAFT_HEALTH_STATE_LOST &&
+        const bool is_unsaved = strstr(member->status.unhealthy_why, DGRAFT_UNSAVED_FILE) != NULL;
+        if ((!world->plan.has_clear || is_unsaved) && member->status.health == DGRAFT_HEALTH_STATE_LOST &&
             member->status.core.snapshot.size == 0) {
             sim_stored_crash(member, SIM_CRASH_PROCESS);
         }
@@ -111,7 +119,7 @@ static bool recovers(struct sim_stored_world *world)
         limit_ns = pause_ns > limit_ns ? pause_ns : limit_ns;
         start_members(world);
         const char *lack = find_lack(member, since_ns, applied);
-        if (lack == NULL) {
+        if (lack == NULL || world->is_unsaved) {
             id++;
         } else if (world->now_ns - since_ns > SETTLE_NS + limit_ns) {
             return sim_stored_fail(member, "L-ROOM", "%s, %llu s after it has got room: %s", lack,
@@ -168,6 +176,9 @@ static bool keeps_states(struct sim_stored_world *world)
     if (!sim_stored_wait(world, NS_PER_S) || !recovers(world)) {
         return false;
     }
+    if (world->is_unsaved) {
+        return true;
+    }
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         member->doubted = member->process->state.misloaded_in != 0 || sim_stored_is_lost(member);
         sim_stored_crash(member, SIM_CRASH_PROCESS);
@@ -219,6 +230,7 @@ static bool survives(struct sim_stored_world *world)
     if (world->plan.has_is_empty && sim_random_chance(world->random, 200000)) {
         world->members[1].versions[0].damage = SIM_STORED_FOREIGN;
     }
+    world->members[1].versions[0].data.earlier = world->plan.has_earlier_data;
     world->faulty = world->calling = true;
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         sim_stored_later(world, 0, SIM_STORED_START, member->id);

@@ -19,6 +19,7 @@
  *   I-LOCAL    A local read is done unless the state is lost, with or without room.
  *   I-BATCH    A batch ends with `commit` or `roll_back`, before its turn ends and before anything else sees the state.
  *   I-ERASE    `load` and `clear` take commands from a state only if it is not trusted, and the log has them undamaged.
+ *              They never take an only member's data from before its first start.
  *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
@@ -39,6 +40,7 @@
 /* The state, as `save` writes it after its padding. */
 struct sim_stored_data {
     uint64_t count;     /* of its commands */
+    uint64_t earlier;   /* 1: it has the data from before the first start */
     uint64_t error;     /* 0: it is right; otherwise the number of the fault that has made it wrong */
     uint64_t known;     /* in a snapshot: it is wrong, and the member that saved it had to know that */
     uint64_t misloaded; /* in a snapshot: it comes from a wrong load, so loading it is one, too */
@@ -128,6 +130,7 @@ struct sim_stored_plan {
     uint32_t members;
     bool has_digest, has_roll_back, has_clear, has_is_empty, has_load_from;
     bool replaces_in_place; /* `load` and `clear` cannot be rolled back */
+    bool has_earlier_data;  /* an only member's state does not begin empty, and nothing tells the library */
     bool has_map;           /* states run into a limit of their own, too */
     uint32_t relief;        /* how often room is given back, for every two times that it is taken */
     uint32_t syncs;         /* commits that are durable at once */
@@ -158,6 +161,7 @@ struct sim_stored_world {
     bool faulty;
     bool calling;
     bool may_refuse;    /* the only copy of a log is damaged, so its member may stop, or not start */
+    bool is_unsaved;    /* the earlier data is lost before its first save: its member waits for a restore */
     uint64_t errors;    /* how many states were made wrong */
     uint64_t confirmed; /* the last of those errors that a majority has turned out to share during a save */
     uint32_t losses;
@@ -239,8 +243,8 @@ void sim_stored_call(struct sim_stored_world *world);
 /* sim_stored_check.c */
 /* Checks the command that `apply` has just counted. */
 void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number);
-/* Before `load` or `clear` replaces the state by one with so many commands. */
-void sim_stored_check_replacing(struct sim_stored_member *member, uint64_t count);
+/* Before `load` or `clear` replaces the state by this one. */
+void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data);
 /* Take the member's status, and check it. */
 void sim_stored_check_started(struct sim_stored_member *member);
 void sim_stored_check_turned(struct sim_stored_member *member);

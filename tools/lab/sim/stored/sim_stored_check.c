@@ -42,12 +42,15 @@ static dgraft_index index_at(const struct sim_stored_world *world, uint64_t coun
     return count == 0 ? 0 : world->calls[world->order[count]].index;
 }
 
-void sim_stored_check_replacing(struct sim_stored_member *member, uint64_t count)
+void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data)
 {
     const struct sim_stored_process *process = member->process;
+    const uint64_t count = data->count;
     const uint64_t before = process->state.data.count;
     if (process->batch != SIM_STORED_CLOSED) {
         sim_stored_fail(member, "I-BATCH", "replaces it within a batch");
+    } else if (member->world->plan.has_earlier_data && data->earlier == 0) {
+        sim_stored_fail(member, "I-ERASE", "erases its data from before the first start");
     } else if (process->state.damage == SIM_STORED_FOREIGN || (count < before && !member->doubted)) {
         sim_stored_fail(member, "I-ERASE", "erases it, although it is whole");
     } else if (index_at(member->world, count) < member->damaged && member->damaged <= index_at(member->world, before) &&

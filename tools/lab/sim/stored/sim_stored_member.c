@@ -1,8 +1,10 @@
 /* A member of the act "stored": a replica without its threads and sockets, and its disk (sim_stored.h). */
+#include "file_names.h"
 #include "replica_save.h"
 #include "sim_stored.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define DATAGRAM_BYTES     1400u
 #define INBOX_MAX          512u
@@ -137,6 +139,7 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
                                             .snapshot_every = world->plan.snapshot_every,
                                             .fragment_seed = sim_random_next(world->random) | 1,
                                             .forward = true};
+    replica->extension.may_predate_log = true;
     dgraft_config_defaults(&options.core, member->id);
     options.core.seed = sim_random_next(world->random);
     options.core.members_max = SIM_NODES_MAX;
@@ -193,8 +196,22 @@ static void stand_in_for_clear(struct sim_stored_member *member)
     const struct sim_stored_state *state = &member->versions[member->newest];
     const bool is_stuck = member->status.health == DGRAFT_HEALTH_STATE_LOST && member->status.core.snapshot.size == 0;
     if (!member->world->plan.has_clear && state->damage != SIM_STORED_FOREIGN &&
-        (dgraft_get_u64(state->bookmark) == 0 || is_stuck)) {
+        !member->world->plan.has_earlier_data && (dgraft_get_u64(state->bookmark) == 0 || is_stuck)) {
         empty_state(member);
+    }
+}
+
+/* Does what the message asks of the operator. */
+static void settle_unsaved_state(struct sim_stored_member *member)
+{
+    struct dgraft_fs *fs = &member->disk->fs;
+    if (!member->world->is_unsaved) {
+        sim_stored_note(member, SIM_COUNT_STORED_UNSAVED);
+    }
+    member->world->is_unsaved = member->world->plan.has_earlier_data;
+    if (!member->world->is_unsaved) { /* the power may fail here, too */
+        (void)fs->ops->rename(fs, SIM_STORED_DIRECTORY "/" DGRAFT_UNSAVED_FILE,
+                              SIM_STORED_DIRECTORY "/" DGRAFT_EMPTY_FILE);
     }
 }
 
@@ -204,6 +221,9 @@ static void explain_refusal(struct sim_stored_member *member, enum dgraft_status
     if (status == DGRAFT_STATUS_FOREIGN && member->process->state.damage == SIM_STORED_FOREIGN) {
         sim_stored_note(member, SIM_COUNT_STORED_NOT_EMPTY);
         empty_state(member);
+    } else if (status == DGRAFT_STATUS_FOREIGN && strstr(why->text, DGRAFT_UNSAVED_FILE) != NULL &&
+               (member->doubted || dgraft_get_u64(member->process->state.bookmark) == 0)) {
+        settle_unsaved_state(member);
     } else if (member->process->losses == 0 && !(status == DGRAFT_STATUS_FULL && member->disk_bytes != UINT64_MAX) &&
                !(status == DGRAFT_STATUS_DAMAGED && member->world->may_refuse)) {
         sim_stored_fail(member, "L-ROOM", "does not open: %s", why->text);

@@ -206,7 +206,7 @@ static void remove_bookmark(struct sim_stored_member *member)
 static bool replace_state(struct sim_stored_member *member, const struct sim_stored_data *data)
 {
     struct sim_stored_process *process = member->process;
-    sim_stored_check_replacing(member, data->count);
+    sim_stored_check_replacing(member, data);
     member->doubted = true;
     if (member->world->plan.replaces_in_place && !sim_stored_is_dead(member)) {
         remove_bookmark(member);
