@@ -346,6 +346,11 @@ bool dgraft_storage_lacks_room(const struct dgraft_storage *storage)
            atomic_load(&storage->writer.ran_full);
 }
 
+void dgraft_storage_offer_reserve(struct dgraft_storage *storage, const struct dgraft_storage_reserve *reserve)
+{
+    storage->writer.reserve = reserve;
+}
+
 bool dgraft_storage_ran_full(const struct dgraft_storage *storage)
 {
     return storage->poisoned && atomic_load(&storage->writer.ran_full);

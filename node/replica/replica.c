@@ -2,7 +2,6 @@
 #include "clock.h"
 #include "listen_default.h"
 #include "node_private.h"
-#include "replica_rejoin.h"
 #include "replica_save.h"
 #include "replica_top.h"
 
@@ -211,8 +210,8 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
                                           .keep_log_ns = NS_PER_S * replica->program.keep_log_seconds,
                                           .forward = true};
     struct dgraft_driver_status status;
-    replica->extension.may_predate_log =
-        replica->program.commit != NULL && replica->program.save != NULL && replica->past != REPLICA_PAST_BEGAN_EMPTY;
+    replica->extension.may_predate_log = replica->program.commit != NULL && replica->program.save != NULL &&
+                                         replica->extras.past != REPLICA_PAST_BEGAN_EMPTY;
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }
@@ -293,21 +292,21 @@ static void attach_calls(struct dgraft_replica *replica)
     dgraft_node_set_caller(replica->node, &caller);
 }
 
-static struct dgraft_replica *open_replica(const struct dgraft_replica_options *options, enum replica_past past,
-                                           char *why, size_t why_bytes)
+static struct dgraft_replica *open_replica(const struct dgraft_replica_options *options,
+                                           const struct replica_extras *extras, struct dgraft_why *why)
 {
-    struct dgraft_why cause = {.text = "out of memory"};
+    *why = (struct dgraft_why){.text = "out of memory"};
     struct dgraft_replica *replica = calloc(1, sizeof *replica);
     if (replica != NULL) {
         dgraft_replica_note_process(replica);
-        replica->past = past;
+        replica->extras = *extras;
         atomic_store(&replica->opener, (uintptr_t)pthread_self());
         replica->list = calloc(1, sizeof *replica->list);
         replica->operating = calloc(1, sizeof *replica->operating);
         (void)pthread_mutex_init(&replica->lock, NULL);
         dgraft_replica_condition(&replica->changed);
         if (replica->list != NULL && replica->operating != NULL && dgraft_calls_open(replica) &&
-            take_options(replica, options, &cause) && open_with_key(replica, &cause)) {
+            take_options(replica, options, why) && open_with_key(replica, why)) {
             atomic_store(&replica->opener, 0);
             attach_calls(replica);
             dgraft_replica_await_first_save(replica);
@@ -318,19 +317,16 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
         (void)pthread_mutex_destroy(&replica->lock);
         free(replica);
     }
-    if (why != NULL) {
-        (void)snprintf(why, why_bytes, "%s", cause.text);
-    }
     return NULL;
 }
 
-static struct dgraft_replica *open_uncancelled(const struct dgraft_replica_options *options, enum replica_past past,
-                                               char *why, size_t why_bytes)
+struct dgraft_replica *dgraft_open_replica(const struct dgraft_replica_options *options,
+                                           const struct replica_extras *extras, struct dgraft_why *why)
 {
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     dgraft_remedy_use_replica();
-    struct dgraft_replica *replica = open_replica(options, past, why, why_bytes);
+    struct dgraft_replica *replica = open_replica(options, extras, why);
     (void)pthread_setcancelstate(cancel_state, NULL);
     return replica;
 }
@@ -338,17 +334,13 @@ static struct dgraft_replica *open_uncancelled(const struct dgraft_replica_optio
 struct dgraft_replica *dgraft_replica_open_own(const struct dgraft_replica_options *options, char *why,
                                                size_t why_bytes)
 {
-    return open_uncancelled(options, REPLICA_PAST_UNKNOWN, why, why_bytes);
-}
-
-struct dgraft_replica *dgraft_rejoin_replica(const struct dgraft_replica_options *options, char *why, size_t why_bytes)
-{
-    return open_uncancelled(options, REPLICA_PAST_HAS_RUN, why, why_bytes);
-}
-
-struct dgraft_replica *dgraft_resume_replica(const struct dgraft_replica_options *options, char *why, size_t why_bytes)
-{
-    return open_uncancelled(options, REPLICA_PAST_BEGAN_EMPTY, why, why_bytes);
+    struct dgraft_why cause;
+    struct dgraft_replica *replica =
+        dgraft_open_replica(options, &(struct replica_extras){.past = REPLICA_PAST_UNKNOWN}, &cause);
+    if (replica == NULL && why != NULL) {
+        (void)snprintf(why, why_bytes, "%s", cause.text);
+    }
+    return replica;
 }
 
 void dgraft_replica_close(struct dgraft_replica *replica)

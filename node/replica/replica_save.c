@@ -149,15 +149,16 @@ uint64_t dgraft_replica_call_digest(void *context, uint32_t version)
 struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replica)
 {
     const struct dgraft_replica_options *program = &replica->program;
-    replica->extension =
-        (struct dgraft_machine_extension){.restore_from = program->load_from != NULL ? call_load_from : NULL,
-                                          .is_lost = dgraft_replica_is_lost,
-                                          .clear = program->clear != NULL ? call_clear : NULL,
-                                          .is_empty = program->is_empty != NULL ? call_is_empty : NULL,
-                                          .rolled_back = dgraft_replica_rolled_back,
-                                          .puts_off = dgraft_replica_puts_off,
-                                          .distrust = dgraft_replica_distrust,
-                                          .trust = dgraft_replica_trust};
+    replica->extension = (struct dgraft_machine_extension){
+        .restore_from = program->load_from != NULL ? call_load_from : NULL,
+        .is_lost = dgraft_replica_is_lost,
+        .clear = program->clear != NULL ? call_clear : NULL,
+        .is_empty = program->is_empty != NULL ? call_is_empty : NULL,
+        .rolled_back = dgraft_replica_rolled_back,
+        .puts_off = dgraft_replica_puts_off,
+        .distrust = dgraft_replica_distrust,
+        .trust = dgraft_replica_trust,
+        .reserve = replica->extras.reserve.lend != NULL ? &replica->extras.reserve : NULL};
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);
     }

@@ -35,6 +35,8 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
+    const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
+
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;
 };

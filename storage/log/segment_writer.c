@@ -22,7 +22,9 @@ enum { DRAFT_SMALL_BATCHES = 16, DRAFT_LARGE_BATCHES = 128, DRAFT_PAUSE_NS = 100
  * versions would report the batch as lost if the log had passed its number. */
 #define PLACEHOLDER_LEAD (UINT64_C(1) << 32)
 
-#define START_SEGMENT_BYTES (UINT64_C(128) * 1024)
+#define SMALL_SEGMENT_BYTES (UINT64_C(128) * 1024)
+
+enum { LOANS_MAX = 4 }; /* for one segment: another program may take the space first */
 
 static void note_failure(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
@@ -225,8 +227,26 @@ static bool extend_spare(struct dgraft_writer *writer, uint64_t bytes, const cha
     return true;
 }
 
-/* Makes the prepared segment the current one, or a new one if none is prepared. A start on a full disk makes do with a
- * small one, so that the node can make the snapshot that frees its log. Returns false and sets failure. */
+static bool lacks_space(int file, bool syncing)
+{
+    return (file == -ENOSPC || file == -EDQUOT) && !syncing;
+}
+
+/* For a disk that has no room for a whole segment. A start makes do with a small one, so that the node can make the
+ * snapshot that frees its log. Later, a small one would take that snapshot's space, unless the program has a reserve. */
+static int make_small_segment(struct dgraft_writer *writer, const char *name, uint64_t bytes, bool *syncing)
+{
+    const struct dgraft_storage_reserve *reserve = writer->reserve;
+    int file = make_segment(writer, name, bytes, syncing);
+    for (unsigned loans = 0;
+         loans < LOANS_MAX && reserve != NULL && lacks_space(file, *syncing) && reserve->lend(reserve->context);
+         loans++) {
+        file = make_segment(writer, name, bytes, syncing);
+    }
+    return file;
+}
+
+/* Makes the prepared segment the current one, or a new one if none is prepared. Returns false and sets failure. */
 static bool take_spare(struct dgraft_writer *writer, const struct dgraft_batch *batch, const char *name)
 {
     const uint64_t own = DGRAFT_BLOCK_BYTES + dgraft_block_end(batch->length);
@@ -240,9 +260,10 @@ static bool take_spare(struct dgraft_writer *writer, const struct dgraft_batch *
         atomic_fetch_add_explicit(&writer->spares_late, 1, memory_order_relaxed);
         bool syncing = false;
         file = next_segment(writer, name, bytes, &syncing);
-        if ((file == -ENOSPC || file == -EDQUOT) && !syncing && writer->fresh && own + START_SEGMENT_BYTES < bytes) {
-            bytes = own + START_SEGMENT_BYTES;
-            file = make_segment(writer, name, bytes, &syncing);
+        if (lacks_space(file, syncing) && own + SMALL_SEGMENT_BYTES < bytes &&
+            (writer->fresh || writer->reserve != NULL)) {
+            bytes = own + SMALL_SEGMENT_BYTES;
+            file = make_small_segment(writer, name, bytes, &syncing);
         }
         if (file < 0) {
             return syncing ? fail_sync(writer, "sync", name, file) : fail(writer, "make", name, file);

@@ -35,13 +35,14 @@ struct dgraft_writer {
                                    `sequence` */
     int spare_file;             /* -1: none; its sequence is sequence + 1 */
     uint64_t spare_bytes;
-    uint64_t spare_sequence;      /* of a segment that an earlier process left; 0: the next one */
-    bool spare_named;             /* its name is durable */
-    atomic_bool spare_wanted;     /* dgraft_writer_spare has work */
-    _Atomic uint64_t draft_bytes; /* how much of the segment after that one should be filled by now */
-    uint64_t drafted_at_ns;       /* the time of the batch that last set it */
-    atomic_bool lacks_room;       /* the last attempt to make one found the disk full */
-    struct dgraft_pool pool;      /* supplies the next segments, as long as it has any */
+    uint64_t spare_sequence;                      /* of a segment that an earlier process left; 0: the next one */
+    bool spare_named;                             /* its name is durable */
+    atomic_bool spare_wanted;                     /* dgraft_writer_spare has work */
+    _Atomic uint64_t draft_bytes;                 /* how much of the segment after that one should be filled by now */
+    uint64_t drafted_at_ns;                       /* the time of the batch that last set it */
+    atomic_bool lacks_room;                       /* the last attempt to make one found the disk full */
+    struct dgraft_pool pool;                      /* supplies the next segments, as long as it has any */
+    const struct dgraft_storage_reserve *reserve; /* see dgraft_storage_offer_reserve */
     _Atomic uint64_t spares_late;
     struct dgraft_failure failure;
     atomic_bool failed;

@@ -22,7 +22,7 @@ add_library(sql_member STATIC member/sql_card.c member/sql_cluster.c member/sql_
     member/sql_report.c member/sql_socket.c member/sql_space.c member/sql_startup.c member/sql_transaction.c)
 target_include_directories(sql_member PUBLIC member)
 target_include_directories(sql_member SYSTEM PUBLIC ${SQLite3_INCLUDE_DIRS})
-dgraft_uses_private(sql_member PRIVATE replica)
+dgraft_uses_private(sql_member PRIVATE replica/base)
 target_link_libraries(sql_member PUBLIC sql_state dgraft_cli)
 
 # The extension has its own copy of libdgraft, so it is one file to load. It exports replica.h for

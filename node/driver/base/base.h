@@ -211,6 +211,12 @@ bool dgraft_health_take_damage(struct base *base);
 /* Puts the damage off until a snapshot is made. Returns false if it is put off already. */
 bool dgraft_health_await_snapshot(struct base *base, const struct dgraft_why *why);
 void dgraft_health_snapshot_made(struct base *base);
+
+static inline void dgraft_health_note_save(struct base *base, bool succeeded)
+{
+    base->health.save_failed = !succeeded;
+}
+
 /* Returns the event that tells the core about damage. Nothing more is read until the storage is opened again. */
 struct dgraft_event dgraft_health_damage_event(struct base *base, const struct dgraft_why *why);
 /* Returns the event that tells the core that the disk has become short of space, or no longer is. */

@@ -1,6 +1,8 @@
 /* Opens and closes the log, and decides which records stay in memory (log.h). */
 #include "log.h"
 
+#include "machine_stream.h"
+
 #include <stdlib.h>
 
 /* How many records may be in memory, so that some slots remain for the entries that may exceed this. */
@@ -26,12 +28,13 @@ void dgraft_log_open(struct log *log, struct base *base)
 enum dgraft_status dgraft_log_open_storage(struct log *log, struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &log->base->options;
-    if (log->storage != NULL) {
-        return DGRAFT_OK;
-    }
-    const enum dgraft_status status =
-        dgraft_storage_open(options->fs, options->directory, &options->storage, &log->storage, why);
+    const enum dgraft_status status = log->storage != NULL ? DGRAFT_OK
+                                                           : dgraft_storage_open(options->fs, options->directory,
+                                                                                 &options->storage, &log->storage, why);
     log->storage = status == DGRAFT_OK ? log->storage : NULL;
+    if (status == DGRAFT_OK && options->machine.extension != NULL) {
+        dgraft_storage_offer_reserve(log->storage, options->machine.extension->reserve);
+    }
     return status;
 }
 

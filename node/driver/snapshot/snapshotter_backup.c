@@ -184,7 +184,7 @@ static bool finish_discard(void *owner, const struct job_result *result, struct 
     (void)result;
     (void)event;
     snapshotter->backups.steps++;
-    snapshotter->base->health.save_failed = false;
+    dgraft_health_note_save(snapshotter->base, true);
     dgraft_snapshotter_drop_made(snapshotter);
     return false;
 }

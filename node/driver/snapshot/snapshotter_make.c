@@ -200,7 +200,7 @@ static bool begins_now(struct snapshotter *snapshotter)
 static void fail_snapshot(struct snapshotter *snapshotter, enum dgraft_status status)
 {
     snapshotter->stats.failed++;
-    snapshotter->base->health.save_failed = true;
+    dgraft_health_note_save(snapshotter->base, false);
     dgraft_snapshotter_drop_made(snapshotter);
     dgraft_retry_note_failed(snapshotter, status);
 }
@@ -397,7 +397,7 @@ static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
     dgraft_snapshotter_rest(snapshotter, making->begun_ns);
     snapshotter->newest_lacks = snapshotter->marks.extras;
     snapshotter->stats.made++;
-    snapshotter->base->health.save_failed = false;
+    dgraft_health_note_save(snapshotter->base, true);
     dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "a snapshot of all up to entry %llu is stored: %llu bytes",
                     (unsigned long long)event->u.snapshot.snapshot.position.index,
                     (unsigned long long)event->u.snapshot.snapshot.size);

@@ -52,7 +52,7 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
         return;
     }
     snapshotter->making.tried = snapshot.position.index;
-    snapshotter->base->health.save_failed = false;
+    dgraft_health_note_save(snapshotter->base, true);
     if (snapshot.position.index != 0 && !snapshotter->rebuild_verified) {
         snapshotter->rebuild_verified = snapshotter->unverified = true;
         return;

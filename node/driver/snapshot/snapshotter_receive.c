@@ -386,7 +386,7 @@ void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dg
     dgraft_peers_install_members(snapshotter->peers, receiving->loader.state.members_index,
                                  &receiving->loader.state.members);
     snapshotter->stats.installed++;
-    snapshotter->base->health.save_failed = false;
+    dgraft_health_note_save(snapshotter->base, true);
     dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO,
                     "installed the snapshot that arrived, of all entries up to %llu",
                     (unsigned long long)position.index);

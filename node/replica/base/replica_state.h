@@ -4,6 +4,7 @@
 #define REPLICA_STATE_H
 
 #include "machine_stream.h"
+#include "replica_open.h"
 #include "replica_operation.h"
 #include "time_units.h"
 
@@ -64,8 +65,6 @@ struct replica_batch {
     struct dgraft_bookmark stored; /* by the last `commit` */
 };
 
-enum replica_past { REPLICA_PAST_UNKNOWN, REPLICA_PAST_HAS_RUN, REPLICA_PAST_BEGAN_EMPTY }; /* see replica_rejoin.h */
-
 struct dgraft_replica {
     struct dgraft_node *node;
     struct replica_host host;
@@ -75,7 +74,7 @@ struct dgraft_replica {
     struct dgraft_replica_options program;
     char *place; /* the directory's absolute path, because the program may call chdir; NULL: unknown */
     dgraft_node_id id;
-    enum replica_past past;
+    struct replica_extras extras;
     struct dgraft_members *list; /* the members, as the program gave them */
     uint32_t list_sum;           /* the same for all members with the same list; 0: no list */
     bool sealed;

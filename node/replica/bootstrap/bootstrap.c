@@ -113,7 +113,7 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
     }
     dgraft_discovery_init(discovery, kind, replica->list, replica->id, dgraft_session_random_block(drawn));
     discovery->version = replica->program.version;
-    discovery->has_run = replica->past == REPLICA_PAST_HAS_RUN;
+    discovery->has_run = replica->extras.past == REPLICA_PAST_HAS_RUN;
     struct bootstrap_sockets *sockets = dgraft_bootstrap_sockets_open(&options, discovery, why);
     for (bool waits = sockets != NULL; waits;) {
         dgraft_bootstrap_sockets_turn(sockets, dgraft_replica_now_ns());
@@ -190,7 +190,7 @@ bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraf
     if (!check_start(replica, &deadline, why)) {
         return false;
     }
-    if (replica->list->count <= 1 && replica->past == REPLICA_PAST_HAS_RUN) {
+    if (replica->list->count <= 1 && replica->extras.past == REPLICA_PAST_HAS_RUN) {
         return refuse_to_form(replica, why) == DGRAFT_OK;
     }
     if (replica->list->count <= 1) {

@@ -209,6 +209,16 @@ bool dgraft_storage_wants_spare(const struct dgraft_storage *storage);
  * not. The log then lacks room until it has prepared another, so offer it only to a snapshot that frees a segment. */
 void dgraft_storage_offer_spare(struct dgraft_storage *storage, bool offers);
 
+/* Space that the program has set aside on the log's disk. */
+struct dgraft_storage_reserve {
+    bool (*lend)(void *context); /* frees at least 192 KiB, or returns false. The thread that writes calls it */
+    void *context;
+};
+
+/* Lets a log that has no room for its next segment go on with a small one, in space from `reserve`. Call it before
+ * the first write. `reserve` must stay valid until the storage is closed. NULL, as at first: the log runs full instead. */
+void dgraft_storage_offer_reserve(struct dgraft_storage *storage, const struct dgraft_storage_reserve *reserve);
+
 /* Returns true, with a sentence in `why`, if somebody deleted the directory's files. Writes to them still succeed, but
  * the data disappears when the files are closed. */
 bool dgraft_storage_deleted(struct dgraft_storage *storage, struct dgraft_why *why);

@@ -97,6 +97,24 @@ class NoRoom(Case):
         for member in members:
             self.assertEqual((member.sql(COUNT), member.outcome("DELETE FROM t")), ([count], FULL))
 
+    def test_a_running_log_goes_on_in_the_reserve_and_leaves_some_for_starts(self):
+        first, _, third = self.start(3, leaders=1)
+        update = "UPDATE t SET x = randomblob(50000)"
+        reserve = Path(f"{name(3)}.dgraft/reserve")
+        first.sql(update)
+        self.assertEqual(third.sql(COUNT), [1])
+        self.fill(3)
+        while reserve.stat().st_size > 3 * MIB:
+            first.sql(update)
+            self.assertEqual(third.sql("SELECT x FROM t"), first.sql("SELECT x FROM t"))
+        for _ in range(80):
+            first.sql(update)
+        until("a full log", lambda: "takes no part" in third.status()["why"])
+        self.assertGreater(reserve.stat().st_size, MIB)
+        third.crash()
+        self.fill(3)
+        self.assertEqual(self.worker().open(name(3), local=1).sql(COUNT), [1])
+
     def test_a_full_member_keeps_its_file_while_the_others_write(self):
         first, second, third = self.start(3, leaders=1)
         Path("disk3/same").hardlink_to(data(name(3)))

@@ -2,7 +2,6 @@
 #include "clock.h"
 #include "fork_count.h"
 #include "library_thread.h"
-#include "replica_rejoin.h"
 #include "sql_guest.h"
 #include "sql_host.h"
 #include "sqlsim.h"
@@ -178,8 +177,6 @@ STUB((*limit = (struct rlimit){RLIM_INFINITY, RLIM_INFINITY}, 0), int, getrlimit
 STUB(0, uid_t, geteuid, void)
 STUB(0, int, utimensat, int folder, const char *path, const struct timespec times[2], int flags)
 STUB(0, int, poll, struct pollfd *files, nfds_t count, int timeout_ms)
-STUB((sqlsim_fail("a member has lost its log"), NULL), struct dgraft_replica *, dgraft_rejoin_replica,
-     const struct dgraft_replica_options *options, char *why, size_t why_bytes)
 STUB(0, unsigned, dgraft_fork_count, void)
 STUB(true, bool, dgraft_fork_count_start, void)
 STUB(0, int, pthread_atfork, void (*before)(void), void (*parent)(void), void (*child)(void))

@@ -1,7 +1,7 @@
 /* Opens a replica, and calls the functions of its state (sqlsim_replica.h). */
 #include "sqlsim_replica.h"
 
-#include "replica_rejoin.h"
+#include "replica_open.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -263,14 +263,17 @@ static void *run_applier(void *argument)
     return NULL;
 }
 
-FAKE(struct dgraft_replica *, dgraft_replica_open_sized, const struct dgraft_replica_sizes *sizes,
-     const struct dgraft_replica_options *options, char *why, size_t why_bytes)
+FAKE(struct dgraft_replica *, dgraft_open_replica, const struct dgraft_replica_options *options,
+     const struct replica_extras *extras, struct dgraft_why *why)
 {
     struct sqlsim_member *member = world.process->member;
     const int error = sqlsim_make_directory(options->directory);
-    (void)sizes;
+    if (extras->past == REPLICA_PAST_HAS_RUN) {
+        sqlsim_fail("a member has lost its log");
+    }
     if (error != 0 && error != EEXIST) {
-        (void)snprintf(why, why_bytes, "cannot make %s: %s", options->directory, strerror(error));
+        why->code = error == ENOSPC ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_IO;
+        (void)snprintf(why->text, sizeof why->text, "cannot make %s: %s", options->directory, strerror(error));
         return NULL;
     }
     struct dgraft_replica *replica = sqlsim_allocate(sizeof *replica);
@@ -284,12 +287,6 @@ FAKE(struct dgraft_replica *, dgraft_replica_open_sized, const struct dgraft_rep
     sqlsim_spawn(world.process, "applier", run_applier, replica);
     sqlsim_sleep(draw(0, 20 * NS_PER_MS));
     return replica;
-}
-
-FAKE(struct dgraft_replica *, dgraft_resume_replica, const struct dgraft_replica_options *options, char *why,
-     size_t why_bytes)
-{
-    return fake_dgraft_replica_open_sized(NULL, options, why, why_bytes);
 }
 
 FAKE(void, dgraft_replica_get_status_sized, const struct dgraft_replica_sizes *sizes, struct dgraft_replica *replica,

@@ -212,7 +212,21 @@ bool sql_card_read(const char *path, struct sql_card *card, struct sql_why *why)
     return size >= 0 && sql_card_parse(bytes, (size_t)size, folder_of(path, copy), card, why);
 }
 
-/* The text is padded to the old size, so that the card is valid before it is truncated, too. */
+/* A card is written in place, because guests know it by its inode. It first grows by empty lines, and the text is padded to
+ * the old size. So the card is valid whichever of its sizes a power failure leaves. Returns 0 or an errno. */
+static int overwrite(int file, const char text[SQL_CARD_BYTES_MAX], size_t size)
+{
+    uint8_t lines[SQL_CARD_BYTES_MAX];
+    const size_t old_size = sql_min((uint64_t)lseek(file, 0, SEEK_END), sizeof lines);
+    int error = 0;
+    if (old_size > 0 && old_size < size) {
+        error = sql_write_at(file, old_size, memset(lines, '\n', sizeof lines), size - old_size);
+        error = error == 0 && fsync(file) != 0 ? errno : error;
+    }
+    error = error == 0 ? sql_write_at(file, 0, (const uint8_t *)text, old_size > size ? old_size : size) : error;
+    return error == 0 && (fsync(file) != 0 || (old_size > size && ftruncate(file, (off_t)size) != 0)) ? errno : error;
+}
+
 bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card, struct sql_why *why)
 {
     char text[SQL_CARD_BYTES_MAX] = "# A replicated database. Its data is in the directory beside this file, so a copy "
@@ -224,7 +238,7 @@ bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card
         }
     }
     memset(text + size, '\n', sizeof text - size);
-    /* The first start adds a line. A power failure could leave zeros if that changed the file's size. */
+    /* The first start adds a line, and should not have to grow the file for it. */
     if (sql_card_text(card, SQL_SETTING_STARTED) == NULL) {
         size += (size_t)snprintf(NULL, 0, "%s = %u\n", sql_setting_kinds[SQL_SETTING_STARTED].name,
                                  sql_card_number(card, SQL_SETTING_ID));
@@ -233,11 +247,7 @@ bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card
     if (file < 0) {
         return SQL_FAIL(why, false, "cannot write it: %s", strerror(errno));
     }
-    const size_t old_size = sql_min((uint64_t)lseek(file, 0, SEEK_END), sizeof text);
-    int error = sql_write_at(file, 0, (const uint8_t *)text, old_size > size ? old_size : size);
-    if (error == 0 && (fsync(file) != 0 || (old_size > size && ftruncate(file, (off_t)size) != 0))) {
-        error = errno;
-    }
+    int error = overwrite(file, text, size);
     if (error == 0 && !dgraft_draft_sync_name(file, path)) {
         error = errno;
     }

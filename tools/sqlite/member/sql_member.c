@@ -3,7 +3,7 @@
 
 #include "clock.h"
 #include "file_names.h"
-#include "replica_rejoin.h"
+#include "replica_open.h"
 #include "sql_process.h"
 #include "sql_startup.h"
 
@@ -215,10 +215,24 @@ static struct sql_card correct_card(const struct sql_card *stored, const struct 
     return card;
 }
 
-/* A replica that does not open gives only a sentence. Space that is lent in vain may be taken by another program. */
-static bool names_full_disk(const struct sql_why *why)
+/* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
+static void open_replica(struct sql_cluster *cluster, struct dgraft_replica_options options, enum replica_past past,
+                         struct sql_why *why)
 {
-    return strstr(why->text, strerror(ENOSPC)) != NULL || strstr(why->text, strerror(EDQUOT)) != NULL;
+    struct sql_machine *machine = &cluster->machine;
+    const struct replica_extras extras = {.past = past, .reserve = {sql_machine_lend_room, machine}};
+    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    struct dgraft_why cause;
+    unsigned attempt = 0;
+    do {
+        options.bookmark = memcpy(bookmark, machine->bookmark, sizeof bookmark);
+        cluster->replica = dgraft_open_replica(&options, &extras, &cause);
+    } while (cluster->replica == NULL && past == REPLICA_PAST_BEGAN_EMPTY &&
+             (cause.code == DGRAFT_STATUS_FULL || sql_machine_is_full(machine)) &&
+             sql_room_lend_to_start(&machine->room, attempt++));
+    if (cluster->replica == NULL) {
+        sql_explain(why, "%s", cause.text);
+    }
 }
 
 static bool open_cluster(struct sql_member *member, const struct sql_start *start, const struct sql_card *card,
@@ -226,7 +240,6 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
 {
     struct sql_cluster *cluster = &member->cluster;
     char directory[PATH_MAX];
-    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_replica_options options = sql_machine_options(&cluster->machine);
     options.directory = sql_directory_path(member->directory, SQL_REPLICA_NAME, directory);
     options.id = cluster->id = sql_card_number(card, SQL_SETTING_ID);
@@ -250,14 +263,11 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
         sql_directory_keep_lost(member->directory);
     }
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
-        unsigned attempt = 0;
-        do {
-            options.bookmark = memcpy(bookmark, cluster->machine.bookmark, sizeof bookmark);
-            cluster->replica = !is_new          ? dgraft_resume_replica(&options, why->text, sizeof why->text)
-                               : has_run_before ? dgraft_rejoin_replica(&options, why->text, sizeof why->text)
-                                                : dgraft_replica_open(&options, why->text, sizeof why->text);
-        } while (cluster->replica == NULL && !is_new && names_full_disk(why) &&
-                 sql_room_lend_to_start(&cluster->machine.room, attempt++));
+        open_replica(cluster, options,
+                     !is_new          ? REPLICA_PAST_BEGAN_EMPTY
+                     : has_run_before ? REPLICA_PAST_HAS_RUN
+                                      : REPLICA_PAST_UNKNOWN,
+                     why);
     }
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {

@@ -93,12 +93,31 @@ bool sql_machine_confirm_by_reading(struct sql_machine *machine)
     return is_confirmed;
 }
 
-void sql_machine_keep_room(struct sql_machine *machine)
+static uint64_t database_bytes(struct sql_machine *machine)
 {
     (void)pthread_mutex_lock(&machine->lock);
     const uint64_t file_bytes = machine->state.ledger.file_bytes;
     (void)pthread_mutex_unlock(&machine->lock);
-    (void)sql_room_refill(&machine->room, file_bytes);
+    return file_bytes;
+}
+
+void sql_machine_keep_room(struct sql_machine *machine)
+{
+    (void)sql_room_refill(&machine->room, database_bytes(machine));
+}
+
+bool sql_machine_lend_room(void *context)
+{
+    struct sql_machine *machine = context;
+    return sql_room_lend_to_log(&machine->room, database_bytes(machine));
+}
+
+bool sql_machine_is_full(struct sql_machine *machine)
+{
+    (void)pthread_mutex_lock(&machine->lock);
+    const bool is_full = machine->full != 0 || sql_is_full(machine->fault);
+    (void)pthread_mutex_unlock(&machine->lock);
+    return is_full;
 }
 
 int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, uint64_t file_bytes)

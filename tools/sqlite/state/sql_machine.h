@@ -90,6 +90,12 @@ bool sql_machine_confirm_by_reading(struct sql_machine *machine);
 /* Takes back the reserve that the start has not used. */
 void sql_machine_keep_room(struct sql_machine *machine);
 
+/* As `lend` in struct dgraft_storage_reserve. */
+bool sql_machine_lend_room(void *context);
+
+/* Returns whether the last command or saved state has found no room. */
+bool sql_machine_is_full(struct sql_machine *machine);
+
 /* Fails unless this member has room for a commit with that many bytes of changes, which gives the file that size. */
 int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, uint64_t file_bytes);
 

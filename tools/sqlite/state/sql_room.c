@@ -47,6 +47,11 @@ bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes)
     return lend(room, COMMITS_BYTES, whole_bytes(database_bytes) - COMMITS_BYTES);
 }
 
+bool sql_room_lend_to_log(struct sql_room *room, uint64_t database_bytes)
+{
+    return lend(room, START_BYTES, checkpoint_bytes(database_bytes) + STARTS_BYTES / 2);
+}
+
 bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes)
 {
     return lend(room, checkpoint_bytes(database_bytes), 0);

@@ -1,5 +1,5 @@
 /* The free space on a member's disk, and the file `reserve`, which holds some of it back. A full disk takes from there
- * what must not fail: a start, the last checkpoint, and commits that were under way. Any thread may call these. */
+ * what must not fail: a start, the last checkpoint, commits that were under way, and the log's FENCEs and elections. Any thread may call these. */
 #ifndef SQL_ROOM_H
 #define SQL_ROOM_H
 
@@ -33,6 +33,7 @@ int sql_room_check(struct sql_room *room, uint64_t database_bytes, uint64_t byte
 
 /* These free a part of the reserve, and return whether they did. */
 bool sql_room_lend_to_start(struct sql_room *room, unsigned attempt); /* counted from 0, after it has failed */
+bool sql_room_lend_to_log(struct sql_room *room, uint64_t database_bytes);
 bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes);
 bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes);
 

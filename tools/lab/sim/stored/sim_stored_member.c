@@ -242,6 +242,9 @@ void sim_stored_start(struct sim_stored_member *member)
         sim_check_fail(&world->run->check, "out of memory");
         return;
     }
+    if (strstr(member->status.unhealthy_why, DGRAFT_UNSAVED_FILE) != NULL) {
+        settle_unsaved_state(member);
+    }
     stand_in_for_clear(member);
     member->starts++;
     member->process->state = member->versions[member->newest];
