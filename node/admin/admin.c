@@ -6,7 +6,9 @@
 #include "driver_private.h"
 
 #include <dgraft/metrics.h>
+#include <dgraft/program.h>
 #include <remedies.h>
+#include <stdio.h>
 
 #include <stdlib.h>
 
@@ -17,6 +19,7 @@ struct dgraft_admin {
     struct admin_since since;
     uint64_t arrived; /* requests, including the program's */
     struct admin_operations operations;
+    char program[DGRAFT_PROGRAM_NAME_BYTES];
 };
 
 static dgraft_time_ns now_ns(const struct dgraft_admin *admin)
@@ -39,6 +42,11 @@ void dgraft_admin_free(struct dgraft_admin *admin)
     free(admin);
 }
 
+void dgraft_admin_name_program(struct dgraft_admin *admin, const char *name)
+{
+    (void)snprintf(admin->program, sizeof admin->program, "%s", name);
+}
+
 static char *status_text(const struct dgraft_admin *admin, struct dgraft_driver *driver,
                          const struct dgraft_client_request *asked)
 {
@@ -51,7 +59,8 @@ static char *status_text(const struct dgraft_admin *admin, struct dgraft_driver 
                                         .arrived = admin->arrived,
                                         .transfers = admin->operations.transfers,
                                         .clients_apart = admin->options.clients_apart,
-                                        .fields = admin->options.fields};
+                                        .fields = admin->options.fields,
+                                        .program = admin->program};
     const bool is_brief =
         asked->payload_bytes == sizeof(uint32_t) && dgraft_get_u32(asked->payload) == DGRAFT_ADMIN_STATUS_BRIEF;
     return is_brief ? dgraft_admin_brief_json(&status) : dgraft_admin_status_json(&status);

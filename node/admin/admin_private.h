@@ -8,4 +8,7 @@
 char *dgraft_admin_answer_meanwhile(struct dgraft_admin *admin, struct dgraft_driver *driver,
                                     const struct dgraft_client_request *asked);
 
+/* Sets the name that the status reports. Call it before the driver runs. */
+void dgraft_admin_name_program(struct dgraft_admin *admin, const char *name);
+
 #endif

@@ -459,5 +459,6 @@ char *dgraft_admin_status_json(const struct admin_status *status)
     add_identifier(&json, "fingerprint", status->fingerprint);
     add_health(&json, status->driver);
     add_leaders(&json, status->driver);
+    dgraft_json_text(&json, "program", status->program != NULL ? status->program : "");
     return end_status(&json);
 }

@@ -22,6 +22,7 @@ struct admin_status {
     uint32_t transfers;   /* transfers of leadership begun since the start */
     bool clients_apart;   /* as in struct dgraft_admin_options */
     struct dgraft_status_fields fields;
+    const char *program; /* its name; NULL or empty: none */
 };
 
 /* Return the text, which the caller frees; NULL if there is no memory. See DGRAFT_ADMIN_STATUS_BRIEF. */

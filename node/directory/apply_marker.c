@@ -117,8 +117,9 @@ char *dgraft_apply_marker_describe(const struct apply_interruption *interruption
         return text;
     }
     (void)snprintf(
-        restore, sizeof restore, "%s%llu`",
-        dgraft_remedy("with `last_index = ", "with `last_index = ", "with `raftctl restore NEWDIR --from DIR --to "),
+        restore, sizeof restore, "with %s%llu`",
+        DGRAFT_WORDED("", restore_to, "",
+                      dgraft_remedy("`last_index = ", "`last_index = ", "`raftctl restore NEWDIR --from DIR --to ")),
         first - 1);
     if (interruption->times == 1) {
         (void)snprintf(text, APPLY_MARKER_TEXT_BYTES,

@@ -56,7 +56,8 @@ static void log_damage(struct dgraft_driver *driver, const struct dgraft_found *
                         "this node was the only voter, nobody can lead: keep %.200s, and make a new cluster from a "
                         "backup or from another member's directory with %s",
                         driver->base.options.directory,
-                        dgraft_machine_starts_quickly(&driver->base.options.machine)
+                        dgraft_words()->restore != NULL ? dgraft_words()->restore
+                        : dgraft_machine_starts_quickly(&driver->base.options.machine)
                             ? "dgraft_replica_restore, whose `from_state` keeps the stored state"
                             : dgraft_remedy("dgraft_restore", "dgraft_replica_restore", "`raftctl restore`"));
     }

@@ -124,15 +124,15 @@ static bool compare_members(const struct dgraft_replica *replica, const struct d
     const char *directory = replica->program.directory;
     if (status->identity.node != replica->id) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                             "%s belongs to member %u, and this is member %u: correct `directory` or `id`", directory,
-                             status->identity.node, replica->id);
+                             "%s belongs to member %u, and this is member %u: correct %s or `id`", directory,
+                             status->identity.node, replica->id, dgraft_words()->directory);
         return false;
     }
     if (replica->list->count == 0 && status->members.count == 0 && status->core.repairing) {
         (void)dgraft_why_set(
             why, DGRAFT_STATUS_DAMAGED,
             "the saved state in %.200s is damaged or missing, and there is no other member; %s", directory,
-            replica->program.commit != NULL ? KEEP_STATE_TEXT : "keep the directory, and restore a backup");
+            replica->program.commit != NULL ? KEEP_STATE_TEXT("") : "keep the directory, and restore a backup");
         return false;
     }
     if (replica->list->count == 0 && status->members.count > 1) {

@@ -5,6 +5,7 @@
 #include "replica_top.h"
 
 #include <dgraft/restore.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -20,12 +21,12 @@ bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica)
 
 static bool refuse_bookmark(const struct dgraft_replica *replica, struct dgraft_why *why)
 {
-    (void)dgraft_why_set(
-        why, DGRAFT_STATUS_FOREIGN,
-        "%.200s is missing or empty, and the state has a `bookmark`: correct `directory`. If it is lost, %s",
-        replica->program.directory,
-        replica->list->count > 1 ? "move the state aside and keep it, then start with an empty one and `directory_lost`"
-                                 : "keep the state, and " FROM_STATE_TEXT);
+    (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                         "%.200s is missing or empty, and the state has a `bookmark`: correct %s. If it is lost, %s",
+                         replica->program.directory, dgraft_words()->directory,
+                         replica->list->count > 1
+                             ? "move the state aside and keep it, then start with an empty one and `directory_lost`"
+                             : "keep the state, and " FROM_STATE_TEXT);
     return false;
 }
 
@@ -113,7 +114,7 @@ void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct
         (replica->list->count <= 1 ||
          (dgraft_only_voter(dgraft_fs_posix(), replica->program.directory, &only_voter, &alone, &unread) == DGRAFT_OK &&
           only_voter))) {
-        dgraft_why_remedy(why, "; ", KEEP_STATE_TEXT);
+        dgraft_why_remedy(why, "; ", KEEP_STATE_TEXT(""));
     }
     dgraft_replica_explain_loss(replica, why);
 }

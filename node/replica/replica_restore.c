@@ -143,8 +143,12 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
             return false;
         }
         if (!source->accept_loss) {
-            dgraft_why_remedy(why, "; ", "restore a backup, or set `accept_loss`");
+            dgraft_why_remedy(why, "; ",
+                              dgraft_join_words("restore a backup, or set ", dgraft_words()->accept_loss, ""));
             return false;
+        }
+        if (machine != NULL) {
+            dgraft_replica_log(&restoring->replica, "a loss is accepted: %s", why->text);
         }
     }
     restoring->what.origin = dgraft_restore_origin(&state->summary, &state->applied);

@@ -3,6 +3,7 @@
  * Only the directory of a cluster's only voter can prove that, because nothing is committed without that node. A backup
  * is meant to be of one moment, and holds every write that was confirmed before it. */
 #include <dgraft/restore.h>
+#include <remedies.h>
 
 #include "file_names.h"
 #include "marker_files.h"
@@ -140,9 +141,9 @@ bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const stru
 static bool refuse_suspect(const struct dgraft_why *cause, struct dgraft_why *why)
 {
     (void)dgraft_why_set(why, cause->code, "%s", cause->text);
-    dgraft_why_remedy(
-        why, "; ",
-        dgraft_advice(RESTORE_SUSPECT_TEXT "set `accept_suspect`", RESTORE_SUSPECT_TEXT "add --accept-suspect"));
+    dgraft_why_remedy(why, "; ",
+                      dgraft_advice(dgraft_join_words(RESTORE_SUSPECT_TEXT "set ", dgraft_words()->accept_suspect, ""),
+                                    RESTORE_SUSPECT_TEXT "add --accept-suspect"));
     return false;
 }
 

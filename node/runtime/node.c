@@ -1,4 +1,5 @@
 /* Opens and closes a node: the directory, the transports, the driver and its threads (node_loop.h). */
+#include "admin_private.h"
 #include "driver_private.h"
 #include "forks.h"
 #include "listen_default.h"
@@ -362,12 +363,12 @@ static enum dgraft_status fail_no_address(dgraft_node_id id, const struct dgraft
                               dgraft_advice("set `listen` to HOST:PORT", "name one with --listen HOST:PORT"));
     }
     if (members->count > 0) {
-        return dgraft_why_set(
-            why, DGRAFT_STATUS_CONFIG, "node %u was removed from the cluster, and need not run. To add it again, %s",
-            id,
-            dgraft_remedy("open it with `listen` set to HOST:PORT, then use dgraft_node_change",
-                          "open it with `listen` set to HOST:PORT, then call dgraft_replica_add_member on a member",
-                          "start it with --listen HOST:PORT, then use `raftctl member add`"));
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                              "node %u was removed from the cluster, and need not run. To add it again, %s", id,
+                              dgraft_remedy("open it with `listen` set to HOST:PORT, then use dgraft_node_change",
+                                            dgraft_join_words("open it with `listen` set to HOST:PORT, then use ",
+                                                              dgraft_words()->add_member, " on a member"),
+                                            "start it with --listen HOST:PORT, then use `raftctl member add`"));
     }
     return dgraft_why_set(
         why, DGRAFT_STATUS_CONFIG,
@@ -474,6 +475,9 @@ static enum dgraft_status open_admin(struct dgraft_node *node, const struct dgra
                                                                        .fields = options->status_fields,
                                                                        .clock = read_clock,
                                                                        .clients_apart = serves_apart(options)});
+    if (node->loop.admin != NULL && options->program != NULL) {
+        dgraft_admin_name_program(node->loop.admin, options->program);
+    }
     return node->loop.admin != NULL ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
 }
 

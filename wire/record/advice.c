@@ -2,6 +2,27 @@
 #include "remedies.h"
 
 #include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct joined {
+    struct joined *next;
+    const char *parts[3];
+    char text[];
+};
+
+static const struct dgraft_words replica_words = {
+    .add_member = "dgraft_replica_add_member",
+    .accept_loss = "`accept_loss`",
+    .accept_suspect = "`accept_suspect`",
+    .timeout = "`timeout_ms`",
+    .key = "`key_file`",
+    .directory = "`directory`",
+    .retry = "; the command may have been done: dgraft_replica_retry finds out"};
+
+static const struct dgraft_words *_Atomic words_in_use = &replica_words;
+static struct joined *_Atomic all_joined; /* one for each place that has asked, and a few more after a race */
 
 static bool names_commands; /* set before the process has other threads */
 static bool is_tool;        /* the same; it stays set while raftctl describes another program's files */
@@ -31,4 +52,33 @@ void dgraft_remedy_use_replica(void)
 const char *dgraft_remedy(const char *node, const char *replica, const char *commands)
 {
     return is_tool ? commands : atomic_load(&uses_replica) ? replica : node;
+}
+
+void dgraft_use_words(const struct dgraft_words *words)
+{
+    atomic_store(&words_in_use, words);
+}
+
+const struct dgraft_words *dgraft_words(void)
+{
+    return atomic_load(&words_in_use);
+}
+
+const char *dgraft_join_words(const char *before, const char *word, const char *after)
+{
+    for (const struct joined *known = atomic_load(&all_joined); known != NULL; known = known->next) {
+        if (known->parts[0] == before && known->parts[1] == word && known->parts[2] == after) {
+            return known->text;
+        }
+    }
+    const size_t size = strlen(before) + strlen(word) + strlen(after) + 1;
+    struct joined *made = malloc(sizeof *made + size);
+    if (made == NULL) {
+        return word;
+    }
+    *made = (struct joined){atomic_load(&all_joined), {before, word, after}};
+    (void)snprintf(made->text, size, "%s%s%s", before, word, after);
+    while (!atomic_compare_exchange_weak(&all_joined, &made->next, made)) {
+    }
+    return made->text;
 }

@@ -159,14 +159,15 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
                          "the directory is new or an older copy, or has lost its end",
                          (unsigned long long)applier->bookmark.position.index, directory,
                          (unsigned long long)found->last.index);
-    dgraft_why_remedy(why, ". ",
-                      status != DGRAFT_OK || only_voter
-                          ? dgraft_remedy(KEEP_DATA_TEXT "make a new one from the data with dgraft_restore",
-                                          KEEP_DATA_TEXT FROM_STATE_TEXT, "")
-                          : DGRAFT_REMEDY_REPLACE("Put back the directory that belongs to the data. If it is lost, "
-                                                  "move the data aside and keep it, and "
-                                                  "make a new one with ",
-                                                  ", which a leader fills"));
+    dgraft_why_remedy(
+        why, ". ",
+        status != DGRAFT_OK || only_voter
+            ? dgraft_remedy(KEEP_DATA_TEXT "make a new one from the data with dgraft_restore",
+                            DGRAFT_WORDED(KEEP_DATA_TEXT "use ", rescue, "", KEEP_DATA_TEXT FROM_STATE_TEXT), "")
+            : DGRAFT_REMEDY_REPLACE("Put back the directory that belongs to the data. If it is lost, "
+                                    "move the data aside and keep it, and "
+                                    "make a new one with ",
+                                    ", which a leader fills"));
     return DGRAFT_STATUS_FOREIGN;
 }
 

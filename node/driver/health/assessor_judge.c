@@ -6,6 +6,7 @@
  * start, a snapshot or a time without a leader, it is behind until it has proved that. */
 #include "assessor.h"
 
+#include <remedies.h>
 #include <stdio.h>
 
 #define COMMIT_UNKNOWN UINT64_MAX
@@ -327,7 +328,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member's log is damaged, and it fetches the entries from other members: keep them running%s",
                  status->members.count == 0 && dgraft_machine_starts_quickly(&assessor->base->options.machine)
-                     ? ". If this is the only member, " KEEP_STATE_TEXT
+                     ? KEEP_STATE_TEXT(". If this is the only member, ")
                      : "");
     } else if (core->leader == 0) {
         explain_no_leader(assessor, status);

@@ -91,7 +91,7 @@ bool dgraft_assessor_lose_files(struct assessor *assessor, const struct dgraft_w
                          why->text);
     const bool is_on_disk =
         dgraft_applier_rebuilds(assessor->applier) && dgraft_machine_starts_quickly(&assessor->base->options.machine);
-    dgraft_why_remedy(&lost, "; ", is_on_disk ? KEEP_STATE_TEXT : DGRAFT_ADVICE_LAST_COPY);
+    dgraft_why_remedy(&lost, "; ", is_on_disk ? KEEP_STATE_TEXT("") : DGRAFT_ADVICE_LAST_COPY);
     dgraft_why_place(&lost, why->path, why->offset, why->index);
     assessor->stop.files_lost = true;
     return stop_taking_part(assessor, &lost);

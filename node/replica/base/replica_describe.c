@@ -1,6 +1,7 @@
 /* Reports the node's status in the terms of replica.h (replica_state.h). */
 #include "replica_state.h"
 
+#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -15,7 +16,7 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
         .id = replica->id, .leader = node.core.leader, .members = node.members.count, .healthy = node.healthy};
     const char *function = atomic_load(&replica->function);
     if (node.removed) {
-        (void)snprintf(status->why, sizeof status->why, REPLICA_REMOVED_TEXT, replica->id);
+        (void)snprintf(status->why, sizeof status->why, REPLICA_REMOVED_TEXT, replica->id, dgraft_words()->add_member);
     } else if (node.health == DGRAFT_HEALTH_STUCK && function != NULL) {
         (void)snprintf(status->why, sizeof status->why, "`%s` has not returned: %.400s", function, node.unhealthy_why);
     } else {

@@ -8,6 +8,7 @@
 #include "time_units.h"
 
 #include <poll.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -208,7 +209,7 @@ bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
     struct deadline deadline = deadline_of(replica);
     /* A removed member does not ask, because a leader of version 0.1.1 would add it. */
     while (dgraft_node_set_has(dgraft_node_removed(replica->node), replica->id)) {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, REPLICA_REMOVED_TEXT, replica->id);
+        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, REPLICA_REMOVED_TEXT, replica->id, dgraft_words()->add_member);
         if (!may_wait(replica, &deadline, why)) {
             return false;
         }

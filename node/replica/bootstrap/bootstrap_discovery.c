@@ -5,6 +5,7 @@
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>
+#include <remedies.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -158,14 +159,19 @@ static void take_initial_list(struct discovery *discovery, struct discovery_peer
     note_new(discovery, peer);
 }
 
+#define LOST_TEXT                                                                                                      \
+    "it has lost its directory, so start a member that has the data. If no member has it, restore a backup on each "   \
+    "with "
+
 /* An objection counts from any sender, because it tells the user that an address is wrong. */
 static void take_objection(struct discovery_peer *peer, const struct dgraft_client_answer *answer)
 {
     static const char other_list[] = "it was started with another list of members";
-    static const char too_old[] = "it runs a version of dgraft before 0.3.0, which would give this learner a vote: "
-                                  "upgrade it, or add the learner with dgraft_replica_add_member on a newer member";
-    static const char lost[] = "it has lost its directory, so start a member that has the data. If no member has it, "
-                               "restore a backup on each with dgraft_replica_restore";
+    const char *too_old =
+        dgraft_join_words("it runs a version of dgraft before 0.3.0, which would give this learner a vote: "
+                          "upgrade it, or add the learner with ",
+                          dgraft_words()->add_member, " on a newer member");
+    const char *lost = DGRAFT_WORDED(LOST_TEXT, restore, "", LOST_TEXT "dgraft_replica_restore");
     if (answer->kind == REPLICA_WHO && answer->index == REPLICA_OBJECTS_LOST) {
         note_reason(peer, REASON_OBJECTION, lost, strlen(lost));
     } else if (answer->kind == REPLICA_LEARN && answer->result == DGRAFT_CLIENT_REFUSED) {
@@ -246,14 +252,15 @@ static void note_key_mismatch(struct discovery *discovery, const struct dgraft_a
         for (size_t at = 0; at < peer->name.result.count; at++) {
             if (dgraft_address_equal(&peer->name.result.addresses[at], source)) {
                 peer->reason = REASON_KEY;
-                (void)snprintf(peer->reason_text, sizeof peer->reason_text,
-                               "it %s: give all members the same `key_file`", mismatch);
+                (void)snprintf(peer->reason_text, sizeof peer->reason_text, "it %s: give all members the same %s",
+                               mismatch, dgraft_words()->key);
             }
         }
     }
     dgraft_address_text(source, text, sizeof text);
     (void)snprintf(discovery->stray, sizeof discovery->stray,
-                   "a sender at %.80s %s: if that is a member, give all members the same `key_file`", text, mismatch);
+                   "a sender at %.80s %s: if that is a member, give all members the same %s", text, mismatch,
+                   dgraft_words()->key);
 }
 
 static struct discovery_peer *peer_of_answer(struct discovery *discovery, const struct dgraft_client_answer *answer)

@@ -5,6 +5,7 @@
 #include "reply.h"
 
 #include <dgraft/record.h>
+#include <remedies.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,7 +68,7 @@ static bool object_to_removed(struct dgraft_driver *driver, const struct dgraft_
     if (!dgraft_node_set_has(dgraft_driver_removed(driver), id)) {
         return false;
     }
-    (void)snprintf(text, sizeof text, REPLICA_REMOVED_TEXT, id);
+    (void)snprintf(text, sizeof text, REPLICA_REMOVED_TEXT, id, dgraft_words()->add_member);
     reply.answer.index = REPLICA_OBJECTS_REMOVED;
     reply_text(reply, DGRAFT_CLIENT_BUSY, text);
     return true;
@@ -131,8 +132,9 @@ void dgraft_replica_answer_join(const struct dgraft_replica *replica, struct dgr
     }
     if (wanted == NULL) {
         reply_text(reply, DGRAFT_CLIENT_BUSY,
-                   "its list of members is an older one: start it again with yours, or add this member with "
-                   "dgraft_replica_add_member");
+                   dgraft_join_words(
+                       "its list of members is an older one: start it again with yours, or add this member with ",
+                       dgraft_words()->add_member, ""));
         return;
     }
     add_member(driver, request, wanted);
@@ -166,9 +168,11 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
             return;
         }
         reply_text(reply, DGRAFT_CLIENT_BUSY,
-                   member != NULL ? "it was started with another list of members"
-                                  : "it was started with another list of members: correct the list, or add this "
-                                    "member with dgraft_replica_add_member");
+                   member != NULL
+                       ? "it was started with another list of members"
+                       : dgraft_join_words(
+                             "it was started with another list of members: correct the list, or add this member with ",
+                             dgraft_words()->add_member, ""));
         return;
     }
     reply_known(reply, status.identity.cluster,

@@ -1,6 +1,7 @@
 /* Tells a caller how its call has ended (replica_call.h). */
 #include "replica_call.h"
 
+#include <remedies.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,7 +23,7 @@ enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *repl
                                                      struct dgraft_replica_result *result)
 {
     const bool maybe = end == DGRAFT_REPLICA_UNKNOWN;
-    const char *rest = maybe ? "; the command may have been done: dgraft_replica_retry finds out" : "";
+    const char *rest = maybe ? dgraft_words()->retry : "";
     struct dgraft_replica_status status;
     if (atomic_load(&replica->closing)) {
         return dgraft_calls_explain(result, end, "the replica was closed before the call was through%s",
@@ -40,11 +41,11 @@ enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *repl
 enum dgraft_replica_end dgraft_calls_explain_slow(struct dgraft_replica *replica, enum dgraft_replica_end end,
                                                   const char *activity, struct dgraft_replica_result *result)
 {
-    return dgraft_calls_explain(result, end,
-                                atomic_load(&replica->closing)
-                                    ? "the replica was closed while %s"
-                                    : "the time was up while %s: call this again with a longer `timeout_ms`",
-                                activity);
+    if (atomic_load(&replica->closing)) {
+        return dgraft_calls_explain(result, end, "the replica was closed while %s", activity);
+    }
+    return dgraft_calls_explain(result, end, "the time was up while %s: call this again with a longer %s", activity,
+                                dgraft_words()->timeout);
 }
 
 /* Explains a call that has ended because its member takes no part. */
@@ -55,7 +56,8 @@ static enum dgraft_replica_end explain_standing(const struct call *call, enum dg
         end == DGRAFT_REPLICA_NOT_DONE ? "" : "the command may have been done, which only another member can tell: ";
     struct dgraft_replica_status status;
     if (call->standing == STANDING_REMOVED) {
-        return dgraft_calls_explain(result, end, "%s" REPLICA_REMOVED_TEXT, doubt, call->replica->id);
+        return dgraft_calls_explain(result, end, "%s" REPLICA_REMOVED_TEXT, doubt, call->replica->id,
+                                    dgraft_words()->add_member);
     }
     dgraft_replica_describe(call->replica, &status);
     return dgraft_calls_explain(result, end, "%s%s", doubt, status.why);

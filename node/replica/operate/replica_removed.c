@@ -4,6 +4,8 @@
 #include "driver_private.h"
 #include "replica_operate.h"
 
+#include <remedies.h>
+
 #define QUERY_EVERY_NS NS_PER_S
 #define QUERY_BYTES    16u /* version 0.2.0 sends none */
 
@@ -37,7 +39,8 @@ void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *
     if (removed != replica->removed) {
         replica->removed = removed;
         if (removed) {
-            dgraft_driver_log(driver, DGRAFT_LOG_WARNING, REPLICA_REMOVED_TEXT, replica->id);
+            dgraft_driver_log(driver, DGRAFT_LOG_WARNING, REPLICA_REMOVED_TEXT, replica->id,
+                              dgraft_words()->add_member);
         }
     }
     operating->listen_at_ns =

@@ -1,9 +1,11 @@
 # What raftd and raftctl share.
-add_library(dgraft_cli STATIC cli_amount.c cli_config.c cli_escape.c cli_file.c cli_heap.c cli_nearest.c cli_number.c
-    cli_parse.c cli_rfc3339.c cli_setting.c cli_standard.c cli_subcommand.c cli_text.c cli_value.c cli_when.c cli_wrap.c)
+add_library(dgraft_cli STATIC cli_amount.c cli_card.c cli_config.c cli_escape.c cli_file.c cli_heap.c cli_nearest.c
+    cli_notify.c cli_number.c cli_parse.c cli_rfc3339.c cli_setting.c cli_standard.c cli_subcommand.c
+    cli_text.c cli_value.c cli_when.c cli_wrap.c)
 dgraft_compile_options(dgraft_cli)
 target_compile_definitions(dgraft_cli PRIVATE _GNU_SOURCE)
 target_include_directories(dgraft_cli PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
 target_include_directories(dgraft_cli PUBLIC "${PROJECT_SOURCE_DIR}/storage/names") # file_names.h, for all tools
+target_include_directories(dgraft_cli PUBLIC "${PROJECT_SOURCE_DIR}/wire/record") # remedies.h
 dgraft_uses_private(dgraft_cli PRIVATE admin)
 target_link_libraries(dgraft_cli PRIVATE dgraft::dgraft)

@@ -4,6 +4,7 @@
 #include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
+#include <remedies.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -117,11 +118,11 @@ static void print_help(const struct status_view *view, const struct status_row *
     } else if (majority_lacks_entries(row, stretch)) {
         (void)fputs("; most members' logs are shorter or others there: the leader's entries take their place", stream);
     } else {
-        (void)fputs(
+        (void)fprintf(
+            stream,
             "; all have answered, and none has them: keep all directories as they are, and bring back a disk that "
-            "held them. Once another node leads, move this directory aside, and make a new one with `raftctl format "
-            "--replace`",
-            stream);
+            "held them. Once another node leads, move this directory aside, and make a new one with %s",
+            DGRAFT_WORDED("", replace, "", "`raftctl format --replace`"));
     }
     (void)fputs("\n", stream);
 }

@@ -1,5 +1,7 @@
 #include "status_round.h"
 
+#include <cli_card.h>
+
 void status_round_send(struct status_round *round, struct kv_ask request)
 {
     struct kv_ask *ask = &round->asks[request.server];
@@ -39,5 +41,7 @@ void status_round_end(struct status_round *round)
 
 json_t *status_parse(const struct kv_ask *ask, size_t flags)
 {
-    return ask->fate == KV_DONE ? json_loadb((const char *)ask->answer, ask->answer_bytes, flags, NULL) : NULL;
+    json_t *json = ask->fate == KV_DONE ? json_loadb((const char *)ask->answer, ask->answer_bytes, flags, NULL) : NULL;
+    cli_card_note_program(json_string_value(json_object_get(json, "program")));
+    return json;
 }

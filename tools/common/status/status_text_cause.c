@@ -5,6 +5,7 @@
 #include <dgraft/membership.h>
 #include <dgraft/why.h>
 #include <inttypes.h>
+#include <remedies.h>
 
 #define LONG_ELECTION_MS 10000u
 
@@ -22,6 +23,8 @@ static void add_silent(struct line *line, const struct status_judgement *judged)
         }
     }
 }
+
+#define RESTORE_TEXT DGRAFT_WORDED("", restore, "", "`raftctl restore`")
 
 /* Returns whether a server that does not answer is running with another key. */
 static bool is_sealed_otherwise(const struct status_judgement *judged)
@@ -85,11 +88,14 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
     if (cause->kind == STATUS_CAUSE_FEW_REMEMBER && judged->members == 0) {
         line_add(line,
                  "; the list of members is lost here: start the other nodes. If this was the only one, restore a "
-                 "backup, or save what its directory still holds: `raftctl restore NEWDIR --from DIR --accept-loss`");
+                 "backup, or save what its directory still holds: %s",
+                 DGRAFT_WORDED("", rescue, "", "`raftctl restore NEWDIR --from DIR --accept-loss`"));
     } else if (cause->kind == STATUS_CAUSE_FEW_REMEMBER) {
-        line_add(line, "; too few voters remember what they promised, and nobody can be elected: keep all directories "
-                       "as they are, and bring back the disk, or the file `state`, that one of them lost. If each is "
-                       "lost for good, see `raftctl restore`");
+        line_add(line,
+                 "; too few voters remember what they promised, and nobody can be elected: keep all directories "
+                 "as they are, and bring back the disk, or the file `state`, that one of them lost. If each is "
+                 "lost for good, see %s",
+                 RESTORE_TEXT);
     } else if (cause->kind == STATUS_CAUSE_FEW_VOTE) {
         line_add(line, "; too few voters take part to elect a leader");
     } else if (cause->kind == STATUS_CAUSE_FEW_ANSWER) {
@@ -100,10 +106,10 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
         add_silent(line, judged);
         if (is_sealed_otherwise(judged)) {
             line_add(line, " with the same %s as the others, or without one if they have none",
-                     for_program(judged, "--key", "`key_file`"));
+                     for_program(judged, "--key", dgraft_words()->key));
         } else {
-            line_add(line, ". If %s lost for good, see `raftctl restore`",
-                     cause->other == 1 ? "its disk is" : "their disks are");
+            line_add(line, ". If %s lost for good, see %s", cause->other == 1 ? "its disk is" : "their disks are",
+                     RESTORE_TEXT);
         }
     } else if (cause->kind == STATUS_CAUSE_SCATTERED) {
         status_text_scattered(line, judged);
@@ -140,12 +146,13 @@ static void add_silent_member(struct line *line, const struct status_judgement *
         line_add(line,
                  ": another node %" PRIu64
                  " runs at its address. If that one was made with the wrong number, move its directory aside, and make "
-                 "a new one with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`",
-                 cause->other, cause->node);
+                 "a new one with ",
+                 cause->other);
+        line_add_replace(line, cause->node);
     } else if (cause->other_detail != NULL) {
         line_add(line_begin_advice(line),
                  ": start it; if it runs, check its %s, which was not that of the others, its address and its network",
-                 for_program(judged, "--key", "`key_file`"));
+                 for_program(judged, "--key", dgraft_words()->key));
     } else {
         line_add(line_begin_advice(line), ": start it; if it runs, check its address and its network");
     }

@@ -62,8 +62,9 @@ static void add_lost_files(struct line *line, const struct status_cause *cause)
     }
     line_add(line,
              "; node %" PRIu64 " has the data of node %" PRIu64 ": stop node %" PRIu64
-             ", and give it a new directory: `raftctl format NEWDIR --node %" PRIu64 " --replace SERVERS`",
-             cause->other, node, node, node);
+             ", and give it a new directory: ",
+             cause->other, node, node);
+    line_add_replace(line, node);
 }
 
 void status_text_log(struct line *line, const struct status_cause *cause)
@@ -95,12 +96,11 @@ void status_text_log(struct line *line, const struct status_cause *cause)
         line_add(line, "; nodes %" PRIu64 " and %" PRIu64 " hold different data at entry %" PRIu64, cause->other, node,
                  cause->amount);
     }
-    line_add(line_begin_advice(line),
-             ". %s, stop node %" PRIu64 ", keep its directory, and make a new one: `raftctl format DIR --node %" PRIu64
-             " --replace SERVERS`",
+    line_add(line_begin_advice(line), ". %s, stop node %" PRIu64 ", keep its directory, and make a new one: ",
              cause->kind == STATUS_CAUSE_SET_BACK ? "If the leader does not bring it up to date in a moment"
                                                   : "If the leader's data is right",
-             node, node);
+             node);
+    line_add_replace(line, node);
 }
 
 /* Adds what a node waits for that has received nothing yet. */
@@ -127,11 +127,10 @@ static void add_new_disk(struct line *line, const struct status_judgement *judge
              cause->node, cause->other);
     if (!status_has_cause(judged, STATUS_CAUSE_LAST_COPY,
                           cause->other)) { /* otherwise it has no directory that could be kept */
-        line_add(line,
-                 ". To keep the cluster's data, move the new directory aside, and make it again: `raftctl format DIR "
-                 "--node %" PRIu64 " --replace SERVERS`; to start over without the data, stop node %" PRIu64
-                 " and move its directory aside",
-                 cause->node, cause->other);
+        line_add(line, ". To keep the cluster's data, move the new directory aside, and make it again: ");
+        line_add_replace(line, cause->node);
+        line_add(line, "; to start over without the data, stop node %" PRIu64 " and move its directory aside",
+                 cause->other);
     }
 }
 

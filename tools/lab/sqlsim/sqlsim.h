@@ -35,7 +35,7 @@
 /* clang-format off */
 #define SQLSIM_COUNTS(X) \
     X(reads) X(commits) X(large_commits) X(vacuums) X(refused) X(refused_as_full) X(unknown) X(plain_faults) X(kills) \
-    X(power_cuts) X(exits) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) \
+    X(power_cuts) X(exits) X(handovers) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) \
     X(loads) X(not_stored) X(states_lost)
 /* clang-format on */
 
@@ -81,6 +81,8 @@ struct sqlsim_member {
     unsigned strike_in[SQLSIM_MOMENTS]; /* a fault waits for so many more */
     bool robbed;                        /* somebody takes at once what a truncation frees */
     bool cut;
+    bool claimed;        /* by a `serve` that ends before it has started the member */
+    uint64_t claimed_ns; /* when it last was */
     bool damaged;
     uint64_t rebuilt_at; /* the entry up to which it must apply after damage */
     uint64_t apply_ns;   /* while it is slow: the time for each command, and for each byte that it sends */
@@ -100,7 +102,8 @@ struct sqlsim_member {
 struct sqlsim_process {
     unsigned id;
     struct sqlsim_member *member;
-    uint8_t *variables; /* the extension's static ones */
+    uint8_t *variables;          /* the extension's static ones */
+    struct sql_cluster *cluster; /* of the member that it has started last */
     bool exits;
     bool has_read;        /* so its file is known to be whole */
     uint32_t newest_read; /* the position in the history */

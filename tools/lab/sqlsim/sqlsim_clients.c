@@ -87,7 +87,9 @@ static bool is_excused(const struct client *client, int code)
     if ((code & 0xff) != SQLITE_IOERR && code != SQLITE_FULL && code != SQLITE_CANTOPEN) {
         return false;
     }
-    if (world.process->exits || sqlsim_plain_failed || was(client, SQLSIM_DAMAGED)) {
+    const struct sqlsim_member *member = world.process->member;
+    if (world.process->exits || member->claimed || member->claimed_ns > client->began_ns || sqlsim_plain_failed ||
+        was(client, SQLSIM_DAMAGED)) {
         return true;
     }
     if (client->purpose == FOR_READING) {

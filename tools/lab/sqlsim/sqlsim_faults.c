@@ -21,7 +21,7 @@ static bool is_limited(const struct sqlsim_member *member)
 
 static bool is_away(const struct sqlsim_member *member)
 {
-    return member->replica == NULL || member->cut;
+    return member->replica == NULL || member->cut || member->claimed;
 }
 
 /* The reserve has 2 MiB for commits that are under way when a disk fills up. */
@@ -153,6 +153,34 @@ static void crash_repeatedly(struct sqlsim_member *member)
     } while (chance(25));
 }
 
+static void *ask_for_handover(void *unused)
+{
+    struct sql_cluster *cluster = world.process->cluster;
+    struct sql_why why;
+    world.outcome->handovers += cluster->hand_over(cluster, &why) == SQLITE_OK;
+    return unused;
+}
+
+/* The process goes on, and starts the member again when the claim has ended. */
+static void hand_over(struct sqlsim_member *member)
+{
+    await_moment(member);
+    struct sqlsim_process *process = member->process;
+    if (process == NULL || process->cluster == NULL || member->replica == NULL) {
+        return;
+    }
+    sqlsim_trace("member %u is to hand over", member->id);
+    member->claimed = true;
+    process->has_read = false;
+    sqlsim_spawn(process, "serve", ask_for_handover, NULL);
+    do {
+        last_a_while(NS_PER_S);
+    } while (member->process == process && member->replica != NULL && process->cluster->gate.state != SQL_GATE_OPEN);
+    process->has_read = false;
+    member->claimed = false;
+    member->claimed_ns = world.now_ns;
+}
+
 static void cut_off(struct sqlsim_member *member)
 {
     await_moment(member);
@@ -277,12 +305,14 @@ void sqlsim_run_faults(uint64_t duration_ns)
     const unsigned slow_percent = chance(30) ? 50 : 0;
     const unsigned fill_percent = chance(35) ? 50 : 0;
     const unsigned damage_percent = chance(15) ? 50 : 0;
+    const unsigned handover_percent = chance(25) ? 60 : 0;
     world.entry_bytes = fill_percent > 0 && chance(50) ? 131072 : 128; /* so that logs fill up, too */
     faults_end_ns = world.now_ns + duration_ns;
     start_striker(fill_all_disks, world.members, fill_percent == 0 ? 30 : 0);
     EACH_MEMBER (member) {
         start_striker(crash_repeatedly, member, crash_percent);
         start_striker(cut_off, member, cut_percent);
+        start_striker(hand_over, member, handover_percent);
         start_striker(slow_down, member, slow_percent);
         start_striker(fill_disk, member, fill_percent);
         start_striker(damage_file, member, damage_percent);

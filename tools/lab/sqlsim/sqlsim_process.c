@@ -2,6 +2,7 @@
 #include "clock.h"
 #include "fork_count.h"
 #include "library_thread.h"
+#include "sql_claim.h"
 #include "sql_guest.h"
 #include "sql_host.h"
 #include "sqlsim.h"
@@ -183,7 +184,9 @@ STUB(0, int, pthread_atfork, void (*before)(void), void (*parent)(void), void (*
 STUB(0, int, pthread_detach, pthread_t thread)
 STUB(0, int, pthread_mutex_destroy, pthread_mutex_t *mutex)
 STUB(0, int, pthread_cond_destroy, pthread_cond_t *condition)
-STUB(true, bool, sql_host_start, struct sql_host *host, struct sql_queue *queue, struct sql_why *why)
+STUB((world.process->cluster = queue->cluster, true), bool, sql_host_start, struct sql_host *host,
+     struct sql_queue *queue, struct sql_why *why)
+STUB(world.process->member->claimed, bool, sql_claim_is_held, const char *directory)
 STUB(, void, sql_host_stop, struct sql_host *host)
 STUB(SQL_FAIL(why, SQL_MEMBER_GONE, "guests are not simulated"), int, sql_guest_open, const char *directory, int card,
      struct sql_access access, struct sql_guest **guest, struct sql_why *why)

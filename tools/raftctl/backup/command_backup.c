@@ -8,6 +8,7 @@
 #include "commands.h"
 #include "json_output.h"
 
+#include <cli_card.h>
 #include <cli_escape.h>
 #include <cli_file.h>
 #include <cli_parse.h>
@@ -57,6 +58,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         }
         if (argument[0] == '\0') {
             argp_error(state, "the file's name is empty: name a file, or give - for standard output");
+        } else if (cli_card_read(argument, &(struct cli_card){.members = ""})) {
+            argp_error(state, "that is the card of a database: give it to --servers, and name another file");
         }
         arguments->streams = strcmp(argument, "-") == 0;
         if (arguments->streams && isatty(STDOUT_FILENO) == 1) {

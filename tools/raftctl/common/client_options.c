@@ -3,6 +3,7 @@
 
 #include "local_instance.h"
 
+#include <cli_card.h>
 #include <cli_escape.h>
 #include <cli_value.h>
 #include <dgraft/sealing.h>
@@ -12,7 +13,8 @@
 
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,
-     "Servers to ask; one is enough, because it names the others (default: $DGRAFT_SERVERS; if that is not set, the "
+     "Servers to ask; one is enough, because it names the others. Or the card of a replicated SQLite database, which "
+     "also has the key (default: $DGRAFT_SERVERS; if that is not set, the "
      "only raftd@NAME of this machine, with its key)",
      1},
     {"key", 'k', "FILE", 0, "The clients' or the cluster's key, if the cluster has one (default: $DGRAFT_KEY)", 1},
@@ -42,6 +44,22 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
     (void)snprintf(text, text_bytes, " --key %s",
                    own ? cli_escape_text(key_file, escaped, sizeof(escaped)) : "CLUSTERKEY");
     return text;
+}
+
+/* The key in the environment may be another cluster's, so the card's comes first. */
+const char *client_servers(const char *given, const char **key_file)
+{
+    static struct cli_card card;
+    if (!cli_card_read(given, &card)) {
+        *key_file = client_key_file(*key_file);
+        return given;
+    }
+    cli_card_use_words();
+    *key_file = *key_file == NULL && card.key_file[0] != '\0' ? card.key_file : *key_file;
+    for (char *suffix; (suffix = strstr(card.members, "/learner")) != NULL;) {
+        memmove(suffix, suffix + strlen("/learner"), strlen(suffix) - strlen("/learner") + 1);
+    }
+    return card.members[0] != '\0' ? card.members : NULL;
 }
 
 /* An empty list is a script's mistake, and must not lead to whatever cluster is at hand. */
@@ -81,9 +99,11 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         if (client->servers == NULL) {
             client->servers = getenv("DGRAFT_SERVERS");
         }
-        client->key_file = client_key_file(client->key_file);
         if (client->servers == NULL || client->servers[0] == '\0') {
+            client->key_file = client_key_file(client->key_file);
             take_local_instance(client, state);
+        } else if ((client->servers = client_servers(client->servers, &client->key_file)) == NULL) {
+            argp_error(state, CLIENT_NO_MEMBERS_TEXT);
         }
         return 0;
     default:

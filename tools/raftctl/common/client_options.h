@@ -17,6 +17,14 @@ struct client_options {
 /* Returns the key file to use: the given one, or the one in DGRAFT_KEY; NULL: none. */
 const char *client_key_file(const char *given);
 
+#define CLIENT_NO_MEMBERS_TEXT                                                                                         \
+    "this card has no `members`, so its member has no port to ask: give it a list of one, or use `PRAGMA "             \
+    "dgraft_status`"
+
+/* Returns the list of servers: the given one, or that in the card at this path; NULL: the card has none. Sets *key_file,
+ * unless it is given. */
+const char *client_servers(const char *given, const char **key_file);
+
 /* Writes the option that a raftd needs to join servers which are asked with this key file: "" without one. Nodes do not
  * take the clients' key, so " --key CLUSTERKEY" stands for their own. Returns `text`. */
 const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes);

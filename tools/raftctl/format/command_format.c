@@ -8,6 +8,7 @@
 #include "point_options.h"
 
 #include <argp.h>
+#include <cli_card.h>
 #include <cli_escape.h>
 #include <cli_parse.h>
 #include <dgraft/inspect.h>
@@ -16,6 +17,7 @@
 #include <inttypes.h>
 #include <kv_owner.h>
 #include <local_instance.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +44,11 @@ static const struct argp_option options[] = {
 static void print_next_for_other(const struct format_arguments *arguments, const struct format_join *join)
 {
     char address[DGRAFT_ADDRESS_TEXT_BYTES + 8];
-    if (arguments->replace) {
+    if (dgraft_words()->restore != NULL) {
+        (void)printf("next: this is only a part of an SQLite member, and cannot be opened by itself. Make a whole one "
+                     "with `" CLI_CARD_PROGRAM " %s`\n",
+                     arguments->join != NULL ? "serve" : "restore");
+    } else if (arguments->replace) {
         (void)printf("next: start your program on it, listening at %s; the leader adds it again by itself: `raftctl "
                      "member list`\n",
                      cli_escape_text(join->address, address, sizeof(address)));

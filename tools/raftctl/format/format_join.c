@@ -11,14 +11,18 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
 {
     struct kv_client *client = NULL;
     struct member_view view = {.node = 0};
-    enum dgraft_status status = dgraft_client_open(join->servers, client_key_file(join->key_file), UINT64_C(3000000000),
-                                                   &client, why->text, sizeof(why->text));
+    const char *key_file = join->key_file;
+    const char *servers = client_servers(join->servers, &key_file);
+    if (servers == NULL) {
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, CLIENT_NO_MEMBERS_TEXT);
+    }
+    enum dgraft_status status =
+        dgraft_client_open(servers, key_file, UINT64_C(3000000000), &client, why->text, sizeof(why->text));
     if (status != DGRAFT_OK) {
         return DGRAFT_STATUS_CONFIG;
     }
     if (join->replace) {
-        const char *wrong = member_view_lost(client, client_key_file(join->key_file), join->node, &view, join->address,
-                                             sizeof(join->address));
+        const char *wrong = member_view_lost(client, key_file, join->node, &view, join->address, sizeof(join->address));
         const char *refusal =
             dgraft_client_status_refused(client) && view.node == 0 ? dgraft_client_silence(client) : NULL;
         dgraft_client_close(client);

@@ -4,8 +4,10 @@
 #include "input_store.h"
 #include "input_unpack.h"
 
+#include <cli_card.h>
 #include <cli_escape.h>
 #include <cli_number.h>
+#include <dgraft/program.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <file_names.h>
@@ -239,7 +241,7 @@ static bool unpack_once(struct input *input, int source, const char *name)
     return result == INPUT_UNPACKED;
 }
 
-bool input_open(const char *path, struct input *input)
+static bool open_path(const char *path, struct input *input)
 {
     char packed[PATH_MAX];
     char root[PATH_MAX];
@@ -260,6 +262,25 @@ bool input_open(const char *path, struct input *input)
     const bool unpacked = unpack_once(input, source, packed);
     (void)close(source);
     return unpacked && list_content(input, root);
+}
+
+bool input_open(const char *path, struct input *input)
+{
+    char replica[PATH_MAX];
+    if (cli_card_find_replica(path, replica)) {
+        cli_card_use_words();
+        *input = (struct input){.count = 0};
+        return list_path(input, replica, strlen(replica));
+    }
+    const bool opened = open_path(path, input);
+    for (unsigned i = 0; opened && i < input->count; i++) {
+        struct dgraft_program program;
+        struct dgraft_why unread;
+        if (dgraft_program_read(input_fs(), input->paths[i], &program, &unread) == DGRAFT_OK) {
+            cli_card_note_program(program.name);
+        }
+    }
+    return opened;
 }
 
 static bool report(const char *program, const char *path, const struct input *input)

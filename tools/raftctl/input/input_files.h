@@ -11,7 +11,9 @@
 #include <stdio.h>
 
 #define INPUT_PATHS_MAX 64u
-#define INPUT_HELP      "A file may be compressed (gzip, zstd) or a tar archive; - is standard input."
+#define INPUT_HELP                                                                                                     \
+    "A file may be compressed (gzip, zstd) or a tar archive; - is standard input. The card of a replicated SQLite "    \
+    "database stands for its directory."
 
 struct input {
     const char *paths[INPUT_PATHS_MAX]; /* valid until input_close */
@@ -24,7 +26,8 @@ struct input {
 const char *input_name(const char *path);
 
 /* Unpacks a path if necessary, and lists what it holds: each node's directory, and each file of dgraft outside of
- * those. A path that needs no unpacking, or cannot be opened, is listed as it is. A path may lead into an archive. */
+ * those. A path that needs no unpacking, or cannot be opened, is listed as it is. A path may lead into an archive. The card
+ * of a replicated SQLite database stands for its replica's directory. */
 bool input_open(const char *path, struct input *input);
 
 /* As input_open, but prints the reason for a failure, after the name of the program. */

@@ -9,6 +9,7 @@
 #include <dgraft/stored_state.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <remedies.h>
 #include <string.h>
 
 static int stop(void *context, const char *name)
@@ -215,7 +216,7 @@ static void verdict_damaged(const struct dgraft_inspect_summary *summary, const 
             "damaged: %u finding%s; %s cannot be read%s; check the disk, and start the node: it fetches them "
             "from the other members; if it is the cluster's only member, keep the directory, and use a backup or save "
             "what can be read: %s",
-            summary->damages, plural, missing, end, DGRAFT_ADVICE_RESCUE(""));
+            summary->damages, plural, missing, end, DGRAFT_REMEDY_RESCUE(""));
     }
 }
 
@@ -276,7 +277,7 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
                        "damaged: %u finding%s%s; recovering: what this node had promised is lost, and it will say so; "
                        "check the disk, and start the node: the leader adds it again as a new member; if it is the "
                        "cluster's only voter, keep the directory, and use a backup or save what is left: %s",
-                       summary->damages, summary->damages == 1 ? "" : "s", end, DGRAFT_ADVICE_RESCUE(""));
+                       summary->damages, summary->damages == 1 ? "" : "s", end, DGRAFT_REMEDY_RESCUE(""));
     } else if (!summary->refused) {
         verdict_damaged(summary, end, text, text_bytes);
     } else {
@@ -284,7 +285,7 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
                        "damaged: %u finding%s; do not delete anything: copy the directory away, check "
                        "the disk, and inspect the other nodes, which may hold what is missing. Without other nodes, "
                        "save what can be read: %s",
-                       summary->damages, summary->damages == 1 ? "" : "s", DGRAFT_ADVICE_RESCUE(""));
+                       summary->damages, summary->damages == 1 ? "" : "s", DGRAFT_REMEDY_RESCUE(""));
     }
     if (result->suspect) {
         const size_t used = strlen(text);

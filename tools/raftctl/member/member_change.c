@@ -3,10 +3,12 @@
 
 #include "client_options.h"
 
+#include <cli_card.h>
 #include <cli_escape.h>
 #include <dgraft/node.h>
 #include <dgraft/record.h>
 #include <inttypes.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,12 +18,25 @@ static bool is_ipc(const char *address)
     return strncmp(address, "ipc://", 6) == 0;
 }
 
+static const char *join_advice(void)
+{
+    return dgraft_words()->replace != NULL ? "; keep its files, and make a new member with `" CLI_CARD_PROGRAM " serve`"
+                                           : "; keep its directory, and make a new one with `raftctl format --join`";
+}
+
 /* Prints how to start a new member at whose address nothing answers. */
 static void warn_silent(const char *program, const char *key_file, const struct member_change *change)
 {
     char shown[DGRAFT_ADDRESS_TEXT_BYTES];
     char key[1024 + 8];
     (void)cli_escape_text(change->address, shown, sizeof(shown));
+    if (dgraft_words()->replace != NULL) {
+        (void)fprintf(stderr,
+                      "%s: no node answers at %s; start it there with `" CLI_CARD_PROGRAM " serve CARD --id %" PRIu64
+                      " --members LIST --key KEY`, whose list includes it\n",
+                      program, shown, change->node);
+        return;
+    }
     (void)fprintf(
         stderr,
         "%s: no node answers at %s; make its directory with `raftctl format DIR --node %" PRIu64
@@ -90,14 +105,13 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
         (void)member_view_no_leader(program, client);
     } else if (strcmp(there.cluster_id, cluster.cluster_id) != 0) {
         (void)fprintf(stderr, "%s: node %" PRIu64 " at %s belongs to another cluster, %s%s\n", program, node, shown,
-                      there.cluster_id,
-                      moves ? "" : "; keep its directory, and make a new one with `raftctl format --join`");
+                      there.cluster_id, moves ? "" : join_advice());
     } else if (!moves && is_stranger(&there, &cluster)) {
         (void)fprintf(stderr,
                       "%s: node %" PRIu64
                       " at %s has the data of another cluster with the same name, or left this one long "
-                      "ago; keep its directory, and make a new one with `raftctl format --join`\n",
-                      program, node, shown);
+                      "ago%s\n",
+                      program, node, shown, join_advice());
     } else if (!moves && there.understands < cluster.version) {
         (void)fprintf(stderr,
                       "%s: node %" PRIu64 " at %s is too old: it understands version %" PRIu64
@@ -106,11 +120,13 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
                       program, node, shown, there.understands, cluster.version);
     } else if (moves && there.generation == 0 && cluster.stores[node - 1] != 0 &&
                cluster.stores[node - 1] != strtoull(there.store, NULL, 16)) {
+        char usual[80];
+        (void)snprintf(usual, sizeof usual, "`raftctl format DIR --node %" PRIu64 " --replace SERVERS`", node);
         (void)fprintf(stderr,
                       "%s: the disk at %s is not that of node %" PRIu64
                       "; stop it, keep its directory, and start a copy of the node's "
-                      "directory there, or one made with `raftctl format DIR --node %" PRIu64 " --replace SERVERS`\n",
-                      program, shown, node, node);
+                      "directory there, or one made with %s\n",
+                      program, shown, node, DGRAFT_WORDED("", replace, "", usual));
     } else {
         change->store = moves ? 0 : strtoull(there.store, NULL, 16);
         return true;

@@ -4,6 +4,7 @@
 #include <dgraft/advice.h>
 #include <inttypes.h>
 #include <point_options.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,13 +19,16 @@
     "copies, each side holds confirmed writes that the other lacks: compare them with "
 #define FETCH_TEXT                                                                                                     \
     dgraft_advice(FETCH_START, FETCH_START ". If raftd asks for the node's address, name it with --listen")
-#define RESCUE_TEXT DGRAFT_ADVICE_RESCUE(RESCUE_START)
+#define RESCUE_TEXT DGRAFT_REMEDY_RESCUE(RESCUE_START)
 #define SIDES_TEXT                                                                                                     \
-    dgraft_advice(SIDES_START "`raftctl log DIR`, and make a new cluster of the better one with "                      \
-                              "`raftctl restore`. If nobody did that, report it",                                      \
-                  SIDES_START                                                                                          \
-                  "`raftctl list --files DIR`, and make a new cluster of the better one: `raftctl restore "            \
-                  "NEWDIR --from DIR --accept-loss`. If nobody did that, report it")
+    DGRAFT_WORDED(                                                                                                     \
+        SIDES_START "`raftctl log`, and make a new cluster of the better one: ", rescue,                               \
+        ". If nobody did that, report it",                                                                             \
+        dgraft_advice(SIDES_START "`raftctl log DIR`, and make a new cluster of the better one with "                  \
+                                  "`raftctl restore`. If nobody did that, report it",                                  \
+                      SIDES_START                                                                                      \
+                      "`raftctl list --files DIR`, and make a new cluster of the better one: `raftctl restore "        \
+                      "NEWDIR --from DIR --accept-loss`. If nobody did that, report it"))
 
 /* "entry 5", or "entries 5 to 9". */
 static const char *stretch(const struct run *run, char text[64])

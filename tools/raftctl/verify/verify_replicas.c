@@ -4,6 +4,7 @@
 #include <dgraft/program.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <remedies.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -192,8 +193,8 @@ static void judge_one(struct verify_report *report, unsigned number)
             return;
         }
         verify_tell(report, finding,
-                    "start the node with its newest directory, or keep this one and make a new one: `raftctl format "
-                    "NEWDIR --replace`",
+                    DGRAFT_REMEDY_REPLACE(
+                        "start the node with its newest directory, or keep this one and make a new one: ", ""),
                     "%.200s: the members know node %u by its disk id %016" PRIx64 ", and this is disk id %016" PRIx64
                     ": what it holds counts for nothing",
                     replica->path, node, store, replica->summary.identity.store);

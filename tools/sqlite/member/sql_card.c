@@ -2,7 +2,6 @@
 #include "sql_card.h"
 
 #include "cli_nearest.h"
-#include "cli_setting.h"
 #include "draft_file.h"
 #include "sql_machine.h"
 
@@ -135,16 +134,15 @@ bool sql_card_check_new(const struct sql_card *card, struct sql_why *why)
            SQL_FAIL(why, false, "cannot read the key %s: %s; `raftctl key new` makes one", key, strerror(errno));
 }
 
-bool sql_card_is_recognized(const uint8_t *bytes, size_t size)
+void sql_card_warn(const struct sql_card *card, const char *path)
 {
-    struct cli_text text = cli_text_open(bytes, size);
-    struct cli_setting setting;
-    for (const char *fault; (fault = parse_line(&text, &setting)) != NULL && fault[0] == '\0';) {
-        if (strcmp(setting.name, SQL_PROGRAM) == 0) {
-            return true;
-        }
+    const char *keep_log = sql_card_text(card, SQL_SETTING_KEEP_LOG);
+    struct sql_why why;
+    if (sql_card_number(card, SQL_SETTING_KEEP_LOG) != 0 && strpbrk(keep_log, "smhdwSMHDW") == NULL) {
+        sql_explain(&why, "`keep_log` has no unit, so the log is kept for only %.20s seconds: give one, as in 48h",
+                    keep_log);
+        sql_log(SQLITE_WARNING, path, why.text);
     }
-    return false;
 }
 
 static bool take_setting(const struct cli_setting *found, const char *folder, struct sql_card *card,
@@ -175,7 +173,7 @@ bool sql_card_parse(const uint8_t *bytes, size_t size, const char *folder, struc
     struct cli_setting setting;
     struct sql_why cause;
     const char *fault;
-    if (!sql_card_is_recognized(bytes, size)) {
+    if (!cli_card_is_recognized(bytes, size)) {
         return SQL_FAIL(why, false,
                         "this is not the card of a replicated database; `dgraft-sqlite import` makes one of a plain "
                         "database");

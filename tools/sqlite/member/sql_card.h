@@ -4,11 +4,12 @@
 #define SQL_CARD_H
 
 #include "cli_amount.h"
+#include "cli_card.h"
 #include "sql_report.h"
 
 #include <stdbool.h>
 
-#define SQL_CARD_BYTES_MAX 16384u
+#define SQL_CARD_BYTES_MAX CLI_CARD_BYTES_MAX
 
 enum sql_setting {
     SQL_SETTING_ID,
@@ -58,8 +59,8 @@ unsigned sql_card_member_count(const struct sql_card *card);
 /* Checks the settings for a database that does not exist yet. */
 bool sql_card_check_new(const struct sql_card *card, struct sql_why *why);
 
-/* Returns whether a file that begins with these bytes is meant to be a card. */
-bool sql_card_is_recognized(const uint8_t *bytes, size_t size);
+/* Logs settings that are valid, but probably not what was meant. */
+void sql_card_warn(const struct sql_card *card, const char *path);
 
 bool sql_card_parse(const uint8_t *bytes, size_t size, const char *folder, struct sql_card *card, struct sql_why *why);
 

@@ -327,7 +327,7 @@ int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *co
     return code;
 }
 
-void sql_cluster_describe(struct sql_cluster *cluster, char *text, size_t text_bytes)
+void sql_cluster_describe(struct sql_cluster *cluster, struct sql_long_writer writer, char *text, size_t text_bytes)
 {
     struct dgraft_replica_status status = {.why = "the member's process is ending"};
     char escaped[6 * sizeof status.why] = "";
@@ -344,8 +344,8 @@ void sql_cluster_describe(struct sql_cluster *cluster, char *text, size_t text_b
     (void)snprintf(
         text, text_bytes,
         "{\"id\": %u, \"leader\": %u, \"members\": %u, \"healthy\": %s, \"why\": \"%s\", \"commits\": %" PRIu64
-        ", \"bytes\": %" PRIu64 ", \"turn\": %u, \"pid\": %d}",
+        ", \"bytes\": %" PRIu64 ", \"turn\": %u, \"pid\": %d, \"writer_pid\": %d, \"writer_seconds\": %u}",
         cluster->id, status.leader, status.members, status.healthy ? "true" : "false", escaped, ledger->version,
-        ledger->file_bytes, ledger->holder, (int)getpid());
+        ledger->file_bytes, ledger->holder, (int)getpid(), writer.pid, writer.seconds);
     (void)pthread_mutex_unlock(&cluster->machine.lock);
 }

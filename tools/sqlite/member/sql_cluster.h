@@ -4,6 +4,7 @@
 #ifndef SQL_CLUSTER_H
 #define SQL_CLUSTER_H
 
+#include "sql_gate.h"
 #include "sql_machine.h"
 #include "sql_report.h"
 
@@ -14,7 +15,9 @@ struct sql_cluster {
     const char *path;           /* of the card */
     unsigned id;
     struct dgraft_replica *replica;
-    atomic_bool closed;
+    atomic_bool closed; /* is set under the machine's lock */
+    struct sql_gate gate;
+    int (*hand_over)(struct sql_cluster *cluster, struct sql_why *why); /* as SQL_CALL_HAND_OVER; may be NULL */
     _Atomic uint64_t has_room_until_ns; /* for so long a majority is taken to have room (sql_space.h) */
     /* The rest is under the machine's lock. A commit of an epoch below this one may still be under way: one that has no
      * result, one of a dead guest, or one of the member's last process. 0 until the member has caught up. */
@@ -26,6 +29,12 @@ struct sql_cluster {
 struct sql_caller {
     unsigned wait_ms;
     int socket; /* of a guest; -1: the connection is in this process */
+};
+
+/* A transaction that has held up all other writers for long. All zero: there is none. */
+struct sql_long_writer {
+    int pid; /* 0: its process cannot be seen from here */
+    unsigned seconds;
 };
 
 enum sql_freshness {
@@ -58,6 +67,6 @@ int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *co
                        struct sql_view *view, struct sql_caller caller, struct sql_why *why);
 
 /* Writes the answer to PRAGMA dgraft_status. */
-void sql_cluster_describe(struct sql_cluster *cluster, char *text, size_t text_bytes);
+void sql_cluster_describe(struct sql_cluster *cluster, struct sql_long_writer writer, char *text, size_t text_bytes);
 
 #endif

@@ -2,6 +2,7 @@
 #include "sql_connection.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #define SLEEP_MAX_US 1000000u
 
@@ -11,7 +12,7 @@ void sql_connection_open(struct sql_connection *connection, struct sql_queue *qu
                                           .transaction = {.queue = queue,
                                                           .caller = {.wait_ms = access.wait_ms, .socket = -1},
                                                           .written.directory = queue->cluster->machine.directory},
-                                          .waiter.woken = PTHREAD_COND_INITIALIZER};
+                                          .waiter = {.woken = PTHREAD_COND_INITIALIZER, .pid = getpid()}};
 }
 
 static void end_write(struct sql_connection *connection)
@@ -24,10 +25,18 @@ static void end_write(struct sql_connection *connection)
     connection->write_failure = SQLITE_OK;
 }
 
+static struct sql_cluster *cluster_of(const struct sql_connection *connection)
+{
+    return connection->transaction.queue->cluster;
+}
+
 static void end_read(struct sql_connection *connection)
 {
     sql_view_close(&connection->transaction.view);
     end_write(connection);
+    if (connection->reads) {
+        cluster_of(connection)->gate.transactions--;
+    }
     connection->reads = false;
 }
 
@@ -40,6 +49,7 @@ static int begin_read(struct sql_connection *connection, enum sql_freshness fres
         code = sql_cluster_fail_read(cluster, view, sql_view_read_header(view, header), &connection->why);
     }
     connection->reads = true;
+    cluster->gate.transactions++;
     if (code != SQLITE_OK) {
         memset(header, 0, SQL_HEADER_BYTES);
         end_read(connection);
@@ -100,11 +110,13 @@ static bool is_allowed(const struct sql_connection *connection, const struct sql
         return call->size == 0 && connection->access.may_write && !connection->reads && call->number <= SLEEP_MAX_US;
     case SQL_CALL_STATUS:
         return call->size == SQL_STATUS_BYTES;
+    case SQL_CALL_HAND_OVER:
+        return call->size == 0 && cluster_of(connection)->hand_over != NULL;
     }
     return false;
 }
 
-int sql_connection_call(struct sql_connection *connection, const struct sql_call *call, uint8_t *bytes)
+static int carry_out(struct sql_connection *connection, const struct sql_call *call, uint8_t *bytes)
 {
     struct sql_transaction *transaction = &connection->transaction;
     if (!is_allowed(connection, call)) {
@@ -142,10 +154,26 @@ int sql_connection_call(struct sql_connection *connection, const struct sql_call
         break;
     case SQL_CALL_STATUS:
         memset(bytes, 0, call->size);
-        sql_cluster_describe(transaction->queue->cluster, (char *)bytes, call->size);
+        sql_cluster_describe(cluster_of(connection), sql_queue_long_writer(transaction->queue), (char *)bytes,
+                             call->size);
         break;
+    case SQL_CALL_HAND_OVER:
+        return cluster_of(connection)->hand_over(cluster_of(connection), &connection->why);
     }
     return SQLITE_OK;
+}
+
+int sql_connection_call(struct sql_connection *connection, const struct sql_call *call, uint8_t *bytes)
+{
+    struct sql_gate *gate = &cluster_of(connection)->gate;
+    if (!sql_gate_enter(gate, connection->reads)) {
+        end_read(connection);
+        return SQL_FAIL(&connection->why, SQL_MEMBER_GONE,
+                        "the member has moved to `" SQL_PROGRAM " serve`: run the transaction again");
+    }
+    const int code = carry_out(connection, call, bytes);
+    sql_gate_leave(gate);
+    return code;
 }
 
 void sql_connection_close(struct sql_connection *connection)

@@ -8,6 +8,8 @@
 #define SQL_CALL_BYTES_MAX 65536u
 #define SQL_STATUS_BYTES   4096u
 
+#define SQL_MEMBER_GONE (-1) /* instead of a result code: the call had no effect, and the connection must be closed */
+
 enum sql_call_kind {
     SQL_CALL_PEEK = 1,        /* gives the header without a transaction; zeros if it is not at hand */
     SQL_CALL_BEGIN_READ = 2,  /* gives the header */
@@ -17,8 +19,10 @@ enum sql_call_kind {
     SQL_CALL_SYNC = 6,        /* as sql_transaction_commit. Ends the writing, unless it returns SQLITE_EMPTY */
     SQL_CALL_END_WRITE = 7,
     SQL_CALL_END_READ = 8,
-    SQL_CALL_SLEEP = 9,  /* for `number` microseconds at most, after SQLITE_BUSY */
-    SQL_CALL_STATUS = 10 /* gives a string */
+    SQL_CALL_SLEEP = 9,   /* for `number` microseconds at most, after SQLITE_BUSY */
+    SQL_CALL_STATUS = 10, /* gives a string */
+    /* Begins to close the member for `serve` (sql_claim.h). SQLITE_PERM: it will not. SQLITE_IOERR: it is of 0.3.0. */
+    SQL_CALL_HAND_OVER = 11
 };
 
 struct sql_call {

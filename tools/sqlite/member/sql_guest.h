@@ -4,8 +4,6 @@
 
 #include "sql_connection.h"
 
-#define SQL_MEMBER_GONE (-1) /* instead of a result code: the call had no effect, and the guest must be closed */
-
 struct sql_guest;
 
 /* `card` is a descriptor of the card. `directory` is retained. */

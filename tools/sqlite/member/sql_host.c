@@ -104,6 +104,13 @@ static bool serve_call(struct visit *visit, const struct sql_call *call)
                              : send_failure(visit->socket, answer, &visit->connection.why);
 }
 
+static int peer_of(int socket)
+{
+    struct ucred peer = {.pid = 0};
+    (void)getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer});
+    return peer.pid;
+}
+
 void sql_host_serve(struct sql_host *host, int socket)
 {
     struct sql_access access;
@@ -116,6 +123,7 @@ void sql_host_serve(struct sql_host *host, int socket)
     visit->begin = visit->end = 0;
     sql_connection_open(&visit->connection, host->queue, access);
     visit->connection.transaction.caller.socket = socket;
+    visit->connection.waiter.pid = peer_of(socket);
     for (bool alive = true; alive && receive_bytes(visit, &call, sizeof call);) {
         host->busy_guests++;
         alive = !host->stopping && serve_call(visit, &call);
@@ -184,8 +192,9 @@ void sql_host_stop(struct sql_host *host)
 {
     const uint64_t end_ns = sql_now_ns() + GRACE_MS * NS_PER_MS;
     sql_process_lock(); /* keeps the listener open */
-    host->stopping = true;
-    (void)shutdown(host->listener, SHUT_RDWR);
+    if (!atomic_exchange(&host->stopping, true)) {
+        (void)shutdown(host->listener, SHUT_RDWR);
+    }
     sql_process_unlock();
     while (host->busy_guests > 0 && sql_now_ns() < end_ns) {
         sql_pause_ms(1);

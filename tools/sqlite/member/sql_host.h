@@ -20,7 +20,7 @@ bool sql_host_start(struct sql_host *host, struct sql_queue *queue, struct sql_w
 /* Serves one guest on this thread, until it closes its socket. */
 void sql_host_serve(struct sql_host *host, int socket);
 
-/* Refuses new transactions, so that they find the next member, and gives open ones a second to end. */
+/* Refuses new transactions, so that they find the next member, and gives open ones a second to end. It may be called again. */
 void sql_host_stop(struct sql_host *host);
 
 #endif

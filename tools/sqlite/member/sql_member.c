@@ -4,6 +4,7 @@
 #include "clock.h"
 #include "file_names.h"
 #include "replica_open.h"
+#include "sql_claim.h"
 #include "sql_process.h"
 #include "sql_startup.h"
 
@@ -20,6 +21,7 @@
 
 #define GIVE_MS      200u /* at the end */
 #define EXIT_SECONDS 10
+#define CATCH_UP_MS  1000u /* for one try, which a handover must await */
 
 #define ALL_LOST_TEXT                                                                                                  \
     "If no member can supply the data, set all members up again under a new name: with `" SQL_PROGRAM                  \
@@ -27,13 +29,15 @@
     "` or `" SQL_DATA_NAME "` in their directories that is not empty; after a crash it may hold half a transaction"
 
 struct sql_member {
-    struct sql_cluster cluster;
+    struct sql_cluster cluster; /* first, because it is passed to `hand_over` */
     struct sql_queue queue;
     struct sql_host host;
     struct sql_member *next;
     unsigned generation; /* of its process */
     bool runs;           /* under the process's lock */
     bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
+    bool serves;
+    unsigned wait_ms; /* from its card */
     int lock;
     struct stat identity; /* of the directory */
     char path[PATH_MAX];
@@ -81,7 +85,9 @@ bool sql_member_is_locked(const char *directory)
 
 static void close_cluster(struct sql_cluster *cluster)
 {
+    (void)pthread_mutex_lock(&cluster->machine.lock);
     cluster->closed = true;
+    (void)pthread_mutex_unlock(&cluster->machine.lock);
     dgraft_replica_close(cluster->replica);
     sql_machine_close(&cluster->machine);
 }
@@ -124,6 +130,52 @@ static void close_unwanted(void)
         }
     }
     sql_process_unlock();
+}
+
+/* New transactions wait meanwhile, as they do for a member that is starting. */
+static void *run_handover(void *argument)
+{
+    struct sql_member *member = argument;
+    const uint64_t end_ns = sql_now_ns() + member->wait_ms * NS_PER_MS;
+    struct sql_startup *startup = sql_startup_begin(member->directory);
+    sql_host_stop(&member->host);
+    sql_gate_shut(&member->cluster.gate, end_ns);
+    sql_process_lock();
+    const bool runs = member->runs;
+    member->runs = false;
+    sql_process_unlock();
+    if (runs) {
+        close_member(member);
+    }
+    sql_startup_end(startup);
+    return NULL;
+}
+
+static int hand_over(struct sql_cluster *cluster, struct sql_why *why)
+{
+    struct sql_member *member = (struct sql_member *)cluster;
+    sql_process_lock();
+    const bool runs = member->runs;
+    sql_process_unlock();
+    if (!runs) {
+        return SQL_FAIL(why, SQLITE_BUSY, "the member is starting or ending");
+    }
+    const enum sql_gate_state before = member->serves || !sql_claim_is_held(member->directory)
+                                           ? SQL_GATE_PINNED
+                                           : sql_gate_change(&cluster->gate, SQL_GATE_DRAINING);
+    if (before == SQL_GATE_PINNED) {
+        return SQL_FAIL(why, SQLITE_PERM, "process %d keeps the member, because %s", (int)getpid(),
+                        member->serves ? "it is another `serve`"
+                        : cluster->gate.state == SQL_GATE_PINNED
+                            ? "its program uses the replica (dgraft_sqlite_replica)"
+                            : "it sees no claim");
+    }
+    if (before == SQL_GATE_OPEN && !sql_thread_start(run_handover, member)) {
+        cluster->gate.state = SQL_GATE_OPEN;
+        return SQL_FAIL(why, SQLITE_PERM, "process %d keeps the member, because it cannot start a thread",
+                        (int)getpid());
+    }
+    return SQLITE_OK;
 }
 
 void sql_member_close_all(void)
@@ -169,6 +221,7 @@ static void warn_of_risks(const struct sql_member *member, const struct sql_card
 {
     struct dgraft_replica_status status;
     dgraft_replica_get_status(member->cluster.replica, &status);
+    sql_card_warn(card, member->path);
     if (status.members == 1 && sql_card_member_count(card) > 1) {
         sql_log(SQLITE_WARNING, member->path,
                 "the other listed members have not joined, so commits are on one disk only");
@@ -256,6 +309,9 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     options.cancel_start = start->cancel;
     options.log = log_line;
     cluster->path = member->path;
+    cluster->hand_over = hand_over;
+    member->wait_ms = sql_card_number(card, SQL_SETTING_WAIT);
+    cli_card_use_words();
     const bool is_new = !has_log(member->directory);
     const bool has_run_before = has_run(card, member->directory);
     if (is_new) {
@@ -322,10 +378,14 @@ static void *catch_up(void *argument)
     struct sql_member *member = argument;
     struct sql_cluster *cluster = &member->cluster;
     struct sql_why ignored;
-    while (!cluster->closed) {
-        if (sql_cluster_catch_up(cluster, 0, &ignored) == SQLITE_OK) {
+    while (!cluster->closed && sql_gate_enter(&cluster->gate, false)) {
+        const bool has_caught_up = sql_cluster_catch_up(cluster, CATCH_UP_MS, &ignored) == SQLITE_OK;
+        if (has_caught_up) {
             (void)sql_directory_remove(cluster->machine.directory, SQL_OLD_DATA_NAME);
             warn_if_empty(member);
+        }
+        sql_gate_leave(&cluster->gate);
+        if (has_caught_up) {
             break;
         }
         sql_pause_ms(100);
@@ -340,6 +400,7 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
         return SQL_FAIL(why, SQLITE_NOMEM, "out of memory");
     }
     member->lock = lock;
+    member->serves = start->serves;
     member->generation = sql_process_generation();
     (void)fstat(lock, &member->identity);
     (void)snprintf(member->path, sizeof member->path, "%s", start->path);
@@ -372,7 +433,8 @@ static struct sql_queue *find_running(const struct stat *directory)
 {
     sql_process_lock();
     struct sql_member *member = members;
-    while (member != NULL && !(runs_here(member) && is_same_file(directory, &member->identity))) {
+    while (member != NULL && !(runs_here(member) && member->cluster.gate.state < SQL_GATE_DRAINING &&
+                               is_same_file(directory, &member->identity))) {
         member = member->next;
     }
     sql_process_unlock();
@@ -413,8 +475,12 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
     }
     if (exists ? found.st_uid != geteuid() : geteuid() == 0 && stat(start->path, &found) == 0 && found.st_uid != 0) {
         return SQL_FAIL(why, SQLITE_PERM,
-                        "only user %u can be the member: run the program or `dgraft-sqlite serve` as that user",
+                        "only user %u can be the member: run the program or `dgraft-sqlite serve` as that user, or "
+                        "`chown -R` the card and its directory",
                         (unsigned)found.st_uid);
+    }
+    if (!start->serves && sql_claim_is_held(directory)) {
+        return SQL_FAIL(why, SQLITE_BUSY, "`" SQL_PROGRAM " serve` is about to be the member");
     }
     if (!check_data(start, directory, why)) {
         return SQLITE_CANTOPEN;

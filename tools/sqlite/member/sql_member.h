@@ -1,25 +1,21 @@
 /* The members that this process runs. The first process to lock a database's directory is its member, and stays that
- * until it exits: web frameworks close the database after each request. */
+ * until it exits or hands over to `serve`: web frameworks close the database after each request. */
 #ifndef SQL_MEMBER_H
 #define SQL_MEMBER_H
 
 #include "sql_card.h"
 #include "sql_host.h"
 
-/* For a directory, whose name it takes, without its card. */
-#define SQL_NO_CARD_TEXT                                                                                               \
-    "%s has a member's data, but this file is not its card: put the card back, or write `" SQL_PROGRAM                 \
-    " = 1` into a new one and give the settings again; or remove the directory"
-
 struct sql_start {
     const char *path;                   /* of the card, absolute */
     const struct sql_card *corrections; /* are stored once the member has started with them */
     bool directory_lost;
     const volatile int *cancel; /* as `cancel_start` in replica.h */
+    bool serves;                /* this process is `serve`: it ignores a claim, and hands nothing over */
 };
 
 /* Finds or starts this process's member, and sets *queue, which is never freed. SQLITE_BUSY: another process or thread
- * has the lock. SQLITE_PERM: the directory belongs to another user, who could not use this user's files. */
+ * has the lock or a claim. SQLITE_PERM: the directory belongs to another user, who could not use this user's files. */
 int sql_member_find(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why);
 
 /* Returns whether a process runs or starts a member in this directory; true if this user cannot tell. */

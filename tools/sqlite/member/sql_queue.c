@@ -13,6 +13,7 @@
 #define PLACE_NS     (5 * NS_PER_MS)   /* how long a place is kept for a program that sleeps elsewhere */
 #define STARVED_NS   (250 * NS_PER_MS) /* after so long, it is kept for twice that program's pause */
 #define PLACE_MAX_NS NS_PER_S
+#define LONG_NS      (20 * NS_PER_S) /* a writer is logged after so long, and whenever its age has doubled */
 
 static const struct sql_ledger *ledger_of(const struct sql_queue *queue)
 {
@@ -127,6 +128,45 @@ static void advance_queue(void *context)
     wake_timer(queue);
 }
 
+static struct sql_long_writer find_long_writer(const struct sql_queue *queue)
+{
+    const uint64_t age_ns = queue->writer != NULL ? sql_now_ns() - queue->writer_since_ns : 0;
+    return age_ns >= LONG_NS ? (struct sql_long_writer){queue->writer->pid, (unsigned)(age_ns / NS_PER_S)}
+                             : (struct sql_long_writer){0, 0};
+}
+
+struct sql_long_writer sql_queue_long_writer(struct sql_queue *queue)
+{
+    (void)pthread_mutex_lock(lock_of(queue));
+    const struct sql_long_writer writer = find_long_writer(queue);
+    (void)pthread_mutex_unlock(lock_of(queue));
+    return writer;
+}
+
+/* The program's logger may be slow, and the timer must go on keeping the write token. */
+static void *log_long_writer(void *argument)
+{
+    struct sql_queue *queue = argument;
+    const struct sql_long_writer writer = sql_queue_long_writer(queue);
+    struct sql_why why;
+    if (writer.seconds > 0) {
+        sql_explain(&why,
+                    "a transaction of process %d has held the write lock for %u s, so nobody else can write, on any "
+                    "member: end it, or that process",
+                    writer.pid, writer.seconds);
+        sql_log(SQLITE_WARNING, queue->cluster->path, why.text);
+    }
+    return NULL;
+}
+
+static void watch_writer(struct sql_queue *queue)
+{
+    if (queue->writer != NULL && sql_now_ns() >= queue->warn_ns) {
+        queue->warn_ns += sql_now_ns() - queue->writer_since_ns;
+        (void)sql_thread_start(log_long_writer, queue);
+    }
+}
+
 /* Short transactions answer with their COMMIT, so KEEP waits for a tick. */
 static void *run_timer(void *argument)
 {
@@ -134,9 +174,10 @@ static void *run_timer(void *argument)
     (void)pthread_mutex_lock(lock_of(queue));
     while (!queue->cluster->closed) {
         const uint64_t answer_by_ns = ledger_of(queue)->answer_by_ns;
+        watch_writer(queue);
         queue->timer_sleeps = !needs_timer(queue);
         if (queue->timer_sleeps) {
-            (void)pthread_cond_wait(&queue->timer_woken, lock_of(queue));
+            sql_wait_until(&queue->timer_woken, lock_of(queue), sql_now_ns() + NS_PER_S);
             continue;
         }
         sql_wait_until(&queue->timer_woken, lock_of(queue), sql_now_ns() + TICK_NS);
@@ -241,6 +282,8 @@ int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64
     }
     if (code == SQLITE_OK) {
         queue->writer = waiter;
+        queue->writer_since_ns = sql_now_ns();
+        queue->warn_ns = queue->writer_since_ns + LONG_NS;
         queue->writer_slept = has_slept;
         queue->streak += owes_write_token(queue);
     }

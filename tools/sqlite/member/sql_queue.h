@@ -11,6 +11,7 @@
 struct sql_waiter {
     struct sql_waiter *next;
     pthread_cond_t woken;
+    int pid; /* of its program */
     bool queued;
     bool insists; /* it waits here, or has slept here and is about to try again */
     uint64_t place_until_ns;
@@ -22,6 +23,8 @@ struct sql_queue {
     struct sql_cluster *cluster;
     struct sql_waiter *waiters;
     struct sql_waiter *writer;
+    uint64_t writer_since_ns;
+    uint64_t warn_ns;   /* when that writer is logged next */
     bool writer_slept;  /* the database is busy, so this member will probably write again, and can save that TAKE */
     unsigned streak;    /* transactions under this write token while another member waited */
     uint64_t asked_ns;  /* of the last TAKE */
@@ -47,6 +50,8 @@ void sql_queue_sleep(struct sql_queue *queue, struct sql_waiter *waiter, uint64_
 /* Sets the member, epoch and flags of the writer's next command. From its first PART to its COMMIT, the writer says KEEP unasked,
  * because a TAKE reaches it only after the parts that precede it in the log. */
 void sql_queue_stamp(struct sql_queue *queue, struct sql_command *command);
+
+struct sql_long_writer sql_queue_long_writer(struct sql_queue *queue);
 
 /* Ends the waiter's writing or waiting. */
 void sql_queue_leave(struct sql_queue *queue, struct sql_waiter *waiter);

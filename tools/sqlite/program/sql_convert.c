@@ -1,17 +1,14 @@
-/* `dgraft-sqlite import`, `restore` and `export`. Each works in a temporary directory beside its target, so that a
- * failure leaves no half of a database, and none replaces a file. */
-#include "draft_file.h"
+/* `dgraft-sqlite import`, `restore` and `export`: each loads its source into a state, and publishes that (sql_target.h). */
 #include "sql_link.h"
-#include "sql_program.h"
+#include "sql_rescue.h"
+#include "sql_target.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define AT_LIBRARY_VERSION 96u /* in SQLite's header */
@@ -21,65 +18,45 @@ struct conversion {
     struct sql_machine machine; /* first, because the replica passes it to `log` */
     const struct sql_arguments *arguments;
     const char *from;
-    const char *to;
-    unsigned mode; /* of the new file: those who could not read the source cannot read it */
-    char work[PATH_MAX + 16];
-    char data[PATH_MAX];
+    struct sql_target target;
     struct sql_why *why;
 };
-
-static struct stat source_facts; /* nftw passes no context */
 
 static bool check_io(const struct conversion *job, int error, const char *what)
 {
     return sql_fail_io(job->why, error, what) == SQLITE_OK;
 }
 
-static int remove_entry(const char *path, const struct stat *facts, int kind, struct FTW *place)
+static bool open_state(struct conversion *job)
 {
-    (void)facts, (void)kind, (void)place;
-    return remove(path);
+    const int error = sql_machine_open(&job->machine, job->target.work);
+    job->machine.unconfirmed = false;
+    return check_io(job, error, job->target.work);
 }
 
-/* Only the owner can be the member, so root must not keep it. Other users keep the source's group if they can. */
-static int copy_owner(const char *path, const struct stat *facts, int kind, struct FTW *place)
+/* With `original`, the source is also the target. */
+static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct conversion *),
+                    struct sql_original *original, struct sql_why *why)
 {
-    (void)facts, (void)kind, (void)place;
-    (void)!lchown(path, geteuid() == 0 ? source_facts.st_uid : (uid_t)-1, source_facts.st_gid);
-    return 0;
-}
-
-static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct conversion *), struct sql_why *why)
-{
-    struct conversion job = {
-        .arguments = arguments, .from = arguments->paths[0], .to = arguments->paths[1], .why = why};
-    char directory[PATH_MAX];
-    struct stat found;
-    if (lstat(job.to, &found) == 0 || lstat(sql_member_directory(job.to, directory), &found) == 0) {
-        return SQL_FAIL(why, false, "%s exists: move it away, or choose another name",
-                        lstat(job.to, &found) == 0 ? job.to : directory);
-    }
-    if (stat(job.from, &source_facts) != 0) {
+    struct conversion job = {.arguments = arguments,
+                             .from = arguments->paths[0],
+                             .target = {.path = arguments->paths[1], .original = original},
+                             .why = why};
+    if (stat(job.from, &job.target.model) != 0) {
         return SQL_FAIL(why, false, "cannot read it: %s", strerror(errno));
     }
     if (!sql_card_check_new(&arguments->card, why)) {
         return false;
     }
-    job.mode = (source_facts.st_mode & 0666) | 0600;
-    (void)snprintf(job.work, sizeof job.work, "%s.part.XXXXXX", job.to);
-    if (mkdtemp(job.work) == NULL) {
-        return SQL_FAIL(why, false, "cannot write %s: %s", job.to, strerror(errno));
+    bool done = sql_target_begin(&job.target, why);
+    if (done) {
+        done = open_state(&job) && steps(&job);
+        sql_machine_close(&job.machine);
     }
-    if (source_facts.st_uid == 0 && stat(sql_directory_path(job.work, "..", directory), &found) == 0 &&
-        found.st_uid != 0) {
-        source_facts = found; /* root's backup is restored for the owner of the folder */
+    if (original != NULL) {
+        sql_original_release(original, done);
     }
-    (void)sql_directory_path(job.work, SQL_DATA_NAME, job.data);
-    const bool opened = check_io(&job, sql_machine_open(&job.machine, job.work), job.work);
-    job.machine.unconfirmed = false;
-    const bool done = opened && steps(&job);
-    sql_machine_close(&job.machine);
-    (void)nftw(job.work, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    sql_target_end(&job.target);
     return done;
 }
 
@@ -92,7 +69,7 @@ static bool run_restore(struct conversion *job, const struct dgraft_replica_sour
 {
     char directory[PATH_MAX];
     struct dgraft_replica_options options = sql_machine_options(&job->machine);
-    options.directory = sql_directory_path(job->work, SQL_REPLICA_NAME, directory);
+    options.directory = sql_directory_path(job->target.work, SQL_REPLICA_NAME, directory);
     options.id = sql_card_number(&job->arguments->card, SQL_SETTING_ID);
     options.members = sql_card_text(&job->arguments->card, SQL_SETTING_MEMBERS);
     options.log = log_line;
@@ -112,25 +89,16 @@ static struct dgraft_replica_source source_of(const struct conversion *job, char
     return source;
 }
 
-static bool make_member(struct conversion *job, const struct dgraft_replica_source *source)
+static bool publish_member(struct conversion *job)
 {
-    char directory[PATH_MAX];
     char id[12];
     struct sql_card card = job->arguments->card; /* borrows its values */
     (void)snprintf(id, sizeof id, "%u", sql_card_number(&card, SQL_SETTING_ID));
     card.values[SQL_SETTING_STARTED] = id;
-    if (!run_restore(job, source)) {
+    if (!sql_target_publish_member(&job->target, &card, job->why)) {
         return false;
     }
-    if (unlink(job->data) != 0 || chmod(sql_directory_path(job->work, SQL_REPLICA_NAME, directory), 0700) != 0 ||
-        chmod(job->work, 0711) != 0 || nftw(job->work, copy_owner, 8, FTW_DEPTH | FTW_PHYS) != 0 ||
-        rename(job->work, sql_member_directory(job->to, directory)) != 0) {
-        return SQL_FAIL(job->why, false, "cannot write %s: %s", job->to, strerror(errno));
-    }
-    if (!sql_card_write(job->to, job->mode, &card, job->why)) {
-        return false;
-    }
-    (void)copy_owner(job->to, NULL, 0, NULL);
+    sql_card_warn(&card, job->target.path);
     (void)printf("member %s is set up with %" PRIu64 " bytes; all members must have the digest %016" PRIx64 "\n", id,
                  job->machine.state.ledger.file_bytes, sql_state_digest(&job->machine.state));
     return true;
@@ -144,12 +112,12 @@ static int note_check(void *verdict, int count, char **values, char **names)
 }
 
 /* SQLite makes the copy, because the source may be in use, or have a WAL file. */
-static bool copy_plain(struct conversion *job, const char *path)
+static bool copy_plain(struct conversion *job, const char *source, const char *path)
 {
     sqlite3 *from = NULL;
     sqlite3 *to = NULL;
     struct sql_why verdict = {""};
-    int code = sqlite3_open_v2(job->from, &from, SQLITE_OPEN_READWRITE, NULL);
+    int code = sqlite3_open_v2(source, &from, SQLITE_OPEN_READWRITE, NULL);
     if (code == SQLITE_OK && (code = sqlite3_open(path, &to)) == SQLITE_OK) {
         (void)sqlite3_busy_timeout(from, BUSY_MS);
         sqlite3_backup *backup = sqlite3_backup_init(to, "main", from, "main");
@@ -171,15 +139,17 @@ static bool copy_plain(struct conversion *job, const char *path)
 }
 
 /* The header must not depend on the version of SQLite that has made the copy. */
-static int load_plain(struct sql_state *state, int file)
+static int load_blocks(struct sql_state *state, int file, uint64_t size)
 {
-    const uint64_t size = state->ledger.file_bytes = (uint64_t)lseek(file, 0, SEEK_END);
+    state->ledger.file_bytes = size;
     int error = size <= SQL_FILE_BYTES_MAX ? 0 : EFBIG;
     for (uint32_t block = 0; error == 0 && block < sql_block_count(size); block++) {
         uint8_t bytes[SQL_BLOCK_BYTES];
         if ((error = sql_block_read(file, block, bytes)) != 0) {
             break;
         }
+        const size_t used = sql_min(size - sql_block_offset(block), sizeof bytes);
+        memset(bytes + used, 0, sizeof bytes - used);
         if (block == 0) {
             sql_header_rewrite(bytes, 1);
             memset(bytes + AT_LIBRARY_VERSION, 0, 4);
@@ -188,6 +158,18 @@ static int load_plain(struct sql_state *state, int file)
             sql_image_change(state->image, &(struct sql_change){block, sql_block_checksum(bytes), UINT64_MAX, bytes});
     }
     return error != 0 ? error : sql_image_resize(state->image, size);
+}
+
+/* Takes up to `size` bytes, because a member's file may have grown beyond its state. */
+static bool load_plain(struct conversion *job, const char *path, uint64_t size)
+{
+    const int file = open(path, O_RDONLY | O_CLOEXEC);
+    const int error =
+        file >= 0 ? load_blocks(&job->machine.state, file, sql_min(size, (uint64_t)lseek(file, 0, SEEK_END))) : errno;
+    if (file >= 0) {
+        (void)close(file);
+    }
+    return check_io(job, error, "cannot import it");
 }
 
 /* A member's own file has no journal, so SQLite cannot see that a commit is half written. */
@@ -209,27 +191,66 @@ static void warn_of_member_file(const char *from)
     }
 }
 
+/* SQLite must not open a file that is held, so it gets a copy. */
 static bool import_plain(struct conversion *job)
 {
-    char path[PATH_MAX];
+    const struct sql_original *original = job->target.original;
+    char bytes[PATH_MAX];
+    char copy[PATH_MAX];
     warn_of_member_file(job->from);
-    if (!copy_plain(job, sql_directory_path(job->work, "copy", path))) {
-        return false;
+    if (original == NULL && sql_original_is_in_use(job->from)) {
+        sql_log(SQLITE_WARNING, job->from,
+                "another process has it open, and what that commits from now on is not imported");
     }
-    const int file = open(path, O_RDONLY | O_CLOEXEC);
-    const int error = file >= 0 && unlink(path) == 0 ? load_plain(&job->machine.state, file) : errno;
-    if (file >= 0) {
-        (void)close(file);
+    (void)sql_directory_path(job->target.work, "bytes", bytes);
+    (void)sql_directory_path(job->target.work, "copy", copy);
+    bool done = (original == NULL || sql_original_copy(original, bytes, job->why)) &&
+                copy_plain(job, original != NULL ? bytes : job->from, copy);
+    (void)unlink(bytes);
+    done = done && load_plain(job, copy, UINT64_MAX);
+    (void)unlink(copy);
+    done = done && run_restore(job, &(struct dgraft_replica_source){.from_state = true}) && publish_member(job);
+    if (done && original != NULL) {
+        sql_log(SQLITE_NOTICE, job->from, "the original is kept beside it, with the suffix " SQL_ORIGINAL_SUFFIX);
     }
-    return check_io(job, error, "cannot import it") &&
-           make_member(job, &(struct dgraft_replica_source){.from_state = true});
+    return done;
+}
+
+/* Returns the directory of the stopped member that the source belongs to; NULL: there is none. */
+static const char *find_stopped_member(const char *from, char directory[PATH_MAX])
+{
+    const char *name = strrchr(from, '/');
+    if (access(sql_member_directory(from, directory), F_OK) != 0) {
+        (void)snprintf(directory, PATH_MAX, "%.*s",
+                       (int)(strcmp(name, "/" SQL_REPLICA_NAME) == 0 ? (size_t)(name - from) : strlen(from)), from);
+    }
+    return !sql_member_is_locked(directory) ? directory : NULL;
+}
+
+/* Restores from the source's log. If a loss is accepted, the member's database file may do better. */
+static bool restore_newest(struct conversion *job, const struct dgraft_replica_source *source)
+{
+    char directory[PATH_MAX];
+    char path[PATH_MAX];
+    struct sql_state stored = {.directory = find_stopped_member(job->from, directory)};
+    const bool restored = run_restore(job, source);
+    if (!source->accept_loss || source->last_index != 0 || source->last_time_ns != 0 || stored.directory == NULL ||
+        !sql_rescue_open(&stored, restored ? &job->machine.state : NULL, source->accept_suspect)) {
+        return restored;
+    }
+    const uint64_t size = stored.ledger.file_bytes;
+    sql_state_clear(&stored);
+    sql_machine_close(&job->machine);
+    sql_target_clear(&job->target);
+    return open_state(job) && load_plain(job, sql_directory_path(directory, SQL_DATA_NAME, path), size) &&
+           (source->state_only || run_restore(job, &(struct dgraft_replica_source){.from_state = true}));
 }
 
 static bool restore_member(struct conversion *job)
 {
     char path[PATH_MAX];
     const struct dgraft_replica_source source = source_of(job, path);
-    return make_member(job, &source);
+    return restore_newest(job, &source) && publish_member(job);
 }
 
 static bool fetch_from_member(struct conversion *job)
@@ -246,39 +267,25 @@ static bool fetch_from_member(struct conversion *job)
         code = block == bytes ? sql_link_call(&link, &(struct sql_call){SQL_CALL_READ, sizeof bytes, at}, bytes) : code;
         if (code == SQLITE_OK) {
             const struct sql_change change = {sql_block_count(at), sql_block_checksum(block), UINT64_MAX, block};
-            code = sql_fail_io(&link.why, sql_image_change(image, &change), job->to);
+            code = sql_fail_io(&link.why, sql_image_change(image, &change), job->target.path);
         }
     }
     sql_explain(job->why, "%s%s", link.why.text,
                 code == SQL_NOT_DONE ? "; --accept-loss reads the member's log instead" : "");
     sql_link_close(&link);
     job->machine.state.ledger.file_bytes = link.file_bytes;
-    return code == SQLITE_OK && check_io(job, sql_image_resize(image, link.file_bytes), job->to);
-}
-
-/* Returns 0 or an errno. */
-static int publish_data(const struct conversion *job, mode_t mode)
-{
-    const int file = open(job->data, O_RDWR | O_CLOEXEC);
-    if (file < 0) {
-        return errno;
-    }
-    const bool done = fchmod(file, mode) == 0 && dgraft_draft_publish(file, job->data, job->to) == DRAFT_PUBLISHED;
-    const int error = done ? 0 : errno;
-    (void)close(file);
-    return error;
+    return code == SQLITE_OK && check_io(job, sql_image_resize(image, link.file_bytes), job->target.path);
 }
 
 /* Checks every block, and gives the file its name. */
 static bool publish_plain(struct conversion *job)
 {
     struct sql_view view;
-    const mode_t mask = umask(0077);
     sql_state_open_view(&job->machine.state, &view);
     int error = sql_view_sync(&view);
     error = error != 0 ? error : sql_view_check(&view);
     sql_view_close(&view);
-    return check_io(job, error != 0 ? error : publish_data(job, job->mode & ~mask), job->to);
+    return check_io(job, error, job->target.path) && sql_target_publish_plain(&job->target, job->why);
 }
 
 static bool export_plain(struct conversion *job)
@@ -290,20 +297,22 @@ static bool export_plain(struct conversion *job)
     source.state_only = true;
     source.accept_loss = source.accept_loss || job->arguments->local;
     const bool asks_member = !wants_files && sql_member_is_locked(sql_member_directory(job->from, directory));
-    return (asks_member ? fetch_from_member(job) : run_restore(job, &source)) && publish_plain(job);
+    return (asks_member ? fetch_from_member(job) : restore_newest(job, &source)) && publish_plain(job);
 }
 
 bool sql_program_import(const struct sql_arguments *arguments, struct sql_why *why)
 {
-    return convert(arguments, import_plain, why);
+    struct sql_original original = {.file = -1};
+    return convert(arguments, import_plain, strcmp(arguments->paths[0], arguments->paths[1]) == 0 ? &original : NULL,
+                   why);
 }
 
 bool sql_program_restore(const struct sql_arguments *arguments, struct sql_why *why)
 {
-    return convert(arguments, restore_member, why);
+    return convert(arguments, restore_member, NULL, why);
 }
 
 bool sql_program_export(const struct sql_arguments *arguments, struct sql_why *why)
 {
-    return convert(arguments, export_plain, why);
+    return convert(arguments, export_plain, NULL, why);
 }

@@ -20,6 +20,7 @@ enum option_key {
     OPTION_SUSPECT,
     OPTION_LOCAL,
     OPTION_LOST,
+    OPTION_OWNER,
     OPTION_SETTING
 };
 
@@ -49,7 +50,9 @@ static const struct argp_option source_options[] = {
     {0}};
 
 static const struct argp_option serve_options[] = {
-    {"directory-lost", OPTION_LOST, NULL, 0, "This member's data is lost for good: fetch it from the others", 0}, {0}};
+    {"directory-lost", OPTION_LOST, NULL, 0, "This member's data is lost for good: fetch it from the others", 0},
+    {"as-owner", OPTION_OWNER, NULL, 0, "If started by root, run as the user who owns DATABASE", 0},
+    {0}};
 
 static const struct argp_option export_options[] = {
     {"local", OPTION_LOCAL, NULL, 0, "Take what this member has, without asking a majority", 0}, {0}};
@@ -69,16 +72,18 @@ static const struct command {
      "DATABASE",
      {setting_options, serve_options},
      "keep a member running while programs come and go",
-     "Runs the member of a replicated database until SIGINT or SIGTERM. Programs that open DATABASE are its guests. "
+     "Runs the member of a replicated database until SIGINT or SIGTERM. Programs that open DATABASE are its guests; "
+     "one that is the member hands that over. "
      "With --id and --members, it makes a new, empty database. Settings are stored in DATABASE."},
     {"import",
      sql_program_import,
      2,
-     "PLAIN DATABASE",
+     "PLAIN [DATABASE]",
      {setting_options},
      "set up a new cluster's member from a plain database",
-     "Makes DATABASE a member of a new cluster that begins with a plain SQLite database. Run it for every member, with "
-     "copies of the same file."},
+     "Makes a member of a new cluster that begins with a plain SQLite database. Without DATABASE, it converts PLAIN in "
+     "place, and keeps the original as PLAIN.plain; no program may have it open. Run it for every member, with copies "
+     "of the same file."},
     {"export",
      sql_program_export,
      2,
@@ -144,6 +149,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         arguments.local = true;
     } else if (key == OPTION_LOST) {
         arguments.directory_lost = true;
+    } else if (key == OPTION_OWNER) {
+        arguments.as_owner = true;
     } else if (key < OPTION_SETTING || key >= OPTION_SETTING + SQL_SETTINGS) {
         return ARGP_ERR_UNKNOWN;
     } else if (!sql_card_set(&arguments.card, (unsigned)key - OPTION_SETTING, value != NULL ? value : "1", NULL,
@@ -159,7 +166,9 @@ static error_t parse_path(int key, char *value, struct argp_state *state)
         resolve_path(state, value, arguments.paths[state->arg_num]);
         return 0;
     }
-    if (key == ARGP_KEY_END && state->arg_num < command->path_count) {
+    if (key == ARGP_KEY_END && state->arg_num == 1 && command->run == sql_program_import) {
+        memcpy(arguments.paths[1], arguments.paths[0], PATH_MAX);
+    } else if (key == ARGP_KEY_END && state->arg_num < command->path_count) {
         cli_misuse(state, "give %s", command->paths);
     }
     return ARGP_ERR_UNKNOWN;
@@ -222,6 +231,7 @@ int main(int argc, char **argv)
     argp_program_version_hook = print_version;
     cli_parse(&argp, argc - 1, argv + 1, NULL);
     sql_log_to(print_line);
+    cli_card_use_words();
     if (!command->run(&arguments, &why)) {
         sql_log(SQLITE_ERROR, command->path_count > 0 ? arguments.paths[0] : command->name, why.text);
         return EXIT_FAILURE;

@@ -10,6 +10,7 @@ struct sql_arguments {
     struct dgraft_replica_source source;
     bool directory_lost;
     bool local;
+    bool as_owner;
 };
 
 bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why);

@@ -1,10 +1,26 @@
 /* `dgraft-sqlite serve`: is the member until a signal ends it. */
+#include "cli_escape.h"
+#include "cli_notify.h"
+#include "sql_beside.h"
+#include "sql_claim.h"
+#include "sql_guest.h"
 #include "sql_process.h"
 #include "sql_program.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define POLL_MS      20u
+#define ASK_EVERY_MS 500u
 
 static volatile sig_atomic_t ending;
 
@@ -13,47 +29,142 @@ static void note_signal(int number)
     ending = number;
 }
 
+/* Tells the service manager that programs can start, and what `systemctl status` is to show. */
+static void notify_ready(const char *text)
+{
+    static char sent[2 * sizeof(struct sql_why) + 32];
+    char state[sizeof sent];
+    char escaped[2 * sizeof(struct sql_why)];
+    const char *name = getenv("NOTIFY_SOCKET");
+    (void)snprintf(state, sizeof state, "READY=1\nSTATUS=%s", cli_escape_text(text, escaped, sizeof escaped));
+    if (name != NULL && name[0] != '\0' && strcmp(state, sent) != 0 && cli_notify(name, state, MSG_DONTWAIT) == 0) {
+        memcpy(sent, state, sizeof sent);
+    }
+}
+
+/* A packaged unit cannot know whose database it is. */
+static bool become_owner(const char *path, struct sql_why *why)
+{
+    struct stat found;
+    if (stat(path, &found) != 0) {
+        return SQL_FAIL(why, false, "cannot find its owner: %s", strerror(errno));
+    }
+    if (geteuid() != 0 || found.st_uid == 0) {
+        return true;
+    }
+    const struct passwd *user = getpwuid(found.st_uid);
+    const gid_t group = user != NULL ? user->pw_gid : found.st_gid;
+    if ((user != NULL ? initgroups(user->pw_name, group) : setgroups(0, NULL)) != 0 || setgid(group) != 0 ||
+        setuid(found.st_uid) != 0) {
+        return SQL_FAIL(why, false, "cannot run as user %u: %s", (unsigned)found.st_uid, strerror(errno));
+    }
+    return true;
+}
+
 static bool ensure_card(const char *path, const struct sql_card *card, struct sql_why *why)
 {
-    char directory[PATH_MAX];
     struct stat found;
-    const bool has_directory = access(sql_member_directory(path, directory), F_OK) == 0;
+    const bool may_make =
+        sql_beside_check_new(path, why); /* first, because another start writes the card before its data */
     if (stat(path, &found) == 0 && found.st_size > 0) {
         struct sql_card stored = {{NULL}};
         const bool valid = sql_card_read(path, &stored, why);
         sql_card_clear(&stored);
         return valid;
     }
-    if (has_directory) {
-        return SQL_FAIL(why, false, SQL_NO_CARD_TEXT, directory);
-    }
-    if (card->values[SQL_SETTING_ID] == NULL && card->values[SQL_SETTING_MEMBERS] == NULL) {
+    if (may_make && card->values[SQL_SETTING_ID] == NULL && card->values[SQL_SETTING_MEMBERS] == NULL) {
         return SQL_FAIL(why, false, "there is no such database; to make one, give --id and --members");
     }
-    return sql_card_check_new(card, why) && sql_card_write(path, 0644, card, why);
+    return may_make && sql_card_check_new(card, why) && sql_card_write(path, 0644, card, why);
+}
+
+/* Returns whether the member's process has refused; `why` then says so. */
+static bool is_handover_refused(const char *path, const char *directory, struct sql_why *why)
+{
+    struct sql_guest *guest;
+    uint64_t unused;
+    const int card = open(path, O_RDONLY | O_CLOEXEC);
+    int code = card >= 0 ? sql_guest_open(directory, card, (struct sql_access){.wait_ms = 1000}, &guest, why)
+                         : SQLITE_CANTOPEN;
+    if (card >= 0) {
+        (void)close(card);
+    }
+    if (code != SQLITE_OK) {
+        return false;
+    }
+    code = sql_guest_call(guest, &(struct sql_call){.kind = SQL_CALL_HAND_OVER}, NULL, &unused, why);
+    sql_guest_close(guest);
+    if (code == SQLITE_IOERR) {
+        sql_explain(why, "a program keeps the member, because it runs version 0.3.0 of the extension");
+    }
+    return code == SQLITE_PERM || code == SQLITE_IOERR;
+}
+
+/* Programs work while another process keeps the member, so this one counts as ready then. */
+static int take_over(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why)
+{
+    char directory[PATH_MAX];
+    struct sql_why refusal;
+    struct sql_why said = {""};
+    int code = SQLITE_BUSY;
+    const int claim = sql_claim_take(sql_member_directory(start->path, directory));
+    sql_log(SQLITE_NOTICE, start->path, "another process is the member; asking it to hand over");
+    for (unsigned polls = 0; code == SQLITE_BUSY && !ending; polls++) {
+        if (polls % (ASK_EVERY_MS / POLL_MS) == 0 && is_handover_refused(start->path, directory, &refusal) &&
+            strcmp(refusal.text, said.text) != 0) {
+            said = refusal;
+            sql_explain(why, "%s; waiting for it to end", refusal.text);
+            sql_log(SQLITE_WARNING, start->path, why->text);
+            notify_ready(why->text);
+        }
+        sql_pause_ms(POLL_MS);
+        code = sql_member_find(start, queue, why);
+    }
+    if (claim >= 0) {
+        (void)close(claim);
+    }
+    return code;
+}
+
+static void notify_health(struct sql_queue *queue)
+{
+    const struct sql_long_writer writer = sql_queue_long_writer(queue);
+    struct dgraft_replica_status status;
+    struct sql_why why;
+    dgraft_replica_get_status(queue->cluster->replica, &status);
+    if (!status.healthy) {
+        sql_explain(&why, "member %u is not healthy: %s", status.id, status.why);
+    } else if (writer.seconds > 0) {
+        sql_explain(&why, "process %d has held the write lock for %u s", writer.pid, writer.seconds);
+    } else {
+        sql_explain(&why, "member %u is healthy, and member %u leads", status.id, status.leader);
+    }
+    notify_ready(why.text);
 }
 
 bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why)
 {
-    const struct sql_start start = {arguments->paths[0], &arguments->card, arguments->directory_lost, &ending};
+    const struct sql_start start = {.path = arguments->paths[0],
+                                    .corrections = &arguments->card,
+                                    .directory_lost = arguments->directory_lost,
+                                    .cancel = &ending,
+                                    .serves = true};
     struct sql_queue *queue = NULL;
     (void)signal(SIGINT, note_signal);
     (void)signal(SIGTERM, note_signal);
     (void)signal(SIGHUP, SIG_IGN); /* as raftd, it outlives its terminal */
     (void)signal(SIGPIPE, SIG_IGN);
-    int code = ensure_card(start.path, start.corrections, why) ? sql_member_find(&start, &queue, why) : SQLITE_CANTOPEN;
-    if (code == SQLITE_BUSY) {
-        sql_log(SQLITE_NOTICE, start.path, "another process is the member; waiting for it to end");
+    if ((arguments->as_owner && !become_owner(start.path, why)) || !ensure_card(start.path, start.corrections, why)) {
+        return false;
     }
-    while (code == SQLITE_BUSY && !ending) {
-        sql_pause_ms(20);
-        code = sql_member_find(&start, &queue, why);
-    }
+    int code = sql_member_find(&start, &queue, why);
+    code = code == SQLITE_BUSY ? take_over(&start, &queue, why) : code;
     if (code == SQLITE_OK) {
         sql_explain(why, "member %u is ready", queue->cluster->id);
         sql_log(SQLITE_NOTICE, start.path, why->text);
     }
     while (code == SQLITE_OK && !ending) {
+        notify_health(queue);
         sql_pause_ms(1000);
     }
     sql_member_close_all();

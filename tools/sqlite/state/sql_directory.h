@@ -8,6 +8,7 @@
  *   data.lost   the newest file whose log was lost; earlier ones are data.lost.1 and so on. Only the operator removes them
  *   reserve     allocated space without contents (sql_room.h)
  *   raft/       the replica's directory
+ *   claim       empty; `dgraft-sqlite serve` locks it while it waits to be the member (sql_claim.h)
  *   socket      for guests; the member's process also holds a flock on the directory */
 #ifndef SQL_DIRECTORY_H
 #define SQL_DIRECTORY_H
@@ -26,6 +27,7 @@
 #define SQL_CLOSED_NAME      "closed"
 #define SQL_RESERVE_NAME     "reserve"
 #define SQL_REPLICA_NAME     "raft"
+#define SQL_CLAIM_NAME       "claim"
 #define SQL_SOCKET_NAME      "socket"
 
 /* Returns `path`, which is empty if the names are too long. */

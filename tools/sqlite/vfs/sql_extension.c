@@ -1,6 +1,7 @@
 /* The entry points (dgraft/sqlite.h). The library does not link SQLite, because many programs bring their own copy. It
  * gets SQLite's functions from the loader of extensions, or else from the program, by weak symbols. */
 #define SQLITE_CORE /* the names of those functions are not macros here */
+#include "sql_preload.h"
 #include "sql_process.h"
 #include "sql_vfs.h"
 
@@ -21,15 +22,27 @@
 
 #define OLDEST_SQLITE  3032000
 #define LINE_BYTES_MAX 195u /* sqlite3_log truncates at 210 */
+#define CAUSE_EVERY_NS (10 * NS_PER_S)
+
+enum default_vfs { DEFAULT_STAYS, DEFAULT_OPENS_CARDS, DEFAULT_IS_DGRAFT };
 
 const sqlite3_api_routines *sqlite3_api;
 
 int sqlite3_dgraftsqlite_init(sqlite3 *db, char **error, const sqlite3_api_routines *api);
 
-/* Few programs set up SQLite's log, and after a failed open there is no connection to ask. */
+/* A program may repeat a failing statement without a pause. */
+static bool is_cause_due(int code)
+{
+    static _Atomic uint64_t due_ns;
+    uint64_t before_ns = due_ns;
+    return ((code & 0xff) == SQLITE_IOERR || code == SQLITE_FULL) && sql_now_ns() >= before_ns &&
+           atomic_compare_exchange_strong(&due_ns, &before_ns, sql_now_ns() + CAUSE_EVERY_NS);
+}
+
+/* Few programs set up SQLite's log, and most report only "disk I/O error". */
 static void log_line(int code, const char *line)
 {
-    if (code == SQLITE_CANTOPEN || code == SQLITE_WARNING) {
+    if (code == SQLITE_CANTOPEN || code == SQLITE_WARNING || is_cause_due(code)) {
         (void)fprintf(stderr, "dgraft: %s\n", line);
     }
     for (size_t left = strlen(line), part; left > 0; line += part, left -= part) {
@@ -52,29 +65,34 @@ __attribute__((destructor)) static void close_members(void)
 }
 
 /* Returns NULL, or why it failed. */
-static const char *register_vfs(const sqlite3_api_routines *api, int make_default)
+static const char *register_vfs(const sqlite3_api_routines *api, enum default_vfs wanted)
 {
     sqlite3_vfs *system = api->libversion_number() >= OLDEST_SQLITE ? api->vfs_find("unix") : NULL;
     if (system == NULL) {
         return "dgraft needs SQLite 3.32 or later, with its VFS for Unix";
     }
+    system = api->vfs_find(SQL_SYSTEM_VFS_NAME) != NULL ? api->vfs_find(SQL_SYSTEM_VFS_NAME) : system;
     sql_process_lock();
-    sqlite3_vfs *vfs = sql_vfs_over(system);
+    struct sql_vfs_pair *pair = sql_vfs_over(system);
     if (sqlite3_api == NULL) {
         sqlite3_api = api;
         sql_log_to(log_line);
         (void)atexit(stop_logging);
     }
     sql_process_unlock();
-    if (vfs == NULL) {
+    if (pair == NULL) {
         return "dgraft is loaded into another copy of SQLite in this process";
     }
-    return api->vfs_register(vfs, make_default || api->vfs_find(NULL) == vfs) == SQLITE_OK ? NULL : "out of memory";
+    int code = api->vfs_register(&pair->named, wanted == DEFAULT_IS_DGRAFT || api->vfs_find(NULL) == &pair->named);
+    if (code == SQLITE_OK && wanted == DEFAULT_OPENS_CARDS && api->vfs_find(NULL) == system) {
+        code = api->vfs_register(&pair->quiet, 1);
+    }
+    return code == SQLITE_OK ? NULL : "out of memory";
 }
 
 int sqlite3_dgraftsqlite_init(sqlite3 *db, char **error, const sqlite3_api_routines *api)
 {
-    const char *fault = register_vfs(api, 0);
+    const char *fault = register_vfs(api, DEFAULT_OPENS_CARDS);
     (void)db;
     if (fault != NULL) {
         *error = api->mprintf("%s", fault);
@@ -96,7 +114,7 @@ int dgraft_sqlite_register(int make_default)
     sql_process_lock();
     const sqlite3_api_routines *api = sqlite3_api != NULL ? sqlite3_api : &linked;
     sql_process_unlock();
-    const char *fault = api->vfs_find != NULL ? register_vfs(api, make_default)
+    const char *fault = api->vfs_find != NULL ? register_vfs(api, make_default ? DEFAULT_IS_DGRAFT : DEFAULT_STAYS)
                                               : "the program does not export SQLite's functions: load the extension";
     if (fault != NULL) {
         (void)fprintf(stderr, "dgraft: %s\n", fault);

@@ -293,7 +293,9 @@ static int control_file(sqlite3_file *base, int operation, void *argument)
         return SQLITE_OK;
     case SQL_FCNTL_REPLICA:
         if (file->link.connection != NULL && file->link.generation == sql_process_generation()) {
-            *(struct dgraft_replica **)argument = file->link.connection->transaction.queue->cluster->replica;
+            struct sql_cluster *cluster = file->link.connection->transaction.queue->cluster;
+            const bool stays = sql_gate_change(&cluster->gate, SQL_GATE_PINNED) < SQL_GATE_DRAINING;
+            *(struct dgraft_replica **)argument = stays ? cluster->replica : NULL;
         }
         return SQLITE_OK;
     default:

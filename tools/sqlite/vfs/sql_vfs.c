@@ -2,8 +2,11 @@
 #include "sql_vfs.h"
 
 #include "cli_nearest.h"
+#include "sql_beside.h"
+#include "sql_environment.h"
 #include "sql_journal.h"
 #include "sql_plain.h"
+#include "sql_preload.h"
 #include "sql_process.h"
 
 #include <stdlib.h>
@@ -14,9 +17,10 @@
 enum file_kind { KIND_MISSING, KIND_EMPTY, KIND_CARD, KIND_OTHER };
 
 static sqlite3_vfs *system_vfs;
+static struct sql_vfs_pair pair;
 
 /* The system's VFS reads the file: closing a descriptor here would drop this process's locks on a plain database. */
-static enum file_kind find_kind(const char *name, sqlite3_file *scratch)
+static enum file_kind find_kind(const char *name, sqlite3_file *scratch, int flags)
 {
     uint8_t bytes[SQL_BLOCK_BYTES];
     struct stat found;
@@ -28,13 +32,13 @@ static enum file_kind find_kind(const char *name, sqlite3_file *scratch)
     }
     const size_t size = sql_min((uint64_t)found.st_size, sizeof bytes);
     int code = system_vfs->xOpen(system_vfs, name, scratch,
-                                 SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL);
+                                 SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY | (flags & SQLITE_OPEN_URI), NULL);
     if (code == SQLITE_OK) {
         code = scratch->pMethods->xRead(scratch, bytes, (int)size, 0);
         (void)scratch->pMethods->xClose(scratch);
     }
     scratch->pMethods = NULL;
-    return (code == SQLITE_OK || code == SQLITE_IOERR_SHORT_READ) && sql_card_is_recognized(bytes, size) ? KIND_CARD
+    return (code == SQLITE_OK || code == SQLITE_IOERR_SHORT_READ) && cli_card_is_recognized(bytes, size) ? KIND_CARD
                                                                                                          : KIND_OTHER;
 }
 
@@ -91,6 +95,12 @@ static bool names_member(const char *name)
     return sqlite3_uri_parameter(name, "id") != NULL || sqlite3_uri_parameter(name, "members") != NULL;
 }
 
+static bool names_vfs(const char *name)
+{
+    const char *vfs = sqlite3_uri_parameter(name, "vfs");
+    return vfs != NULL && strcmp(vfs, pair.named.zName) == 0;
+}
+
 /* As the default VFS, it also sees parameters that are meant for others, such as the `key` of an encrypted file. */
 static bool asks_for_replication(const char *name)
 {
@@ -100,22 +110,31 @@ static bool asks_for_replication(const char *name)
     for (size_t i = 0; i < SQL_SETTING_STARTED; i++) {
         has_setting = has_setting || sqlite3_uri_parameter(name, sql_setting_kinds[i].name) != NULL;
     }
-    return names_member(name) || (has_setting && sqlite3_uri_parameter(name, "vfs") != NULL);
+    return names_member(name) || (has_setting && names_vfs(name));
 }
 
-static bool make_card(const char *name, int flags, enum file_kind kind, const struct sql_card *given,
-                      struct sql_why *why)
+/* What SQLite asks for. */
+struct opening {
+    const char *name;
+    const char *uri; /* the same if it has parameters; a shim may pass a name without their format. Otherwise NULL */
+    int flags;
+    enum file_kind kind;
+    bool makes_cards;
+};
+
+static bool make_card(const struct opening *opening, const struct sql_card *given, struct sql_why *why)
 {
-    if (kind == KIND_OTHER) {
+    if (opening->kind == KIND_OTHER) {
         return SQL_FAIL(why, false, "this is a plain file; to replicate a database, use `dgraft-sqlite import`");
     }
-    if (!names_member(name)) {
-        return SQL_FAIL(why, false, "there is no such database; to make one, give `id` and `members`");
+    if (!opening->makes_cards || !names_member(opening->uri)) {
+        return SQL_FAIL(why, false, "there is no such database; to make one, give vfs=dgraft, `id` and `members`");
     }
-    if ((flags & (kind == KIND_MISSING ? SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE)) == 0) {
+    if ((opening->flags & (opening->kind == KIND_MISSING ? SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE)) == 0) {
         return SQL_FAIL(why, false, "there is no such database, and this connection may not create it");
     }
-    return sql_card_check_new(given, why) && sql_card_write(name, 0644, given, why);
+    return sql_card_check_new(given, why) && sql_beside_check_journals(opening->name, why) &&
+           sql_card_write(opening->name, 0644, given, why);
 }
 
 /* Warns once for each database, because a program may open it for every request. */
@@ -144,31 +163,67 @@ static void warn_of_shared_cache(const char *name)
     }
 }
 
-/* The directory is looked for first, because a first open beside this one makes it after the card. */
-static int open_database(const char *name, sqlite3_file *file, int flags, int *out_flags)
+/* A new plain file would work, and its program would not notice that it is not replicated. */
+static int open_plain(const struct opening *opening, sqlite3_file *file, int *out_flags)
+{
+    const char *slash = strrchr(opening->name, '/');
+    const bool creates = opening->kind == KIND_MISSING && (opening->flags & SQLITE_OPEN_CREATE) != 0;
+    if (creates && strncmp(slash != NULL ? slash + 1 : opening->name, "file:", 5) == 0) {
+        sql_log(SQLITE_CANTOPEN, opening->name,
+                "the program has taken a URI for a file's name: give it the plain path, or enable its URIs");
+        return SQLITE_CANTOPEN;
+    }
+    if (creates && names_vfs(opening->uri)) {
+        sql_log(SQLITE_CANTOPEN, opening->name,
+                "there is no such database: check the path. To make a replicated one, give `id` and `members`");
+        return SQLITE_CANTOPEN;
+    }
+    if (names_vfs(opening->uri)) {
+        sql_log(SQLITE_WARNING, opening->name, "this file is not replicated: it has no card, and the URI no `members`");
+    }
+    return system_vfs->xOpen(system_vfs, opening->name, file, opening->flags, out_flags);
+}
+
+/* A member's directory, even an empty one, says that no plain database is to be made beside it. */
+static bool is_plain(const struct opening *opening, bool has_directory, bool has_data)
+{
+    if (opening->kind == KIND_CARD || (opening->makes_cards && asks_for_replication(opening->uri))) {
+        return false;
+    }
+    return opening->kind == KIND_OTHER ? !has_data || !opening->makes_cards || sql_beside_is_unfinished(opening->name)
+                                       : !has_directory;
+}
+
+/* The directory is looked at first, because a first open beside this one fills it after the card. */
+static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
     char directory[PATH_MAX];
     const bool has_directory = access(sql_member_directory(name, directory), F_OK) == 0;
-    const enum file_kind kind = find_kind(name, file);
-    if (kind != KIND_CARD && !has_directory && !asks_for_replication(name)) {
-        if (sqlite3_uri_parameter(name, "vfs") != NULL) {
-            sql_log(SQLITE_WARNING, name, "this file is not replicated: it has no card, and the URI no `members`");
-        }
-        return system_vfs->xOpen(system_vfs, name, file, flags, out_flags);
+    const bool has_data = has_directory && sql_beside_has_data(name);
+    const char *uri = (flags & SQLITE_OPEN_URI) != 0 ? name : NULL;
+    const struct opening opening = {name, uri, flags, find_kind(name, file, flags), vfs != &pair.quiet};
+    const bool is_card = opening.kind == KIND_CARD;
+    if (!is_card && sql_environment_requires(system_vfs, name)) {
+        sql_log(SQLITE_CANTOPEN, name,
+                SQL_REQUIRE_VARIABLE " wants a card here, and there is none that this user can read: check that its "
+                                     "volume is mounted, or run `dgraft-sqlite import`");
+        return SQLITE_CANTOPEN;
+    }
+    if (is_plain(&opening, has_directory, has_data)) {
+        return open_plain(&opening, file, out_flags);
     }
     struct sql_card given = {{NULL}};
-    const struct sql_start start = {name, &given, sqlite3_uri_boolean(name, "directory_lost", 0), NULL};
-    struct sql_link link = {
-        .path = name,
-        .access = {.may_write = (flags & SQLITE_OPEN_READWRITE) != 0, .local = sqlite3_uri_boolean(name, "local", 0)},
-        .guest_only = sqlite3_uri_boolean(name, "guest", 0)};
+    const struct sql_start start = {
+        .path = name, .corrections = &given, .directory_lost = sqlite3_uri_boolean(uri, "directory_lost", 0)};
+    struct sql_link link = {.path = name,
+                            .access = {.may_write = (flags & SQLITE_OPEN_READWRITE) != 0,
+                                       .local = sqlite3_uri_boolean(uri, "local", sql_environment_is_local())},
+                            .guest_only = sqlite3_uri_boolean(uri, "guest", 0)};
     int code = SQLITE_CANTOPEN;
-    if (kind == KIND_OTHER && eaccess(name, R_OK) != 0) {
+    if (opening.kind == KIND_OTHER && eaccess(name, R_OK) != 0) {
         sql_explain(&link.why, "this user may not read it");
-    } else if (kind != KIND_CARD && has_directory) {
-        sql_explain(&link.why, SQL_NO_CARD_TEXT, directory);
-    } else if (read_uri(name, &given, &link.why) &&
-               (kind == KIND_CARD || make_card(name, flags, kind, &given, &link.why))) {
+    } else if ((is_card || !has_data || sql_beside_check_new(name, &link.why)) && read_uri(uri, &given, &link.why) &&
+               (is_card || make_card(&opening, &given, &link.why))) {
         code = sql_file_open((struct sql_handle *)file, &link, &start);
     }
     sql_card_clear(&given);
@@ -176,7 +231,7 @@ static int open_database(const char *name, sqlite3_file *file, int flags, int *o
         sql_log(SQLITE_CANTOPEN, name, link.why.text);
         return code;
     }
-    if (asks_for_shared_cache(name)) {
+    if (asks_for_shared_cache(uri)) {
         warn_of_shared_cache(name);
     }
     if (out_flags != NULL) {
@@ -195,10 +250,9 @@ static bool is_hidden(const char *name)
 
 static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
-    (void)vfs;
     file->pMethods = NULL;
     if (name != NULL && (flags & SQLITE_OPEN_MAIN_DB) != 0) {
-        return open_database(name, file, flags, out_flags);
+        return open_database(vfs, name, file, flags, out_flags);
     }
     if (name == NULL || (flags & (SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_WAL)) == 0 || !is_hidden(name)) {
         const int code = system_vfs->xOpen(system_vfs, name, file, flags, out_flags);
@@ -236,20 +290,24 @@ static int sleep_thread(sqlite3_vfs *vfs, int microseconds)
     return sql_file_sleep(microseconds) ? microseconds : system_vfs->xSleep(system_vfs, microseconds);
 }
 
-sqlite3_vfs *sql_vfs_over(sqlite3_vfs *system)
+struct sql_vfs_pair *sql_vfs_over(sqlite3_vfs *system)
 {
     _Static_assert(sizeof(struct sql_journal) >= sizeof(struct sql_handle), "the journal is the larger file");
-    static sqlite3_vfs vfs;
+    _Static_assert(sizeof(struct sql_journal) <= SQL_FILE_BYTES_PRELOADED, "sql_preload.c allocates so much");
+    sqlite3_vfs *vfs = &pair.named;
     if (system_vfs == NULL) {
         system_vfs = system;
-        vfs = *system;
-        vfs.iVersion = (int)sql_min((uint64_t)vfs.iVersion, 3);
-        vfs.szOsFile = vfs.szOsFile > (int)sizeof(struct sql_journal) ? vfs.szOsFile : (int)sizeof(struct sql_journal);
-        vfs.zName = "dgraft";
-        vfs.xOpen = open_file;
-        vfs.xDelete = delete_file;
-        vfs.xAccess = access_file;
-        vfs.xSleep = sleep_thread;
+        *vfs = *system;
+        vfs->iVersion = (int)sql_min((uint64_t)vfs->iVersion, 3);
+        vfs->szOsFile =
+            vfs->szOsFile > (int)sizeof(struct sql_journal) ? vfs->szOsFile : (int)sizeof(struct sql_journal);
+        vfs->zName = "dgraft";
+        vfs->xOpen = open_file;
+        vfs->xDelete = delete_file;
+        vfs->xAccess = access_file;
+        vfs->xSleep = sleep_thread;
+        pair.quiet = *vfs;
+        pair.quiet.zName = "dgraft-cards";
     }
-    return system_vfs == system ? &vfs : NULL;
+    return system_vfs == system ? &pair : NULL;
 }

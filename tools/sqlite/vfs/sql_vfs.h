@@ -5,7 +5,12 @@
 
 #include "sql_file.h"
 
-/* Returns the VFS, on top of `system`. NULL: it is on top of another one already. */
-sqlite3_vfs *sql_vfs_over(sqlite3_vfs *system);
+struct sql_vfs_pair {
+    sqlite3_vfs named; /* "dgraft", which also makes a card if the URI has a member's settings */
+    sqlite3_vfs quiet; /* for programs that have not asked for it: their parameters may mean something else */
+};
+
+/* Returns the two, on top of `system`. NULL: they are on top of another one already. */
+struct sql_vfs_pair *sql_vfs_over(sqlite3_vfs *system);
 
 #endif

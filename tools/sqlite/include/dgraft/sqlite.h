@@ -14,14 +14,15 @@ extern "C" {
 struct dgraft_replica;
 struct sqlite3;
 
-/* Registers the VFS "dgraft", as loading the extension does, and returns a result code of SQLite. As the default VFS it
+/* Registers the VFS "dgraft", and returns a result code of SQLite. As the default VFS it
  * replicates the paths that have a card, and leaves all other files plain. It initializes SQLite, so call
  * sqlite3_config first. It may be called again. */
 int dgraft_sqlite_register(int make_default);
 
 /* Returns the replica of a connection's main database, for the status, metrics, backups and changes of members in
  * replica.h. This library has those functions, so link it before libdgraft. Do not close the replica or submit to it.
- * NULL: the database is a plain file, or this process is a guest. */
+ * From then on this process stays the member, even if `dgraft-sqlite serve` starts. NULL: the database is a plain file,
+ * or this process is a guest. */
 struct dgraft_replica *dgraft_sqlite_replica(struct sqlite3 *db);
 
 #ifdef __cplusplus

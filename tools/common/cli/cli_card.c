@@ -1,0 +1,102 @@
+#include "cli_card.h"
+
+#include <fcntl.h>
+#include <remedies.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+bool cli_card_is_recognized(const uint8_t *bytes, size_t size)
+{
+    struct cli_text text = cli_text_open(bytes, size);
+    struct cli_line line;
+    struct cli_setting setting;
+    while (cli_text_line(&text, &line) && cli_setting_parse(&line, &setting) == NULL) {
+        if (strcmp(setting.name, CLI_CARD_PROGRAM) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A pipe is not opened, because its bytes would be lost. */
+static size_t read_beginning(const char *path, uint8_t bytes[CLI_CARD_BYTES_MAX])
+{
+    struct stat found;
+    const int file = stat(path, &found) == 0 && S_ISREG(found.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    if (file < 0) {
+        return 0;
+    }
+    const ssize_t size = pread(file, bytes, CLI_CARD_BYTES_MAX, 0);
+    (void)close(file);
+    return size > 0 ? (size_t)size : 0;
+}
+
+bool cli_card_read(const char *path, struct cli_card *card)
+{
+    uint8_t bytes[CLI_CARD_BYTES_MAX];
+    char real[PATH_MAX];
+    struct cli_line line;
+    struct cli_setting setting;
+    const size_t size = read_beginning(path, bytes);
+    if (!cli_card_is_recognized(bytes, size) || realpath(path, real) == NULL) {
+        return false;
+    }
+    strrchr(real, '/')[1] = '\0';
+    card->members[0] = card->key_file[0] = '\0';
+    for (struct cli_text text = cli_text_open(bytes, size); cli_text_line(&text, &line);) {
+        if (cli_setting_parse(&line, &setting) != NULL || !setting.has_value || setting.value[0] == '\0') {
+            continue;
+        }
+        if (strcmp(setting.name, "members") == 0) {
+            (void)snprintf(card->members, sizeof card->members, "%s", setting.value);
+        } else if (strcmp(setting.name, "key") == 0) {
+            (void)snprintf(card->key_file, sizeof card->key_file, "%s%s", setting.value[0] == '/' ? "" : real,
+                           setting.value);
+        }
+    }
+    return true;
+}
+
+bool cli_card_find_replica(const char *path, char replica[PATH_MAX])
+{
+    struct cli_card card;
+    char real[PATH_MAX];
+    if (cli_card_read(path, &card)) { /* SQLite follows a symbolic link */
+        return realpath(path, real) != NULL &&
+               snprintf(replica, PATH_MAX, "%s" CLI_CARD_DIRECTORY_SUFFIX "/" CLI_CARD_REPLICA_NAME, real) < PATH_MAX;
+    }
+    const char *suffix = strrchr(path, '.');
+    return suffix != NULL &&
+           (strcmp(suffix, CLI_CARD_DIRECTORY_SUFFIX) == 0 || strcmp(suffix, CLI_CARD_DIRECTORY_SUFFIX "/") == 0) &&
+           snprintf(replica, PATH_MAX, "%.*s" CLI_CARD_DIRECTORY_SUFFIX "/" CLI_CARD_REPLICA_NAME, (int)(suffix - path),
+                    path) < PATH_MAX &&
+           access(replica, F_OK) == 0;
+}
+
+void cli_card_use_words(void)
+{
+    static const struct dgraft_words words = {
+        .replace = "`" CLI_CARD_PROGRAM " serve CARD --directory-lost`, after moving CARD" CLI_CARD_DIRECTORY_SUFFIX
+                   "/" CLI_CARD_REPLICA_NAME " aside",
+        .rescue = "`" CLI_CARD_PROGRAM " restore CARD NEW --accept-loss`",
+        .restore = "`" CLI_CARD_PROGRAM " restore`",
+        .restore_to = "`" CLI_CARD_PROGRAM " restore CARD NEW --to ",
+        .add_member = "`raftctl member add`",
+        .accept_loss = "--accept-loss",
+        .accept_suspect = "--accept-suspect",
+        .timeout = "`wait_ms`",
+        .key = "`key`",
+        .directory = "the path",
+        .retry = ""};
+    dgraft_use_words(&words);
+}
+
+void cli_card_note_program(const char *program)
+{
+    if (program != NULL && strcmp(program, CLI_CARD_PROGRAM) == 0) {
+        cli_card_use_words();
+    }
+}

@@ -1,0 +1,72 @@
+#include "sql_beside.h"
+
+#include "sql_machine.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+const char *sql_beside_name(const char *path, const char *suffix, char name[PATH_MAX])
+{
+    if (snprintf(name, PATH_MAX, "%s%s", path, suffix) >= PATH_MAX) {
+        name[0] = '\0';
+    }
+    return name;
+}
+
+static bool exists(const char *path, const char *suffix)
+{
+    char name[PATH_MAX];
+    return access(sql_beside_name(path, suffix, name), F_OK) == 0;
+}
+
+static bool has_run(const char *path)
+{
+    return exists(path, SQL_DIRECTORY_SUFFIX "/" SQL_DATA_NAME) ||
+           exists(path, SQL_DIRECTORY_SUFFIX "/" SQL_OLD_DATA_NAME) ||
+           exists(path, SQL_DIRECTORY_SUFFIX "/" SQL_LOST_DATA_NAME) ||
+           exists(path, SQL_DIRECTORY_SUFFIX "/" SQL_RESERVE_NAME);
+}
+
+bool sql_beside_has_data(const char *path)
+{
+    return exists(path, SQL_DIRECTORY_SUFFIX "/" SQL_REPLICA_NAME) || has_run(path);
+}
+
+bool sql_beside_is_unfinished(const char *path)
+{
+    return exists(path, SQL_DRAFT_SUFFIX) && !has_run(path);
+}
+
+bool sql_beside_check_journals(const char *path, struct sql_why *why)
+{
+    static const char *const suffixes[] = {"-wal", "-journal"};
+    char name[PATH_MAX];
+    struct stat found;
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        if (stat(sql_beside_name(path, suffixes[i], name), &found) == 0 && found.st_size > 0) {
+            return SQL_FAIL(
+                why, false,
+                "%.400s belongs to an earlier database of this name, and may have its last commits: put that "
+                "database back, and let `" SQL_PROGRAM
+                " import` convert it in place. If it is not needed, remove this file",
+                name);
+        }
+    }
+    return true;
+}
+
+bool sql_beside_check_new(const char *path, struct sql_why *why)
+{
+    if (!sql_beside_has_data(path)) {
+        return sql_beside_check_journals(path, why);
+    }
+    if (sql_beside_is_unfinished(path)) {
+        return SQL_FAIL(why, false, "`" SQL_PROGRAM " import` or `restore` has not finished here: run it again");
+    }
+    return SQL_FAIL(why, false,
+                    "%s" SQL_DIRECTORY_SUFFIX
+                    " has a member's data, but this file is not its card: put the card back, or write `" SQL_PROGRAM
+                    " = 1` into a new one and give the settings again; or move the directory away",
+                    path);
+}

@@ -1,0 +1,27 @@
+/* The files beside a database's path, which decide whether a card or a plain database may be put there. */
+#ifndef SQL_BESIDE_H
+#define SQL_BESIDE_H
+
+#include "sql_directory.h"
+#include "sql_report.h"
+
+/* `import` and `restore` write the card under this name before the directory gets any data, and rename it last. */
+#define SQL_DRAFT_SUFFIX ".dgraft-card"
+
+/* Returns `name`, set to the path with the suffix. It is empty if that is too long. */
+const char *sql_beside_name(const char *path, const char *suffix, char name[PATH_MAX]);
+
+/* Returns whether the database's directory has a member's log or file. An empty volume has neither. */
+bool sql_beside_has_data(const char *path);
+
+/* Returns whether that data is only what an interrupted `import` or `restore` has left. */
+bool sql_beside_is_unfinished(const char *path);
+
+/* Fails if an earlier database at this path has left a WAL file or a journal. It may have that database's last commits,
+ * and SQLite would play it into a new one. */
+bool sql_beside_check_journals(const char *path, struct sql_why *why);
+
+/* Fails unless a new database can be made at a path that has no file. */
+bool sql_beside_check_new(const char *path, struct sql_why *why);
+
+#endif
