@@ -29,7 +29,7 @@ DGRAFT_WEB_PACKAGES=(chromium prometheus)
 
 # Only for `tests/run sqlite-long`.
 # shellcheck disable=SC2034 # used by tests/run
-DGRAFT_SQLITE_PACKAGES=(python3-django gunicorn subversion)
+DGRAFT_SQLITE_PACKAGES=(python3-django gunicorn subversion php-cli php-sqlite3 pdns-server pdns-backend-sqlite3)
 
 # Only for `tests/run sqlite-debug`, which builds SQLite.
 # shellcheck disable=SC2034 # used by tests/run

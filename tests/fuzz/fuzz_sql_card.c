@@ -4,16 +4,26 @@
 #include "scratch_folder.h"
 #include "sql_card.h"
 
+#include <string.h>
+
+static bool is_same(const char *seen, const char *value)
+{
+    return strcmp(seen, value != NULL ? value : "") == 0;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char path[SCRATCH_PATH_BYTES];
     struct sql_card card = {{NULL}};
     struct sql_card again = {{NULL}};
     struct sql_why why;
+    struct cli_card seen; /* by raftctl */
     char *value = input_string((struct input){data, size});
     if (sql_card_parse(data, size, "/folder", &card, &why) ||
         sql_card_set(&card, (enum sql_setting)(size % SQL_SETTINGS), value, "/folder", &why)) {
         require(sql_card_write(scratch_path("card", path), 0600, &card, &why) && sql_card_read(path, &again, &why));
+        require(cli_card_read(path, &seen) && is_same(seen.members, sql_card_text(&card, SQL_SETTING_MEMBERS)) &&
+                is_same(seen.key_file, sql_card_text(&card, SQL_SETTING_KEY)));
         for (enum sql_setting setting = 0; setting < SQL_SETTINGS; setting++) {
             require(!sql_card_differs(&card, &again, setting) && !sql_card_differs(&again, &card, setting));
         }

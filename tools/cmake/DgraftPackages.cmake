@@ -63,10 +63,12 @@ endif()
 set(CPACK_DEBIAN_SQLITE_PACKAGE_NAME dgraft-sqlite)
 set(CPACK_DEBIAN_SQLITE_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_SQLITE_PACKAGE_RECOMMENDS "dgraft-tools, sqlite3")
-set(CPACK_DEBIAN_SQLITE_PACKAGE_CONTROL_EXTRA "${packaging}/scripts/triggers")
+set(CPACK_DEBIAN_SQLITE_PACKAGE_CONTROL_EXTRA "${packaging}/scripts/triggers"
+    "${packaging}/scripts/sqlite/postinst" "${packaging}/scripts/sqlite/prerm" "${packaging}/scripts/sqlite/postrm")
 set(CPACK_DEBIAN_SQLITE_DESCRIPTION "replicated SQLite behind SQLite's own interface
 ${about}
 This package has an extension for SQLite, a library for LD_PRELOAD, and
-dgraft-sqlite, which imports, exports and restores replicated databases.")
+dgraft-sqlite, which imports, exports and restores replicated databases, and
+runs their members with a systemd unit.")
 
 include(CPack)

@@ -70,6 +70,8 @@ def main() -> None:
             add_to_tools(root, manual)
         elif component == "sqlite":
             write_command(manual, root / "usr/bin", ["dgraft-sqlite"], "")
+            unit = HERE / "dgraft-sqlite@.service"
+            put(root / "usr/lib/systemd/system" / unit.name, unit.read_text())
         elif component == "dev":
             for header in "replica.h", "kv.h":
                 write_header(manual, root / "usr/include/dgraft" / header)

@@ -100,6 +100,66 @@ step_sqlite() {
     [ "$(LD_PRELOAD=libdgraft_sqlite_preload.so sqlite3 'file:app1.db?local=1' 'SELECT sum(x) FROM t')" = 6 ]
 }
 
+# recipe N HEADING: runs the commands under a heading of the installed manual, as on machine N.
+recipe() {
+    local db=/var/lib/app$1/app.db id=$1 commands
+    # shellcheck disable=SC2016 # the backquotes are Markdown's
+    commands=$(sed -n "/^#* $2\$/,/^\`\`\`\$/p" /usr/share/doc/dgraft-sqlite/docs/sqlite.md | sed -n '/^```sh$/,${/^```/!p}')
+    [[ -n $commands && -n $db && -n $id ]]
+    eval "$commands"
+}
+
+# as_app N STATEMENT...: an unchanged program, with the environment that the manual gives it.
+as_app() {
+    local db=/var/lib/app$1/app.db
+    setpriv --reuid app --regid app --init-groups env LD_PRELOAD=libdgraft_sqlite_preload.so DGRAFT_SQLITE_REQUIRE="$db" \
+        sqlite3 -bail -init /dev/null -cmd '.timeout 30000' "$db" "${@:2}"
+}
+
+member_unit() { # N
+    echo "dgraft-sqlite@$(systemd-escape --path "/var/lib/app$1/app.db")"
+}
+
+# Four folders stand for four machines.
+step_sqlite_manual() {
+    local members=1=127.0.0.1:7101,2=127.0.0.1:7102,3=127.0.0.1:7103 address=127.0.0.1:7104 owner=app n
+    [[ -n $address && -n $owner ]]
+    mkdir sqlite_manual && cd sqlite_manual
+    useradd --system app
+    raftctl key new app.key
+    install -d -o app -g app -m 750 /var/lib/app{1,2,3,4}
+    setpriv --reuid app --regid app --init-groups sqlite3 -init /dev/null /var/lib/app1/app.db \
+        '.dbconfig no_ckpt_on_close on' 'PRAGMA journal_mode = WAL' 'CREATE TABLE t AS SELECT 1 x'
+    [ -s /var/lib/app1/app.db-wal ]
+    fails as_app 1 'SELECT x FROM t'
+    for n in 1 2 3; do
+        [ $n = 1 ] || cp -p /var/lib/app1/app.db.plain /var/lib/app$n/app.db
+        recipe $n 'Move a database in'
+    done
+    raftctl status --servers /var/lib/app1/app.db --wait
+    as_app 2 'INSERT INTO t VALUES (2)'
+    [ "$(stat -c %U "/proc/$(systemctl show --value --property MainPID "$(member_unit 1)")")" = app ]
+    grep 'Status: .member 1 is' < <(systemctl status "$(member_unit 1)")
+
+    members+=,4=$address
+    recipe 4 'Add a member'
+    [ "$(as_app 4 'INSERT INTO t VALUES (3)' 'SELECT sum(x) FROM t')" = 6 ]
+    recipe 1 'Back up'
+    dgraft-sqlite export app.backup backup.db
+    [ "$(sqlite3 backup.db 'SELECT sum(x) FROM t')" = 6 ]
+
+    systemctl disable --now "$(member_unit 2)" "$(member_unit 3)" "$(member_unit 4)"
+    fails as_app 1 'SELECT x FROM t'
+    grep 'dgraft-sqlite restore' < <(raftctl status --servers /var/lib/app1/app.db)
+    members=1=127.0.0.1:7101
+    recipe 1 'After the loss of a majority'
+    [ "$(as_app 1 'INSERT INTO t VALUES (4)' 'SELECT sum(x) FROM t')" = 10 ]
+
+    recipe 1 'Go back to a plain file'
+    [ "$(setpriv --reuid app --regid app --init-groups sqlite3 -init /dev/null /var/lib/app1/app.db \
+        'INSERT INTO t VALUES (5)' 'SELECT sum(x) FROM t')" = 15 ]
+}
+
 remove_instances() {
     systemctl disable --now raftd@n{1,2,3}
     systemctl reset-failed

@@ -4,23 +4,30 @@ import concurrent.futures
 import contextlib
 import http.client
 import itertools
+import json
 import os
+import shutil
 import signal
 import sys
 import time
 from pathlib import Path
 
 from harness import HOST, address, run, until
-from sql_rig import HERE, PRELOAD, TOOL, Case
+from sql_rig import HERE, MEMBERS, PRELOAD, RAFTCTL, TOOL, Case
 
 PRELOADED = os.environ | {"LD_PRELOAD": str(PRELOAD), "PYTHONDONTWRITEBYTECODE": "1"}
 
 
-def request(n, name):
+def request(n, name, method="GET", body=None):
     with contextlib.closing(http.client.HTTPConnection(HOST, 8000 + n, timeout=60)) as connection:
         with contextlib.suppress(OSError, http.client.HTTPException):
-            connection.request("GET", f"/{name}")
+            connection.request(method, f"/{name}", body, {"X-API-Key": "test"})
             return connection.getresponse().status
+
+
+def add_zone(n, name):
+    zone = {"name": f"{name}.test.", "kind": "Native", "nameservers": ["ns.test."]}
+    return request(n, "api/v1/servers/localhost/zones", "POST", json.dumps(zone))
 
 
 class Programs(Case):
@@ -64,14 +71,80 @@ class Programs(Case):
         self.assertLessEqual(set(answers), set(guests[0].sql("SELECT username FROM auth_user")))
         self.assert_equal_files(guests)
 
-    def replicate(self, path):
-        Path(path).rename("plain")
-        run(TOOL, "import", "plain", path, "--election-timeout-ms", 50)
+    def survives_killed_machines(self, command, write, confirmed, query):
+        """Converts the plain database m1 as the manual says. A machine is `serve` and the program `command(n)`."""
+        run(RAFTCTL, "key", "new", "key")
+        for n in 1, 2, 3:
+            if n > 1:
+                shutil.copy("m1.plain", f"m{n}")
+            run(TOOL, "import", f"m{n}", "--id", n, "--members", MEMBERS, "--key", "key")
+        names, stored = map(str, itertools.count()), set()
+
+        def start(n):
+            serve = self.spawn(TOOL, "serve", f"m{n}", log=Path(f"log{n}"))
+            until("the member", lambda: "is ready" in serve.log())
+            path = str(Path(f"m{n}").resolve())
+            return serve, self.spawn(*command(n), log=Path(f"log{n}"),
+                                     env=PRELOADED | {"DATABASE": path, "DGRAFT_SQLITE_REQUIRE": path})
+
+        def write_one(n):
+            name = next(names)
+            if write(n, name) == confirmed:
+                stored.add(name)
+            return name in stored
+
+        def load(n):
+            end = time.monotonic() + 5
+            while time.monotonic() < end:
+                if not write_one(n):
+                    time.sleep(0.01)
+        machines = {n: start(n) for n in (1, 2, 3)}
+        for leader in machines:
+            for n in machines:
+                until("a write", lambda: write_one(n))
+            self.raftctl("transfer", leader)
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                loads = pool.map(load, machines)
+                time.sleep(1)
+                for process in machines[leader]:
+                    process.kill()
+                for process in machines[leader]:
+                    process.wait()
+                before = len(stored)
+            list(loads)
+            self.assertGreater(len(stored), before + 3)
+            machines[leader] = start(leader)
+        guests = [self.worker().open(f"m{n}", guest=1) for n in machines]
+        self.assertLessEqual(stored, set(guests[0].sql(query)))
+        self.assert_equal_files(guests)
+        print(f"{len(stored)} confirmed writes")
+
+    def test_django_survives_killed_machines(self):
+        run(sys.executable, "-B", HERE / "django_site.py", "migrate", env=os.environ | {"DATABASE": "m1"})
+        self.survives_killed_machines(
+            lambda n: (sys.executable, HERE / "django_site.py", "runserver", "--noreload", address(n, 8000)),
+            request, 200, "SELECT username FROM auth_user")
+
+    def test_php_survives_killed_machines(self):
+        run("sqlite3", "m1", "CREATE TABLE t(x)")
+        self.survives_killed_machines(lambda n: ("php", "-S", address(n, 8000), HERE / "php_site.php"),
+                                      request, 200, "SELECT x FROM t")
+
+    def test_powerdns_survives_killed_machines(self):
+        run("sqlite3", "m1", ".read /usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql")
+
+        def command(n):
+            Path(f"run{n}").mkdir(exist_ok=True)
+            return ("/usr/sbin/pdns_server", "--no-config", f"--socket-dir=run{n}", "--launch=gsqlite3",
+                    f"--gsqlite3-database=m{n}", f"--local-address={address(n, 5300)}", "--security-poll-suffix=",
+                    "--api", "--api-key=test", f"--webserver-address={HOST}", f"--webserver-port={8000 + n}",
+                    "--webserver-allow-from=127.0.0.0/8")
+        self.survives_killed_machines(command, add_zone, 201, "SELECT replace(name, '.test', '') FROM domains")
 
     def test_subversion(self):
         run("svnadmin", "create", "repository")
         run("svn", "--config-dir", "config", "checkout", Path("repository").resolve().as_uri(), "work")
-        self.replicate("work/.svn/wc.db")
+        run(TOOL, "import", "work/.svn/wc.db", "--id", 1, "--election-timeout-ms", 50)
         Path("work/file").write_text("text")
         for words in ("add", "file"), ("commit", "-m", "first"), ("update",):
             run("svn", "--config-dir", "../config", *words, cwd="work", env=PRELOADED)

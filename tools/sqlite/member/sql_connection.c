@@ -167,7 +167,6 @@ int sql_connection_call(struct sql_connection *connection, const struct sql_call
 {
     struct sql_gate *gate = &cluster_of(connection)->gate;
     if (!sql_gate_enter(gate, connection->reads)) {
-        end_read(connection);
         return SQL_FAIL(&connection->why, SQL_MEMBER_GONE,
                         "the member has moved to `" SQL_PROGRAM " serve`: run the transaction again");
     }

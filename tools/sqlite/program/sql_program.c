@@ -162,14 +162,18 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 
 static error_t parse_path(int key, char *value, struct argp_state *state)
 {
+    /* A second path that was merely forgotten must not convert the first. */
+    const bool names_member =
+        arguments.card.values[SQL_SETTING_ID] != NULL || arguments.card.values[SQL_SETTING_MEMBERS] != NULL;
     if (key == ARGP_KEY_ARG && state->arg_num < command->path_count) {
         resolve_path(state, value, arguments.paths[state->arg_num]);
         return 0;
     }
-    if (key == ARGP_KEY_END && state->arg_num == 1 && command->run == sql_program_import) {
+    if (key == ARGP_KEY_END && state->arg_num == 1 && command->run == sql_program_import && names_member) {
         memcpy(arguments.paths[1], arguments.paths[0], PATH_MAX);
     } else if (key == ARGP_KEY_END && state->arg_num < command->path_count) {
-        cli_misuse(state, "give %s", command->paths);
+        cli_misuse(state, "give %s",
+                   command->run == sql_program_import ? "PLAIN and DATABASE, or PLAIN and --id" : command->paths);
     }
     return ARGP_ERR_UNKNOWN;
 }

@@ -108,7 +108,7 @@ static int take_over(const struct sql_start *start, struct sql_queue **queue, st
     struct sql_why said = {""};
     int code = SQLITE_BUSY;
     const int claim = sql_claim_take(sql_member_directory(start->path, directory));
-    sql_log(SQLITE_NOTICE, start->path, "another process is the member; asking it to hand over");
+    sql_log(SQLITE_NOTICE, start->path, "another process is the member; waiting for it to hand over");
     for (unsigned polls = 0; code == SQLITE_BUSY && !ending; polls++) {
         if (polls % (ASK_EVERY_MS / POLL_MS) == 0 && is_handover_refused(start->path, directory, &refusal) &&
             strcmp(refusal.text, said.text) != 0) {

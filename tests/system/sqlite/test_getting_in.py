@@ -1,0 +1,91 @@
+"""How a program comes to use the extension, and what happens if it misses."""
+
+import os
+import sys
+from pathlib import Path
+
+from harness import run
+from sql_rig import EXTENSION, PRELOAD, Case
+
+PRELOADED = os.environ | {"LD_PRELOAD": str(PRELOAD)}
+
+# As PHP does, it binds SQLite's functions directly. Prints the code of the configuration, then that of the statement.
+DEEPLY_BOUND = """
+import ctypes, os, sys
+sqlite = ctypes.CDLL("libsqlite3.so.0", mode=os.RTLD_DEEPBIND)
+for _ in range(2):
+    print(sqlite.sqlite3_config(2))
+    db = ctypes.c_void_p()
+    sqlite.sqlite3_open_v2(sys.argv[1].encode(), ctypes.byref(db), 0x46, None)
+    print(sqlite.sqlite3_exec(db, b"INSERT INTO t VALUES (1)", None, None, None))
+    sqlite.sqlite3_close(db)
+    sqlite.sqlite3_shutdown()
+"""
+
+
+class GettingIn(Case):
+    def refused(self, worker, name):
+        with self.fails("SQLITE_CANTOPEN"):
+            worker(f"connect({name!r})")
+
+    def test_preloading_needs_no_wrapper_and_survives_configuration_and_shutdown(self):
+        member = self.alone()
+        for name in "m1", "file:m1?vfs=dgraft":
+            self.assertEqual(run(sys.executable, "-c", DEEPLY_BOUND, name, env=PRELOADED).split(), ["0"] * 4)
+        self.assertEqual(member.sql("SELECT count(*) FROM t"), [4])
+
+    def test_a_preloaded_program_may_also_load_the_extension(self):
+        run("sqlite3", "-bail", "-cmd", f".load {EXTENSION}", "-cmd", ".open file:m1?id=1&election_timeout_ms=50",
+            ":memory:", "CREATE TABLE t(x)", env=PRELOADED)
+        self.assertEqual(self.worker().open().sql("SELECT x FROM t"), [])
+
+    def test_the_loaded_extension_takes_cards_and_nothing_else(self):
+        self.alone().sql("INSERT INTO t VALUES (1)")
+        worker = self.worker()
+        self.assertEqual(worker("sqlite3.connect('m1').execute('SELECT x FROM t').fetchall()"), [(1,)])
+        worker("db = connect('file:fresh?id=7')")
+        self.assertEqual(worker.sql("CREATE TABLE t(x)", "PRAGMA journal_mode = WAL"), ["wal"])
+        self.assertTrue(Path("fresh").read_bytes().startswith(b"SQLite"))
+
+    def test_a_miss_creates_no_plain_file(self):
+        worker = self.worker()
+        self.refused(worker, "file:typo?vfs=dgraft")
+        self.refused(worker, str(Path("file:m1").resolve()))
+        self.assertEqual(list(Path().iterdir()), [])
+        for name in "old", "./file:old":
+            run("sqlite3", name, "CREATE TABLE t AS SELECT 1 x")
+        for name in "file:old?vfs=dgraft", "./file:old":
+            worker(f"db = connect({name!r})")
+            self.assertEqual(worker.sql("ATTACH 'new' AS new", "CREATE TABLE IF NOT EXISTS new.u(x)", "SELECT x FROM t"),
+                             [1])
+
+    def test_a_required_path_needs_a_card(self):
+        Path("link").symlink_to(".")
+        run("sqlite3", "plain", "CREATE TABLE t(x)")
+        self.alone()
+        self.environment["DGRAFT_SQLITE_REQUIRE"] = f"{Path.cwd()}/link/missing:plain:m1"
+        worker = self.worker()
+        for name in "missing", "file:missing?vfs=dgraft&id=1", "link/plain":
+            self.refused(worker, name)
+        self.assertFalse(Path("missing").exists())
+        for name in "m1", "other":
+            worker(f"db = connect({name!r})")
+            worker.sql("CREATE TABLE u(x)")
+
+    def test_without_a_majority_the_cause_is_printed_once_and_local_reads_work(self):
+        first, *others = self.cluster()
+        for member in others:
+            member.crash()
+        guest = self.worker(log=Path("errors"), stderr=self.enterContext(open("errors", "ab"))).open(wait_ms=100)
+        for _ in range(3):
+            with self.fails("SQLITE_IOERR_LOCK"):
+                guest.sql("SELECT x FROM t")
+        self.assertRegex(guest.log(), r"\Adgraft: .*cannot begin.*\n\Z")
+        self.environment["DGRAFT_SQLITE_LOCAL"] = "1"
+        local = self.worker()
+        local("db = connect('m1')")
+        self.assertEqual(local.sql("SELECT x FROM t"), [])
+
+    def test_a_time_without_a_unit_gets_a_warning(self):
+        self.assertIn("only 48 seconds", self.alone("--log", keep_log=48).logged())
+        self.assertNotIn("keep_log", self.worker("--log").open("m2", id=1, keep_log="48h").logged())

@@ -1,0 +1,153 @@
+"""Moving a plain database in, and rescuing a member's data."""
+
+import itertools
+import os
+import shutil
+import signal
+import sqlite3
+import subprocess
+from pathlib import Path
+
+from harness import run
+from sql_rig import BUILD, MEMBERS, TOOL, Case, data
+
+COUNT = "SELECT count(*) FROM t"
+IMPORT = TOOL, "import", "m1", "--id", "1", "--election-timeout-ms", "50"
+
+
+def names():
+    return sorted(path.name for path in Path().iterdir())
+
+
+def plain_count(path):
+    return int(run("sqlite3", path, COUNT))
+
+
+class Import(Case):
+    def leave_wal(self):
+        """Makes m1 with 50 rows, all of which are only in its WAL file."""
+        run("sqlite3", "m1", ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode = WAL",
+            "CREATE TABLE t AS SELECT value x FROM generate_series(1, 50)")
+        self.assertGreater(Path("m1-wal").stat().st_size, 0)
+
+    def test_a_wal_file_is_taken_in_and_the_original_kept(self):
+        self.leave_wal()
+        Path("m1").chmod(0o664)
+        said = run(*IMPORT, umask=0o077)
+        self.assertEqual(names(), ["m1", "m1.dgraft", "m1.plain"])
+        self.assertEqual(Path("m1").stat().st_mode & 0o777, 0o664)
+        self.assertEqual((self.worker().open().sql(COUNT), plain_count("m1.plain")), ([50], 50))
+        self.assertIn(run(TOOL, "import", "m1.plain", "other").split()[-1], said)
+        self.assertIn("replicated already", run(*IMPORT, code=1))
+
+    def test_a_hot_journal_is_rolled_back_and_a_spent_one_removed(self):
+        for mode, end in ("DELETE", "pass"), ("PERSIST", "db.rollback()"):
+            writer = self.worker()
+            writer(f"""
+                db = connect('{mode}')
+                db.executescript('PRAGMA journal_mode = {mode}; PRAGMA cache_size = 2')
+                db.executescript('CREATE TABLE t AS SELECT zeroblob(500000) x; BEGIN; DELETE FROM t; CREATE TABLE u(x)')
+                db.execute('INSERT INTO u VALUES (randomblob(500000))')
+                {end}
+                None""")
+            writer.crash()
+            self.assertGreater(Path(f"{mode}-journal").stat().st_size, 0)
+            run(TOOL, "import", mode, mode, "--election-timeout-ms", 50)
+            self.assertFalse(Path(f"{mode}-journal").exists())
+            self.assertEqual(self.worker().open(mode).sql("SELECT length(x) FROM t"), [500000])
+
+    def test_a_file_that_is_open_is_refused_even_if_it_is_idle(self):
+        plain = sqlite3.connect("m1")
+        self.addCleanup(plain.close)
+        plain.executescript("CREATE TABLE t(x)")
+        self.assertIn("has it open", run(*IMPORT, code=1))
+        self.assertEqual(names(), ["m1"])
+        self.assertIn("has it open", run(TOOL, "import", "m1", "m2"))
+
+    def test_no_other_file_is_replaced_by_the_original(self):
+        self.leave_wal()
+        Path("m1.plain").write_text("ours")
+        self.assertIn("m1.plain exists", run(*IMPORT, code=1))
+        self.assertEqual((Path("m1.plain").read_text(), plain_count("m1")), ("ours", 50))
+
+    def test_a_kill_at_any_point_loses_nothing(self):
+        reader = self.worker()
+        for point in itertools.count(1):
+            os.mkdir(str(point))
+            os.chdir(str(point))
+            self.leave_wal()
+            killer = {"LD_PRELOAD": str(BUILD / "tests/system/sqlite/libkilled_midway.so"), "KILL_AT": str(point)}
+            code = subprocess.run(IMPORT, env=os.environ | killer, capture_output=True, check=False).returncode
+            if Path("m1").read_bytes().startswith(b"SQLite"):
+                self.assertEqual(code, -signal.SIGKILL)
+                reader(f"db = connect('file:{Path.cwd()}/m1?vfs=dgraft')")
+                self.assertEqual(reader.sql(COUNT), [50])
+                reader("db.close()")
+                run(*IMPORT)
+                self.assertEqual(names(), ["m1", "m1.dgraft", "m1.plain"])
+            run(TOOL, "export", "m1", "exported")
+            self.assertEqual((plain_count("exported"), plain_count("m1.plain")), (50, 50))
+            os.chdir("..")
+            if code == 0:
+                break
+        self.assertGreater(point, 20)
+
+    def test_nothing_is_written_beside_an_old_wal_file_or_journal(self):
+        self.alone().end()
+        run("sqlite3", "plain", "CREATE TABLE t(x)")
+        for stale in Path("new-wal"), Path("new-journal"):
+            stale.write_text("commits")
+            for arguments in [("import", "plain", "new"), ("export", "m1", "new"), ("restore", "m1", "new"),
+                              ("serve", "new", "--id", 1)]:
+                self.assertIn(stale.name, run(TOOL, *arguments, code=1))
+            with self.fails("SQLITE_CANTOPEN"):
+                self.worker().open("new", id=1)
+            stale.unlink()
+        self.assertEqual(names(), ["m1", "m1.dgraft", "plain"])
+
+    def test_an_empty_volume_takes_the_data(self):
+        self.leave_wal()
+        for name in "m1", "m2":
+            Path(f"{name}.dgraft/lost+found").mkdir(parents=True)
+        volume = Path("m1.dgraft").stat().st_ino
+        run(*IMPORT)
+        self.assertEqual((sorted(os.listdir("m1.dgraft")), Path("m1.dgraft").stat().st_ino),
+                         (["lost+found", "raft"], volume))
+        self.assertEqual(self.worker().open().sql(COUNT), [50])
+        with self.fails("SQLITE_CANTOPEN"):
+            self.worker()("connect('m2')")
+        self.worker().open("m2", id=1).sql("CREATE TABLE t(x)")
+
+    def test_a_card_that_cannot_be_made_leaves_the_plain_file(self):
+        self.leave_wal()
+        run(TOOL, "import", "m1", "--id", 4, "--members", MEMBERS, code=1)
+        self.assertEqual((names(), plain_count("m1")), (["m1"], 50))
+
+
+class Rescue(Case):
+    def damage_log(self, stop):
+        member = self.alone()
+        member.sql(*[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 21)])
+        getattr(member, stop)()
+        for segment in Path("m1.dgraft/raft").glob("log-*"):
+            segment.write_bytes(segment.read_bytes().replace(b"row 3.", b"row X."))
+
+    def test_a_whole_file_is_used_if_it_is_newer_than_the_log(self):
+        self.damage_log("end")
+        self.assertIn("--accept-loss", run(TOOL, "restore", "m1", "new", code=1))
+        self.assertIn("18 commits that the log does not give", run(TOOL, "restore", "m1", "new", "--accept-loss"))
+        self.assertEqual(self.worker().open("new").sql("PRAGMA integrity_check", COUNT), [20])
+        shutil.rmtree("m1.dgraft/raft")
+        run(TOOL, "export", "m1", "plain", "--accept-loss")
+        self.assertEqual(plain_count("plain"), 20)
+
+    def test_a_damaged_file_is_not_used(self):
+        self.damage_log("end")
+        data("m1").write_bytes(data("m1").read_bytes().replace(b"row 9.", b"row X."))
+        self.assertIn("18 later commits are left out", run(TOOL, "export", "m1", "plain", "--accept-loss"))
+        self.assertEqual(plain_count("plain"), 2)
+
+    def test_a_file_without_checksums_is_named(self):
+        self.damage_log("crash")
+        said = run(TOOL, "export", "m1.dgraft/raft", "plain", "--accept-loss")
+        self.assertRegex(said, "(?s)a loss is accepted.*are missing.*18 later commits are left out")

@@ -1,0 +1,122 @@
+"""`dgraft-sqlite serve` beside programs, and raftctl with a card."""
+
+import os
+import socket
+import time
+from pathlib import Path
+
+from harness import PATIENCE, run, until
+from sql_rig import EXTENSION, MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case
+
+INSERT = "INSERT INTO t VALUES (1)"
+COUNT = "SELECT count(*) FROM t"
+
+
+class Serve(Case):
+    def serve(self, **options):
+        return self.spawn(TOOL, "serve", "m1", log=Path("serve.log"), **options)
+
+    def await_member(self, worker, process):
+        until("the handover", lambda: worker.status()["pid"] == process.pid)
+
+    def test_a_program_hands_over_under_load_and_no_statement_fails(self):
+        program = self.alone()
+        guest = self.worker().open(guest=1)
+        loop = f"""
+            import os
+            count = 0
+            while not os.path.exists('stop'):
+                db.execute('{INSERT}')
+                count += 1
+            count"""
+        for worker in program, guest:
+            worker.send(loop)
+        serve = self.serve()
+        until("the handover", lambda: "is ready" in serve.log())
+        Path("stop").touch()
+        self.assertEqual([program.receive() + guest.receive()], program.sql(COUNT))
+        self.assertEqual(program.status()["pid"], serve.pid)
+        self.assertEqual(serve.stop(), 0)
+        self.await_member(program, program)
+        self.await_member(program, self.serve())
+
+    def test_an_open_transaction_may_end_first(self):
+        program = self.alone()
+        program.sql("BEGIN", INSERT)
+        serve = self.serve()
+        until("the claim", Path("m1.dgraft/claim").exists)
+        time.sleep(0.5)
+        self.assertNotIn("is ready", serve.log())
+        program.sql("COMMIT")
+        self.await_member(program, serve)
+        self.assertEqual(program.sql(COUNT), [1])
+
+    def test_a_transaction_that_stays_open_is_not_stored(self):
+        self.alone(wait_ms=500).end()
+        program = self.worker()
+        program("db = connect('m1')")
+        guest = self.worker().open(guest=1)
+        for writer in program, guest:
+            until("a first read", lambda: program.outcome(COUNT) == [0])
+            writer.sql("BEGIN", INSERT)
+            serve = self.serve()
+            until("the handover", lambda: "is ready" in serve.log())
+            self.assertEqual(writer.outcome("COMMIT"), NOT_DONE)
+            self.assertEqual(guest.sql(COUNT), [0])
+            self.assertEqual(serve.stop(), 0)
+
+    def test_a_program_that_has_the_replica_keeps_the_member(self):
+        program = self.worker()
+        self.assertTrue(program(f"""
+            import ctypes
+            sqlite, extension = ctypes.CDLL('libsqlite3.so.0'), ctypes.CDLL('{EXTENSION}')
+            handle = ctypes.c_void_p()
+            sqlite.sqlite3_open_v2(b'file:m1?vfs=dgraft&id=1', ctypes.byref(handle), 0x46, None)
+            extension.dgraft_sqlite_replica.restype = ctypes.c_void_p
+            extension.dgraft_sqlite_replica(handle)"""))
+        serve = self.serve()
+        until("the refusal", lambda: f"process {program.pid} keeps the member" in serve.log())
+        guest = self.worker().open()
+        self.assertEqual(guest.status()["pid"], program.pid)
+        program.crash()
+        self.assertEqual(guest.status()["pid"], serve.pid)
+        second = self.serve()
+        until("the refusal", lambda: "it is another `serve`" in second.log())
+
+    def test_systemd_is_told_and_a_forgotten_transaction_is_named(self):
+        self.alone().end()
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind("notify")
+        manager.settimeout(PATIENCE)
+        serve = self.serve(env=os.environ | {"NOTIFY_SOCKET": str(Path("notify").resolve())})
+        self.assertRegex(manager.recv(4096), b"^READY=1\nSTATUS=member 1 is")
+        writer, reader = self.worker().open(guest=1), self.worker().open(guest=1)
+        writer.sql("BEGIN", INSERT)
+        self.assertEqual(reader.status()["writer_pid"], 0)
+        until("a warning", lambda: f"process {writer.pid} has held the write lock for 2" in serve.log())
+        status = reader.status()
+        self.assertTrue(status["writer_pid"] == writer.pid and status["writer_seconds"] >= 20, status)
+        writer.sql("COMMIT")
+        self.assertEqual(reader.status()["writer_seconds"], 0)
+
+    def test_raftctl_takes_a_card_and_names_the_right_tool(self):
+        first, *others = self.cluster()
+        Path("elsewhere").mkdir()
+        run(RAFTCTL, "status", "--wait", "--servers", "../m1", "--timeout", 60, cwd="elsewhere")
+        run(RAFTCTL, "backup", "backup", "--timeout", 60, env=os.environ | {"DGRAFT_SERVERS": "m2"})
+        self.assertIn("card", run(RAFTCTL, "backup", "m1", "--servers", "m1", code=2))
+        for member in others:
+            member.end()
+        until("the advice",
+              lambda: "`dgraft-sqlite restore`" in run(RAFTCTL, "status", "--servers", MEMBERS, "--key", "key", code=1))
+        first.end()
+        self.assertIn("MEMBERSHIP", run(RAFTCTL, "log", "m1"))
+        run(RAFTCTL, "verify", "m1", "m2.dgraft", "m3.dgraft/raft")
+        said = run(RAFTCTL, "restore", "part", "--from", "m1", "--cluster", "new", "--node", 1, "--members",
+                   "1=127.0.0.1:7001", "--accept-loss")
+        self.assertIn("`dgraft-sqlite restore`", said)
+        Path("m1.dgraft/raft/state").unlink()
+        for path in "m1", "m1.dgraft/raft":
+            said = run(RAFTCTL, "inspect", path, code=1)
+            self.assertIn("dgraft-sqlite", said)
+            self.assertNotRegex(said, "raftctl (restore|format)|dgraft_re")
