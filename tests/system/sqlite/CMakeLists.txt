@@ -24,7 +24,7 @@ set_tests_properties(sqlite/signals sqlite/card_sync sqlite/shim PROPERTIES LABE
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
     foreach(preloaded stopped_log_time fast_watcher hindered_writes held_start killed_midway)
-        add_library(${preloaded} MODULE ${preloaded}.c)
+        add_library(${preloaded} MODULE preloaded/${preloaded}.c)
         dgraft_compile_options(${preloaded})
         target_compile_definitions(${preloaded} PRIVATE _GNU_SOURCE)
     endforeach()

@@ -56,8 +56,8 @@ class GettingIn(Case):
             run("sqlite3", name, "CREATE TABLE t AS SELECT 1 x")
         for name in "file:old?vfs=dgraft", "./file:old":
             worker(f"db = connect({name!r})")
-            self.assertEqual(worker.sql("ATTACH 'new' AS new", "CREATE TABLE IF NOT EXISTS new.u(x)", "SELECT x FROM t"),
-                             [1])
+            worker.sql("ATTACH 'new' AS new", "CREATE TABLE IF NOT EXISTS new.u(x)")
+            self.assertEqual(worker.sql("SELECT x FROM t"), [1])
 
     def test_a_required_path_needs_a_card(self):
         Path("link").symlink_to(".")

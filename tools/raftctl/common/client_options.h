@@ -17,9 +17,7 @@ struct client_options {
 /* Returns the key file to use: the given one, or the one in DGRAFT_KEY; NULL: none. */
 const char *client_key_file(const char *given);
 
-#define CLIENT_NO_MEMBERS_TEXT                                                                                         \
-    "this card has no `members`, so its member has no port to ask: give it a list of one, or use `PRAGMA "             \
-    "dgraft_status`"
+#define CLIENT_NO_MEMBERS_TEXT "this card has no `members`, so its member has no port to ask: give it a list of one"
 
 /* Returns the list of servers: the given one, or that in the card at this path; NULL: the card has none. Sets *key_file,
  * unless it is given. */
