@@ -24,7 +24,7 @@ enum { DRAFT_SMALL_BATCHES = 16, DRAFT_LARGE_BATCHES = 128, DRAFT_PAUSE_NS = 100
 
 #define SMALL_SEGMENT_BYTES (UINT64_C(128) * 1024)
 
-enum { LOANS_MAX = 4 }; /* for one segment: another program may take the space first */
+enum { LOANS_MAX = 2 }; /* for one segment: another program may take the space first */
 
 static void note_failure(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
@@ -239,7 +239,7 @@ static int make_small_segment(struct dgraft_writer *writer, const char *name, ui
     const struct dgraft_storage_reserve *reserve = writer->reserve;
     int file = make_segment(writer, name, bytes, syncing);
     for (unsigned loans = 0;
-         loans < LOANS_MAX && reserve != NULL && lacks_space(file, *syncing) && reserve->lend(reserve->context);
+         loans < LOANS_MAX && reserve != NULL && lacks_space(file, *syncing) && reserve->lend(reserve->context, bytes);
          loans++) {
         file = make_segment(writer, name, bytes, syncing);
     }

@@ -20,29 +20,53 @@ static enum dgraft_consent_kind find_room(const struct assessor *assessor)
     return is_short ? DGRAFT_CONSENT_ROOM_SHORT : DGRAFT_CONSENT_ROOM_AGAIN;
 }
 
+/* Returns whether the notice has changed. */
+static bool look_at_room(struct assessor *assessor)
+{
+    const struct base *base = assessor->base;
+    struct assessor_room *room = &assessor->room;
+    const bool is_busy = base->commit != room->commit || room->kind != DGRAFT_CONSENT_ROOM_AGAIN;
+    if (base->now_ns - room->looked_at_ns < (is_busy ? LOOK_BUSY_NS : LOOK_IDLE_NS)) {
+        return false;
+    }
+    const enum dgraft_consent_kind before = room->kind != 0 ? room->kind : DGRAFT_CONSENT_ROOM_AGAIN;
+    room->looked_at_ns = base->now_ns;
+    room->commit = base->commit;
+    room->kind = find_room(assessor);
+    return room->kind != before;
+}
+
+/* A process that has just started knows of no shortage, and may write at once. So it is told at once, and often. */
+static bool is_repeat_due(const struct assessor *assessor)
+{
+    const struct dgraft_members *members = &assessor->peers->members.now;
+    const dgraft_time_ns now_ns = assessor->base->now_ns;
+    const dgraft_time_ns told_at_ns = assessor->room.told_at_ns;
+    dgraft_time_ns met_at_ns = 0;
+    if (assessor->room.kind == 0 || assessor->room.kind == DGRAFT_CONSENT_ROOM_AGAIN) {
+        return false;
+    }
+    for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
+        const dgraft_time_ns started_at_ns = dgraft_peers_started_at(assessor->peers, member->id);
+        met_at_ns = started_at_ns > met_at_ns ? started_at_ns : met_at_ns;
+    }
+    return met_at_ns >= told_at_ns ||
+           now_ns - told_at_ns >= (now_ns - met_at_ns < LOOK_IDLE_NS ? LOOK_BUSY_NS : LOOK_IDLE_NS);
+}
+
 void dgraft_assessor_watch_room(struct assessor *assessor)
 {
     const struct base *base = assessor->base;
     const struct dgraft_members *members = &assessor->peers->members.now;
-    struct assessor_room *room = &assessor->room;
-    const bool is_busy = base->commit != room->commit || room->kind != DGRAFT_CONSENT_ROOM_AGAIN;
-    if (base->options.machine.apply_durably == NULL ||
-        base->now_ns - room->looked_at_ns < (is_busy ? LOOK_BUSY_NS : LOOK_IDLE_NS)) {
+    if (base->options.machine.apply_durably == NULL || !(look_at_room(assessor) || is_repeat_due(assessor))) {
         return;
     }
-    const enum dgraft_consent_kind kind = find_room(assessor);
-    const bool has_changed = kind != (room->kind != 0 ? room->kind : DGRAFT_CONSENT_ROOM_AGAIN);
-    room->looked_at_ns = base->now_ns;
-    room->commit = base->commit;
-    room->kind = kind;
-    if (!has_changed && (kind == DGRAFT_CONSENT_ROOM_AGAIN || base->now_ns - room->told_at_ns < LOOK_IDLE_NS)) {
-        return;
-    }
-    room->told_at_ns = base->now_ns;
+    assessor->room.told_at_ns = base->now_ns;
     dgraft_base_note_change(assessor->base);
     for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
         if (member->id != base->identity.node) {
-            dgraft_peers_send_consent(assessor->peers, member->id, (struct dgraft_consent){.kind = kind});
+            dgraft_peers_send_consent(assessor->peers, member->id,
+                                      (struct dgraft_consent){.kind = assessor->room.kind});
         }
     }
 }

@@ -9,12 +9,32 @@
 #include "snapshotter_parts.h"
 
 /* Only a member that is alone can be protected: any others have been filled from the log already. */
-static bool may_have_data(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+static bool is_alone(const struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
-    const struct applier *applier = snapshotter->applier;
     const struct dgraft_members *members = &snapshotter->peers->members.now;
-    return members->count == 1 && members->items[0].id == found->identity.node && !applier->stored.unconfirmed &&
-           (applier->bookmark.position.index != 0 || !dgraft_snapshotter_has_command(snapshotter, found));
+    return members->count == 1 && members->items[0].id == found->identity.node;
+}
+
+/* A state that is built from the log alone has nothing else. It must not be saved for that reason: if it only stands in for
+ * one on a missing volume, its snapshot would replace the real one. */
+static enum state_beginning find_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+{
+    struct base *base = snapshotter->base;
+    const struct applier *applier = snapshotter->applier;
+    const bool is_new = applier->bookmark.position.index == 0;
+    if (is_new && is_alone(snapshotter, found) &&
+        (applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found))) {
+        dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                        "the state is built from the log alone, and so counts as having begun empty. If the real one "
+                        "is only missing, "
+                        "and had data before its first start, put it back and delete %s/" DGRAFT_EMPTY_FILE,
+                        base->options.directory);
+        return BEGINNING_EMPTY;
+    }
+    if (is_new && base->options.machine.extension->is_empty != NULL) {
+        return BEGINNING_EMPTY;
+    }
+    return is_alone(snapshotter, found) && !applier->stored.unconfirmed ? BEGINNING_UNSAVED : BEGINNING_UNKNOWN;
 }
 
 /* A start without a bookmark has asked `is_empty`, or cleared the state. If a mark cannot be written, the next start
@@ -28,11 +48,7 @@ void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const st
         base->beginning != BEGINNING_UNKNOWN || snapshotter->applier->state_lost) {
         return;
     }
-    if (extension->is_empty != NULL && snapshotter->applier->bookmark.position.index == 0) {
-        base->beginning = BEGINNING_EMPTY;
-    } else if (may_have_data(snapshotter, found)) {
-        base->beginning = BEGINNING_UNSAVED;
-    }
+    base->beginning = find_beginning(snapshotter, found);
     if (base->beginning != BEGINNING_UNKNOWN &&
         dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &why) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", why.text);

@@ -154,14 +154,16 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
         return DGRAFT_OK;
     }
     const bool is_partial = machine->bookmark.position.index == 0 && machine->bookmark.position.term != 0; /* restore */
-    if (machine->extension->clear == NULL ||
-        !(is_partial || applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found))) {
+    const bool may_have_commands =
+        is_partial || applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found);
+    /* An earlier start that has led has stored a bookmark, so this may be another state. */
+    if (snapshotter->base->beginning == BEGINNING_UNSAVED && (may_have_commands || found->last.index > 1)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);
+    }
+    if (machine->extension->clear == NULL || !may_have_commands) {
         const bool is_empty =
             !is_partial && (machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context));
         return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
-    }
-    if (snapshotter->base->beginning == BEGINNING_UNSAVED) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);
     }
     dgraft_applier_log_replacement(applier, 0);
     if (!machine->extension->clear(machine->context)) {

@@ -114,6 +114,8 @@ class NoRoom(Case):
         third.crash()
         self.fill(3)
         self.assertEqual(self.worker().open(name(3), local=1).sql(COUNT), [1])
+        self.free(3)
+        until("a whole reserve", lambda: reserve.stat().st_size > 4 * MIB)
 
     def test_a_full_member_keeps_its_file_while_the_others_write(self):
         first, second, third = self.start(3, leaders=1)
@@ -149,6 +151,17 @@ class NoRoom(Case):
             self.assertEqual(member.sql(COUNT), [1])
         self.free(1, 2)
         self.await_write(members[0])
+
+    def test_a_member_that_has_just_started_knows_that_the_majority_is_full(self):
+        first, *_ = self.start(3, leaders=2)
+        self.fill(2, 3)
+        until("a refusal", lambda: first.outcome("UPDATE t SET x = randomblob(9)") == FULL)
+        outcomes = []
+        for _ in range(8):
+            first.crash()
+            first = self.worker().open(name(1))
+            outcomes.append(first.outcome("UPDATE t SET x = randomblob(100000)"))
+        self.assertEqual(outcomes, [FULL] * 8)
 
     def test_space_comes_back_after_a_vacuum(self):
         member, = self.start(1, mib=400, save_after_mib=1)

@@ -85,7 +85,9 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
         restore.version = spool->observer.base_version;
         log.after = spool->has_state ? spool->observer.base : log.after;
     }
-    restore.digest = state->saved_version == restore.version ? state->saved_digest : 0;
+    /* A state that was loaded wrongly is saved with the right digest, which it can never have. */
+    restore.digest =
+        state->saved_version == restore.version && state->suspect.code == DGRAFT_OK ? state->saved_digest : 0;
     return dgraft_restore_and_finish(&restore, &log, why);
 }
 

@@ -21,6 +21,7 @@
 
 #define GIVE_MS      200u /* at the end */
 #define EXIT_SECONDS 10
+#define REFILL_MS    5000u
 #define CATCH_UP_MS  1000u /* for one try, which a handover must await */
 
 #define ALL_LOST_TEXT                                                                                                  \
@@ -373,9 +374,8 @@ static void warn_if_empty(struct sql_member *member)
 }
 
 /* A member that no connection uses must catch up, too, or it could not save. */
-static void *catch_up(void *argument)
+static void catch_up(struct sql_member *member)
 {
-    struct sql_member *member = argument;
     struct sql_cluster *cluster = &member->cluster;
     struct sql_why ignored;
     while (!cluster->closed && sql_gate_enter(&cluster->gate, false)) {
@@ -389,6 +389,18 @@ static void *catch_up(void *argument)
             break;
         }
         sql_pause_ms(100);
+    }
+}
+
+/* Without commits, nothing else would refill the reserve. */
+static void *tend_member(void *argument)
+{
+    struct sql_member *member = argument;
+    struct sql_cluster *cluster = &member->cluster;
+    catch_up(member);
+    while (sql_pause_ms(REFILL_MS), !cluster->closed && sql_gate_enter(&cluster->gate, false)) {
+        sql_machine_keep_room(&cluster->machine);
+        sql_gate_leave(&cluster->gate);
     }
     return NULL;
 }
@@ -415,7 +427,7 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
     }
     start_closer();
     sql_explain(why, "cannot start a thread");
-    const bool runs = sql_queue_start(&member->queue, &member->cluster) && sql_thread_start(catch_up, member) &&
+    const bool runs = sql_queue_start(&member->queue, &member->cluster) && sql_thread_start(tend_member, member) &&
                       sql_host_start(&member->host, &member->queue, why);
     if (!runs) {
         close_cluster(&member->cluster);

@@ -106,10 +106,10 @@ void sql_machine_keep_room(struct sql_machine *machine)
     (void)sql_room_refill(&machine->room, database_bytes(machine));
 }
 
-bool sql_machine_lend_room(void *context)
+bool sql_machine_lend_room(void *context, uint64_t bytes)
 {
     struct sql_machine *machine = context;
-    return sql_room_lend_to_log(&machine->room, database_bytes(machine));
+    return sql_room_lend_to_log(&machine->room, database_bytes(machine), bytes);
 }
 
 bool sql_machine_is_full(struct sql_machine *machine)

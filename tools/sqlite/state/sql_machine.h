@@ -87,11 +87,11 @@ bool sql_machine_open_view(struct sql_machine *machine, struct sql_view *view);
  * Returns whether the state is confirmed. */
 bool sql_machine_confirm_by_reading(struct sql_machine *machine);
 
-/* Takes back the reserve that the start has not used. */
+/* Takes back what was lent from the reserve and not used, and refills it if there is room. */
 void sql_machine_keep_room(struct sql_machine *machine);
 
 /* As `lend` in struct dgraft_storage_reserve. */
-bool sql_machine_lend_room(void *context);
+bool sql_machine_lend_room(void *context, uint64_t bytes);
 
 /* Returns whether the last command or saved state has found no room. */
 bool sql_machine_is_full(struct sql_machine *machine);

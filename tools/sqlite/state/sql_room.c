@@ -47,9 +47,16 @@ bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes)
     return lend(room, COMMITS_BYTES, whole_bytes(database_bytes) - COMMITS_BYTES);
 }
 
-bool sql_room_lend_to_log(struct sql_room *room, uint64_t database_bytes)
+/* A part would be of no use, and another program might take it. */
+bool sql_room_lend_to_log(struct sql_room *room, uint64_t database_bytes, uint64_t bytes)
 {
-    return lend(room, START_BYTES, checkpoint_bytes(database_bytes) + STARTS_BYTES / 2);
+    const uint64_t kept = checkpoint_bytes(database_bytes) + STARTS_BYTES / 2;
+    const uint64_t wanted = bytes + STEP_BYTES; /* the file system needs some, too */
+    (void)pthread_mutex_lock(&room->lock);
+    const uint64_t freed = room->size >= kept + wanted ? spend(room, wanted, kept) : 0;
+    room->lent += freed;
+    (void)pthread_mutex_unlock(&room->lock);
+    return freed > 0;
 }
 
 bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes)

@@ -33,7 +33,7 @@ int sql_room_check(struct sql_room *room, uint64_t database_bytes, uint64_t byte
 
 /* These free a part of the reserve, and return whether they did. */
 bool sql_room_lend_to_start(struct sql_room *room, unsigned attempt); /* counted from 0, after it has failed */
-bool sql_room_lend_to_log(struct sql_room *room, uint64_t database_bytes);
+bool sql_room_lend_to_log(struct sql_room *room, uint64_t database_bytes, uint64_t bytes);
 bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes);
 bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes);
 

@@ -180,6 +180,45 @@ Test(stored_trust, a_state_that_could_never_be_saved_is_not_cleared)
     stored_await_count(1, 1, 2000);
 }
 
+Test(stored_trust, a_missing_state_that_was_never_saved_gets_no_stand_in)
+{
+    struct dgraft_why why;
+    stored_open(1);
+    members[1].program.is_empty = members[1].program.clear = NULL;
+    members[1].save = SAVE_FAILS;
+    members[1].may_predate_log = true;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    stored_kill(1);
+    memset(&members[1].disk, 0, sizeof members[1].disk);
+    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "unsaved.mark") != NULL);
+}
+
+/* The directory is one of version 0.3.0. */
+Test(stored_trust, a_stand_in_is_not_saved_in_place_of_the_real_state)
+{
+    stored_open(1);
+    members[1].program.is_empty = NULL;
+    members[1].disk.count = 1000;
+    stored_start(1);
+    stored_add(1, 1);
+    stored_kill(1);
+    const __typeof__(members[1].disk) real = members[1].disk;
+    memset(&members[1].disk, 0, sizeof members[1].disk);
+    members[1].may_predate_log = true;
+    for (int starts = 0; starts < 2; starts++) {
+        stored_start(1);
+        rig_run(&cluster, 1000);
+        struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[1].disk);
+        cr_assert_eq(fs->ops->sync_directory(fs, "node"), 0); /* lost.mark is gone */
+    }
+    stored_kill(1);
+    members[1].disk = real;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert(members[1].saves == 0 && members[1].disk.count == 1001, "%s", members[1].log);
+}
+
 Test(stored_trust, a_state_that_may_have_commands_and_has_no_bookmark_is_cleared)
 {
     stored_begin(1);
