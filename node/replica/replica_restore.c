@@ -138,6 +138,12 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
     if (status != DGRAFT_OK || !dgraft_machine_understands(&restoring->machine, state->version, why)) {
         return false;
     }
+    if (state->applied.index == 0 && state->summary.damages > 0) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
+                             "%.300s is damaged from its beginning, so nothing can be read: use a backup",
+                             source->path);
+        return false;
+    }
     if (!dgraft_restore_is_complete_to(fs, &files, state, why)) {
         if (why->code == DGRAFT_STATUS_UNSUPPORTED) {
             return false;

@@ -35,6 +35,7 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
+    void (*note_damaged_log)(void *context);      /* at a start, before any command is applied */
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */

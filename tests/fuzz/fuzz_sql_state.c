@@ -5,6 +5,7 @@
 #include "sql_directory.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
 static int read_input(void *input, uint8_t *bytes, size_t size)
 {
@@ -39,7 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         require(sql_checkpoint_write(directory, &frozen, bookmark) == 0);
         sql_frozen_free(&frozen);
         sql_state_clear(&state);
-        require(sql_checkpoint_read(&state, bookmark) == 0 && sql_state_digest(&state) == digest);
+        require(sql_checkpoint_read(&state, O_RDWR, bookmark) == 0 && sql_state_digest(&state) == digest);
         (void)sql_state_store(&state,
                               &(struct sql_command){.kind = SQL_COMMAND_COMMIT,
                                                     .file_bytes = SQL_FILE_BYTES_MAX,
@@ -51,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     require(sql_directory_renew(&state) == 0);
     sql_state_clear(&state);
     scratch_write(SQL_CHECKPOINT_NAME, data, size);
-    (void)sql_checkpoint_read(&state, bookmark);
+    (void)sql_checkpoint_read(&state, O_RDWR, bookmark);
     sql_state_clear(&state);
     return 0;
 }

@@ -33,7 +33,7 @@ if(DGRAFT_SANITIZE) # the tests link the sanitizers statically
     set(kind STATIC)
 endif()
 add_library(dgraft_sqlite ${kind} vfs/sql_environment.c vfs/sql_extension.c vfs/sql_file.c vfs/sql_journal.c
-    vfs/sql_plain.c vfs/sql_vfs.c vfs/sql_watch.c)
+    vfs/sql_plain.c vfs/sql_stderr.c vfs/sql_vfs.c vfs/sql_watch.c)
 set(exports "${CMAKE_CURRENT_SOURCE_DIR}/vfs/exports.map")
 if(DGRAFT_SHARED)
     target_sources(dgraft_sqlite PRIVATE $<TARGET_OBJECTS:dgraft_replica_exported>)
@@ -53,6 +53,7 @@ target_link_libraries(dgraft_sqlite_preload PRIVATE dgraft_sqlite SQLite::SQLite
 add_executable(dgraft-sqlite program/sql_convert.c program/sql_decode.c program/sql_original.c program/sql_program.c
     program/sql_rescue.c program/sql_serve.c program/sql_target.c)
 target_link_libraries(dgraft-sqlite PRIVATE dgraft_without_bus sql_member SQLite::SQLite3)
+target_include_directories(dgraft-sqlite PRIVATE vfs) # sql_preload.h
 target_link_options(dgraft-sqlite PRIVATE LINKER:--as-needed)
 
 foreach(target sql_state sql_member dgraft_sqlite dgraft_sqlite_preload dgraft-sqlite)

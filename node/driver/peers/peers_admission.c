@@ -299,9 +299,12 @@ bool dgraft_peers_is_other_disk(const struct peers *peers, dgraft_node_id id, ui
     return generation == 0 && named_disk_id != 0 && named_disk_id != peers->of[id].handshake.disk_id;
 }
 
-/* Writes how to make a new directory for a member. Returns `advice`. */
+/* Writes how to make a new directory for a member. Returns the text. */
 static const char *replacement_advice(dgraft_node_id id, char advice[ADVICE_BYTES])
 {
+    if (dgraft_words()->replace != NULL) {
+        return dgraft_words()->replace;
+    }
     (void)snprintf(advice, ADVICE_BYTES, "%s %u%s",
                    dgraft_remedy("dgraft_node_format_replacement for node", "`directory_lost` for node",
                                  "`raftctl format DIR --node"),

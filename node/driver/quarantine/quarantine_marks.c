@@ -29,6 +29,9 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     const bool replaceable = found->snapshot.position.index != 0 || base->options.machine.extension->clear != NULL;
     dgraft_applier_recall_rebuilt(applier, loss.rebuilt);
     base->beginning = loss.beginning;
+    if (found->damage_count > 0 && base->options.machine.extension->note_damaged_log != NULL) {
+        base->options.machine.extension->note_damaged_log(base->options.machine.context);
+    }
     if (voided) {
         dgraft_applier_void_bookmark(applier, found->last.index);
     }

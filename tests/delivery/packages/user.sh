@@ -154,8 +154,14 @@ step_sqlite_manual() {
     members=1=127.0.0.1:7101
     recipe 1 'After the loss of a majority'
     [ "$(as_app 1 'INSERT INTO t VALUES (4)' 'SELECT sum(x) FROM t')" = 10 ]
+    address=127.0.0.1:7102 members+=,2=127.0.0.1:7102
+    fails recipe 2 'Add a member' # its old files are still there
+    rm -r /var/lib/app2/app.db{,.dgraft}
+    recipe 2 'Add a member'
+    [ "$(as_app 2 'SELECT sum(x) FROM t')" = 10 ]
 
     recipe 1 'Go back to a plain file'
+    systemctl disable --now "$(member_unit 2)"
     [ "$(setpriv --reuid app --regid app --init-groups sqlite3 -init /dev/null /var/lib/app1/app.db \
         'INSERT INTO t VALUES (5)' 'SELECT sum(x) FROM t')" = 15 ]
 }

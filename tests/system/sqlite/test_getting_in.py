@@ -51,6 +51,7 @@ class GettingIn(Case):
         worker = self.worker()
         self.refused(worker, "file:typo?vfs=dgraft")
         self.refused(worker, str(Path("file:m1").resolve()))
+        self.refused(worker, "m1?vfs=dgraft")
         self.assertEqual(list(Path().iterdir()), [])
         for name in "old", "./file:old":
             run("sqlite3", name, "CREATE TABLE t AS SELECT 1 x")
@@ -65,6 +66,7 @@ class GettingIn(Case):
         self.alone()
         self.environment["DGRAFT_SQLITE_REQUIRE"] = f"{Path.cwd()}/link/missing:plain:m1"
         worker = self.worker()
+        worker("import os; os.environ.clear()")  # as PHP-FPM does
         for name in "missing", "file:missing?vfs=dgraft&id=1", "link/plain":
             self.refused(worker, name)
         self.assertFalse(Path("missing").exists())
@@ -85,6 +87,18 @@ class GettingIn(Case):
         local = self.worker()
         local("db = connect('m1')")
         self.assertEqual(local.sql("SELECT x FROM t"), [])
+
+    def test_a_message_neither_ends_nor_blocks_the_program_nor_spoils_its_file(self):
+        self.alone()
+        for change in ("r, w = os.pipe(); os.close(r); os.dup2(w, 2); signal.signal(signal.SIGPIPE, signal.SIG_DFL)",
+                       "r, w = os.pipe(); os.write(w, bytes(fcntl.fcntl(w, fcntl.F_GETPIPE_SZ))); os.dup2(w, 2)",
+                       "os.close(2); os.set_inheritable(os.open('own', os.O_RDWR | os.O_CREAT), True)"):
+            worker = self.worker().open()
+            worker(f"import fcntl, os, signal; {change}")
+            with self.fails("SQLITE_IOERR_LOCK"):  # a transaction cannot write two files
+                worker.sql("ATTACH 'p' AS p", "BEGIN", "CREATE TABLE p.u(x)", "INSERT INTO t VALUES (1)", "COMMIT")
+            worker.crash()
+        self.assertEqual(Path("own").read_bytes(), b"")
 
     def test_a_time_without_a_unit_gets_a_warning(self):
         self.assertIn("only 48 seconds", self.alone("--log", keep_log=48).logged())

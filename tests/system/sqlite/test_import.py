@@ -8,7 +8,7 @@ import sqlite3
 import subprocess
 from pathlib import Path
 
-from harness import run
+from harness import run, until
 from sql_rig import BUILD, MEMBERS, TOOL, Case, data
 
 COUNT = "SELECT count(*) FROM t"
@@ -92,6 +92,33 @@ class Import(Case):
                 break
         self.assertGreater(point, 20)
 
+    def test_a_program_that_opens_it_at_any_point_keeps_its_commit_or_is_refused(self):
+        killer = {"LD_PRELOAD": str(BUILD / "tests/system/sqlite/libkilled_midway.so"), "KILL_BY_STOP": "1"}
+        for point in itertools.count(1):
+            os.mkdir(str(point))
+            os.chdir(str(point))
+            self.leave_wal()
+            tool = self.spawn(*IMPORT, env=os.environ | killer | {"KILL_AT": str(point)}, log=Path("../log"))
+            if os.waitid(os.P_PID, tool.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT).si_code == os.CLD_EXITED:
+                break
+            program = self.spawn("sqlite3", "-bail", "m1", "INSERT INTO t VALUES (0)", log=Path("../log"))
+            until("its open", lambda: program.poll() is not None or "BREAKING" in "".join(
+                line for line in Path("/proc/locks").read_text().splitlines() if f" {tool.pid} " in line))
+            tool.resume()
+            expected = 51 if program.wait() == 0 else 50
+            if tool.wait() == 0:
+                run(TOOL, "export", "m1", "exported")
+            else:
+                self.assertFalse(Path("m1.dgraft").exists())
+            self.assertEqual(plain_count("m1" if tool.returncode else "exported"), expected)
+            os.chdir("..")
+        self.assertGreater(point, 20)
+
+    def test_another_hard_link_is_refused(self):
+        self.leave_wal()
+        Path("other").hardlink_to("m1")
+        self.assertIn("hard link", run(*IMPORT, code=1))
+
     def test_nothing_is_written_beside_an_old_wal_file_or_journal(self):
         self.alone().end()
         run("sqlite3", "plain", "CREATE TABLE t(x)")
@@ -109,10 +136,11 @@ class Import(Case):
         self.leave_wal()
         for name in "m1", "m2":
             Path(f"{name}.dgraft/lost+found").mkdir(parents=True)
+        Path("m1.dgraft/work").mkdir()
         volume = Path("m1.dgraft").stat().st_ino
         run(*IMPORT)
         self.assertEqual((sorted(os.listdir("m1.dgraft")), Path("m1.dgraft").stat().st_ino),
-                         (["lost+found", "raft"], volume))
+                         (["lost+found", "raft", "work"], volume))
         self.assertEqual(self.worker().open().sql(COUNT), [50])
         with self.fails("SQLITE_CANTOPEN"):
             self.worker()("connect('m2')")
@@ -126,11 +154,15 @@ class Import(Case):
 
 class Rescue(Case):
     def damage_log(self, stop):
-        member = self.alone()
+        self.alone().end()
+        member = self.worker().open()
         member.sql(*[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 21)])
-        getattr(member, stop)()
+        if stop:
+            getattr(member, stop)()
         for segment in Path("m1.dgraft/raft").glob("log-*"):
-            segment.write_bytes(segment.read_bytes().replace(b"row 3.", b"row X."))
+            with segment.open("r+b") as file:
+                if (offset := file.read().find(b"row 3.")) >= 0:
+                    os.pwrite(file.fileno(), b"X", offset)
 
     def test_a_whole_file_is_used_if_it_is_newer_than_the_log(self):
         self.damage_log("end")
@@ -151,3 +183,28 @@ class Rescue(Case):
         self.damage_log("crash")
         said = run(TOOL, "export", "m1.dgraft/raft", "plain", "--accept-loss")
         self.assertRegex(said, "(?s)a loss is accepted.*are missing.*18 later commits are left out")
+
+    def test_a_start_after_a_crash_keeps_the_file_that_its_log_cannot_rebuild(self):
+        self.damage_log("crash")
+        serve = self.spawn(TOOL, "serve", "m1", log=Path("log"))
+        until("its start", lambda: serve.poll() is not None or "ready" in serve.log())
+        serve.crash()
+        self.assertEqual(max(map(plain_count, Path("m1.dgraft").glob("data*"))), 20)
+        self.assertIn("18 later commits are left out", run(TOOL, "export", "m1", "plain", "--accept-loss"))
+
+    def test_a_running_member_with_more_than_its_log_is_not_exported_from_that(self):
+        self.damage_log(None)
+        self.assertIn("--local", run(TOOL, "export", "m1", "plain", "--accept-loss", code=1))
+        run(TOOL, "export", "m1", "plain", "--local")
+        self.assertEqual(plain_count("plain"), 20)
+
+    def test_a_damaged_snapshot_gives_no_empty_database(self):
+        run("sqlite3", "m1", "CREATE TABLE t AS SELECT 'the row' x")
+        run(*IMPORT)
+        snapshot, = Path("m1.dgraft/raft").glob("snapshot-*")
+        snapshot.write_bytes(snapshot.read_bytes().replace(b"the row", b"bad row"))
+        self.assertIn("damaged", run(TOOL, "export", "m1", "plain", "--accept-loss", code=1))
+
+    def test_another_failure_than_damage_is_not_hidden(self):
+        self.alone().end()
+        self.assertIn("missing", run(TOOL, "export", "m1", "plain", "--accept-loss", "--backup", "missing", code=1))

@@ -83,6 +83,18 @@ class Serve(Case):
         second = self.serve()
         until("the refusal", lambda: "it is another `serve`" in second.log())
 
+    def test_a_serve_that_cannot_start_leaves_the_member_alone(self):
+        program = self.alone()
+        program.sql("BEGIN", INSERT)
+        for option, value in ("--key", "missing"), ("--id", 2), ("--members", "nonsense"):
+            self.assertNotIn("hand over", run(TOOL, "serve", "m1", option, value, code=1))
+        program.sql("COMMIT")
+
+    def test_a_process_that_does_not_answer_is_reported(self):
+        self.alone().pause()
+        serve = self.serve()
+        until("a warning", lambda: "does not answer" in serve.log())
+
     def test_systemd_is_told_and_a_forgotten_transaction_is_named(self):
         self.alone().end()
         manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
@@ -111,6 +123,8 @@ class Serve(Case):
               lambda: "`dgraft-sqlite restore`" in run(RAFTCTL, "status", "--servers", MEMBERS, "--key", "key", code=1))
         first.end()
         self.assertIn("MEMBERSHIP", run(RAFTCTL, "log", "m1"))
+        run(RAFTCTL, "log", "m1", "--follow", "--seconds", "100ms")
+        self.assertIn("start it", run(TOOL, "export", "m1", "plain", code=1))
         run(RAFTCTL, "verify", "m1", "m2.dgraft", "m3.dgraft/raft")
         said = run(RAFTCTL, "restore", "part", "--from", "m1", "--cluster", "new", "--node", 1, "--members",
                    "1=127.0.0.1:7001", "--accept-loss")

@@ -79,8 +79,8 @@ bool cli_card_find_replica(const char *path, char replica[PATH_MAX])
 void cli_card_use_words(void)
 {
     static const struct dgraft_words words = {
-        .replace = "`" CLI_CARD_PROGRAM " serve CARD --directory-lost`, after moving CARD" CLI_CARD_DIRECTORY_SUFFIX
-                   "/" CLI_CARD_REPLICA_NAME " aside",
+        .replace = "`" CLI_CARD_PROGRAM
+                   " serve --as-owner --directory-lost CARD` (without the old " CLI_CARD_REPLICA_NAME "/)",
         .rescue = "`" CLI_CARD_PROGRAM " restore CARD NEW --accept-loss`",
         .restore = "`" CLI_CARD_PROGRAM " restore`",
         .restore_to = "`" CLI_CARD_PROGRAM " restore CARD NEW --to ",

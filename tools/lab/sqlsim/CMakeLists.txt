@@ -7,7 +7,7 @@ endif()
 find_package(SQLite3 REQUIRED)
 
 set(objects $<TARGET_OBJECTS:sql_state> "$<FILTER:$<TARGET_OBJECTS:sql_member>,EXCLUDE,/sql_(claim|guest|host|socket)[.]>"
-    "$<FILTER:$<TARGET_OBJECTS:dgraft_sqlite>,INCLUDE,/vfs/sql_>")
+    "$<FILTER:$<FILTER:$<TARGET_OBJECTS:dgraft_sqlite>,INCLUDE,/vfs/sql_>,EXCLUDE,/sql_stderr[.]>")
 add_custom_command(OUTPUT extension.o
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/isolate" "${CMAKE_LINKER}" "${CMAKE_NM}" "${CMAKE_OBJCOPY}" extension.o ${objects}
     DEPENDS isolate dgraft_sqlite ${objects} COMMAND_EXPAND_LISTS VERBATIM)
@@ -16,7 +16,7 @@ add_executable(dgraft_sqlite_sim sqlsim_main.c sqlsim_calls.c sqlsim_clients.c s
     sqlsim_log.c sqlsim_plain.c sqlsim_process.c sqlsim_replica.c sqlsim_run.c sqlsim_threads.c extension.o)
 dgraft_compile_options(dgraft_sqlite_sim)
 target_compile_definitions(dgraft_sqlite_sim PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_sqlite_sim PRIVATE ../../sqlite/include
+target_include_directories(dgraft_sqlite_sim PRIVATE ../../sqlite/include ../../sqlite/vfs
     $<TARGET_PROPERTY:sql_member,INTERFACE_INCLUDE_DIRECTORIES>)
 dgraft_uses_private(dgraft_sqlite_sim PRIVATE replica/base)
 target_link_libraries(dgraft_sqlite_sim PRIVATE dgraft::sim dgraft_cli SQLite::SQLite3)

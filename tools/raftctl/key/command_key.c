@@ -153,7 +153,7 @@ int command_key(int argc, char **argv)
     (void)cli_escape_text(file, escaped, sizeof(escaped));
     if (arguments.count == 2) {
         (void)printf("%s: a new cluster's key; copy it to every node over a secure channel, and start each with "
-                     "it (`raftd DIR --key %s`, or `key_file` in replica.h)\n",
+                     "it (`raftd DIR --key %s`, the --key of `dgraft-sqlite`, or `key_file` in replica.h)\n",
                      escaped, escaped);
     } else if (strcmp(arguments.words[0], "monitor") == 0) {
         (void)printf("%s: the key of monitors; it allows only status and metrics: `raftctl status --key %s`\n", escaped,

@@ -33,7 +33,7 @@ static void warn_silent(const char *program, const char *key_file, const struct 
     if (dgraft_words()->replace != NULL) {
         (void)fprintf(stderr,
                       "%s: no node answers at %s; start it there with `" CLI_CARD_PROGRAM " serve CARD --id %" PRIu64
-                      " --members LIST --key KEY`, whose list includes it\n",
+                      " --members LIST --key KEY`, whose list has the present members and this one, and no others\n",
                       program, shown, change->node);
         return;
     }

@@ -4,6 +4,7 @@
 #include "clock.h"
 #include "file_names.h"
 #include "replica_open.h"
+#include "sql_beside.h"
 #include "sql_claim.h"
 #include "sql_process.h"
 #include "sql_startup.h"
@@ -223,7 +224,12 @@ static void warn_of_risks(const struct sql_member *member, const struct sql_card
     struct dgraft_replica_status status;
     dgraft_replica_get_status(member->cluster.replica, &status);
     sql_card_warn(card, member->path);
-    if (status.members == 1 && sql_card_member_count(card) > 1) {
+    if (!sql_beside_check_journals(member->path, &(struct sql_why){""})) {
+        sql_log(SQLITE_WARNING, member->path,
+                "a plain database has left a `-wal` or `-journal` file beside the card, whose commits are not "
+                "replicated: move it away, or SQLite without the extension may play it into the card");
+    }
+    if (status.members == 1 && status.member[0].id == status.id && sql_card_member_count(card) > 1) {
         sql_log(SQLITE_WARNING, member->path,
                 "the other listed members have not joined, so commits are on one disk only");
     }
@@ -269,12 +275,25 @@ static struct sql_card correct_card(const struct sql_card *stored, const struct 
     return card;
 }
 
+/* After a crash the file is ahead of its checkpoint. Replaying only the intact part of the log would take it back. */
+static void keep_newer_file(void *argument)
+{
+    struct sql_cluster *cluster = argument;
+    struct sql_why why;
+    if (cluster->machine.unconfirmed && cluster->machine.keeps_old_file &&
+        sql_fail_io(&why, sql_directory_copy_aside(cluster->machine.directory),
+                    "the log is damaged, and no copy of the database file can be kept") != SQLITE_OK) {
+        sql_log(SQLITE_WARNING, cluster->path, why.text);
+    }
+}
+
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
 static void open_replica(struct sql_cluster *cluster, struct dgraft_replica_options options, enum replica_past past,
                          struct sql_why *why)
 {
     struct sql_machine *machine = &cluster->machine;
-    const struct replica_extras extras = {.past = past, .reserve = {sql_machine_lend_room, machine}};
+    const struct replica_extras extras = {
+        .past = past, .reserve = {sql_machine_lend_room, machine}, .note_damaged_log = keep_newer_file};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
     unsigned attempt = 0;

@@ -4,6 +4,7 @@
 #include "sql_process.h"
 #include "sql_space.h"
 
+#include <stdio.h>
 #include <utlist.h>
 
 #define STREAK_MAX   4u
@@ -149,11 +150,15 @@ static void *log_long_writer(void *argument)
     struct sql_queue *queue = argument;
     const struct sql_long_writer writer = sql_queue_long_writer(queue);
     struct sql_why why;
+    char process[48] = "a process in another PID namespace";
+    if (writer.pid != 0) {
+        (void)snprintf(process, sizeof process, "process %d", writer.pid);
+    }
     if (writer.seconds > 0) {
         sql_explain(&why,
-                    "a transaction of process %d has held the write lock for %u s, so nobody else can write, on any "
-                    "member: end it, or that process",
-                    writer.pid, writer.seconds);
+                    "a transaction of %s has held the write lock for %u s, so nobody else can write, on any member: "
+                    "end it, or that process",
+                    process, writer.seconds);
         sql_log(SQLITE_WARNING, queue->cluster->path, why.text);
     }
     return NULL;

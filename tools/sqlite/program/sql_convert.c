@@ -1,6 +1,7 @@
 /* `dgraft-sqlite import`, `restore` and `export`: each loads its source into a state, and publishes that (sql_target.h). */
 #include "sql_link.h"
 #include "sql_rescue.h"
+#include "sql_system.h"
 #include "sql_target.h"
 
 #include <errno.h>
@@ -38,10 +39,11 @@ static bool open_state(struct conversion *job)
 static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct conversion *),
                     struct sql_original *original, struct sql_why *why)
 {
-    struct conversion job = {.arguments = arguments,
-                             .from = arguments->paths[0],
-                             .target = {.path = arguments->paths[1], .original = original},
-                             .why = why};
+    struct conversion job = {
+        .arguments = arguments,
+        .from = arguments->paths[0],
+        .target = {.path = arguments->paths[1], .source = arguments->paths[0], .original = original},
+        .why = why};
     if (stat(job.from, &job.target.model) != 0) {
         return SQL_FAIL(why, false, "cannot read it: %s", strerror(errno));
     }
@@ -54,7 +56,7 @@ static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct 
         sql_machine_close(&job.machine);
     }
     if (original != NULL) {
-        sql_original_release(original, done);
+        sql_original_release(original);
     }
     sql_target_end(&job.target);
     return done;
@@ -117,7 +119,7 @@ static bool copy_plain(struct conversion *job, const char *source, const char *p
     sqlite3 *from = NULL;
     sqlite3 *to = NULL;
     struct sql_why verdict = {""};
-    int code = sqlite3_open_v2(source, &from, SQLITE_OPEN_READWRITE, NULL);
+    int code = sql_system_open(source, &from, SQLITE_OPEN_READWRITE);
     if (code == SQLITE_OK && (code = sqlite3_open(path, &to)) == SQLITE_OK) {
         (void)sqlite3_busy_timeout(from, BUSY_MS);
         sqlite3_backup *backup = sqlite3_backup_init(to, "main", from, "main");
@@ -138,18 +140,17 @@ static bool copy_plain(struct conversion *job, const char *source, const char *p
     return true;
 }
 
-/* The header must not depend on the version of SQLite that has made the copy. */
-static int load_blocks(struct sql_state *state, int file, uint64_t size)
+/* Reads from `view` if that is set, which checks each block. The header must not depend on the version of SQLite that has
+ * made the copy. */
+static int load_blocks(struct sql_state *state, int file, struct sql_view *view)
 {
-    state->ledger.file_bytes = size;
+    const uint64_t size = state->ledger.file_bytes = view != NULL ? view->size : (uint64_t)lseek(file, 0, SEEK_END);
     int error = size <= SQL_FILE_BYTES_MAX ? 0 : EFBIG;
     for (uint32_t block = 0; error == 0 && block < sql_block_count(size); block++) {
         uint8_t bytes[SQL_BLOCK_BYTES];
-        if ((error = sql_block_read(file, block, bytes)) != 0) {
+        if ((error = view != NULL ? sql_view_read(view, block, bytes) : sql_block_read(file, block, bytes)) != 0) {
             break;
         }
-        const size_t used = sql_min(size - sql_block_offset(block), sizeof bytes);
-        memset(bytes + used, 0, sizeof bytes - used);
         if (block == 0) {
             sql_header_rewrite(bytes, 1);
             memset(bytes + AT_LIBRARY_VERSION, 0, 4);
@@ -160,12 +161,10 @@ static int load_blocks(struct sql_state *state, int file, uint64_t size)
     return error != 0 ? error : sql_image_resize(state->image, size);
 }
 
-/* Takes up to `size` bytes, because a member's file may have grown beyond its state. */
-static bool load_plain(struct conversion *job, const char *path, uint64_t size)
+static bool load_plain(struct conversion *job, const char *path)
 {
     const int file = open(path, O_RDONLY | O_CLOEXEC);
-    const int error =
-        file >= 0 ? load_blocks(&job->machine.state, file, sql_min(size, (uint64_t)lseek(file, 0, SEEK_END))) : errno;
+    const int error = file >= 0 ? load_blocks(&job->machine.state, file, NULL) : errno;
     if (file >= 0) {
         (void)close(file);
     }
@@ -207,7 +206,7 @@ static bool import_plain(struct conversion *job)
     bool done = (original == NULL || sql_original_copy(original, bytes, job->why)) &&
                 copy_plain(job, original != NULL ? bytes : job->from, copy);
     (void)unlink(bytes);
-    done = done && load_plain(job, copy, UINT64_MAX);
+    done = done && load_plain(job, copy);
     (void)unlink(copy);
     done = done && run_restore(job, &(struct dgraft_replica_source){.from_state = true}) && publish_member(job);
     if (done && original != NULL) {
@@ -216,34 +215,72 @@ static bool import_plain(struct conversion *job)
     return done;
 }
 
-/* Returns the directory of the stopped member that the source belongs to; NULL: there is none. */
-static const char *find_stopped_member(const char *from, char directory[PATH_MAX])
+/* Returns the member's directory that the source belongs to, if it belongs to any. */
+static const char *find_member(const char *from, char directory[PATH_MAX])
 {
     const char *name = strrchr(from, '/');
     if (access(sql_member_directory(from, directory), F_OK) != 0) {
-        (void)snprintf(directory, PATH_MAX, "%.*s",
-                       (int)(strcmp(name, "/" SQL_REPLICA_NAME) == 0 ? (size_t)(name - from) : strlen(from)), from);
+        const size_t length = strcmp(name, "/" SQL_REPLICA_NAME) == 0 ? (size_t)(name - from) : strlen(from);
+        (void)snprintf(directory, PATH_MAX, "%.*s", (int)length, from);
     }
-    return !sql_member_is_locked(directory) ? directory : NULL;
+    return directory;
 }
 
-/* Restores from the source's log. If a loss is accepted, the member's database file may do better. */
+/* Replaces what the log has given, which has `logged` commits, by the member's stored state. */
+static bool use_stored(struct conversion *job, const struct sql_state *stored, uint64_t logged)
+{
+    struct sql_view view;
+    struct sql_why why;
+    sql_explain(&why,
+                "the member's database file is used, because it is whole, and has %" PRIu64
+                " commits that the log does not give. Any later ones are left out",
+                stored->ledger.version - logged);
+    sql_log(SQLITE_WARNING, stored->directory, why.text);
+    sql_machine_close(&job->machine);
+    sql_target_clear(&job->target);
+    if (!open_state(job)) {
+        return false;
+    }
+    sql_state_open_view(stored, &view);
+    const int error = load_blocks(&job->machine.state, -1, &view);
+    sql_view_close(&view);
+    return error == EBADMSG ? SQL_FAIL(job->why, false, "its member has started meanwhile: stop it, and try again")
+                            : check_io(job, error, "cannot copy the member's database file");
+}
+
+/* Restores from the source's log. If a loss is accepted, the member's database file may do better. Its counter is read
+ * first, because a member that runs goes on. */
 static bool restore_newest(struct conversion *job, const struct dgraft_replica_source *source)
 {
     char directory[PATH_MAX];
-    char path[PATH_MAX];
-    struct sql_state stored = {.directory = find_stopped_member(job->from, directory)};
-    const bool restored = run_restore(job, source);
-    if (!source->accept_loss || source->last_index != 0 || source->last_time_ns != 0 || stored.directory == NULL ||
-        !sql_rescue_open(&stored, restored ? &job->machine.state : NULL, source->accept_suspect)) {
-        return restored;
+    struct sql_state stored = {.directory = find_member(job->from, directory)};
+    const uint32_t in_file = sql_rescue_counter(directory, SQL_DATA_NAME);
+    bool done = run_restore(job, source);
+    if (!source->accept_loss || source->last_index != 0 || source->last_time_ns != 0 ||
+        (!done && !sql_rescue_is_log_damaged(directory))) {
+        return done;
     }
-    const uint64_t size = stored.ledger.file_bytes;
+    const uint32_t in_log = done ? sql_rescue_counter(job->target.work, SQL_DATA_NAME) : 0;
+    const uint64_t logged = done ? job->machine.state.ledger.version : 0;
+    if (in_file > in_log && sql_member_is_locked(directory)) {
+        return SQL_FAIL(job->why, false,
+                        "the member's database file has commits that its log does not give: use `export --local`, or "
+                        "stop the member first");
+    }
+    if (in_file <= in_log || !sql_rescue_open(&stored, source->accept_suspect) ||
+        (done && stored.ledger.version <= logged)) {
+        if (!sql_member_is_locked(directory)) {
+            sql_rescue_warn(directory, in_log);
+        }
+    } else {
+        if (!done) {
+            sql_log(SQLITE_NOTICE, job->from, job->why->text);
+        }
+        done = use_stored(job, &stored, logged) &&
+               (source->state_only || run_restore(job, &(struct dgraft_replica_source){.from_state = true}));
+    }
     sql_state_clear(&stored);
-    sql_machine_close(&job->machine);
-    sql_target_clear(&job->target);
-    return open_state(job) && load_plain(job, sql_directory_path(directory, SQL_DATA_NAME, path), size) &&
-           (source->state_only || run_restore(job, &(struct dgraft_replica_source){.from_state = true}));
+    return done;
 }
 
 static bool restore_member(struct conversion *job)
@@ -297,7 +334,14 @@ static bool export_plain(struct conversion *job)
     source.state_only = true;
     source.accept_loss = source.accept_loss || job->arguments->local;
     const bool asks_member = !wants_files && sql_member_is_locked(sql_member_directory(job->from, directory));
-    return (asks_member ? fetch_from_member(job) : restore_newest(job, &source)) && publish_plain(job);
+    if (asks_member ? fetch_from_member(job) : restore_newest(job, &source)) {
+        return publish_plain(job);
+    }
+    if (!asks_member && !wants_files && access(directory, F_OK) == 0) {
+        const struct sql_why cause = *job->why;
+        sql_explain(job->why, "the member does not run: start it, and export again. Without it: %s", cause.text);
+    }
+    return false;
 }
 
 bool sql_program_import(const struct sql_arguments *arguments, struct sql_why *why)

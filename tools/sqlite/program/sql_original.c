@@ -2,24 +2,36 @@
 
 #include "cli_card.h"
 #include "draft_file.h"
+#include "sql_system.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define COPY_BYTES (1u << 30)
 
+#define DISTURBED_TEXT                                                                                                 \
+    "another process has opened or replaced it meanwhile: stop the programs that use it, and try again"
 #define IN_USE_TEXT "another process has it open: stop the programs that use it, which `fuser -v` names"
 
-/* Returns 0 or an errno. Another open breaks the lease with SIGIO, and waits until it is given up. */
+/* Returns 0 or an errno. Another open breaks the lease with SIGIO, and waits until it is given up. Only the file's owner
+ * gets one, and root in a container is no exception. */
 static int take_lease(int file)
 {
+    struct stat found;
     (void)signal(SIGIO, SIG_IGN);
-    return fcntl(file, F_SETLEASE, F_WRLCK) == 0 ? 0 : errno;
+    if (fstat(file, &found) != 0) {
+        return errno;
+    }
+    const uid_t before = (uid_t)setfsuid(found.st_uid);
+    const int error = fcntl(file, F_SETLEASE, F_WRLCK) == 0 ? 0 : errno;
+    (void)setfsuid(before);
+    return error;
 }
 
 bool sql_original_is_in_use(const char *path)
@@ -58,7 +70,7 @@ static bool take_file(struct sql_original *original, struct sql_why *why)
 static bool recover(const char *path, struct sql_why *why)
 {
     sqlite3 *database = NULL;
-    int code = sqlite3_open_v2(path, &database, SQLITE_OPEN_READWRITE, NULL);
+    int code = sql_system_open(path, &database, SQLITE_OPEN_READWRITE);
     code = code != SQLITE_OK ? code : sqlite3_exec(database, "PRAGMA schema_version", NULL, NULL, NULL);
     (void)sqlite3_close(database);
     return code == SQLITE_OK || SQL_FAIL(why, false, "cannot import it: %s", sqlite3_errstr(code));
@@ -92,11 +104,12 @@ static bool check_file(const char *path, struct sql_why *why)
     if (stat(path, &found) != 0 || !S_ISREG(found.st_mode) || (geteuid() != 0 && geteuid() != found.st_uid)) {
         return SQL_FAIL(why, false, "only a regular file can be converted in place, and only by its owner or root");
     }
-    if (lstat(sql_beside_name(path, SQL_ORIGINAL_SUFFIX, kept), &other) == 0 &&
-        (other.st_dev != found.st_dev || other.st_ino != found.st_ino)) {
+    const bool is_kept = lstat(sql_beside_name(path, SQL_ORIGINAL_SUFFIX, kept), &other) == 0;
+    if (is_kept && (other.st_dev != found.st_dev || other.st_ino != found.st_ino)) {
         return SQL_FAIL(why, false, "%s exists, and the original is to be kept under that name: move it away", kept);
     }
-    return true;
+    return found.st_nlink <= (is_kept ? 2 : 1) ||
+           SQL_FAIL(why, false, "it has another hard link, which would stay a plain database: remove that");
 }
 
 bool sql_original_hold(struct sql_original *original, const char *path, struct sql_why *why)
@@ -127,9 +140,9 @@ bool sql_original_copy(const struct sql_original *original, const char *to, stru
     return sql_fail_io(why, error, "cannot copy it") == SQLITE_OK;
 }
 
-static bool is_undisturbed(const struct sql_original *original)
+bool sql_original_is_undisturbed(const struct sql_original *original, struct sql_why *why)
 {
-    return !original->has_lease || fcntl(original->file, F_GETLEASE) == F_WRLCK;
+    return !original->has_lease || fcntl(original->file, F_GETLEASE) == F_WRLCK || SQL_FAIL(why, false, DISTURBED_TEXT);
 }
 
 bool sql_original_keep(struct sql_original *original, struct sql_why *why)
@@ -140,20 +153,22 @@ bool sql_original_keep(struct sql_original *original, struct sql_why *why)
         !dgraft_draft_sync_name(original->file, kept)) {
         return SQL_FAIL(why, false, "cannot keep the original as %s: %s", kept, strerror(errno));
     }
-    return (sql_is_file_at(original->file, original->path) && sql_is_file_at(original->file, kept) &&
-            is_undisturbed(original)) ||
-           SQL_FAIL(
-               why, false,
-               "another process has opened or replaced it meanwhile: stop the programs that use it, and try again");
+    if (!sql_is_file_at(original->file, original->path) || !sql_is_file_at(original->file, kept)) {
+        return SQL_FAIL(why, false, DISTURBED_TEXT);
+    }
+    return sql_original_is_undisturbed(original, why);
 }
 
-void sql_original_release(struct sql_original *original, bool is_replaced)
+bool sql_original_put_back(struct sql_original *original)
 {
     char kept[PATH_MAX];
-    if (is_replaced && !is_undisturbed(original)) {
-        sql_log(SQLITE_WARNING, original->path,
-                "another process has opened the original at the last moment: restart it");
-    }
+    return dgraft_draft_publish(original->file, sql_beside_name(original->path, SQL_ORIGINAL_SUFFIX, kept),
+                                original->path) == DRAFT_PUBLISHED;
+}
+
+void sql_original_release(struct sql_original *original)
+{
+    char kept[PATH_MAX];
     if (original->is_linked && sql_is_file_at(original->file, original->path)) {
         (void)unlink(sql_beside_name(original->path, SQL_ORIGINAL_SUFFIX, kept));
     }

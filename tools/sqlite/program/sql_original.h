@@ -25,7 +25,13 @@ bool sql_original_copy(const struct sql_original *original, const char *to, stru
 /* Gives it its second name, just before the card takes the first. Fails if a program has tried to open it meanwhile. */
 bool sql_original_keep(struct sql_original *original, struct sql_why *why);
 
+/* Fails if a program has tried to open it. That program waits, and gets this file even if it has lost its name. */
+bool sql_original_is_undisturbed(const struct sql_original *original, struct sql_why *why);
+
+/* Gives it its first name again. */
+bool sql_original_put_back(struct sql_original *original);
+
 /* Also after a failure. */
-void sql_original_release(struct sql_original *original, bool is_replaced);
+void sql_original_release(struct sql_original *original);
 
 #endif

@@ -3,6 +3,7 @@
 #include "file_names.h"
 #include "sql_transaction.h"
 
+#include <dgraft/inspect.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <unistd.h>
@@ -19,7 +20,7 @@ static bool open_whole(struct sql_state *state)
 {
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct sql_view view;
-    if (sql_checkpoint_read(state, bookmark) != 0) {
+    if (sql_checkpoint_read(state, O_RDONLY, bookmark) != 0) {
         return false;
     }
     sql_state_open_view(state, &view);
@@ -28,12 +29,35 @@ static bool open_whole(struct sql_state *state)
     return is_whole;
 }
 
-/* Returns the change counter in the header of a directory's database file; 0: it has none. */
-static uint32_t read_counter(const char *directory)
+bool sql_rescue_open(struct sql_state *state, bool accepts_suspect)
+{
+    const char *directory = state->directory;
+    const bool is_trusted =
+        !has_mark(directory, DGRAFT_LOST_FILE) && (accepts_suspect || !has_mark(directory, DGRAFT_SUSPECT_FILE));
+    if (is_trusted && open_whole(state)) {
+        return true;
+    }
+    sql_state_clear(state);
+    return false;
+}
+
+bool sql_rescue_is_log_damaged(const char *directory)
+{
+    char replica[PATH_MAX];
+    struct dgraft_inspect_summary summary;
+    struct dgraft_why why;
+    const enum dgraft_status status =
+        dgraft_inspect(dgraft_fs_posix(), sql_directory_path(directory, SQL_REPLICA_NAME, replica),
+                       &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &why);
+    return status == DGRAFT_OK ? summary.damages > 0 || summary.refused || summary.segments == 0
+                               : status == DGRAFT_STATUS_NOT_FOUND || status == DGRAFT_STATUS_DAMAGED;
+}
+
+uint32_t sql_rescue_counter(const char *directory, const char *name)
 {
     char path[PATH_MAX];
     uint8_t header[SQL_HEADER_BYTES];
-    const int file = open(sql_directory_path(directory, SQL_DATA_NAME, path), O_RDONLY | O_CLOEXEC);
+    const int file = open(sql_directory_path(directory, name, path), O_RDONLY | O_CLOEXEC);
     if (file < 0) {
         return 0;
     }
@@ -42,31 +66,18 @@ static uint32_t read_counter(const char *directory)
     return has_header ? sql_header_counter(header) : 0;
 }
 
-bool sql_rescue_open(struct sql_state *state, const struct sql_state *logged, bool accepts_suspect)
+void sql_rescue_warn(const char *directory, uint32_t counter)
 {
-    const char *directory = state->directory;
-    const uint64_t version = logged != NULL ? logged->ledger.version : 0;
-    const bool is_trusted =
-        !has_mark(directory, DGRAFT_LOST_FILE) && (accepts_suspect || !has_mark(directory, DGRAFT_SUSPECT_FILE));
+    static const char *const names[] = {SQL_DATA_NAME, SQL_OLD_DATA_NAME, SQL_LOST_DATA_NAME};
     struct sql_why why;
-    if (is_trusted && open_whole(state) &&
-        (logged == NULL ? state->ledger.file_bytes > 0 : state->ledger.version > version)) {
-        sql_explain(&why,
-                    "the member's database file is used, because it is whole, and has %" PRIu64
-                    " commits that the log does not give. Any later ones are left out",
-                    state->ledger.version - version);
-        sql_log(SQLITE_WARNING, directory, why.text);
-        return true;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        const uint32_t found = sql_rescue_counter(directory, names[i]);
+        if (found > counter) {
+            sql_explain(&why,
+                        "%" PRIu32 " later commits are left out. The file `%s` has them, but may be damaged or hold "
+                        "half a transaction: check a copy of it, and `" SQL_PROGRAM " import` that",
+                        found - counter, names[i]);
+            sql_log(SQLITE_WARNING, directory, why.text);
+        }
     }
-    sql_state_clear(state);
-    const uint32_t later = read_counter(directory) - (logged != NULL ? read_counter(logged->directory) : 0);
-    if (later != 0 && later <= INT32_MAX) {
-        sql_explain(&why,
-                    "%" PRIu32 " later commits are left out. The file `" SQL_DATA_NAME
-                    "` has them, but may be damaged or hold half a transaction: check a copy of it, and `" SQL_PROGRAM
-                    " import` that",
-                    later);
-        sql_log(SQLITE_WARNING, directory, why.text);
-    }
-    return false;
 }

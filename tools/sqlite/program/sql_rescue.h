@@ -4,8 +4,16 @@
 
 #include "sql_program.h"
 
-/* Opens the state in a member's directory, `state->directory`, if that is whole and has more commits than `logged`, which
- * is NULL if the log has given nothing. Otherwise returns false, and warns of commits that only the file may have. */
-bool sql_rescue_open(struct sql_state *state, const struct sql_state *logged, bool accepts_suspect);
+/* Returns the change counter in the header of a database file in this directory; 0: it has none. */
+uint32_t sql_rescue_counter(const char *directory, const char *name);
+
+/* Returns whether the member's log is damaged or missing, and not merely hard to read at the moment. */
+bool sql_rescue_is_log_damaged(const char *directory);
+
+/* Opens the state in a member's directory, `state->directory`, if that is whole and trusted. */
+bool sql_rescue_open(struct sql_state *state, bool accepts_suspect);
+
+/* Names each file in the directory that has commits beyond the change counter `counter`. */
+void sql_rescue_warn(const char *directory, uint32_t counter);
 
 #endif

@@ -6,7 +6,10 @@
 #include "sql_guest.h"
 #include "sql_process.h"
 #include "sql_program.h"
+#include "sql_startup.h"
 
+#include <dgraft/node.h>
+#include <dgraft/sealing.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -21,6 +24,7 @@
 
 #define POLL_MS      20u
 #define ASK_EVERY_MS 500u
+#define SILENCE_NS   (5 * NS_PER_S)
 
 static volatile sig_atomic_t ending;
 
@@ -78,44 +82,80 @@ static bool ensure_card(const char *path, const struct sql_card *card, struct sq
     return may_make && sql_card_check_new(card, why) && sql_card_write(path, 0644, card, why);
 }
 
-/* Returns whether the member's process has refused; `why` then says so. */
-static bool is_handover_refused(const char *path, const char *directory, struct sql_why *why)
+static const char *setting_of(const struct sql_card *stored, const struct sql_card *corrections,
+                              enum sql_setting setting)
+{
+    return sql_card_text(corrections->values[setting] != NULL ? corrections : stored, setting);
+}
+
+/* A program that works must not give up the member for a start that is sure to fail. */
+static bool check_settings(const struct sql_start *start, struct sql_why *why)
+{
+    struct sql_card card = {{NULL}};
+    struct dgraft_key keys[2];
+    struct dgraft_members members;
+    bool valid = sql_card_read(start->path, &card, why);
+    const char *key = setting_of(&card, start->corrections, SQL_SETTING_KEY);
+    const char *list = setting_of(&card, start->corrections, SQL_SETTING_MEMBERS);
+    const unsigned id = sql_card_number(start->corrections->values[SQL_SETTING_ID] != NULL ? start->corrections : &card,
+                                        SQL_SETTING_ID);
+    const unsigned started_as = sql_card_number(&card, SQL_SETTING_STARTED);
+    valid = valid && (started_as == 0 || started_as == id ||
+                      SQL_FAIL(why, false, "this is the database of member %u: correct `id`", started_as));
+    valid =
+        valid && (key == NULL || dgraft_keys_read(key, &keys[0], &keys[1], why->text, sizeof why->text) == DGRAFT_OK);
+    valid = valid && (list == NULL || dgraft_members_parse(list, &members, why->text, sizeof why->text) == DGRAFT_OK);
+    explicit_bzero(keys, sizeof keys);
+    sql_card_clear(&card);
+    return valid;
+}
+
+/* Returns SQLITE_PERM if the member's process refuses, and another failure if it cannot be asked. */
+static int ask_for_handover(const char *path, const char *directory, struct sql_why *why)
 {
     struct sql_guest *guest;
     uint64_t unused;
     const int card = open(path, O_RDONLY | O_CLOEXEC);
-    int code = card >= 0 ? sql_guest_open(directory, card, (struct sql_access){.wait_ms = 1000}, &guest, why)
-                         : SQLITE_CANTOPEN;
-    if (card >= 0) {
-        (void)close(card);
+    if (card < 0) {
+        return SQL_FAIL(why, SQLITE_CANTOPEN, "cannot open it: %s", strerror(errno));
     }
-    if (code != SQLITE_OK) {
-        return false;
+    int code = sql_guest_open(directory, card, (struct sql_access){.wait_ms = 1000}, &guest, why);
+    (void)close(card);
+    if (code == SQLITE_OK) {
+        code = sql_guest_call(guest, &(struct sql_call){.kind = SQL_CALL_HAND_OVER}, NULL, &unused, why);
+        sql_guest_close(guest);
     }
-    code = sql_guest_call(guest, &(struct sql_call){.kind = SQL_CALL_HAND_OVER}, NULL, &unused, why);
-    sql_guest_close(guest);
-    if (code == SQLITE_IOERR) {
-        sql_explain(why, "a program keeps the member, because it runs version 0.3.0 of the extension");
-    }
-    return code == SQLITE_PERM || code == SQLITE_IOERR;
+    return code == SQLITE_IOERR ? SQL_FAIL(why, SQLITE_PERM,
+                                           "a program keeps the member, because it runs version 0.3.0 of the extension")
+                                : code;
 }
 
-/* Programs work while another process keeps the member, so this one counts as ready then. */
+/* While another process keeps the member, this one counts as ready, so that the units after it start. */
 static int take_over(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why)
 {
     char directory[PATH_MAX];
     struct sql_why refusal;
     struct sql_why said = {""};
     int code = SQLITE_BUSY;
-    const int claim = sql_claim_take(sql_member_directory(start->path, directory));
+    int claim = -1;
+    uint64_t progress = sql_startup_progress(sql_member_directory(start->path, directory));
+    uint64_t silent_ns = sql_now_ns() + SILENCE_NS;
     sql_log(SQLITE_NOTICE, start->path, "another process is the member; waiting for it to hand over");
     for (unsigned polls = 0; code == SQLITE_BUSY && !ending; polls++) {
-        if (polls % (ASK_EVERY_MS / POLL_MS) == 0 && is_handover_refused(start->path, directory, &refusal) &&
-            strcmp(refusal.text, said.text) != 0) {
-            said = refusal;
-            sql_explain(why, "%s; waiting for it to end", refusal.text);
-            sql_log(SQLITE_WARNING, start->path, why->text);
-            notify_ready(why->text);
+        if (polls % (ASK_EVERY_MS / POLL_MS) == 0) {
+            claim = claim >= 0 ? claim : sql_claim_take(directory);
+            const int answer = claim >= 0
+                                   ? ask_for_handover(start->path, directory, &refusal)
+                                   : SQL_FAIL(&refusal, SQLITE_PERM, "cannot claim the member: %s", strerror(errno));
+            const uint64_t before = progress;
+            progress = sql_startup_progress(directory);
+            silent_ns = answer == SQLITE_OK || progress != before ? sql_now_ns() + SILENCE_NS : silent_ns;
+            if ((answer == SQLITE_PERM || sql_now_ns() >= silent_ns) && strcmp(refusal.text, said.text) != 0) {
+                said = refusal;
+                sql_explain(why, "%s; waiting for that process to end", refusal.text);
+                sql_log(SQLITE_WARNING, start->path, why->text);
+                notify_ready(why->text);
+            }
         }
         sql_pause_ms(POLL_MS);
         code = sql_member_find(start, queue, why);
@@ -158,7 +198,7 @@ bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *wh
         return false;
     }
     int code = sql_member_find(&start, &queue, why);
-    code = code == SQLITE_BUSY ? take_over(&start, &queue, why) : code;
+    code = code == SQLITE_BUSY && check_settings(&start, why) ? take_over(&start, &queue, why) : code;
     if (code == SQLITE_OK) {
         sql_explain(why, "member %u is ready", queue->cluster->id);
         sql_log(SQLITE_NOTICE, start.path, why->text);

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define LOCK_SUFFIX    ".dgraft-work"
-#define VOLUME_SUFFIX  SQL_DIRECTORY_SUFFIX "/work"
+#define VOLUME_SUFFIX  SQL_DIRECTORY_SUFFIX "/" LOCK_SUFFIX
 #define REPLICA_SUFFIX SQL_DIRECTORY_SUFFIX "/" SQL_REPLICA_NAME
 
 static struct stat owner; /* nftw passes no context */
@@ -102,6 +102,11 @@ bool sql_target_begin(struct sql_target *target, struct sql_why *why)
     char directory[PATH_MAX];
     struct stat folder;
     target->lock = -1;
+    if (strstr(target->source, LOCK_SUFFIX "/") != NULL) {
+        return SQL_FAIL(why, false,
+                        "a directory whose name ends in " LOCK_SUFFIX
+                        " is for temporary files: move the source out of it");
+    }
     if (!take_lock(target, why) ||
         (target->original != NULL && !sql_original_hold(target->original, target->path, why)) ||
         !check_free(target, why)) {
@@ -144,22 +149,62 @@ static int move_replica(const struct sql_target *target)
     return sql_directory_sync(directory);
 }
 
-/* A card that replaces a file gets all of its permissions, because they decide who may be a guest. */
+/* Returns 0 or an errno. A file that has appeared at the path meanwhile stays. */
+static int publish_new(int file, const char *draft, const char *path)
+{
+    if (fsync(file) != 0 || (renameat2(AT_FDCWD, draft, AT_FDCWD, path, RENAME_NOREPLACE) != 0 &&
+                             (errno != EINVAL || rename(draft, path) != 0))) {
+        return errno;
+    }
+    return dgraft_draft_sync_name(file, path) ? 0 : errno;
+}
+
+/* A program may open the original just before it loses its name, and then it must get that back. The directory is locked,
+ * so that no member has used the card by then. */
+static bool replace_original(const struct sql_target *target, int file, const char *draft, struct sql_why *why)
+{
+    char directory[PATH_MAX];
+    const int lock = open(sql_member_directory(target->path, directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool done = (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0 && dgraft_draft_copy_access(file, target->path) &&
+                 fsync(file) == 0) ||
+                SQL_FAIL(why, false, "cannot write its card: %s", strerror(errno));
+    done = done && sql_original_keep(target->original, why);
+    done = done && (dgraft_draft_publish(file, draft, target->path) == DRAFT_PUBLISHED ||
+                    SQL_FAIL(why, false, "cannot write its card: %s", strerror(errno)));
+    if (done && !sql_original_is_undisturbed(target->original, why)) {
+        done = false;
+        if (link(target->path, draft) != 0 || !dgraft_draft_sync_name(file, draft) ||
+            !sql_original_put_back(target->original)) {
+            sql_explain(why,
+                        "another process has opened the original, which cannot get its name back (%s): stop that "
+                        "process, whose commits are not replicated",
+                        strerror(errno));
+            (void)unlink(draft);
+        }
+    }
+    if (lock >= 0) {
+        (void)close(lock);
+    }
+    return done;
+}
+
+/* The permissions of a card decide who may be a guest. So one that follows another card ignores the umask. */
 static bool publish_card(const struct sql_target *target, const char *draft, struct sql_why *why)
 {
     const int file = open(draft, O_RDONLY | O_CLOEXEC);
+    if (file < 0) {
+        return sql_fail_io(why, errno, draft) == SQLITE_OK;
+    }
     (void)copy_owner(draft, NULL, 0, NULL);
-    int error = file >= 0 && (target->original == NULL || dgraft_draft_copy_access(file, target->path))
-                    ? move_replica(target)
-                    : errno;
-    const bool is_ready = error == 0 && (target->original == NULL || sql_original_keep(target->original, why));
-    if (is_ready && dgraft_draft_publish(file, draft, target->path) != DRAFT_PUBLISHED) {
-        error = errno;
+    if (target->original == NULL && cli_card_read(target->source, &(struct cli_card){.members = ""})) {
+        (void)fchmod(file, mode_of(target));
     }
-    if (file >= 0) {
-        (void)close(file);
-    }
-    return error == 0 ? is_ready : SQL_FAIL(why, false, "cannot write %s: %s", target->path, strerror(error));
+    int error = move_replica(target);
+    error = error == 0 && target->original == NULL ? publish_new(file, draft, target->path) : error;
+    const bool done = error != 0 ? SQL_FAIL(why, false, "cannot write %s: %s", target->path, strerror(error))
+                                 : target->original == NULL || replace_original(target, file, draft, why);
+    (void)close(file);
+    return done;
 }
 
 bool sql_target_publish_member(struct sql_target *target, const struct sql_card *card, struct sql_why *why)
@@ -187,9 +232,8 @@ bool sql_target_publish_plain(const struct sql_target *target, struct sql_why *w
     char data[PATH_MAX];
     const mode_t mask = umask(0077);
     const int file = open(sql_directory_path(target->work, SQL_DATA_NAME, data), O_RDWR | O_CLOEXEC);
-    const bool done = file >= 0 && fchmod(file, mode_of(target) & ~mask) == 0 &&
-                      dgraft_draft_publish(file, data, target->path) == DRAFT_PUBLISHED;
-    const int error = done ? 0 : errno;
+    const int error =
+        file >= 0 && fchmod(file, mode_of(target) & ~mask) == 0 ? publish_new(file, data, target->path) : errno;
     if (file >= 0) {
         (void)close(file);
     }

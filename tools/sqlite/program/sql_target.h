@@ -10,13 +10,14 @@
 
 struct sql_target {
     const char *path;
+    const char *source;            /* is not removed with what an earlier try has left */
     struct sql_original *original; /* the file that the card replaces; NULL: the path must be free */
     struct stat model;   /* its owner and mode are the result's: those who could not read the source cannot read that */
     int lock;            /* of the directory PATH.dgraft-work */
     char work[PATH_MAX]; /* that one, or one on the volume that waits for the member's data */
 };
 
-/* Set the first three fields. sql_target_end must follow, also after a failure. */
+/* Set the first four fields. sql_target_end must follow, also after a failure. */
 bool sql_target_begin(struct sql_target *target, struct sql_why *why);
 
 /* Empties the work directory. */

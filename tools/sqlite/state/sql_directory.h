@@ -4,7 +4,7 @@
  *   checkpoint  a bookmark, the state at that bookmark (sql_state.h), and the XXH3 of both (8 bytes)
  *   closed      empty; says that `data` is not ahead of the checkpoint
  *   data.new    a file that is being loaded
- *   data.old    a file that had no checkpoint, until the member has rebuilt it
+ *   data.old    a file that had no checkpoint, or whose log is damaged, until the member has rebuilt it
  *   data.lost   the newest file whose log was lost; earlier ones are data.lost.1 and so on. Only the operator removes them
  *   reserve     allocated space without contents (sql_room.h)
  *   raft/       the replica's directory
@@ -44,7 +44,10 @@ int sql_directory_remove(const char *directory, const char *name);
 /* Renames a `data` that is not empty, because it may be the last copy. An older file of that name is kept instead. */
 void sql_directory_set_aside(const char *directory, const char *name);
 
-/* The same for a `data` whose log is lost, but the older file makes way. */
+/* Copies `data` to `data.old`, unless that exists. */
+int sql_directory_copy_aside(const char *directory);
+
+/* As sql_directory_set_aside for a `data` whose log is lost, but the older file makes way. */
 void sql_directory_keep_lost(const char *directory);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
@@ -59,7 +62,7 @@ int sql_directory_publish_data(const char *directory);
 int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
                          uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
 
-/* Fills a cleared state. The file keeps its size, so that the commands after the checkpoint need no new space. */
-int sql_checkpoint_read(struct sql_state *state, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
+/* Fills a cleared state. The file keeps its size, so that the commands after the checkpoint need no new space. `access_mode` is O_RDWR or O_RDONLY. */
+int sql_checkpoint_read(struct sql_state *state, int access_mode, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
 
 #endif

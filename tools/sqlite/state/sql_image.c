@@ -42,7 +42,7 @@ struct sql_image {
 struct sql_image *sql_image_open(const char *path, int flags, const char *directory)
 {
     struct sql_image *image = calloc(1, sizeof *image);
-    if (image == NULL || (image->file = sql_above_stdio(open(path, O_RDWR | O_CLOEXEC | flags, 0600))) < 0) {
+    if (image == NULL || (image->file = sql_above_stdio(open(path, O_CLOEXEC | flags, 0600))) < 0) {
         free(image);
         return NULL;
     }

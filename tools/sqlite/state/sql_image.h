@@ -20,7 +20,7 @@ struct sql_view {
     int error;             /* a copy could not be kept */
 };
 
-/* Opens the file, with `flags` besides O_RDWR. Its checksums are all 0. `directory` is for temporary files, and is
+/* Opens the file, with the `flags` of open. Its checksums are all 0. `directory` is for temporary files, and is
  * retained. Returns NULL and errno on failure. */
 struct sql_image *sql_image_open(const char *path, int flags, const char *directory);
 

@@ -265,7 +265,8 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
     machine->held = sql_above_stdio(open(directory, O_PATH | O_CLOEXEC));
     (void)sql_directory_remove(directory, SQL_NEW_DATA_NAME);
     const int closed = sql_directory_remove(directory, SQL_CLOSED_NAME);
-    int error = closed != 0 && closed != ENOENT ? closed : sql_checkpoint_read(&machine->state, machine->bookmark);
+    int error =
+        closed != 0 && closed != ENOENT ? closed : sql_checkpoint_read(&machine->state, O_RDWR, machine->bookmark);
     machine->unconfirmed = closed != 0 || error != 0;
     machine->keeps_old_file = error == 0;
     if (error == ENOENT || error == EBADMSG || error == ENOTSUP || error == EIO) {

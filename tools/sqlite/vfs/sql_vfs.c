@@ -95,10 +95,10 @@ static bool names_member(const char *name)
     return sqlite3_uri_parameter(name, "id") != NULL || sqlite3_uri_parameter(name, "members") != NULL;
 }
 
-static bool names_vfs(const char *name)
+static bool names_vfs(const char *name, const char *wanted)
 {
     const char *vfs = sqlite3_uri_parameter(name, "vfs");
-    return vfs != NULL && strcmp(vfs, pair.named.zName) == 0;
+    return vfs != NULL && strcmp(vfs, wanted) == 0;
 }
 
 /* As the default VFS, it also sees parameters that are meant for others, such as the `key` of an encrypted file. */
@@ -110,7 +110,7 @@ static bool asks_for_replication(const char *name)
     for (size_t i = 0; i < SQL_SETTING_STARTED; i++) {
         has_setting = has_setting || sqlite3_uri_parameter(name, sql_setting_kinds[i].name) != NULL;
     }
-    return names_member(name) || (has_setting && names_vfs(name));
+    return names_member(name) || (has_setting && names_vfs(name, "dgraft"));
 }
 
 /* What SQLite asks for. */
@@ -168,18 +168,22 @@ static int open_plain(const struct opening *opening, sqlite3_file *file, int *ou
 {
     const char *slash = strrchr(opening->name, '/');
     const bool creates = opening->kind == KIND_MISSING && (opening->flags & SQLITE_OPEN_CREATE) != 0;
-    if (creates && strncmp(slash != NULL ? slash + 1 : opening->name, "file:", 5) == 0) {
+    const char *base = slash != NULL ? slash + 1 : opening->name;
+    if (creates && (strncmp(base, "file:", 5) == 0 || strstr(base, "vfs=dgraft") != NULL)) {
         sql_log(SQLITE_CANTOPEN, opening->name,
-                "the program has taken a URI for a file's name: give it the plain path, or enable its URIs");
+                "the program has taken a URI for a file's name: give it the plain path, or enable its URIs, which "
+                "begin with `file:`");
         return SQLITE_CANTOPEN;
     }
-    if (creates && names_vfs(opening->uri)) {
+    if (creates && names_vfs(opening->uri, "dgraft")) {
         sql_log(SQLITE_CANTOPEN, opening->name,
                 "there is no such database: check the path. To make a replicated one, give `id` and `members`");
         return SQLITE_CANTOPEN;
     }
-    if (names_vfs(opening->uri)) {
+    if (names_vfs(opening->uri, "dgraft")) {
         sql_log(SQLITE_WARNING, opening->name, "this file is not replicated: it has no card, and the URI no `members`");
+    } else if (sqlite3_uri_parameter(opening->uri, "members") != NULL) {
+        sql_log(SQLITE_WARNING, opening->name, "this file is not replicated: its URI lacks vfs=dgraft");
     }
     return system_vfs->xOpen(system_vfs, opening->name, file, opening->flags, out_flags);
 }
@@ -194,24 +198,14 @@ static bool is_plain(const struct opening *opening, bool has_directory, bool has
                                        : !has_directory;
 }
 
-/* The directory is looked at first, because a first open beside this one fills it after the card. */
-static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
+/* It is not inlined, because a thread that opens only plain files may have a small stack. */
+__attribute__((noinline)) static int open_replicated(const struct opening *opening, bool has_data, sqlite3_file *file,
+                                                     int *out_flags)
 {
-    char directory[PATH_MAX];
-    const bool has_directory = access(sql_member_directory(name, directory), F_OK) == 0;
-    const bool has_data = has_directory && sql_beside_has_data(name);
-    const char *uri = (flags & SQLITE_OPEN_URI) != 0 ? name : NULL;
-    const struct opening opening = {name, uri, flags, find_kind(name, file, flags), vfs != &pair.quiet};
-    const bool is_card = opening.kind == KIND_CARD;
-    if (!is_card && sql_environment_requires(system_vfs, name)) {
-        sql_log(SQLITE_CANTOPEN, name,
-                SQL_REQUIRE_VARIABLE " wants a card here, and there is none that this user can read: check that its "
-                                     "volume is mounted, or run `dgraft-sqlite import`");
-        return SQLITE_CANTOPEN;
-    }
-    if (is_plain(&opening, has_directory, has_data)) {
-        return open_plain(&opening, file, out_flags);
-    }
+    const char *name = opening->name;
+    const char *uri = opening->uri;
+    const int flags = opening->flags;
+    const bool is_card = opening->kind == KIND_CARD;
     struct sql_card given = {{NULL}};
     const struct sql_start start = {
         .path = name, .corrections = &given, .directory_lost = sqlite3_uri_boolean(uri, "directory_lost", 0)};
@@ -220,10 +214,10 @@ static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file 
                                        .local = sqlite3_uri_boolean(uri, "local", sql_environment_is_local())},
                             .guest_only = sqlite3_uri_boolean(uri, "guest", 0)};
     int code = SQLITE_CANTOPEN;
-    if (opening.kind == KIND_OTHER && eaccess(name, R_OK) != 0) {
+    if (opening->kind == KIND_OTHER && eaccess(name, R_OK) != 0) {
         sql_explain(&link.why, "this user may not read it");
     } else if ((is_card || !has_data || sql_beside_check_new(name, &link.why)) && read_uri(uri, &given, &link.why) &&
-               (is_card || make_card(&opening, &given, &link.why))) {
+               (is_card || make_card(opening, &given, &link.why))) {
         code = sql_file_open((struct sql_handle *)file, &link, &start);
     }
     sql_card_clear(&given);
@@ -239,6 +233,25 @@ static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file 
         *out_flags = link.access.may_write ? flags : read_only;
     }
     return code;
+}
+
+/* The directory is looked at first, because a first open beside this one fills it after the card. */
+static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
+{
+    char directory[PATH_MAX];
+    const bool has_directory = access(sql_member_directory(name, directory), F_OK) == 0;
+    const bool has_data = has_directory && sql_beside_has_data(name);
+    const char *uri = (flags & SQLITE_OPEN_URI) != 0 ? name : NULL;
+    const struct opening opening = {name, uri, flags, find_kind(name, file, flags),
+                                    vfs != &pair.quiet && !names_vfs(uri, "unix")};
+    if (opening.kind != KIND_CARD && sql_environment_requires(system_vfs, name)) {
+        sql_log(SQLITE_CANTOPEN, name,
+                SQL_REQUIRE_VARIABLE " wants a card here, and there is none that this user can read: check that its "
+                                     "volume is mounted, or run `dgraft-sqlite import`");
+        return SQLITE_CANTOPEN;
+    }
+    return is_plain(&opening, has_directory, has_data) ? open_plain(&opening, file, out_flags)
+                                                       : open_replicated(&opening, has_data, file, out_flags);
 }
 
 /* A journal or WAL file of a replicated database is never on the disk. One that is there was left by a plain database of

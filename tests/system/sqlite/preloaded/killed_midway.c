@@ -1,4 +1,5 @@
-/* Preloaded, it kills the process just before its call number KILL_AT among those that change names or sync. */
+/* Preloaded, it kills the process just before its call number KILL_AT among those that change names or sync. With
+ * KILL_BY_STOP it only stops it. */
 #include <dlfcn.h>
 #include <signal.h>
 #include <stdio.h>
@@ -15,7 +16,7 @@ static void count_call(const char *name, void *function)
     void *found = dlsym(RTLD_NEXT, name);
     memcpy(function, &found, sizeof found);
     if (limit != NULL && ++calls == strtol(limit, NULL, 10)) {
-        (void)raise(SIGKILL);
+        (void)raise(getenv("KILL_BY_STOP") != NULL ? SIGSTOP : SIGKILL);
     }
 }
 
