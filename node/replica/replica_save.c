@@ -146,12 +146,6 @@ uint64_t dgraft_replica_call_digest(void *context, uint32_t version)
     return atomic_load(&replica->lost) ? DGRAFT_NO_DIGEST : digest;
 }
 
-static void call_note_damaged_log(void *context)
-{
-    struct dgraft_replica *replica = context;
-    replica->extras.note_damaged_log(replica->program.state);
-}
-
 struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replica)
 {
     const struct dgraft_replica_options *program = &replica->program;
@@ -164,7 +158,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .puts_off = dgraft_replica_puts_off,
         .distrust = dgraft_replica_distrust,
         .trust = dgraft_replica_trust,
-        .note_damaged_log = replica->extras.note_damaged_log != NULL ? call_note_damaged_log : NULL,
+        .is_past_bookmark = replica->extras.is_past_bookmark,
         .reserve = replica->extras.reserve.lend != NULL ? &replica->extras.reserve : NULL};
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);

@@ -35,11 +35,11 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
-    void (*note_damaged_log)(void *context);      /* at a start, before any command is applied */
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;
+    bool is_past_bookmark; /* at the start, the stored state may have later commands than its bookmark says */
 };
 
 static inline bool dgraft_machine_freezes(const struct dgraft_state_machine *machine)

@@ -29,9 +29,6 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     const bool replaceable = found->snapshot.position.index != 0 || base->options.machine.extension->clear != NULL;
     dgraft_applier_recall_rebuilt(applier, loss.rebuilt);
     base->beginning = loss.beginning;
-    if (found->damage_count > 0 && base->options.machine.extension->note_damaged_log != NULL) {
-        base->options.machine.extension->note_damaged_log(base->options.machine.context);
-    }
     if (voided) {
         dgraft_applier_void_bookmark(applier, found->last.index);
     }
@@ -39,6 +36,9 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
         dgraft_applier_report_loss(applier, "the program reported that before this start");
     } else if (bookmark == 0 && found->damage_count > 0 && replaceable) {
         dgraft_applier_report_loss(applier, "it has no bookmark, and is kept as it is until the log is repaired");
+    } else if (base->options.machine.extension->is_past_bookmark && found->damage_count > 0 && replaceable) {
+        dgraft_applier_report_loss(applier,
+                                   "it may be newer than its bookmark, and is kept as it is until the log is repaired");
     }
     return status;
 }

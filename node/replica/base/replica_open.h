@@ -16,8 +16,7 @@ enum replica_past {
 struct replica_extras {
     enum replica_past past;
     struct dgraft_storage_reserve reserve; /* for the log; all zero: none */
-    /* Is called with `state` at a start whose log is damaged, before any command is applied. May be NULL. */
-    void (*note_damaged_log)(void *state);
+    bool is_past_bookmark; /* the state may have later commands than its bookmark says, as after a crash */
 };
 
 /* As dgraft_replica_open. After a failure, the code in `why` is FULL if a file has found no room. */

@@ -189,8 +189,33 @@ class Rescue(Case):
         serve = self.spawn(TOOL, "serve", "m1", log=Path("log"))
         until("its start", lambda: serve.poll() is not None or "ready" in serve.log())
         serve.crash()
-        self.assertEqual(max(map(plain_count, Path("m1.dgraft").glob("data*"))), 20)
+        self.assertEqual(plain_count(data("m1")), 20)
         self.assertIn("18 later commits are left out", run(TOOL, "export", "m1", "plain", "--accept-loss"))
+
+    def test_a_crashed_member_whose_log_is_repaired_goes_on(self):
+        first, _, third = self.cluster(leaders=1)
+        third.end()
+        third = self.worker().open("m3")
+        first.sql(*[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 21)])
+        self.assertEqual(third.sql(COUNT), [20])
+        third.crash()
+        for segment in Path("m3.dgraft/raft").glob("log-*"):
+            segment.write_bytes(segment.read_bytes().replace(b"row 3.", b"row X."))
+        third = self.worker("--log").open("m3")
+        self.assertEqual(third.sql("INSERT INTO t VALUES (1)", COUNT), [21])
+        self.assertRegex(third.logged(), r"kept as it is\s+until")
+        self.assertNotIn("lost confirmed", third.logged())
+
+    def test_a_log_that_has_lost_its_end_is_reported(self):
+        self.alone().end()
+        member = self.worker().open()
+        member.sql(*[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 21)])
+        member.crash()
+        for segment in Path("m1.dgraft/raft").glob("log-*"):
+            kept, found, rest = segment.read_bytes().partition(b"row 3.")
+            segment.write_bytes(kept + bytes(len(found + rest)))
+        serve = self.spawn(TOOL, "serve", "m1", log=Path("log"))
+        until("the warning", lambda: "18 commits more than the log gives" in serve.log())
 
     def test_a_running_member_with_more_than_its_log_is_not_exported_from_that(self):
         self.damage_log(None)

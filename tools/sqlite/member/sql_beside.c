@@ -1,7 +1,8 @@
 #include "sql_beside.h"
 
-#include "sql_machine.h"
+#include "sql_transaction.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -69,4 +70,17 @@ bool sql_beside_check_new(const char *path, struct sql_why *why)
                     " has a member's data, but this file is not its card: put the card back, or write `" SQL_PROGRAM
                     " = 1` into a new one and give the settings again; or move the directory away",
                     path);
+}
+
+uint32_t sql_beside_counter(const char *directory, const char *name)
+{
+    char path[PATH_MAX];
+    uint8_t header[SQL_HEADER_BYTES];
+    const int file = open(sql_directory_path(directory, name, path), O_RDONLY | O_CLOEXEC);
+    if (file < 0) {
+        return 0;
+    }
+    const bool has_header = read(file, header, sizeof header) == sizeof header;
+    (void)close(file);
+    return has_header ? sql_header_counter(header) : 0;
 }

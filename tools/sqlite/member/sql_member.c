@@ -39,7 +39,8 @@ struct sql_member {
     bool runs;           /* under the process's lock */
     bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
     bool serves;
-    unsigned wait_ms; /* from its card */
+    unsigned wait_ms;       /* from its card */
+    uint32_t first_counter; /* in the header of its file, before the start */
     int lock;
     struct stat identity; /* of the directory */
     char path[PATH_MAX];
@@ -275,25 +276,14 @@ static struct sql_card correct_card(const struct sql_card *stored, const struct 
     return card;
 }
 
-/* After a crash the file is ahead of its checkpoint. Replaying only the intact part of the log would take it back. */
-static void keep_newer_file(void *argument)
-{
-    struct sql_cluster *cluster = argument;
-    struct sql_why why;
-    if (cluster->machine.unconfirmed && cluster->machine.keeps_old_file &&
-        sql_fail_io(&why, sql_directory_copy_aside(cluster->machine.directory),
-                    "the log is damaged, and no copy of the database file can be kept") != SQLITE_OK) {
-        sql_log(SQLITE_WARNING, cluster->path, why.text);
-    }
-}
-
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
 static void open_replica(struct sql_cluster *cluster, struct dgraft_replica_options options, enum replica_past past,
                          struct sql_why *why)
 {
     struct sql_machine *machine = &cluster->machine;
-    const struct replica_extras extras = {
-        .past = past, .reserve = {sql_machine_lend_room, machine}, .note_damaged_log = keep_newer_file};
+    const struct replica_extras extras = {.past = past,
+                                          .reserve = {sql_machine_lend_room, machine},
+                                          .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
     unsigned attempt = 0;
@@ -338,6 +328,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
         sql_directory_keep_lost(member->directory);
     }
+    member->first_counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
         open_replica(cluster, options,
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY
@@ -392,6 +383,22 @@ static void warn_if_empty(struct sql_member *member)
     }
 }
 
+/* The file gets only what is committed. But a log whose end has vanished looks like one whose last write was cut off. */
+static bool warn_if_set_back(const struct sql_member *member)
+{
+    const uint32_t lost = member->first_counter - sql_beside_counter(member->directory, SQL_DATA_NAME);
+    struct sql_why why;
+    if (lost == 0 || lost > INT32_MAX) {
+        return false;
+    }
+    sql_explain(&why,
+                "the database file had %u commits more than the log gives, so the disk has lost confirmed writes: "
+                "check the disk, and restore a backup if that has them",
+                lost);
+    sql_log(SQLITE_WARNING, member->path, why.text);
+    return true;
+}
+
 /* A member that no connection uses must catch up, too, or it could not save. */
 static void catch_up(struct sql_member *member)
 {
@@ -400,7 +407,9 @@ static void catch_up(struct sql_member *member)
     while (!cluster->closed && sql_gate_enter(&cluster->gate, false)) {
         const bool has_caught_up = sql_cluster_catch_up(cluster, CATCH_UP_MS, &ignored) == SQLITE_OK;
         if (has_caught_up) {
-            (void)sql_directory_remove(cluster->machine.directory, SQL_OLD_DATA_NAME);
+            if (!warn_if_set_back(member)) {
+                (void)sql_directory_remove(cluster->machine.directory, SQL_OLD_DATA_NAME);
+            }
             warn_if_empty(member);
         }
         sql_gate_leave(&cluster->gate);

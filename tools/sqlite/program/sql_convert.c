@@ -254,13 +254,13 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
 {
     char directory[PATH_MAX];
     struct sql_state stored = {.directory = find_member(job->from, directory)};
-    const uint32_t in_file = sql_rescue_counter(directory, SQL_DATA_NAME);
+    const uint32_t in_file = sql_beside_counter(directory, SQL_DATA_NAME);
     bool done = run_restore(job, source);
     if (!source->accept_loss || source->last_index != 0 || source->last_time_ns != 0 ||
         (!done && !sql_rescue_is_log_damaged(directory))) {
         return done;
     }
-    const uint32_t in_log = done ? sql_rescue_counter(job->target.work, SQL_DATA_NAME) : 0;
+    const uint32_t in_log = done ? sql_beside_counter(job->target.work, SQL_DATA_NAME) : 0;
     const uint64_t logged = done ? job->machine.state.ledger.version : 0;
     if (in_file > in_log && sql_member_is_locked(directory)) {
         return SQL_FAIL(job->why, false,
@@ -269,10 +269,9 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
     }
     if (in_file <= in_log || !sql_rescue_open(&stored, source->accept_suspect) ||
         (done && stored.ledger.version <= logged)) {
-        if (!sql_member_is_locked(directory)) {
-            sql_rescue_warn(directory, in_log);
-        }
+        sql_rescue_warn(directory, in_log);
     } else {
+        sql_rescue_warn(directory, in_file);
         if (!done) {
             sql_log(SQLITE_NOTICE, job->from, job->why->text);
         }

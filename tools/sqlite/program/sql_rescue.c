@@ -1,7 +1,7 @@
 #include "sql_rescue.h"
 
 #include "file_names.h"
-#include "sql_transaction.h"
+#include "sql_beside.h"
 
 #include <dgraft/inspect.h>
 #include <fcntl.h>
@@ -53,25 +53,12 @@ bool sql_rescue_is_log_damaged(const char *directory)
                                : status == DGRAFT_STATUS_NOT_FOUND || status == DGRAFT_STATUS_DAMAGED;
 }
 
-uint32_t sql_rescue_counter(const char *directory, const char *name)
-{
-    char path[PATH_MAX];
-    uint8_t header[SQL_HEADER_BYTES];
-    const int file = open(sql_directory_path(directory, name, path), O_RDONLY | O_CLOEXEC);
-    if (file < 0) {
-        return 0;
-    }
-    const bool has_header = read(file, header, sizeof header) == sizeof header;
-    (void)close(file);
-    return has_header ? sql_header_counter(header) : 0;
-}
-
 void sql_rescue_warn(const char *directory, uint32_t counter)
 {
     static const char *const names[] = {SQL_DATA_NAME, SQL_OLD_DATA_NAME, SQL_LOST_DATA_NAME};
     struct sql_why why;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        const uint32_t found = sql_rescue_counter(directory, names[i]);
+    for (size_t i = sql_member_is_locked(directory) ? 1 : 0; i < sizeof names / sizeof *names; i++) {
+        const uint32_t found = sql_beside_counter(directory, names[i]);
         if (found > counter) {
             sql_explain(&why,
                         "%" PRIu32 " later commits are left out. The file `%s` has them, but may be damaged or hold "

@@ -4,16 +4,13 @@
 
 #include "sql_program.h"
 
-/* Returns the change counter in the header of a database file in this directory; 0: it has none. */
-uint32_t sql_rescue_counter(const char *directory, const char *name);
-
 /* Returns whether the member's log is damaged or missing, and not merely hard to read at the moment. */
 bool sql_rescue_is_log_damaged(const char *directory);
 
 /* Opens the state in a member's directory, `state->directory`, if that is whole and trusted. */
 bool sql_rescue_open(struct sql_state *state, bool accepts_suspect);
 
-/* Names each file in the directory that has commits beyond the change counter `counter`. */
+/* Names each file in the directory that has commits beyond the change counter `counter`, except the one that a member is writing. */
 void sql_rescue_warn(const char *directory, uint32_t counter);
 
 #endif

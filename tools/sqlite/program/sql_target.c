@@ -167,7 +167,8 @@ static bool replace_original(const struct sql_target *target, int file, const ch
     const int lock = open(sql_member_directory(target->path, directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool done = (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0 && dgraft_draft_copy_access(file, target->path) &&
                  fsync(file) == 0) ||
-                SQL_FAIL(why, false, "cannot write its card: %s", strerror(errno));
+                SQL_FAIL(why, false, "cannot give its card the same owner, group and mode: %s; try it as root",
+                         strerror(errno));
     done = done && sql_original_keep(target->original, why);
     done = done && (dgraft_draft_publish(file, draft, target->path) == DRAFT_PUBLISHED ||
                     SQL_FAIL(why, false, "cannot write its card: %s", strerror(errno)));

@@ -59,42 +59,6 @@ void sql_directory_set_aside(const char *directory, const char *name)
     }
 }
 
-static int copy_blocks(int from, int to)
-{
-    uint8_t bytes[SQL_BLOCK_BYTES];
-    const uint64_t size = (uint64_t)lseek(from, 0, SEEK_END);
-    int error = 0;
-    for (uint32_t block = 0; error == 0 && block < sql_block_count(size); block++) {
-        const uint64_t offset = sql_block_offset(block);
-        error = sql_block_read(from, block, bytes);
-        error = error != 0 ? error : sql_write_at(to, offset, bytes, sql_min(size - offset, sizeof bytes));
-    }
-    return error;
-}
-
-int sql_directory_copy_aside(const char *directory)
-{
-    char path[PATH_MAX];
-    char draft[PATH_MAX];
-    if (access(sql_directory_path(directory, SQL_OLD_DATA_NAME, path), F_OK) == 0) {
-        return 0;
-    }
-    const int from = sql_above_stdio(open(sql_directory_path(directory, SQL_DATA_NAME, draft), O_RDONLY | O_CLOEXEC));
-    if (from < 0) {
-        return errno;
-    }
-    const int to = sql_above_stdio(
-        open(sql_directory_path(directory, SQL_NEW_DATA_NAME, draft), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-    int error = to >= 0 ? copy_blocks(from, to) : errno;
-    error = error == 0 && dgraft_draft_publish(to, draft, path) != DRAFT_PUBLISHED ? errno : error;
-    (void)close(from);
-    if (to >= 0) {
-        (void)close(to);
-        (void)unlink(draft);
-    }
-    return error;
-}
-
 void sql_directory_keep_lost(const char *directory)
 {
     char lost[PATH_MAX];

@@ -4,7 +4,7 @@
  *   checkpoint  a bookmark, the state at that bookmark (sql_state.h), and the XXH3 of both (8 bytes)
  *   closed      empty; says that `data` is not ahead of the checkpoint
  *   data.new    a file that is being loaded
- *   data.old    a file that had no checkpoint, or whose log is damaged, until the member has rebuilt it
+ *   data.old    a file that had no checkpoint, until the member has rebuilt it
  *   data.lost   the newest file whose log was lost; earlier ones are data.lost.1 and so on. Only the operator removes them
  *   reserve     allocated space without contents (sql_room.h)
  *   raft/       the replica's directory
@@ -44,10 +44,7 @@ int sql_directory_remove(const char *directory, const char *name);
 /* Renames a `data` that is not empty, because it may be the last copy. An older file of that name is kept instead. */
 void sql_directory_set_aside(const char *directory, const char *name);
 
-/* Copies `data` to `data.old`, unless that exists. */
-int sql_directory_copy_aside(const char *directory);
-
-/* As sql_directory_set_aside for a `data` whose log is lost, but the older file makes way. */
+/* The same for a `data` whose log is lost, but the older file makes way. */
 void sql_directory_keep_lost(const char *directory);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
