@@ -735,7 +735,7 @@ enum dgraft_status dgraft_storage_reopen(const struct dgraft_storage_options *op
         old->poisoned_why = *why;
         return status;
     }
-    opened->writer.reserve = old->writer.reserve;
+    dgraft_storage_offer_reserve(opened, old->writer.reserve);
     dgraft_storage_abandon(old);
     *storage = opened;
     return DGRAFT_OK;

@@ -560,7 +560,7 @@ static void a_first_snapshot_that_is_unfinished_or_damaged_erases_nothing(void)
 {
     const struct dgraft_replica_source source = {.from_state = true};
     struct program *program = make(1, "killed", NULL);
-    program->count = program->stored = 1000;
+    program->stored = program->count = 1000;
     CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why), "%s", why);
     move_to_partial(program, "state");
     move_to_partial(program, "snapshot-0000000000000001-0000000000000001");
@@ -568,7 +568,7 @@ static void a_first_snapshot_that_is_unfinished_or_damaged_erases_nothing(void)
     stop(program);
 
     program = make(1, "rotten", NULL);
-    program->count = program->stored = 1000;
+    program->stored = program->count = 1000;
     CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why), "%s", why);
     damage_snapshot(program, 2000000);
     CHECK(!try_restart(program) && strstr(why, "from_state") != NULL && program->stored == 1000, "%s", why);
