@@ -280,7 +280,7 @@ void dgraft_snapshotter_drop_early(struct snapshotter *snapshotter);
 
 /* snapshotter_first.c */
 
-/* Return whether the state may have data that the log lacks, and has no snapshot yet; whether to try the first one now. */
+/* Returns whether the state may have data that the log lacks, and has no snapshot yet. */
 bool dgraft_first_is_missing(const struct snapshotter *snapshotter);
 /* At a start, once the state and the members are loaded: notes in the directory whether the state may have data from
  * before the log. */

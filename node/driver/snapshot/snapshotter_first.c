@@ -26,8 +26,8 @@ static enum state_beginning find_beginning(const struct snapshotter *snapshotter
         (applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found))) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
                         "the state is built from the log alone, and so counts as having begun empty. If the real one "
-                        "is only missing, "
-                        "and had data before its first start, put it back and delete %s/" DGRAFT_EMPTY_FILE,
+                        "is only missing, and had data before its first start, put it back and delete "
+                        "%s/" DGRAFT_EMPTY_FILE,
                         base->options.directory);
         return BEGINNING_EMPTY;
     }

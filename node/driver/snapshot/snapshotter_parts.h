@@ -155,6 +155,7 @@ void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter);
 
 /* snapshotter_first.c */
 
+/* Returns whether to try the first snapshot now. */
 bool dgraft_first_is_due(const struct snapshotter *snapshotter);
 /* Returns the index up to which no follower may be sent the log once there is a snapshot. */
 dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter);

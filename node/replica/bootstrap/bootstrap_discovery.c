@@ -160,8 +160,8 @@ static void take_initial_list(struct discovery *discovery, struct discovery_peer
 }
 
 #define LOST_TEXT                                                                                                      \
-    "it has lost its directory, so start a member that has the data. If no member has it, restore a backup on each "   \
-    "with "
+    "it has lost its directory, so start a member that has the data. "                                                 \
+    "If no member has it, restore a backup on each with "
 
 /* An objection counts from any sender, because it tells the user that an address is wrong. */
 static void take_objection(struct discovery_peer *peer, const struct dgraft_client_answer *answer)
