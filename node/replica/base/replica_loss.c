@@ -9,9 +9,14 @@
 bool dgraft_replica_place_mark(struct dgraft_replica *replica, struct dgraft_fs *fs, const char *directory)
 {
     char place[PATH_MAX];
+    static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    const void *bookmark = replica->program.bookmark;
     dgraft_marker_place(fs, directory, place);
-    replica->mark = (struct replica_mark){
-        .fs = replica->program.commit != NULL ? fs : NULL, .place = strdup(place), .lock = PTHREAD_MUTEX_INITIALIZER};
+    replica->mark =
+        (struct replica_mark){.fs = replica->program.commit != NULL ? fs : NULL,
+                              .place = strdup(place),
+                              .began_without_bookmark = bookmark == NULL || memcmp(bookmark, none, sizeof none) == 0,
+                              .lock = PTHREAD_MUTEX_INITIALIZER};
     return replica->mark.place != NULL;
 }
 

@@ -48,6 +48,7 @@ struct replica_leader {
 struct replica_mark {
     struct dgraft_fs *fs; /* NULL: there is no such file, because no state is stored or there is no directory */
     char *place;          /* of the directory */
+    bool began_without_bookmark;
     pthread_mutex_t lock; /* for the file, and for changing the rest */
     bool wanted;
     atomic_bool missing; /* it is wanted, and could not be written */

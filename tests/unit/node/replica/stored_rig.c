@@ -184,6 +184,7 @@ enum dgraft_status stored_try_start(dgraft_node_id id, struct dgraft_why *why)
                                        .list = &no_list,
                                        .lock = PTHREAD_MUTEX_INITIALIZER,
                                        .operating = &member->operating};
+    replica->program.bookmark = member->disk.bookmark;
     dgraft_replica_note_process(replica);
     cr_assert(dgraft_calls_open(replica) && dgraft_replica_place_mark(replica, memory_fs_seam(node->disk), "node"));
     node->options.machine = dgraft_replica_machine(replica);

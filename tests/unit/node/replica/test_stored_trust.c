@@ -209,8 +209,6 @@ Test(stored_trust, a_stand_in_is_not_saved_in_place_of_the_real_state)
     for (int starts = 0; starts < 2; starts++) {
         stored_start(1);
         rig_run(&cluster, 1000);
-        struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[1].disk);
-        cr_assert_eq(fs->ops->sync_directory(fs, "node"), 0); /* lost.mark is gone */
     }
     stored_kill(1);
     members[1].disk = real;

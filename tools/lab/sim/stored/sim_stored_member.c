@@ -164,6 +164,7 @@ static enum dgraft_status open_replica(struct sim_stored_member *member, struct 
                                 .lock = PTHREAD_MUTEX_INITIALIZER,
                                 .changed = PTHREAD_COND_INITIALIZER,
                                 .operating = &process->operating};
+    replica->program.bookmark = process->state.bookmark;
     dgraft_replica_note_process(replica);
     if (!dgraft_calls_open(replica) || !dgraft_replica_place_mark(replica, &member->disk->fs, SIM_STORED_DIRECTORY) ||
         dgraft_memory_open(member->world->hub, (const char[]){(char)('0' + member->id), '\0'}, DATAGRAM_BYTES,
