@@ -194,6 +194,20 @@ static void log_replacement(struct restoring *restoring)
     }
 }
 
+/* A directory of 0.3.0 does not say whether its state had data before its first start. */
+static void warn_of_earlier_data(struct restoring *restoring, const struct dgraft_stored_state *state)
+{
+    struct loss_marks marks;
+    if (state->base == 0 && restoring->replica.program.commit != NULL &&
+        (dgraft_loss_read(dgraft_fs_posix(), restoring->source->path, state->summary.identity.store, &marks, NULL) !=
+             DGRAFT_OK ||
+         marks.beginning != BEGINNING_EMPTY)) {
+        dgraft_replica_log(&restoring->replica,
+                           "the state is restored from the log alone. If the old one had data before its first start, "
+                           "that data is missing: restore from a backup, or to a later point");
+    }
+}
+
 /* The files are judged again when they are loaded, because their node may be running. */
 static bool restore_from_files(struct restoring *restoring, struct dgraft_why *why)
 {
@@ -220,6 +234,7 @@ static bool restore_from_files(struct restoring *restoring, struct dgraft_why *w
     if (state.suspect.code != DGRAFT_OK) {
         dgraft_replica_log(&restoring->replica, "%s", state.suspect.text);
     }
+    warn_of_earlier_data(restoring, &state);
     if (!source->continue_log && !source->state_only) {
         dgraft_replica_log(&restoring->replica, RESTORE_RENUMBERS_TEXT "set `continue_log`");
     }

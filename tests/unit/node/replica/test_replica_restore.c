@@ -273,6 +273,17 @@ Test(replica_restore, says_that_it_replaces_other_data)
     cr_assert_not_null(strstr(last_line, "replaces it"), "%s", last_line);
 }
 
+Test(replica_restore, warns_unless_the_old_state_is_known_to_have_begun_empty)
+{
+    make_old("rr");
+    last_line[0] = '\0';
+    cr_assert(try_restore(from_old) && last_line[0] == '\0', "%s%s", why, last_line);
+    db = (struct database){.batch = 0};
+    options.directory = "newer";
+    cr_assert_eq(unlink("old/empty.mark"), 0);
+    cr_assert(try_restore(from_old) && strstr(last_line, "before its first start") != NULL, "%s%s", why, last_line);
+}
+
 Test(replica_restore, adds_no_commands_to_other_data)
 {
     make_old("rr");
