@@ -7,6 +7,7 @@ import os
 import select
 import socket
 import time
+from pathlib import Path
 
 from harness import until
 from sql_rig import BUILD, Case, Failure, rows, uri
@@ -43,6 +44,25 @@ class Waits(Case):
             time.sleep(0.1)
             first.sql("INSERT INTO t VALUES (1)")
             if third.received_outcome() is None:
+                return
+        self.fail("every commit was overtaken")
+
+    def test_a_large_commit_keeps_the_write_lock_while_a_part_is_late(self):
+        """A busy machine may stretch the pause beyond five seconds, so it gets more tries."""
+        first, _, third = self.cluster_behind_relay()
+        for attempt in range(3):
+            self.network("3 1 rate=2800")
+            third.sql("BEGIN IMMEDIATE", f"INSERT INTO t VALUES ('attempt {attempt}.')",
+                      f"INSERT INTO t {rows(300, 3000)}")
+            third.send("db.commit()")
+            until("its first part", lambda mark=f"attempt {attempt}.".encode(): any(
+                mark in segment.read_bytes() for segment in Path("m1.dgraft/raft").glob("log-*")))
+            third.pause()
+            first.send("db.execute('INSERT INTO t VALUES (1)'); None")
+            time.sleep(2.8)
+            self.network("3 1 rate=0")
+            third.resume()
+            if (third.received_outcome(), first.received_outcome()) == (None, None):
                 return
         self.fail("every commit was overtaken")
 

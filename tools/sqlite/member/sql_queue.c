@@ -11,6 +11,7 @@
 #define TICK_NS      (10 * NS_PER_MS)
 #define ASK_EVERY_NS (250 * NS_PER_MS)
 #define REMIND_NS    (500 * NS_PER_MS)
+#define PART_NS      (5 * NS_PER_S)    /* how long another member's large commit may stand still */
 #define PLACE_NS     (5 * NS_PER_MS)   /* how long a place is kept for a program that sleeps elsewhere */
 #define STARVED_NS   (250 * NS_PER_MS) /* after so long, it is kept for twice that program's pause */
 #define PLACE_MAX_NS NS_PER_S
@@ -36,9 +37,18 @@ static bool owes_write_token(const struct sql_queue *queue)
     return holds_write_token(queue) && ledger_of(queue)->waiting != 0;
 }
 
+/* The holder's KEEP queues behind its next part, which lost datagrams can delay for seconds. A TAKE would then take the
+ * write token, and the whole commit would fail. */
+static bool awaits_part(const struct sql_queue *queue)
+{
+    const struct sql_ledger *ledger = ledger_of(queue);
+    return ledger->answer_by_ns != 0 && ledger->staged_member == ledger->holder &&
+           sql_now_ns() < queue->staged_ns + PART_NS;
+}
+
 static bool must_ask(const struct sql_queue *queue)
 {
-    return !holds_write_token(queue) && !queue->taking &&
+    return !holds_write_token(queue) && !queue->taking && !awaits_part(queue) &&
            (!sql_rules_is_waiting(ledger_of(queue), queue->cluster->id) ||
             sql_now_ns() > queue->asked_ns + ASK_EVERY_NS);
 }
@@ -118,6 +128,11 @@ static void advance_queue(void *context)
 {
     struct sql_queue *queue = context;
     struct sql_waiter *first = first_waiter(queue);
+    const uint64_t staged = ledger_of(queue)->staged_transaction + ledger_of(queue)->staged_bytes;
+    if (staged != queue->staged) {
+        queue->staged = staged;
+        queue->staged_ns = sql_now_ns();
+    }
     if (!owes_write_token(queue)) {
         queue->streak = 0;
     } else if (queue->writer == NULL && (first == NULL || queue->streak >= STREAK_MAX)) {

@@ -34,6 +34,8 @@ struct sql_queue {
     bool keeping;
     bool timer_sleeps;
     pthread_cond_t timer_woken;
+    uint64_t staged;      /* changes with each part of a large commit */
+    uint64_t staged_ns;   /* when it last did */
     struct sql_pace pace; /* belongs to the writer, and needs no lock */
 };
 
