@@ -17,13 +17,13 @@ target_include_directories(sql_state PUBLIC state)
 target_include_directories(sql_state SYSTEM PUBLIC "${DGRAFT_UTHASH}")
 target_link_libraries(sql_state PUBLIC dgraft::dgraft)
 
-add_library(sql_member STATIC member/sql_beside.c member/sql_card.c member/sql_claim.c member/sql_cluster.c
-    member/sql_connection.c member/sql_gate.c member/sql_guest.c member/sql_host.c member/sql_link.c member/sql_member.c
-    member/sql_pace.c member/sql_process.c member/sql_queue.c member/sql_report.c member/sql_socket.c member/sql_space.c
-    member/sql_startup.c member/sql_transaction.c)
+add_library(sql_member STATIC member/sql_ahead.c member/sql_beside.c member/sql_card.c member/sql_claim.c
+    member/sql_cluster.c member/sql_connection.c member/sql_gate.c member/sql_guest.c member/sql_host.c
+    member/sql_link.c member/sql_member.c member/sql_pace.c member/sql_process.c member/sql_queue.c member/sql_report.c
+    member/sql_socket.c member/sql_space.c member/sql_startup.c member/sql_transaction.c)
 target_include_directories(sql_member PUBLIC member)
 target_include_directories(sql_member SYSTEM PUBLIC ${SQLite3_INCLUDE_DIRS})
-dgraft_uses_private(sql_member PRIVATE replica/base)
+dgraft_uses_private(sql_member PRIVATE directory replica/base)
 target_link_libraries(sql_member PUBLIC sql_state dgraft_cli)
 
 # The extension has its own copy of libdgraft, so it is one file to load. It exports replica.h for
@@ -51,7 +51,7 @@ endif()
 target_link_libraries(dgraft_sqlite_preload PRIVATE dgraft_sqlite SQLite::SQLite3 ${CMAKE_DL_LIBS})
 
 add_executable(dgraft-sqlite program/sql_convert.c program/sql_decode.c program/sql_original.c program/sql_program.c
-    program/sql_rescue.c program/sql_serve.c program/sql_target.c)
+    program/sql_rescue.c program/sql_serve.c program/sql_target.c program/sql_wal.c)
 target_link_libraries(dgraft-sqlite PRIVATE dgraft_without_bus sql_member SQLite::SQLite3)
 target_include_directories(dgraft-sqlite PRIVATE vfs) # sql_preload.h
 target_link_options(dgraft-sqlite PRIVATE LINKER:--as-needed)

@@ -13,6 +13,7 @@ from sql_rig import BUILD, MEMBERS, TOOL, Case, data
 
 COUNT = "SELECT count(*) FROM t"
 IMPORT = TOOL, "import", "m1", "--id", "1", "--election-timeout-ms", "50"
+KILLER = {"LD_PRELOAD": str(BUILD / "tests/system/sqlite/libkilled_midway.so")}
 
 
 def names():
@@ -40,6 +41,20 @@ class Import(Case):
         self.assertIn(run(TOOL, "import", "m1.plain", "other").split()[-1], said)
         self.assertIn("replicated already", run(*IMPORT, code=1))
 
+    def test_a_wal_file_that_hides_commits_is_refused_and_a_torn_one_is_not(self):
+        run("sqlite3", "m1", ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode = WAL", "CREATE TABLE t(x)",
+            *[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 51)])
+        whole = Path("m1-wal").read_bytes()
+        for at in 17, whole.find(b"row 5."):
+            damaged = whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:]
+            Path("m1-wal").write_bytes(damaged)
+            for arguments in IMPORT, (TOOL, "import", "m1", "m2"):
+                self.assertIn("m1-wal is damaged", run(*arguments, code=1))
+                self.assertEqual(Path("m1-wal").read_bytes(), damaged)
+        Path("m1-wal").write_bytes(whole[:-9] + bytes(9))
+        run(*IMPORT)
+        self.assertEqual(plain_count("m1.plain"), 49)
+
     def test_a_hot_journal_is_rolled_back_and_a_spent_one_removed(self):
         for mode, end in ("DELETE", "pass"), ("PERSIST", "db.rollback()"):
             writer = self.worker()
@@ -60,9 +75,10 @@ class Import(Case):
         plain = sqlite3.connect("m1")
         self.addCleanup(plain.close)
         plain.executescript("CREATE TABLE t(x)")
-        self.assertIn("has it open", run(*IMPORT, code=1))
-        self.assertEqual(names(), ["m1"])
-        self.assertIn("has it open", run(TOOL, "import", "m1", "m2"))
+        for copy, env in ("m2", os.environ), ("m3", os.environ | KILLER | {"NO_LEASES": "1"}):
+            self.assertIn("has it open", run(*IMPORT, code=1, env=env))
+            self.assertFalse(Path("m1.dgraft").exists())
+            self.assertIn("has it open", run(TOOL, "import", "m1", copy, env=env))
 
     def test_no_other_file_is_replaced_by_the_original(self):
         self.leave_wal()
@@ -76,7 +92,7 @@ class Import(Case):
             os.mkdir(str(point))
             os.chdir(str(point))
             self.leave_wal()
-            killer = {"LD_PRELOAD": str(BUILD / "tests/system/sqlite/libkilled_midway.so"), "KILL_AT": str(point)}
+            killer = KILLER | {"KILL_AT": str(point)}
             code = subprocess.run(IMPORT, env=os.environ | killer, capture_output=True, check=False).returncode
             if Path("m1").read_bytes().startswith(b"SQLite"):
                 self.assertEqual(code, -signal.SIGKILL)
@@ -92,8 +108,24 @@ class Import(Case):
                 break
         self.assertGreater(point, 20)
 
+    def test_without_leases_a_program_that_opens_it_at_any_point_is_found(self):
+        killer = KILLER | {"KILL_BY_STOP": "1", "NO_LEASES": "1"}
+        for point in itertools.count(1):
+            os.mkdir(str(point))
+            os.chdir(str(point))
+            self.leave_wal()
+            tool = self.spawn(*IMPORT, env=os.environ | killer | {"KILL_AT": str(point)}, log=Path("../log"))
+            if os.waitid(os.P_PID, tool.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT).si_code == os.CLD_EXITED:
+                break
+            with Path("m1").open("rb") as opened:
+                tool.resume()
+                tool.wait()
+                self.assertEqual(os.fstat(opened.fileno()).st_ino, Path("m1").stat().st_ino)
+            os.chdir("..")
+        self.assertGreater(point, 20)
+
     def test_a_program_that_opens_it_at_any_point_keeps_its_commit_or_is_refused(self):
-        killer = {"LD_PRELOAD": str(BUILD / "tests/system/sqlite/libkilled_midway.so"), "KILL_BY_STOP": "1"}
+        killer = KILLER | {"KILL_BY_STOP": "1"}
         for point in itertools.count(1):
             os.mkdir(str(point))
             os.chdir(str(point))
@@ -206,7 +238,7 @@ class Rescue(Case):
         self.assertRegex(third.logged(), r"kept as it is\s+until")
         self.assertNotIn("lost confirmed", third.logged())
 
-    def test_a_log_that_has_lost_its_end_is_reported(self):
+    def test_a_file_is_kept_if_its_log_has_lost_its_end(self):
         self.alone().end()
         member = self.worker().open()
         member.sql(*[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 21)])
@@ -216,6 +248,21 @@ class Rescue(Case):
             segment.write_bytes(kept + bytes(len(found + rest)))
         serve = self.spawn(TOOL, "serve", "m1", log=Path("log"))
         until("the warning", lambda: "18 commits more than the log gives" in serve.log())
+        serve.crash()
+        self.assertEqual(self.worker().open().sql("INSERT INTO t VALUES (1)", COUNT), [3])
+        self.assertEqual(plain_count("m1.dgraft/data.lost"), 20)
+
+    def test_a_crashed_only_member_goes_on_with_the_same_file(self):
+        self.alone().end()
+        for count, size in enumerate([1, 20_000_000, 1], 1):
+            member = self.worker().open()
+            self.assertEqual(member.sql(f"INSERT INTO t VALUES (randomblob({size}))", COUNT), [count])
+            with data("m1").open("rb") as before:
+                member.crash()
+                member = self.worker().open()
+                self.assertEqual(member.sql(COUNT), [count])
+                self.assertEqual(os.fstat(before.fileno()).st_ino, data("m1").stat().st_ino)
+            member.crash()
 
     def test_a_running_member_with_more_than_its_log_is_not_exported_from_that(self):
         self.damage_log(None)

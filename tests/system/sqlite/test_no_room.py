@@ -157,11 +157,11 @@ class NoRoom(Case):
         self.fill(2, 3)
         until("a refusal", lambda: first.outcome("UPDATE t SET x = randomblob(9)") == FULL)
         outcomes = []
-        for _ in range(10):
+        for _ in range(8):
             first.crash()
             first = self.worker().open(name(1))
             outcomes.append(first.outcome("UPDATE t SET x = randomblob(100000)"))
-        self.assertGreaterEqual(outcomes.count(FULL), 9)  # on a busy machine, member 3 may once be late
+        self.assertEqual(outcomes, [FULL] * 8)
 
     def test_space_comes_back_after_a_vacuum(self):
         member, = self.start(1, mib=400, save_after_mib=1)

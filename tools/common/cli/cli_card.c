@@ -34,6 +34,12 @@ static size_t read_beginning(const char *path, uint8_t bytes[CLI_CARD_BYTES_MAX]
     return size > 0 ? (size_t)size : 0;
 }
 
+bool cli_card_is_at(const char *path)
+{
+    uint8_t bytes[CLI_CARD_BYTES_MAX];
+    return cli_card_is_recognized(bytes, read_beginning(path, bytes));
+}
+
 bool cli_card_read(const char *path, struct cli_card *card)
 {
     uint8_t bytes[CLI_CARD_BYTES_MAX];
@@ -62,9 +68,8 @@ bool cli_card_read(const char *path, struct cli_card *card)
 
 bool cli_card_find_replica(const char *path, char replica[PATH_MAX])
 {
-    struct cli_card card;
     char real[PATH_MAX];
-    if (cli_card_read(path, &card)) { /* SQLite follows a symbolic link */
+    if (cli_card_is_at(path)) { /* SQLite follows a symbolic link */
         return realpath(path, real) != NULL &&
                snprintf(replica, PATH_MAX, "%s" CLI_CARD_DIRECTORY_SUFFIX "/" CLI_CARD_REPLICA_NAME, real) < PATH_MAX;
     }

@@ -21,6 +21,9 @@ struct cli_card {
 /* Returns whether a file that begins with these bytes is meant to be a card. */
 bool cli_card_is_recognized(const uint8_t *bytes, size_t size);
 
+/* Returns whether the path leads to a card that this user can read. */
+bool cli_card_is_at(const char *path);
+
 /* Returns false if the path leads to no card that this user can read. Lines that are not valid are ignored. */
 bool cli_card_read(const char *path, struct cli_card *card);
 

@@ -233,9 +233,16 @@ static int sync_directory(struct dgraft_fs *fs, const char *path)
     return DISK(sync_directory, strstr(path, "/..") != NULL || path[0] == '\0' ? "/" : path);
 }
 
+/* Only the replica's directory is listed, and its log counts as one segment. */
+static int list(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name), void *context)
+{
+    (void)fs, (void)path;
+    return found(context, "log-0000000000000001");
+}
+
 FAKE(struct dgraft_fs *, dgraft_fs_posix, void)
 {
-    static const struct dgraft_fs_ops operations = {.sync_directory = sync_directory};
+    static const struct dgraft_fs_ops operations = {.sync_directory = sync_directory, .list = list};
     static struct dgraft_fs fs = {&operations};
     return &fs;
 }

@@ -1,6 +1,7 @@
 /* Opens a replica, and calls the functions of its state (sqlsim_replica.h). */
 #include "sqlsim_replica.h"
 
+#include "only_voter.h"
 #include "replica_open.h"
 
 #include <errno.h>
@@ -234,6 +235,41 @@ static void save_if_due(struct dgraft_replica *replica)
     if ((replica->writer.view = replica->options.freeze(replica->options.state)) != NULL) {
         sqlsim_spawn(world.process, "saver", run_saver, &replica->writer);
     }
+}
+
+/* ---- Reading its directory ---- */
+
+FAKE(enum dgraft_status, dgraft_inspect, struct dgraft_fs *fs, const char *path,
+     const struct dgraft_inspect_visitor *visitor, struct dgraft_inspect_summary *summary, struct dgraft_why *why)
+{
+    const struct sqlsim_member *member = world.process->member;
+    (void)fs, (void)why;
+    for (uint64_t index = member->snapshot.index + 1; index <= member->stored; index++) {
+        const struct sqlsim_entry *entry = sqlsim_log_entry(index);
+        const struct dgraft_record record = {
+            .entry = {.index = index, .kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = (uint32_t)entry->size},
+            .payload = entry->bytes};
+        visitor->record(visitor->context, path, 0, &record, DGRAFT_ACCEPT);
+    }
+    *summary = (struct dgraft_inspect_summary){.damages = 0};
+    return DGRAFT_OK;
+}
+
+FAKE(enum dgraft_status, dgraft_directory_members, struct dgraft_fs *fs, const char *directory,
+     struct dgraft_inspect_summary *summary, struct dgraft_members *members, dgraft_index *index,
+     struct dgraft_why *why)
+{
+    (void)fs, (void)directory, (void)why;
+    *summary = (struct dgraft_inspect_summary){.damages = 0};
+    members->count = world.member_count;
+    *index = 1;
+    return DGRAFT_OK;
+}
+
+FAKE(bool, dgraft_votes_alone, const struct dgraft_inspect_summary *summary, const struct dgraft_members *members)
+{
+    (void)summary;
+    return members->count == 1;
 }
 
 /* ---- The replica as a whole ---- */

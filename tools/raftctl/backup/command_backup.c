@@ -58,7 +58,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         }
         if (argument[0] == '\0') {
             argp_error(state, "the file's name is empty: name a file, or give - for standard output");
-        } else if (cli_card_read(argument, &(struct cli_card){.members = ""})) {
+        } else if (cli_card_is_at(argument)) {
             argp_error(state, "that is the card of a database: give it to --servers, and name another file");
         }
         arguments->streams = strcmp(argument, "-") == 0;

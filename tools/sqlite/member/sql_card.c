@@ -111,6 +111,17 @@ bool sql_card_differs(const struct sql_card *card, const struct sql_card *correc
                                                : strcmp(value != NULL ? value : "", corrections->values[setting]) != 0;
 }
 
+struct sql_card sql_card_corrected(const struct sql_card *stored, const struct sql_card *corrections)
+{
+    struct sql_card card = *stored;
+    for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
+        if (sql_card_differs(stored, corrections, setting)) {
+            card.values[setting] = corrections->values[setting];
+        }
+    }
+    return card;
+}
+
 unsigned sql_card_member_count(const struct sql_card *card)
 {
     unsigned count = 0;

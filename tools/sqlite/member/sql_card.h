@@ -54,6 +54,9 @@ unsigned sql_card_number(const struct sql_card *card, enum sql_setting setting);
 /* Returns whether `corrections` would change this setting. */
 bool sql_card_differs(const struct sql_card *card, const struct sql_card *corrections, enum sql_setting setting);
 
+/* Returns a card that borrows its values from the two. */
+struct sql_card sql_card_corrected(const struct sql_card *stored, const struct sql_card *corrections);
+
 unsigned sql_card_member_count(const struct sql_card *card);
 
 /* Checks the settings for a database that does not exist yet. */

@@ -1,6 +1,7 @@
 /* Waits for the replica on behalf of connections (sql_cluster.h). */
 #include "sql_cluster.h"
 
+#include "sql_beside.h"
 #include "sql_process.h"
 
 #include <inttypes.h>
@@ -123,10 +124,12 @@ static uint32_t epoch_of(const struct sql_cluster *cluster)
 static void note_caught_up(void *state, void *argument)
 {
     struct sql_cluster *cluster = argument;
+    const uint32_t counter = sql_beside_counter(cluster->machine.directory, SQL_DATA_NAME);
     (void)state;
     (void)pthread_mutex_lock(&cluster->machine.lock);
     cluster->machine.unconfirmed = false;
     if (cluster->settled_epoch == 0) {
+        cluster->first_counter = counter;
         cluster->settled_epoch = epoch_of(cluster) + UINT64_C(1);
     }
     (void)pthread_mutex_unlock(&cluster->machine.lock);

@@ -22,6 +22,7 @@ struct sql_cluster {
     /* The rest is under the machine's lock. A commit of an epoch below this one may still be under way: one that has no
      * result, one of a dead guest, or one of the member's last process. 0 until the member has caught up. */
     uint64_t settled_epoch;
+    uint32_t first_counter;            /* in the file's header, when it first caught up */
     const struct sql_sending *sending; /* the writer's command; NULL: none */
 };
 
@@ -31,7 +32,7 @@ struct sql_caller {
     int socket; /* of a guest; -1: the connection is in this process */
 };
 
-/* A transaction that has held up all other writers for long. All zero: there is none. */
+/* A transaction that has held the write lock for 20 seconds or more. All zero: there is none. */
 struct sql_long_writer {
     int pid; /* 0: its process cannot be seen from here */
     unsigned seconds;

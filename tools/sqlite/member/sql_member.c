@@ -4,6 +4,7 @@
 #include "clock.h"
 #include "file_names.h"
 #include "replica_open.h"
+#include "sql_ahead.h"
 #include "sql_beside.h"
 #include "sql_claim.h"
 #include "sql_process.h"
@@ -39,8 +40,7 @@ struct sql_member {
     bool runs;           /* under the process's lock */
     bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
     bool serves;
-    unsigned wait_ms;       /* from its card */
-    uint32_t first_counter; /* in the header of its file, before the start */
+    unsigned wait_ms; /* from its card */
     int lock;
     struct stat identity; /* of the directory */
     char path[PATH_MAX];
@@ -264,18 +264,6 @@ static bool has_run(const struct sql_card *card, const char *directory)
                : has_bytes(directory, SQL_DATA_NAME) || has_bytes(directory, SQL_LOST_DATA_NAME);
 }
 
-/* Returns a card that borrows its values. */
-static struct sql_card correct_card(const struct sql_card *stored, const struct sql_card *corrections)
-{
-    struct sql_card card = *stored;
-    for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
-        if (sql_card_differs(stored, corrections, setting)) {
-            card.values[setting] = corrections->values[setting];
-        }
-    }
-    return card;
-}
-
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
 static void open_replica(struct sql_cluster *cluster, struct dgraft_replica_options options, enum replica_past past,
                          struct sql_why *why)
@@ -326,9 +314,10 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     const bool has_run_before = has_run(card, member->directory);
     if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
-        sql_directory_keep_lost(member->directory);
+        sql_directory_keep_lost(member->directory, SQL_DATA_NAME);
+    } else {
+        sql_ahead_protect(member->directory);
     }
-    member->first_counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
         open_replica(cluster, options,
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY
@@ -355,7 +344,7 @@ static bool open_with_card(struct sql_member *member, const struct sql_start *st
 {
     struct sql_card stored = {{NULL}};
     const bool valid = sql_card_read(member->path, &stored, why);
-    struct sql_card card = correct_card(&stored, start->corrections);
+    struct sql_card card = sql_card_corrected(&stored, start->corrections);
     const bool changed = memcmp(&card, &stored, sizeof card) != 0;
     char id[12];
     const bool opened = valid && open_cluster(member, start, &card, why);
@@ -383,22 +372,6 @@ static void warn_if_empty(struct sql_member *member)
     }
 }
 
-/* The file gets only what is committed. But a log whose end has vanished looks like one whose last write was cut off. */
-static bool warn_if_set_back(const struct sql_member *member)
-{
-    const uint32_t lost = member->first_counter - sql_beside_counter(member->directory, SQL_DATA_NAME);
-    struct sql_why why;
-    if (lost == 0 || lost > INT32_MAX) {
-        return false;
-    }
-    sql_explain(&why,
-                "the database file had %u commits more than the log gives, so the disk has lost confirmed writes: "
-                "check the disk, and restore a backup if that has them",
-                lost);
-    sql_log(SQLITE_WARNING, member->path, why.text);
-    return true;
-}
-
 /* A member that no connection uses must catch up, too, or it could not save. */
 static void catch_up(struct sql_member *member)
 {
@@ -407,9 +380,7 @@ static void catch_up(struct sql_member *member)
     while (!cluster->closed && sql_gate_enter(&cluster->gate, false)) {
         const bool has_caught_up = sql_cluster_catch_up(cluster, CATCH_UP_MS, &ignored) == SQLITE_OK;
         if (has_caught_up) {
-            if (!warn_if_set_back(member)) {
-                (void)sql_directory_remove(cluster->machine.directory, SQL_OLD_DATA_NAME);
-            }
+            sql_ahead_settle(member->path, member->directory, cluster->first_counter);
             warn_if_empty(member);
         }
         sql_gate_leave(&cluster->gate);
@@ -486,7 +457,7 @@ static bool check_data(const struct sql_start *start, const char *directory, str
 {
     struct sql_card stored = {{NULL}};
     const bool valid = sql_card_read(start->path, &stored, why);
-    const struct sql_card card = correct_card(&stored, start->corrections);
+    const struct sql_card card = sql_card_corrected(&stored, start->corrections);
     const bool alone = sql_card_member_count(&card) == 1;
     const bool may_start = start->directory_lost ? !alone : !has_run(&card, directory);
     sql_card_clear(&stored);

@@ -24,7 +24,7 @@ static uint32_t header_field(const uint8_t *header, size_t at)
     return be32toh(field);
 }
 
-uint32_t sql_header_counter(const uint8_t header[SQL_HEADER_BYTES])
+uint32_t sql_header_counter(const uint8_t header[SQL_LINE_BYTES])
 {
     return header_field(header, AT_COUNTER);
 }

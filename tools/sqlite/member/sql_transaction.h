@@ -26,7 +26,7 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
 /* Forgets the written blocks. */
 void sql_transaction_discard(struct sql_transaction *transaction);
 
-uint32_t sql_header_counter(const uint8_t header[SQL_HEADER_BYTES]);
+uint32_t sql_header_counter(const uint8_t header[SQL_LINE_BYTES]);
 
 /* Gives a header this change counter, and takes it out of WAL mode, in which no member could open the file. */
 void sql_header_rewrite(uint8_t header[SQL_HEADER_BYTES], uint32_t counter);

@@ -198,8 +198,9 @@ static bool import_plain(struct conversion *job)
     char copy[PATH_MAX];
     warn_of_member_file(job->from);
     if (original == NULL && sql_original_is_in_use(job->from)) {
-        sql_log(SQLITE_WARNING, job->from,
-                "another process has it open, and what that commits from now on is not imported");
+        sql_log(SQLITE_WARNING, job->from, "another process has it open, and its later commits are not imported");
+    } else if (original == NULL && !sql_original_check_wal(job->from, job->why)) {
+        return false;
     }
     (void)sql_directory_path(job->target.work, "bytes", bytes);
     (void)sql_directory_path(job->target.work, "copy", copy);

@@ -3,10 +3,13 @@
 #include "cli_card.h"
 #include "draft_file.h"
 #include "sql_system.h"
+#include "sql_wal.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/fsuid.h>
 #include <sys/sendfile.h>
@@ -34,13 +37,28 @@ static int take_lease(int file)
     return error;
 }
 
+/* For a file system without leases. It sees only the processes that this user may inspect, in this PID namespace. */
+static bool is_open_elsewhere(int file)
+{
+    glob_t found = {.gl_pathc = 0};
+    bool is_open = false;
+    (void)glob("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && !is_open; i++) {
+        const char *path = found.gl_pathv[i];
+        is_open = strtol(path + strlen("/proc/"), NULL, 10) != getpid() && sql_is_file_at(file, path);
+    }
+    globfree(&found);
+    return is_open;
+}
+
 bool sql_original_is_in_use(const char *path)
 {
     const int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (file < 0) {
         return false;
     }
-    const bool is_in_use = take_lease(file) == EAGAIN;
+    const int error = take_lease(file);
+    const bool is_in_use = error == EAGAIN || (error != 0 && is_open_elsewhere(file));
     (void)close(file);
     return is_in_use;
 }
@@ -53,7 +71,7 @@ static void close_file(struct sql_original *original)
     original->file = -1;
 }
 
-/* Where there are no leases, the lock still finds transactions, and all connections in WAL mode. */
+/* The lock also finds transactions on other machines, and all connections in WAL mode. */
 static bool take_file(struct sql_original *original, struct sql_why *why)
 {
     original->file = open(original->path, O_RDWR | O_CLOEXEC | O_NONBLOCK);
@@ -62,8 +80,21 @@ static bool take_file(struct sql_original *original, struct sql_why *why)
     }
     const int error = take_lease(original->file);
     original->has_lease = error == 0;
-    return (error != EAGAIN && fcntl(original->file, F_SETLK, &(struct flock){.l_type = F_WRLCK}) == 0) ||
+    return (error != EAGAIN && fcntl(original->file, F_SETLK, &(struct flock){.l_type = F_WRLCK}) == 0 &&
+            (original->has_lease || !is_open_elsewhere(original->file))) ||
            SQL_FAIL(why, false, IN_USE_TEXT);
+}
+
+bool sql_original_check_wal(const char *path, struct sql_why *why)
+{
+    char real[PATH_MAX];
+    char name[PATH_MAX];
+    return realpath(path, real) == NULL || !sql_wal_hides_commits(sql_beside_name(real, "-wal", name)) ||
+           SQL_FAIL(
+               why, false,
+               "%.400s is damaged, and SQLite would drop the commits after the damage. Nothing was changed. To go on "
+               "without them, keep a copy of both files, and read the database once with `sqlite3`",
+               name);
 }
 
 /* A read rolls a hot journal back, and the last connection takes its WAL file in when it closes. */
@@ -98,7 +129,7 @@ static bool check_file(const char *path, struct sql_why *why)
     char kept[PATH_MAX];
     struct stat found;
     struct stat other;
-    if (cli_card_read(path, &(struct cli_card){.members = ""})) {
+    if (cli_card_is_at(path)) {
         return SQL_FAIL(why, false, "this database is replicated already");
     }
     if (stat(path, &found) != 0 || !S_ISREG(found.st_mode) || (geteuid() != 0 && geteuid() != found.st_uid)) {
@@ -117,12 +148,14 @@ bool sql_original_hold(struct sql_original *original, const char *path, struct s
     *original = (struct sql_original){.path = path, .file = -1};
     const bool is_unused = check_file(path, why) && take_file(original, why);
     close_file(original);
-    if (!is_unused || !recover(path, why) || !take_file(original, why) || !remove_journals(path, why)) {
+    if (!is_unused || !sql_original_check_wal(path, why) || !recover(path, why) || !take_file(original, why) ||
+        !remove_journals(path, why)) {
         return false;
     }
     if (!original->has_lease) {
         sql_log(SQLITE_WARNING, path,
-                "this file system does not show whether an idle program has it open: restart all that use it");
+                "this file system has no leases, so programs of other users, containers or machines may still have it "
+                "open: restart all that use it");
     }
     return true;
 }
@@ -142,7 +175,8 @@ bool sql_original_copy(const struct sql_original *original, const char *to, stru
 
 bool sql_original_is_undisturbed(const struct sql_original *original, struct sql_why *why)
 {
-    return !original->has_lease || fcntl(original->file, F_GETLEASE) == F_WRLCK || SQL_FAIL(why, false, DISTURBED_TEXT);
+    return (original->has_lease ? fcntl(original->file, F_GETLEASE) == F_WRLCK : !is_open_elsewhere(original->file)) ||
+           SQL_FAIL(why, false, DISTURBED_TEXT);
 }
 
 bool sql_original_keep(struct sql_original *original, struct sql_why *why)

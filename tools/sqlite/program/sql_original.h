@@ -1,5 +1,5 @@
 /* A plain database that `import` converts in place. A program that had it open would go on with the old file, and its
- * commits would be lost. An idle connection holds no lock, so a lease (fcntl(2)) shows that there is none. */
+ * commits would be lost. An idle connection holds no lock, so a lease (fcntl(2)) is used to find it. */
 #ifndef SQL_ORIGINAL_H
 #define SQL_ORIGINAL_H
 
@@ -16,6 +16,9 @@ struct sql_original {
 
 /* Returns true if another process is known to have the file open. */
 bool sql_original_is_in_use(const char *path);
+
+/* Fails if opening the database would drop commits from a damaged WAL file. No other process may write to it. */
+bool sql_original_check_wal(const char *path, struct sql_why *why);
 
 /* Takes in a WAL file or a hot journal, and holds the file. `path` is retained. */
 bool sql_original_hold(struct sql_original *original, const char *path, struct sql_why *why);

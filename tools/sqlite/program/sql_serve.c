@@ -82,12 +82,6 @@ static bool ensure_card(const char *path, const struct sql_card *card, struct sq
     return may_make && sql_card_check_new(card, why) && sql_card_write(path, 0644, card, why);
 }
 
-static const char *setting_of(const struct sql_card *stored, const struct sql_card *corrections,
-                              enum sql_setting setting)
-{
-    return sql_card_text(corrections->values[setting] != NULL ? corrections : stored, setting);
-}
-
 /* A program that works must not give up the member for a start that is sure to fail. */
 static bool check_settings(const struct sql_start *start, struct sql_why *why)
 {
@@ -95,10 +89,10 @@ static bool check_settings(const struct sql_start *start, struct sql_why *why)
     struct dgraft_key keys[2];
     struct dgraft_members members;
     bool valid = sql_card_read(start->path, &card, why);
-    const char *key = setting_of(&card, start->corrections, SQL_SETTING_KEY);
-    const char *list = setting_of(&card, start->corrections, SQL_SETTING_MEMBERS);
-    const unsigned id = sql_card_number(start->corrections->values[SQL_SETTING_ID] != NULL ? start->corrections : &card,
-                                        SQL_SETTING_ID);
+    const struct sql_card corrected = sql_card_corrected(&card, start->corrections);
+    const char *key = sql_card_text(&corrected, SQL_SETTING_KEY);
+    const char *list = sql_card_text(&corrected, SQL_SETTING_MEMBERS);
+    const unsigned id = sql_card_number(&corrected, SQL_SETTING_ID);
     const unsigned started_as = sql_card_number(&card, SQL_SETTING_STARTED);
     valid = valid && (started_as == 0 || started_as == id ||
                       SQL_FAIL(why, false, "this is the database of member %u: correct `id`", started_as));

@@ -197,7 +197,7 @@ static bool publish_card(const struct sql_target *target, const char *draft, str
         return sql_fail_io(why, errno, draft) == SQLITE_OK;
     }
     (void)copy_owner(draft, NULL, 0, NULL);
-    if (target->original == NULL && cli_card_read(target->source, &(struct cli_card){.members = ""})) {
+    if (target->original == NULL && cli_card_is_at(target->source)) {
         (void)fchmod(file, mode_of(target));
     }
     int error = move_replica(target);

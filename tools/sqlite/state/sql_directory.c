@@ -48,32 +48,34 @@ int sql_directory_remove(const char *directory, const char *name)
     return unlink(sql_directory_path(directory, name, path)) == 0 ? sql_directory_sync(directory) : errno;
 }
 
-void sql_directory_set_aside(const char *directory, const char *name)
+void sql_directory_set_aside(const char *directory)
 {
     char path[PATH_MAX];
     char aside[PATH_MAX];
     struct stat facts;
     if (stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) == 0 && facts.st_size > 0 &&
-        access(sql_directory_path(directory, name, aside), F_OK) != 0) {
+        access(sql_directory_path(directory, SQL_OLD_DATA_NAME, aside), F_OK) != 0) {
         (void)rename(path, aside);
     }
 }
 
-void sql_directory_keep_lost(const char *directory)
+void sql_directory_keep_lost(const char *directory, const char *file)
 {
+    char path[PATH_MAX];
     char lost[PATH_MAX];
     char earlier[PATH_MAX];
     char name[sizeof SQL_LOST_DATA_NAME + 12];
     struct stat facts;
-    if (stat(sql_directory_path(directory, SQL_DATA_NAME, lost), &facts) != 0 || facts.st_size == 0) {
+    if (stat(sql_directory_path(directory, file, path), &facts) != 0 || facts.st_size == 0) {
         return;
     }
     unsigned number = 0;
     do {
         (void)snprintf(name, sizeof name, SQL_LOST_DATA_NAME ".%u", ++number);
     } while (access(sql_directory_path(directory, name, earlier), F_OK) == 0);
-    (void)rename(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), earlier);
-    sql_directory_set_aside(directory, SQL_LOST_DATA_NAME);
+    if (rename(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), earlier) == 0 || errno == ENOENT) {
+        (void)rename(path, lost);
+    }
 }
 
 int sql_directory_discard_data(const char *directory)

@@ -5,7 +5,7 @@
  *   closed      empty; says that `data` is not ahead of the checkpoint
  *   data.new    a file that is being loaded
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
- *   data.lost   the newest file whose log was lost; earlier ones are data.lost.1 and so on. Only the operator removes them
+ *   data.lost   the newest file that its log cannot rebuild; earlier ones have numbers. Only the operator removes them
  *   reserve     allocated space without contents (sql_room.h)
  *   raft/       the replica's directory
  *   claim       empty; `dgraft-sqlite serve` locks it while it waits to be the member (sql_claim.h)
@@ -41,11 +41,11 @@ int sql_directory_sync(const char *directory);
 /* Removes a file durably. ENOENT: there was none. */
 int sql_directory_remove(const char *directory, const char *name);
 
-/* Renames a `data` that is not empty, because it may be the last copy. An older file of that name is kept instead. */
-void sql_directory_set_aside(const char *directory, const char *name);
+/* Renames a `data` that is not empty to `data.old`, because it may be the last copy. An older one is kept instead. */
+void sql_directory_set_aside(const char *directory);
 
-/* The same for a `data` whose log is lost, but the older file makes way. */
-void sql_directory_keep_lost(const char *directory);
+/* Renames a file that is not empty to `data.lost`. An older one gets a number. */
+void sql_directory_keep_lost(const char *directory, const char *file);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
 int sql_directory_renew(struct sql_state *state);

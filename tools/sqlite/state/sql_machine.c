@@ -272,7 +272,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
     if (error == ENOENT || error == EBADMSG || error == ENOTSUP || error == EIO) {
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);
-        sql_directory_set_aside(directory, SQL_OLD_DATA_NAME);
+        sql_directory_set_aside(directory);
         error = sql_directory_renew(&machine->state);
         machine->checkpoints.has_none = true;
     }

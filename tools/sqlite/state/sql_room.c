@@ -33,10 +33,11 @@ static uint64_t spend(struct sql_room *room, uint64_t bytes, uint64_t kept)
     return freed;
 }
 
-static bool lend(struct sql_room *room, uint64_t bytes, uint64_t kept)
+/* Lends up to `bytes`, and nothing unless it has `least`. */
+static bool lend(struct sql_room *room, uint64_t least, uint64_t bytes, uint64_t kept)
 {
     (void)pthread_mutex_lock(&room->lock);
-    const uint64_t freed = spend(room, bytes, kept);
+    const uint64_t freed = room->size >= kept + least ? spend(room, bytes, kept) : 0;
     room->lent += freed;
     (void)pthread_mutex_unlock(&room->lock);
     return freed > 0;
@@ -44,7 +45,7 @@ static bool lend(struct sql_room *room, uint64_t bytes, uint64_t kept)
 
 bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes)
 {
-    return lend(room, COMMITS_BYTES, whole_bytes(database_bytes) - COMMITS_BYTES);
+    return lend(room, 0, COMMITS_BYTES, whole_bytes(database_bytes) - COMMITS_BYTES);
 }
 
 /* A part would be of no use, and another program might take it. */
@@ -52,22 +53,18 @@ bool sql_room_lend_to_log(struct sql_room *room, uint64_t database_bytes, uint64
 {
     const uint64_t kept = checkpoint_bytes(database_bytes) + STARTS_BYTES / 2;
     const uint64_t wanted = bytes + STEP_BYTES; /* the file system needs some, too */
-    (void)pthread_mutex_lock(&room->lock);
-    const uint64_t freed = room->size >= kept + wanted ? spend(room, wanted, kept) : 0;
-    room->lent += freed;
-    (void)pthread_mutex_unlock(&room->lock);
-    return freed > 0;
+    return lend(room, wanted, wanted, kept);
 }
 
 bool sql_room_lend_to_checkpoint(struct sql_room *room, uint64_t database_bytes)
 {
-    return lend(room, checkpoint_bytes(database_bytes), 0);
+    return lend(room, 0, checkpoint_bytes(database_bytes), 0);
 }
 
 /* Another program may take what is lent, so a start gets little at first. */
 bool sql_room_lend_to_start(struct sql_room *room, unsigned attempt)
 {
-    return sql_room_free_bytes(room) < SQL_MARGIN_BYTES && lend(room, START_BYTES << attempt, 0);
+    return sql_room_free_bytes(room) < SQL_MARGIN_BYTES && lend(room, 0, START_BYTES << attempt, 0);
 }
 
 uint64_t sql_room_free_bytes(const struct sql_room *room)

@@ -246,7 +246,7 @@ static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file 
                                     vfs != &pair.quiet && !names_vfs(uri, "unix")};
     if (opening.kind != KIND_CARD && sql_environment_requires(system_vfs, name)) {
         sql_log(SQLITE_CANTOPEN, name,
-                SQL_REQUIRE_VARIABLE " wants a card here, and there is none that this user can read: check that its "
+                SQL_REQUIRE_VARIABLE " names this path, but it has no card that this user can read: check that its "
                                      "volume is mounted, or run `dgraft-sqlite import`");
         return SQLITE_CANTOPEN;
     }

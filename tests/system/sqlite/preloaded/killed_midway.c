@@ -1,7 +1,10 @@
 /* Preloaded, it kills the process just before its call number KILL_AT among those that change names or sync. With
- * KILL_BY_STOP it only stops it. */
+ * KILL_BY_STOP it only stops it. With NO_LEASES, no file system has leases. */
 #include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,3 +36,19 @@ COUNTED(link, (const char *from, const char *to), from, to)
 COUNTED(unlink, (const char *name), name)
 COUNTED(mkdir, (const char *path, mode_t mode), path, mode)
 COUNTED(fsync, (int fd), fd)
+
+int fcntl(int fd, int cmd, ...)
+{
+    __typeof__(fcntl) *next;
+    void *found = dlsym(RTLD_NEXT, "fcntl");
+    va_list rest;
+    memcpy(&next, &found, sizeof found);
+    va_start(rest, cmd);
+    void *argument = va_arg(rest, void *);
+    va_end(rest);
+    if (cmd == F_SETLEASE && getenv("NO_LEASES") != NULL) {
+        errno = EINVAL;
+        return -1;
+    }
+    return next(fd, cmd, argument);
+}

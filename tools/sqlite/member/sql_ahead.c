@@ -1,0 +1,119 @@
+#include "sql_ahead.h"
+
+#include "file_names.h"
+#include "only_voter.h"
+#include "sql_beside.h"
+#include "sql_transaction.h"
+
+#include <dgraft/session_entry.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+/* A search for the commit that has set a counter. */
+struct search {
+    const char *replica; /* its directory */
+    uint32_t counter;
+    uint64_t transaction; /* that sets it; 0: none was seen */
+    bool found;           /* its COMMIT */
+};
+
+/* The header is in the first line of a transaction's first change. */
+static bool sets_counter(const struct sql_command *command, uint32_t counter)
+{
+    struct sql_change change;
+    return sql_change_decode(command->changes, command->change_bytes, &change) != 0 && change.block == 0 &&
+           (change.lines & 1) != 0 && sql_header_counter(change.bytes) == counter;
+}
+
+static void search_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
+                          enum dgraft_refusal refusal)
+{
+    struct search *search = context;
+    struct sql_command command = {.transaction = 0};
+    const size_t head = (record->flags & DGRAFT_RECORD_IN_SESSION) != 0 ? DGRAFT_SESSION_BYTES : 0;
+    (void)path, (void)offset;
+    if (refusal != DGRAFT_ACCEPT || record->entry.kind != DGRAFT_ENTRY_COMMAND || record->payload == NULL ||
+        record->entry.payload_bytes < head ||
+        !sql_command_decode(record->payload + head, record->entry.payload_bytes - head, &command) ||
+        command.transaction == 0) {
+        return;
+    }
+    search->transaction = sets_counter(&command, search->counter) ? command.transaction : search->transaction;
+    search->found = search->found || (command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction);
+}
+
+/* Inspecting the whole directory would read the snapshot, too. A transaction that spans segments may be missed. */
+static int search_segment(void *context, const char *name)
+{
+    struct search *search = context;
+    const struct dgraft_inspect_visitor visitor = {.context = search, .record = search_record, .trust_batches = true};
+    struct dgraft_inspect_summary summary;
+    struct dgraft_why why;
+    char path[PATH_MAX];
+    search->transaction = 0;
+    return dgraft_name_is_segment(name) &&
+           dgraft_inspect(dgraft_fs_posix(), sql_directory_path(search->replica, name, path), &visitor, &summary,
+                          &why) == DGRAFT_OK &&
+           search->found;
+}
+
+/* Other members repair a log, and one with visible damage is not applied (`is_past_bookmark` in replica_open.h). */
+static bool lacks_commit(const char *directory, uint32_t counter)
+{
+    char replica[PATH_MAX];
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    struct search search = {sql_directory_path(directory, SQL_REPLICA_NAME, replica), counter, 0, false};
+    const struct dgraft_inspect_visitor visitor = {.context = &search, .record = search_record, .trust_batches = true};
+    struct dgraft_inspect_summary summary;
+    struct dgraft_members members;
+    dgraft_index index;
+    struct dgraft_why why;
+    return fs->ops->list(fs, replica, search_segment, &search) == 0 &&
+           dgraft_directory_members(fs, replica, &summary, &members, &index, &why) == DGRAFT_OK &&
+           summary.damages == 0 && dgraft_votes_alone(&summary, &members) &&
+           dgraft_inspect(fs, replica, &visitor, &summary, &why) == DGRAFT_OK && !search.found;
+}
+
+static bool is_past_checkpoint(const char *directory)
+{
+    struct sql_state state = {.directory = directory};
+    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    uint8_t block[SQL_BLOCK_BYTES];
+    bool is_past = false;
+    if (sql_checkpoint_read(&state, O_RDONLY, bookmark) == 0) {
+        struct sql_view view;
+        sql_state_open_view(&state, &view);
+        is_past = view.size == 0 || sql_view_read(&view, 0, block) != 0;
+        sql_view_close(&view);
+    }
+    sql_state_clear(&state);
+    return is_past;
+}
+
+void sql_ahead_protect(const char *directory)
+{
+    char path[PATH_MAX];
+    const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    if (counter != 0 && access(sql_directory_path(directory, SQL_CLOSED_NAME, path), F_OK) != 0 &&
+        is_past_checkpoint(directory) && lacks_commit(directory, counter)) {
+        (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
+    }
+}
+
+void sql_ahead_settle(const char *path, const char *directory, uint32_t counter)
+{
+    const uint32_t old_counter = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
+    const uint32_t lost = old_counter - counter;
+    struct sql_why why;
+    if (old_counter == 0 || lost == 0 || lost > INT32_MAX) {
+        (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME);
+        return;
+    }
+    sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
+    sql_explain(&why,
+                "the database file had %u commits more than the log gives, so the disk has lost confirmed writes. That "
+                "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check the disk, and take "
+                "the missing data from a copy of that file",
+                lost, directory);
+    sql_log(SQLITE_WARNING, path, why.text);
+}

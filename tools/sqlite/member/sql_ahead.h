@@ -1,0 +1,19 @@
+/* Keeps a database file that is ahead of its log.
+ *
+ * The file gets only committed changes, so this happens only if the disk has lost synced writes. A log whose end has
+ * vanished looks like one whose last write was interrupted, and applying it again would overwrite the last copy of an only
+ * member's newest commits. SQLite's header has a counter that each commit raises, and by which they are told apart. */
+#ifndef SQL_AHEAD_H
+#define SQL_AHEAD_H
+
+#include <stdint.h>
+
+/* Call it before the state is opened. If the file may be ahead, it removes the checkpoint: the state is then rebuilt in a
+ * new file, and this one becomes `data.old`. */
+void sql_ahead_protect(const char *directory);
+
+/* Call it when the member has caught up, with the counter that its file had then. Removes `data.old`, unless that has
+ * later commits: then it becomes `data.lost`, with a warning about the database at `path`. */
+void sql_ahead_settle(const char *path, const char *directory, uint32_t counter);
+
+#endif
