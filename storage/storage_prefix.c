@@ -113,7 +113,7 @@ static int retire_segment(struct dgraft_storage *storage, uint64_t sequence)
 {
     struct dgraft_pool *pool = &storage->writer.pool;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
-    if (sequence >= storage->dropping.restart && dgraft_kept_add(storage, sequence)) {
+    if (dgraft_kept_add(storage, sequence)) {
         return dgraft_disk_sync_directory(&storage->disk);
     }
     const size_t most = most_reused(storage);

@@ -61,7 +61,7 @@ struct dgraft_dropping {
     uint64_t file_bytes;
     uint64_t next;    /* the oldest segment whose file still exists */
     uint64_t end;     /* the first segment to keep */
-    uint64_t restart; /* the log does not continue the segments before this one */
+    uint64_t restart; /* the newest segment in which the log restarts; 0: none */
     size_t count;     /* how many segments there were to remove at first */
     bool segments;    /* there are segments to remove */
     _Atomic uint64_t dropped;

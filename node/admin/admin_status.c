@@ -311,7 +311,17 @@ static void add_snapshots(struct dgraft_json *json, const struct dgraft_driver_s
             {"segments_dropped", driver->storage.segments_dropped});
     dgraft_json_boolean(json, "last_failed", driver->snapshot_failed);
     NUMBERS(json, {"history_first", driver->history.first}, {"history_time_ms", driver->history.wall_ns / NS_PER_MS},
-            {"kept_segments", driver->history.kept_segments});
+            {"kept_segments", driver->history.kept_segments}, {"keep_log_ms", driver->keep_log_ns / NS_PER_MS},
+            {"history_missing_ms", driver->history_missing_ns / NS_PER_MS});
+    dgraft_json_begin_array(json, "earlier_history");
+    for (uint32_t i = 0; i < driver->earlier_history.count; i++) {
+        const struct dgraft_history_span *span = &driver->earlier_history.items[i];
+        dgraft_json_begin_object(json, NULL);
+        NUMBERS(json, {"first", span->first}, {"last", span->last}, {"first_time_ms", span->first_wall_ns / NS_PER_MS},
+                {"last_time_ms", span->last_wall_ns / NS_PER_MS});
+        dgraft_json_end_object(json);
+    }
+    dgraft_json_end_array(json);
     dgraft_json_end_object(json);
 }
 

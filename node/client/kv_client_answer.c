@@ -149,7 +149,7 @@ static void end_session(struct kv_client *client, struct kv_ask *ask)
     dgraft_client_finish(
         client, ask, KV_IN_DOUBT,
         "not known to be done: its session had ended when it was answered (the change may have been made "
-        "before); look, and try again");
+        "before); find out whether it was before you repeat it");
 }
 
 /* Decides whether an answer is to the last try of its request, or a late one to an earlier try. A server with several

@@ -157,9 +157,10 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
         dgraft_client_finish(client, ask, KV_UNREACHABLE, "no answer within %g s from %s%s: %s", seconds, asked,
                              changes, dgraft_client_silence(client));
     } else if (may_be_done) {
-        dgraft_client_finish(client, ask, KV_IN_DOUBT,
-                             "not known to be done within %g s%s: %s%sasked %s; try again, or %s", seconds, changes,
-                             known ? reason : "", known ? "; " : "", asked, look);
+        dgraft_client_finish(
+            client, ask, KV_IN_DOUBT,
+            "not known to be done within %g s%s: %s%sasked %s; find out whether it was before you repeat it, and %s",
+            seconds, changes, known ? reason : "", known ? "; " : "", asked, look);
     } else {
         dgraft_client_finish(client, ask, KV_REFUSED, "not done within %g s: %s; asked %s; %s", seconds,
                              known ? reason : "there is no leader, or it has no room or is too slow", asked, look);

@@ -257,6 +257,23 @@ static enum dgraft_status write_marker(struct dgraft_fs *fs, const char *directo
                                  : write_marker_file(fs, directory, format->name, content, why);
 }
 
+/* A file that is written in place is empty at first. */
+const char *dgraft_marker_find_damaged(struct dgraft_fs *fs, const char *directory)
+{
+    struct marker_bytes file;
+    for (enum marker_kind kind = 0; kind < MARKER_KINDS; kind++) {
+        if (kind != MARKER_SUSPECT && read_marker_file(fs, directory, formats[kind].name, &file, NULL) == DGRAFT_OK &&
+            file.exists && (file.size > 0 || formats[kind].draft != NULL) &&
+            dgraft_marker_decode(kind, 0, file.bytes, file.size).damaged) {
+            return formats[kind].name;
+        }
+    }
+    return read_marker_file(fs, directory, DGRAFT_PROGRAM_FILE, &file, NULL) == DGRAFT_OK && file.size > 0 &&
+                   !dgraft_program_decode(file.bytes, file.size).marked
+               ? DGRAFT_PROGRAM_FILE
+               : NULL;
+}
+
 enum dgraft_status dgraft_marker_read_hash(struct dgraft_fs *fs, const char *directory, enum marker_kind kind,
                                            uint64_t disk_id, uint64_t *hash, struct dgraft_why *why)
 {

@@ -47,6 +47,12 @@ static inline bool dgraft_suspects_have(const struct suspect_snapshots *suspects
     return suspects->first != 0 && suspects->first <= index && index <= suspects->last;
 }
 
+/* Returns whether a state that begins with the snapshot at `index` may be wrong, or go wrong again. */
+static inline bool dgraft_suspects_reach(const struct suspect_snapshots *suspects, dgraft_index index)
+{
+    return suspects->first != 0 && suspects->last != 0 && index <= suspects->last;
+}
+
 /* Encode a marker file, and return its size. */
 size_t dgraft_program_encode(const char *name, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
 size_t dgraft_marker_encode(const struct marker *marker, uint8_t out[DGRAFT_MARKER_BYTES_MAX]);
@@ -57,6 +63,9 @@ struct marker dgraft_marker_decode(enum marker_kind kind, uint64_t disk_id, cons
 
 /* Writes a path to the directory that does not depend on the working directory, which a program may change. */
 void dgraft_marker_place(const struct dgraft_fs *fs, const char *directory, char place[PATH_MAX]);
+
+/* Returns the name of a marker file that is damaged, and that a start ignores; NULL: there is none. */
+const char *dgraft_marker_find_damaged(struct dgraft_fs *fs, const char *directory);
 
 /* Checks a program's name, which may be NULL. Returns OK or CONFIG. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_check_name(const char *name, struct dgraft_why *why);

@@ -48,6 +48,26 @@ static enum dgraft_status report_unreadable(const char *path, int error, struct 
     return meaning.status;
 }
 
+static bool is_intact(const uint8_t *bytes, size_t size)
+{
+    return size > HEAD_BYTES && memcmp(bytes, magic, sizeof magic) == 0 &&
+           dgraft_get_u32(bytes + 4) == dgraft_crc32c(0, bytes + 8, size - 8);
+}
+
+static int64_t read_moved(struct dgraft_fs *fs, const char *directory, char path[PATH_MAX], uint8_t bytes[FILE_BYTES])
+{
+    (void)snprintf(path, PATH_MAX, "%s/" DGRAFT_MOVED_FILE, directory);
+    return dgraft_file_read(fs, path, bytes, FILE_BYTES, 0);
+}
+
+bool dgraft_moved_is_damaged(struct dgraft_fs *fs, const char *directory)
+{
+    char path[PATH_MAX];
+    uint8_t bytes[FILE_BYTES];
+    const int64_t got = read_moved(fs, directory, path, bytes);
+    return got >= 0 && !is_intact(bytes, (size_t)got);
+}
+
 enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, const char *directory, dgraft_index index,
                                         struct dgraft_members *members, bool *in_force, struct dgraft_why *why)
 {
@@ -55,14 +75,12 @@ enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, const char *direct
     uint8_t bytes[FILE_BYTES];
     struct dgraft_members moved;
     *in_force = false;
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_MOVED_FILE, directory);
-    const int64_t got = members->count > 0 ? dgraft_file_read(fs, path, bytes, sizeof bytes, 0) : 0;
+    const int64_t got = members->count > 0 ? read_moved(fs, directory, path, bytes) : 0;
     if (got < 0 && got != -ENOENT) {
         return report_unreadable(path, (int)-got, why);
     }
     const size_t size = got < 0 ? 0 : (size_t)got;
-    if (size <= HEAD_BYTES || memcmp(bytes, magic, sizeof magic) != 0 ||
-        dgraft_get_u32(bytes + 4) != dgraft_crc32c(0, bytes + 8, size - 8) || dgraft_get_u64(bytes + 8) != index ||
+    if (!is_intact(bytes, size) || dgraft_get_u64(bytes + 8) != index ||
         dgraft_get_u32(bytes + 16) != dgraft_members_checksum(members) ||
         dgraft_membership_decode(bytes + HEAD_BYTES, size - HEAD_BYTES, &moved) != DGRAFT_ACCEPT) {
         return DGRAFT_OK;

@@ -22,6 +22,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, co
                                                         struct dgraft_members *members, bool *moved,
                                                         struct dgraft_why *why);
 
+/* Returns whether the file exists, and is ignored because it is damaged. */
+bool dgraft_moved_is_damaged(struct dgraft_fs *fs, const char *directory);
+
 /* Reads the newest members in a directory's log or snapshot. count 0: there are none yet, or opening the directory will
  * say what is wrong. *index is that of their entry. */
 enum dgraft_status dgraft_newest_members(struct dgraft_storage *storage, struct dgraft_members *members,

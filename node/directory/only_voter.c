@@ -56,10 +56,20 @@ enum dgraft_status dgraft_directory_members(struct dgraft_fs *fs, const char *di
                                             dgraft_index *index, struct dgraft_why *why)
 {
     const struct dgraft_inspect_visitor silent = {.context = NULL};
+    return dgraft_directory_visit_members(fs, directory, &silent, summary, members, index, why);
+}
+
+/* NOLINTNEXTLINE(readability-function-size): those of dgraft_inspect, and two results */
+enum dgraft_status dgraft_directory_visit_members(struct dgraft_fs *fs, const char *directory,
+                                                  const struct dgraft_inspect_visitor *visitor,
+                                                  struct dgraft_inspect_summary *summary,
+                                                  struct dgraft_members *members, dgraft_index *index,
+                                                  struct dgraft_why *why)
+{
     struct dgraft_walk *walk;
     *members = (struct dgraft_members){.count = 0};
     *index = 0;
-    enum dgraft_status status = dgraft_walk_open(fs, directory, &silent, summary, &walk, why);
+    enum dgraft_status status = dgraft_walk_open(fs, directory, visitor, summary, &walk, why);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -86,21 +96,24 @@ bool dgraft_votes_alone(const struct dgraft_inspect_summary *summary, const stru
     return members->count > 0 && others == 0;
 }
 
-enum dgraft_status dgraft_only_voter(struct dgraft_fs *fs, const char *directory, bool *only_voter, bool *alone,
-                                     struct dgraft_why *why)
+enum start_repair dgraft_start_may_repair(const struct dgraft_inspect_summary *summary,
+                                          const struct dgraft_members *members)
+{
+    if (!dgraft_votes_alone(summary, members)) {
+        return START_REPAIRS_ALL;
+    }
+    return members->count > 1 ? START_REPAIRS_ENTRIES : START_REPAIRS_NOTHING;
+}
+
+enum dgraft_status dgraft_directory_may_repair(struct dgraft_fs *fs, const char *directory, enum start_repair *repair,
+                                               struct dgraft_why *why)
 {
     struct dgraft_inspect_summary summary;
     struct dgraft_members members;
     dgraft_index index;
-    *only_voter = false;
-    *alone = false;
     const enum dgraft_status status = dgraft_directory_members(fs, directory, &summary, &members, &index, why);
-    if (status != DGRAFT_OK) {
-        return status == DGRAFT_STATUS_DAMAGED ? DGRAFT_OK : status; /* DAMAGED: it has no node's files */
-    }
-    *only_voter = dgraft_votes_alone(&summary, &members);
-    *alone = *only_voter && members.count == 1;
-    return DGRAFT_OK;
+    *repair = status == DGRAFT_OK ? dgraft_start_may_repair(&summary, &members) : START_REPAIRS_ALL;
+    return status == DGRAFT_STATUS_DAMAGED ? DGRAFT_OK : status; /* DAMAGED: it has no node's files */
 }
 
 enum dgraft_status dgraft_stored_members(struct dgraft_fs *fs, const char *directory, struct dgraft_members *members,

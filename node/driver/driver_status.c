@@ -40,7 +40,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     memset(status, 0, sizeof *status);
     dgraft_core_status(driver->core, &status->core);
     dgraft_driver_status_catch_up(driver, status);
-    status->history = driver->compactor.history.known;
+    dgraft_compactor_status(&driver->compactor, status);
     status->identity = driver->base.identity;
     status->members.count = members->count; /* each answer may need a status, so only these are copied */
     memcpy(status->members.items, members->items, members->count * sizeof *members->items);

@@ -288,6 +288,28 @@ static void write_storage(struct writer *out, const struct metrics_source *sourc
     sample_with(out, "source", "scrub", status->scrub_found);
 }
 
+/* Span 0 is the one after the last gap, and ends now. */
+static void write_history(struct writer *out, const struct metrics_source *source)
+{
+    const struct dgraft_driver_status *status = source->status;
+    const struct dgraft_history_spans *earlier = &status->earlier_history;
+    begin(out, "history_wanted_seconds", "For how long this node is set to keep its log.");
+    sample_seconds(out, 0, status->keep_log_ns);
+    begin(out, "history_missing_seconds", "How much of that time this node cannot restore.");
+    sample_seconds(out, 0, status->history_missing_ns);
+    begin(out, "history_time_seconds", "When each span that this node can restore begins and ends, since 1970.");
+    for (uint32_t age = 0; status->keep_log_ns != 0 && age <= earlier->count; age++) {
+        const struct dgraft_history_span span =
+            age > 0 ? earlier->items[earlier->count - age]
+                    : (struct dgraft_history_span){.first_wall_ns = status->history.wall_ns,
+                                                   .last_wall_ns = source->wall_ns};
+        (void)snprintf(out->label, sizeof out->label, ",span=\"%u\",bound=\"begin\"", age);
+        sample_seconds(out, 0, span.first_wall_ns);
+        (void)snprintf(out->label, sizeof out->label, ",span=\"%u\",bound=\"end\"", age);
+        sample_seconds(out, 0, span.last_wall_ns);
+    }
+}
+
 static void write_faults(struct writer *out, const struct dgraft_driver_status *status)
 {
     begin(out, "fault", "1 while this node has the fault. Its log and its status name the remedy.");
@@ -340,6 +362,7 @@ size_t dgraft_metrics_write(const struct metrics_source *source, char *text, siz
     write_log(&out, source->status);
     write_traffic(&out, source);
     write_storage(&out, source);
+    write_history(&out, source);
     write_durations(&out, source->recorded);
     write_contacts(&out, source);
     write_peers(&out, source);

@@ -107,13 +107,12 @@ void dgraft_replica_await_first_save(struct dgraft_replica *replica)
 void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,
                                     enum dgraft_status status, struct dgraft_why *why)
 {
-    bool only_voter = false;
-    bool alone;
+    enum start_repair repair;
     struct dgraft_why unread;
     if (status == DGRAFT_STATUS_DAMAGED && bookmark->position.index != 0 &&
         (replica->list->count <= 1 ||
-         (dgraft_only_voter(dgraft_fs_posix(), replica->program.directory, &only_voter, &alone, &unread) == DGRAFT_OK &&
-          only_voter))) {
+         (dgraft_directory_may_repair(dgraft_fs_posix(), replica->program.directory, &repair, &unread) == DGRAFT_OK &&
+          repair != START_REPAIRS_ALL))) {
         dgraft_why_remedy(why, "; ", KEEP_STATE_TEXT(""));
     }
     dgraft_replica_explain_loss(replica, why);

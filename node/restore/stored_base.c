@@ -123,6 +123,14 @@ static bool match_backup(struct stored *stored, struct dgraft_walk *walk)
            (step.record.entry.term >= last.term && step.record.log_time_ns >= time_ns);
 }
 
+static enum dgraft_status refuse_backup(const struct dgraft_stored_source *source, struct dgraft_why *why)
+{
+    return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                          "the log of %.160s does not continue %.160s: it is of another cluster, or a later leader "
+                          "replaced its entries; use another member's directory",
+                          source->path, source->backup);
+}
+
 /* Opens the backup, and checks that it belongs to the history of the log. */
 static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
 {
@@ -146,10 +154,7 @@ static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk 
     status = load_snapshot(stored, backup, NULL, why);
     if (status == DGRAFT_OK &&
         (summary.identity.cluster != stored->state->summary.identity.cluster || !match_backup(stored, walk))) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "the log of %.160s does not continue %.160s: it is of another cluster, or a later leader "
-                              "replaced its entries; use another member's directory",
-                              source->path, source->backup);
+        return refuse_backup(source, why);
     }
     return status;
 }
@@ -236,13 +241,34 @@ static enum dgraft_status check_empty_beginning(const struct stored *stored, str
     return DGRAFT_STATUS_NOT_FOUND;
 }
 
+/* Looks before the gaps for the entries after the backup, or from entry 1 on, if the log does not have them. */
+static enum dgraft_status open_span(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
+{
+    const struct dgraft_inspect_summary *summary = &stored->state->summary;
+    const dgraft_index before = is_usable(stored, &stored->backup) ? stored->backup.snapshot.position.index : 0;
+    struct dgraft_walk_step step;
+    if (is_usable(stored, &stored->own) || before >= summary->snapshot.index || summary->segments == 0 ||
+        (before != 0 && before == stored->source->last_index) || read_entry(walk, before + 1, &step)) {
+        return DGRAFT_OK;
+    }
+    (void)dgraft_history_fs(&stored->view, stored->fs, stored->needed);
+    const enum dgraft_status status =
+        dgraft_history_walk_open(&stored->view, stored->source->path, &summary->identity, before, &stored->span, why);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    if (!read_entry(stored->span, before + 1, &step)) {
+        return dgraft_stored_refuse_point(stored, why);
+    }
+    return before == 0 || match_backup(stored, stored->span) ? DGRAFT_OK : refuse_backup(stored->source, why);
+}
+
 enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
 {
     const struct dgraft_stored_source *source = stored->source;
     struct base *own = &stored->own;
     struct base *backup = &stored->backup;
     const dgraft_index own_index = own->snapshot.position.index;
-    struct dgraft_walk_step step;
     enum dgraft_status status = source->backup != NULL ? open_backup(stored, walk, why) : DGRAFT_OK;
     if (status == DGRAFT_OK && own_index != 0 && has_limit(source)) {
         status = load_snapshot(stored, own, NULL, why); /* for its time */
@@ -255,12 +281,13 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     if (stored->needed == 0 && (stored->needed = find_needed(stored, walk)) != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s has changed while it was read; try again", source->path);
     }
+    if ((status = open_span(stored, walk, why)) != DGRAFT_OK) {
+        return status;
+    }
     const dgraft_index backup_index = backup->snapshot.position.index;
-    const bool continued =
-        backup_index != 0 && (backup_index >= own_index || read_entry(walk, backup_index + 1, &step));
     struct base *base = is_usable(stored, own) ? own : NULL;
-    if (is_usable(stored, backup) && (base == NULL || backup_index > own_index) &&
-        (continued || backup_index == source->last_index)) {
+    const bool is_continued = stored->state->summary.segments != 0 || backup_index == source->last_index;
+    if (is_usable(stored, backup) && (backup_index > own_index || (base == NULL && is_continued))) {
         base = backup;
     }
     if (base == backup && stored->proven == 0 && backup_index < own_index && has_other_disks(stored)) {
@@ -276,27 +303,8 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
         status = load_snapshot(stored, base, stored->machine, why);
         return status == DGRAFT_OK ? check_digest(stored, base, why) : status;
     }
-    if (own_index == 0 || (stored->gone == 0 && read_entry(walk, 1, &step))) {
+    if (own_index == 0 || (stored->gone == 0 && stored->state->summary.segments != 0)) {
         return check_empty_beginning(stored, why);
     }
-    const struct dgraft_history history = dgraft_history_of(stored->fs, source->path, &stored->state->summary);
-    if (history.kept_segments != 0 && !continued && within_limits(source, history.first, history.wall_ns)) {
-        char text[ENTRY_TEXT_BYTES];
-        return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
-                              "%.200s has kept its log from %s on, but no state before entry %llu; give a backup that "
-                              "was made between that first entry and the wanted one",
-                              source->path, dgraft_stored_entry_text(history.first, history.wall_ns, text),
-                              (unsigned long long)own_index);
-    }
-    if (is_usable(stored, backup)) {
-        char texts[2][ENTRY_TEXT_BYTES];
-        return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
-                              "%.120s ends at %s, and %.120s reaches back only to %s: its log lacks the entry after "
-                              "the backup; use a later backup",
-                              source->backup, dgraft_stored_entry_text(backup_index, backup->log_time_ns, texts[0]),
-                              source->path, dgraft_stored_entry_text(own_index, own->log_time_ns, texts[1]));
-    }
-    base = continued && backup_index < own_index ? backup : own;
-    return dgraft_stored_refuse_early(base == own ? source->path : source->backup, base->snapshot.position.index,
-                                      base->log_time_ns, why);
+    return dgraft_stored_refuse_early(source->path, own_index, own->log_time_ns, why);
 }

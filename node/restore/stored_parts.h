@@ -30,9 +30,10 @@ struct stored {
     struct base backup;
     struct load_observer *observer; /* may be NULL */
     struct dgraft_history_view view;
-    dgraft_index needed; /* the kept segments are read from this entry on; 0: they are not */
-    dgraft_index proven; /* the backup shows that the entries up to this one are committed */
-    bool again;          /* `needed` has just been set */
+    struct dgraft_walk *span; /* entries before a gap, which are applied instead of the log's; NULL: none are */
+    dgraft_index needed;      /* the kept segments are read from this entry on; 0: they are not */
+    dgraft_index proven;      /* the backup shows that the entries up to this one are committed */
+    bool again;               /* `needed` has just been set */
     bool newer;
     bool changed;      /* a command was applied after the snapshot */
     dgraft_index gone; /* the node removed this entry before it was read: only a snapshot holds it; 0: none */
@@ -63,6 +64,9 @@ const char *dgraft_stored_entry_text(dgraft_index index, uint64_t time_ns, char 
 enum dgraft_status dgraft_stored_refuse_early(const char *path, dgraft_index index, uint64_t time_ns,
                                               struct dgraft_why *why);
 void dgraft_stored_close_base(struct stored *stored, struct base *base);
+
+/* stored_refusal.c: says which points a directory can restore, because the wanted one is not among them. */
+enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struct dgraft_why *why);
 
 /* Loads the newest snapshot within the limits, or nothing if the log can be applied from entry 1. If that takes kept
  * segments, it only sets `needed`, and fails: the files must be opened again. */

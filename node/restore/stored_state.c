@@ -172,13 +172,10 @@ static enum dgraft_status check_end(const struct stored *stored, struct dgraft_w
     if (!has_limit(source) || (state->at_limit && (state->committed || !state->summary.refused))) {
         return DGRAFT_OK;
     }
-    (void)dgraft_stored_entry_text(state->applied.index, state->log_time_ns, text);
-    if (stored->needed != 0 && state->applied.index < state->summary.snapshot.index) {
-        return dgraft_why_set(
-            why, DGRAFT_STATUS_DAMAGED,
-            "the log that %.200s has kept is damaged after %s; use a later backup, or another member's directory",
-            source->path, text);
+    if (state->applied.index < state->summary.snapshot.index && !state->at_limit) {
+        return dgraft_stored_refuse_point(stored, why);
     }
+    (void)dgraft_stored_entry_text(state->applied.index, state->log_time_ns, text);
     if (state->summary.refused) {
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "%.200s is damaged: it was read up to %s, and is known to be committed up to entry %llu; "
@@ -191,8 +188,9 @@ static enum dgraft_status check_end(const struct stored *stored, struct dgraft_w
     }
     return source->last_index == 0
                ? DGRAFT_OK
-               : dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "%.200s ends at %s, before entry %llu", source->path,
-                                text, (unsigned long long)source->last_index);
+               : dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "%.200s ends at %s, before entry %llu%s", source->path,
+                                text, (unsigned long long)source->last_index,
+                                state->summary.segments != 0 ? "; the other members' directories may go further" : "");
 }
 
 /* Opens the directory, with the files that will be read. A running node may remove some of them before they are open:
@@ -232,7 +230,7 @@ static struct dgraft_log_point point_at(struct dgraft_walk *walk, dgraft_index i
 static void find_end(struct stored *stored, struct dgraft_walk *walk)
 {
     struct dgraft_stored_state *state = stored->state;
-    state->dropped = point_at(walk, state->applied.index + 1);
+    state->dropped = point_at(stored->span != NULL ? stored->span : walk, state->applied.index + 1);
     state->end = (struct dgraft_log_point){state->applied, state->log_time_ns};
     dgraft_log_point_raise(&state->end, state->summary.last, point_at(walk, state->summary.last.index).log_time_ns);
     dgraft_log_point_raise(&state->end, state->summary.snapshot, stored->own.log_time_ns);
@@ -276,13 +274,15 @@ static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *w
         stored->observer->base_version = dgraft_sessions_version(&stored->sessions);
     }
     if (status == DGRAFT_OK) {
-        status = apply_log(stored, walk, &decisive, why);
+        status = apply_log(stored, stored->span != NULL ? stored->span : walk, &decisive, why);
     }
     state->log_time_ns = stored->sessions.log_time_ns;
     state->version = dgraft_sessions_version(&stored->sessions);
     state->committed = decisive <= summary->commit || decisive <= summary->snapshot.index || decisive <= stored->proven;
     find_end(stored, walk);
     dgraft_sessions_free(&stored->sessions);
+    dgraft_walk_close(stored->span);
+    stored->span = NULL;
     dgraft_walk_close(walk);
     return status == DGRAFT_OK ? check_end(stored, why) : status;
 }

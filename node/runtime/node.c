@@ -73,8 +73,7 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
                                               .spares = options->spares,
                                               .complete = true};
     struct dgraft_why unread = {.text = ""};
-    bool only_voter;
-    bool alone;
+    enum start_repair repair;
     *storage = dgraft_quick_start(fs_of(options), options->directory, defaults, &options->machine);
     if (*storage != NULL) {
         return DGRAFT_OK;
@@ -83,20 +82,19 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
     if (status != DGRAFT_STATUS_DAMAGED) {
         return status;
     }
-    const enum dgraft_status known =
-        dgraft_only_voter(fs_of(options), options->directory, &only_voter, &alone, &unread);
+    const enum dgraft_status known = dgraft_directory_may_repair(fs_of(options), options->directory, &repair, &unread);
     if (known != DGRAFT_OK) { /* the next start may find out */
         *why = unread;
         return known;
     }
-    defaults.complete = alone;
-    if (only_voter && !alone) { /* learners can supply entries, but not the node's promises */
+    defaults.complete = false;
+    if (repair == START_REPAIRS_ENTRIES) {
         status = dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
         if (status != DGRAFT_STATUS_DAMAGED) {
             return status;
         }
     }
-    if (only_voter) {
+    if (repair != START_REPAIRS_ALL) {
         dgraft_why_remedy(
             why, "; nothing was changed. This node is the only voter, so no other node has what is missing. ",
             DGRAFT_REMEDY_RESCUE("Keep the directory, and make a new one from a backup or from what is left: "));

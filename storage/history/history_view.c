@@ -4,14 +4,15 @@
 
 #include "disk_format.h"
 #include "file_names.h"
-#include "segment_scan.h"
+#include "recovery.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* A running node may move the file meanwhile, so the folder is tried last. */
-static int open_segment(struct dgraft_disk *disk, uint64_t sequence)
+int dgraft_history_open(struct dgraft_disk *disk, uint64_t sequence)
 {
     char name[DGRAFT_KEPT_NAME_BYTES];
     dgraft_segment_name(sequence, name);
@@ -22,18 +23,21 @@ static int open_segment(struct dgraft_disk *disk, uint64_t sequence)
 
 bool dgraft_history_lacks(struct dgraft_disk *disk, uint64_t sequence)
 {
-    const int file = open_segment(disk, sequence);
+    const int file = dgraft_history_open(disk, sequence);
     dgraft_disk_close(disk, file);
     return file == -ENOENT;
 }
 
 /* Returns whether no entry in force from `index` on is in an older segment. */
-static bool begins_by(struct dgraft_disk *disk, int file, dgraft_index index)
+static bool begins_by(struct dgraft_disk *disk, uint64_t sequence, dgraft_index index)
 {
     uint8_t bytes[DGRAFT_BLOCK_BYTES + DGRAFT_BATCH_HEADER_BYTES];
     struct dgraft_segment_header header;
     struct dgraft_batch batch;
-    if (index == 0 || dgraft_disk_read(disk, file, bytes, sizeof bytes, 0) != (int64_t)sizeof bytes) {
+    const int file = index != 0 ? dgraft_history_open(disk, sequence) : -1;
+    const bool is_read = file >= 0 && dgraft_disk_read(disk, file, bytes, sizeof bytes, 0) == (int64_t)sizeof bytes;
+    dgraft_disk_close(disk, file);
+    if (!is_read) {
         return false;
     }
     dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
@@ -41,45 +45,69 @@ static bool begins_by(struct dgraft_disk *disk, int file, dgraft_index index)
     return dgraft_batch_decode(bytes + DGRAFT_BLOCK_BYTES, &place, &batch) == DGRAFT_ACCEPT && batch.keep < index;
 }
 
-uint64_t dgraft_history_oldest(struct dgraft_disk *disk, uint64_t sequence, dgraft_index needed)
+/* Goes back from a segment until one is missing, or begins at or before `needed`. Returns the oldest that it found. */
+static uint64_t find_oldest(struct dgraft_disk *disk, uint64_t sequence, dgraft_index needed)
 {
-    uint64_t oldest = sequence;
-    for (bool enough = false; sequence > 0 && !enough; sequence--) {
-        const int file = open_segment(disk, sequence);
-        enough = file < 0 || begins_by(disk, file, needed);
-        oldest = file >= 0 ? sequence : oldest;
-        dgraft_disk_close(disk, file);
+    while (sequence > 1 && !begins_by(disk, sequence, needed) && !dgraft_history_lacks(disk, sequence - 1)) {
+        sequence--;
     }
-    return oldest;
+    return sequence;
 }
 
-struct dgraft_history dgraft_history_from(struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence)
+void dgraft_history_folder(const struct dgraft_disk *disk, char path[DGRAFT_DISK_PATH_BYTES],
+                           struct dgraft_disk *folder)
 {
-    struct dgraft_history history = {.first = 0};
-    struct dgraft_place place = {disk_id, sequence, DGRAFT_BLOCK_BYTES};
-    struct dgraft_window window;
-    struct dgraft_batch batch;
-    const uint8_t *bytes;
-    int error;
-    const int file = open_segment(disk, sequence);
-    const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
-    dgraft_window_init(&window, disk, DGRAFT_BLOCK_BYTES);
-    dgraft_window_switch(&window, file, size > 0 ? (uint64_t)size : 0);
-    while ((bytes = dgraft_window_view(&window, place.offset, DGRAFT_BATCH_HEADER_BYTES, &error)) != NULL &&
-           dgraft_batch_decode(bytes, &place, &batch) == DGRAFT_ACCEPT && dgraft_scan_fields(&batch) == DGRAFT_ACCEPT &&
-           batch.length <= window.file_bytes) {
-        if (history.first == 0 || batch.restart || batch.keep < history.first) {
-            history = (struct dgraft_history){.first = batch.keep + 1, .wall_ns = batch.wall_clock_ns};
-        }
-        place.offset += batch.length;
+    (void)snprintf(path, DGRAFT_DISK_PATH_BYTES, "%s/" DGRAFT_KEPT_FOLDER, disk->place);
+    dgraft_disk_init(folder, disk->fs, path);
+}
+
+/* Appends the sequences in a directory to a list. */
+static int append_sequences(struct dgraft_disk *disk, uint64_t **sequences, size_t *count)
+{
+    uint64_t *more = NULL;
+    size_t added = 0;
+    int result = dgraft_recover_list(disk, &more, &added);
+    uint64_t *all = result == 0 ? realloc(*sequences, (*count + added + 1) * sizeof *all) : NULL;
+    result = result == 0 && all == NULL ? -ENOMEM : result;
+    *sequences = all != NULL ? all : *sequences;
+    for (size_t i = 0; all != NULL && i < added; i++) {
+        all[*count] = more[i];
+        *count += *count == 0 || more[i] > all[*count - 1];
     }
-    dgraft_window_free(&window);
-    dgraft_disk_close(disk, file);
-    return history;
+    free(more);
+    return result == -ENOENT ? 0 : result;
+}
+
+/* The segment before the one with entry `after` + 1 may have entry `after`, with which a backup is compared. */
+int dgraft_history_list_after(struct dgraft_disk *disk, dgraft_index after, uint64_t **sequences, size_t *count)
+{
+    struct dgraft_disk folder;
+    char path[DGRAFT_DISK_PATH_BYTES];
+    dgraft_history_folder(disk, path, &folder);
+    *sequences = NULL;
+    *count = 0;
+    int result = append_sequences(&folder, sequences, count);
+    result = result != 0 ? result : append_sequences(disk, sequences, count);
+    if (result != 0 || *count == 0) {
+        return result;
+    }
+    uint64_t *all = *sequences;
+    size_t first = *count - 1;
+    while (first > 0 && !begins_by(disk, all[first], after + 1)) {
+        first--;
+    }
+    first -= first > 0 && all[first - 1] + 1 == all[first] && !begins_by(disk, all[first], after);
+    size_t end = first + 1;
+    while (end < *count && all[end] == all[end - 1] + 1) {
+        end++;
+    }
+    *count = end - first;
+    memmove(all, all + first, *count * sizeof *all);
+    return 0;
 }
 
 struct listing {
-    int (*found)(void *context, const char *name); /* NULL: only `oldest` is wanted */
+    int (*found)(void *context, const char *name);
     void *context;
     uint64_t oldest; /* segment; 0: none */
 };
@@ -91,31 +119,7 @@ static int pass_name(void *context, const char *name)
     if (sequence != 0 && (listing->oldest == 0 || sequence < listing->oldest)) {
         listing->oldest = sequence;
     }
-    return listing->found != NULL ? listing->found(listing->context, name) : 0;
-}
-
-struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *directory,
-                                        const struct dgraft_inspect_summary *summary)
-{
-    struct listing listing = {.found = NULL};
-    struct dgraft_disk disk;
-    dgraft_disk_init(&disk, fs, directory);
-    if (dgraft_disk_list(&disk, pass_name, &listing) != 0 || listing.oldest == 0) {
-        return (struct dgraft_history){.first = 0};
-    }
-    const dgraft_index first = summary->first.index != 0 ? summary->first.index : summary->last.index + 1;
-    struct dgraft_history history = dgraft_history_from(&disk, summary->identity.store, listing.oldest);
-    if (history.first < first) { /* the log begins again in a later segment */
-        return (struct dgraft_history){.first = first};
-    }
-    for (uint64_t oldest = dgraft_history_oldest(&disk, listing.oldest, 0); oldest < listing.oldest; oldest++) {
-        struct dgraft_history kept = dgraft_history_from(&disk, summary->identity.store, oldest);
-        kept.kept_segments = listing.oldest - oldest;
-        if (kept.first != 0) {
-            return kept;
-        }
-    }
-    return history;
+    return listing->found(listing->context, name);
 }
 
 static struct dgraft_fs *below_of(struct dgraft_fs *fs)
@@ -134,7 +138,7 @@ static int view_list(struct dgraft_fs *fs, const char *path, int (*found)(void *
         return result;
     }
     dgraft_disk_init(&disk, below_of(fs), path);
-    uint64_t sequence = dgraft_history_oldest(&disk, listing.oldest, ((struct dgraft_history_view *)fs)->needed);
+    uint64_t sequence = find_oldest(&disk, listing.oldest, ((struct dgraft_history_view *)fs)->needed);
     for (; result == 0 && sequence < listing.oldest; sequence++) {
         dgraft_segment_name(sequence, name);
         result = found(context, name);

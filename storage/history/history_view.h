@@ -1,4 +1,4 @@
-/* What kept_segments.c needs of history_view.c. */
+/* Finds segments, whether they are kept or still in the log. */
 #ifndef DGRAFT_STORAGE_HISTORY_VIEW_H
 #define DGRAFT_STORAGE_HISTORY_VIEW_H
 
@@ -6,12 +6,16 @@
 
 #include <dgraft/history.h>
 
+/* Returns a file for reading, or a negative errno. */
+int dgraft_history_open(struct dgraft_disk *disk, uint64_t sequence);
 bool dgraft_history_lacks(struct dgraft_disk *disk, uint64_t sequence);
 
-/* Goes back from a segment until one is missing, or begins at or before `needed`. Returns the oldest that it found. */
-uint64_t dgraft_history_oldest(struct dgraft_disk *disk, uint64_t sequence, dgraft_index needed);
+/* Fills in the folder of the kept segments, which retains `path`. */
+void dgraft_history_folder(const struct dgraft_disk *disk, char path[DGRAFT_DISK_PATH_BYTES],
+                           struct dgraft_disk *folder);
 
-/* Returns where a log begins whose oldest segment is this one, kept or not. */
-struct dgraft_history dgraft_history_from(struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence);
+/* Lists consecutive segments from the one that has entry `after`. The caller frees *sequences, also after a failure.
+ * Returns 0 or a negative errno. */
+int dgraft_history_list_after(struct dgraft_disk *disk, dgraft_index after, uint64_t **sequences, size_t *count);
 
 #endif

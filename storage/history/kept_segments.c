@@ -15,40 +15,35 @@ enum { STAMP_BYTES = 16, STAMPS_AT_ONCE = 64 };
 /* Besides the caller's reserve, this many segments must fit. */
 #define RESERVED_SEGMENTS 4u
 
-static void name_folder(struct dgraft_storage *storage, char path[DGRAFT_DISK_PATH_BYTES], struct dgraft_disk *folder)
-{
-    (void)snprintf(path, DGRAFT_DISK_PATH_BYTES, "%s/" DGRAFT_KEPT_FOLDER, storage->disk.place);
-    dgraft_disk_init(folder, storage->disk.fs, path);
-}
-
-static int count_segment(void *context, const char *name)
-{
-    struct kept_segments *found = context;
-    const uint64_t sequence = dgraft_segment_sequence(name);
-    if (sequence != 0 && sequence >= found->unbroken && sequence < found->end) {
-        found->oldest = sequence < found->oldest ? sequence : found->oldest;
-        found->count++;
-    }
-    return 0;
-}
-
 /* Finds the segments from `oldest` on. Earlier ones could not be removed. */
 static void list_segments(struct dgraft_storage *storage)
 {
     struct kept_segments *kept = &storage->kept;
     const uint64_t end = storage->dropping.next;
-    struct kept_segments found = {.oldest = end, .unbroken = kept->oldest, .end = end};
-    struct dgraft_disk folder;
-    char path[DGRAFT_DISK_PATH_BYTES];
-    name_folder(storage, path, &folder);
-    const int result = dgraft_disk_list(&folder, count_segment, &found);
-    kept->listed = result == 0 || result == -ENOENT;
-    kept->count = kept->listed ? found.count : 0;
-    kept->oldest = kept->listed ? found.oldest : kept->oldest;
+    const int64_t count = dgraft_survey_list(&storage->disk, &kept->oldest, end, &kept->stops);
+    kept->listed = count >= 0;
+    kept->count = kept->listed ? (uint64_t)count : 0;
     kept->end = end;
-    kept->unbroken = kept->count == end - kept->oldest ? kept->oldest : dgraft_history_oldest(&storage->disk, end, 0);
     kept->stamped = kept->stamped != 0 ? kept->stamped : end;
     kept->oldest_at_ns = 0;
+    kept->surveyed_from = 0;
+}
+
+/* Only the log's segments up to its newest restart can have one. Returns 0 or a negative errno. */
+static int mark_restart(struct dgraft_storage *storage, uint64_t sequence)
+{
+    char name[DGRAFT_KEPT_NAME_BYTES];
+    if (sequence > storage->dropping.restart ||
+        !dgraft_survey_read(&(struct survey){.sequence = 0}, &storage->disk, storage->identity.store, sequence)) {
+        return 0;
+    }
+    dgraft_gap_name(sequence, name);
+    const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_CREATE);
+    dgraft_disk_close(&storage->disk, file);
+    dgraft_survey_add_stop(&storage->kept.stops, sequence - 1);
+    dgraft_survey_add_stop(&storage->kept.stops, sequence);
+    storage->kept.surveyed_from = 0;
+    return file >= 0 || file == -EEXIST ? 0 : file;
 }
 
 uint64_t dgraft_kept_restart(const struct dgraft_storage *storage)
@@ -69,20 +64,21 @@ bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence)
     if (!kept->listed) {
         list_segments(storage);
     }
-    name_folder(storage, path, &folder);
+    dgraft_history_folder(&storage->disk, path, &folder);
     if (dgraft_disk_make_directory(&folder) == 0) {
         (void)dgraft_disk_sync_directory(&storage->disk);
         list_segments(storage); /* somebody may have removed the folder */
     }
     dgraft_segment_name(sequence, from);
     dgraft_kept_name(sequence, to);
-    const int result = dgraft_disk_rename(&storage->disk, from, to);
+    int result = mark_restart(storage, sequence);
+    result = result < 0 ? result : dgraft_disk_rename(&storage->disk, from, to);
     if (result < 0) {
+        kept->listed = false;
         kept->loss = result != -ENOENT ? KEPT_NOT_MOVED : kept->loss;
         return false;
     }
     (void)dgraft_disk_sync_directory(&folder);
-    kept->unbroken = kept->end == sequence ? kept->unbroken : sequence;
     kept->end = sequence + 1;
     kept->count++;
     return true;
@@ -133,12 +129,9 @@ static bool is_disk_short(struct dgraft_storage *storage, uint64_t reserve_bytes
                           (uint64_t)left < storage->kept.count * segment_bytes / FREE_TIMES));
 }
 
-/* Without `keep_ns`, history stays as long as the log continues it: one start without the option loses nothing. */
+/* Without `keep_ns`, history stays until the log drops more: one start without the option loses nothing. */
 static enum kept_loss reason_to_give_up(struct dgraft_storage *storage, const struct kept_limits *limits)
 {
-    if (storage->kept.oldest < limits->restart) {
-        return KEPT_CUT_OFF;
-    }
     if (storage->kept.keep_ns == 0 && atomic_load(&storage->dropping.dropped) != 0) {
         return KEPT_UNWANTED;
     }
@@ -157,25 +150,38 @@ static bool prune_oldest(struct dgraft_storage *storage, const struct kept_limit
         }
         kept->loss = loss;
     }
-    dgraft_kept_name(kept->oldest++, name);
+    dgraft_kept_name(kept->oldest, name);
+    (void)dgraft_disk_unlink(&storage->disk, name);
+    dgraft_gap_name(kept->oldest++, name);
     (void)dgraft_disk_unlink(&storage->disk, name);
     kept->oldest_at_ns = 0;
     kept->count--;
     return true;
 }
 
-static void describe_history(struct dgraft_storage *storage, uint64_t restart)
+/* Reads one more segment, if the history has changed. Returns false when `report` describes it. */
+static bool survey_history(struct dgraft_storage *storage, const struct kept_limits *limits, struct kept_report *report)
 {
     struct kept_segments *kept = &storage->kept;
-    uint64_t first = kept->count > 0 && kept->end == storage->dropping.next ? kept->unbroken : storage->dropping.next;
-    first = kept->oldest > first ? kept->oldest : first;
-    first = restart > first ? restart : first;
-    if (first != kept->described || storage->snapshot.position.index != kept->described_after) {
-        kept->history = dgraft_history_from(&storage->disk, storage->identity.store, first);
-        kept->described = first;
-        kept->described_after = storage->snapshot.position.index;
+    const uint64_t oldest = kept->count > 0 ? kept->oldest : storage->dropping.next;
+    struct survey_stops stops = kept->stops;
+    if (oldest != kept->surveyed_from || storage->snapshot.position.index != kept->surveyed_after ||
+        limits->restart != kept->surveyed_restart) {
+        kept->survey = (struct survey){.sequence = 0};
+        kept->surveyed_from = oldest;
+        kept->surveyed_after = storage->snapshot.position.index;
+        kept->surveyed_restart = limits->restart;
     }
-    kept->history.kept_segments = kept->count;
+    if (limits->restart != 0) {
+        dgraft_survey_add_stop(&stops, limits->restart - 1);
+        dgraft_survey_add_stop(&stops, limits->restart);
+    }
+    if (dgraft_survey_step(&kept->survey, &storage->disk, storage->identity.store, oldest, &stops)) {
+        return true;
+    }
+    report->survey = kept->survey;
+    report->kept_segments = kept->count;
+    return false;
 }
 
 void dgraft_kept_tend(struct dgraft_storage *storage, const struct kept_limits *limits, struct kept_report *report)
@@ -188,11 +194,7 @@ void dgraft_kept_tend(struct dgraft_storage *storage, const struct kept_limits *
     for (unsigned i = 0; i < STAMPS_AT_ONCE && kept->stamped < kept->end; i++) {
         (void)stamp_segment(storage, kept->stamped++, limits->wall_ns);
     }
-    *report = (struct kept_report){.has_more = pruned || kept->stamped < kept->end};
-    if (!report->has_more) {
-        describe_history(storage, limits->restart);
-        report->loss = kept->loss;
-        kept->loss = KEPT_ALL;
-    }
-    report->history = kept->history;
+    report->has_more = pruned || kept->stamped < kept->end || survey_history(storage, limits, report);
+    report->loss = report->has_more ? KEPT_ALL : kept->loss;
+    kept->loss = report->has_more ? kept->loss : KEPT_ALL;
 }

@@ -3,7 +3,7 @@
 #ifndef DGRAFT_STORAGE_KEPT_SEGMENTS_H
 #define DGRAFT_STORAGE_KEPT_SEGMENTS_H
 
-#include <dgraft/storage.h>
+#include "history_survey.h"
 
 struct kept_limits {
     uint64_t wall_ns;
@@ -12,12 +12,13 @@ struct kept_limits {
 };
 
 /* Why history was given up before its time. */
-enum kept_loss { KEPT_ALL = 0, KEPT_NO_SPACE, KEPT_CUT_OFF, KEPT_UNWANTED, KEPT_NOT_MOVED };
+enum kept_loss { KEPT_ALL = 0, KEPT_NO_SPACE, KEPT_UNWANTED, KEPT_NOT_MOVED };
 
 struct kept_report {
-    struct dgraft_history history;
+    bool has_more; /* another call should follow at once; then the rest is not set */
+    struct survey survey;
+    uint64_t kept_segments;
     enum kept_loss loss;
-    bool has_more; /* another call should follow at once */
 };
 
 /* Part of the storage. It belongs to the thread that drops files. */
@@ -26,13 +27,14 @@ struct kept_segments {
     bool listed; /* the next four fields are valid */
     uint64_t count;
     uint64_t oldest;
-    uint64_t unbroken; /* from this sequence on there is no gap */
+    struct survey_stops stops;
     uint64_t end;
     uint64_t stamped;      /* the next one that gets its time */
     uint64_t oldest_at_ns; /* when the oldest was dropped; 0: not read yet */
-    uint64_t described;    /* the segment with which `history` begins */
-    uint64_t described_after;
-    struct dgraft_history history;
+    struct survey survey;
+    uint64_t surveyed_from; /* the oldest segment, the snapshot and the restart when that began */
+    uint64_t surveyed_after;
+    uint64_t surveyed_restart;
     enum kept_loss loss;
 };
 

@@ -420,6 +420,11 @@ static int show_batches(struct dgraft_inspect_pass *pass, const char *path,
         if (error != 0) {
             return error;
         }
+        if (pass->is_span && scanned.look == DGRAFT_LOOK_GOOD && scanned.batch.restart &&
+            scanned.batch.keep > pass->after) {
+            pass->span_has_ended = true;
+            return 0;
+        }
         const bool fenced = number > segment->limit;
         const bool there = scanned.look != DGRAFT_LOOK_NOTHING;
         if (there) {

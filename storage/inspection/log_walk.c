@@ -4,6 +4,7 @@
 
 #include "inspect_pass.h"
 
+#include <dgraft/history.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,29 +67,54 @@ void dgraft_walk_close(struct dgraft_walk *walk)
     free(walk);
 }
 
+static struct dgraft_walk *new_walk(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+{
+    struct dgraft_walk *walk = calloc(1, sizeof *walk);
+    if (walk == NULL || (walk->directory = strdup(directory)) == NULL) {
+        free(walk);
+        (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "there is no memory to read %.250s", directory);
+        return NULL;
+    }
+    dgraft_disk_init(&walk->disk, fs, walk->directory);
+    dgraft_window_init(&walk->scan.window, &walk->disk, WINDOW_BYTES);
+    return walk;
+}
+
+/* Takes the result of filling a new walk's map. */
+static enum dgraft_status begin_walk(struct dgraft_walk **walk, enum dgraft_status status, uint64_t disk_id)
+{
+    if (status != DGRAFT_OK) {
+        dgraft_walk_close(*walk);
+        *walk = NULL;
+        return status;
+    }
+    (*walk)->scan.store = disk_id;
+    dgraft_walk_seek(*walk, 1);
+    return DGRAFT_OK;
+}
+
 enum dgraft_status dgraft_walk_open(struct dgraft_fs *fs, const char *directory,
                                     const struct dgraft_inspect_visitor *visitor,
                                     struct dgraft_inspect_summary *summary, struct dgraft_walk **walk,
                                     struct dgraft_why *why)
 {
-    struct dgraft_walk *made = calloc(1, sizeof *made);
-    *walk = NULL;
-    if (made == NULL || (made->directory = strdup(directory)) == NULL) {
-        free(made);
+    if ((*walk = new_walk(fs, directory, why)) == NULL) {
         memset(summary, 0, sizeof *summary);
-        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "there is no memory to read %.250s", directory);
+        return DGRAFT_STATUS_NO_MEMORY;
     }
-    dgraft_disk_init(&made->disk, fs, made->directory);
-    dgraft_window_init(&made->scan.window, &made->disk, WINDOW_BYTES);
-    const enum dgraft_status status = dgraft_inspect_mapped(fs, directory, visitor, summary, &made->map, why);
-    if (status != DGRAFT_OK) {
-        dgraft_walk_close(made);
-        return status;
+    const enum dgraft_status status = dgraft_inspect_mapped(fs, directory, visitor, summary, &(*walk)->map, why);
+    return begin_walk(walk, status, summary->identity.store);
+}
+
+enum dgraft_status dgraft_history_walk_open(struct dgraft_history_view *view, const char *directory,
+                                            const struct dgraft_identity *identity, dgraft_index after,
+                                            struct dgraft_walk **walk, struct dgraft_why *why)
+{
+    if ((*walk = new_walk(&view->fs, directory, why)) == NULL) {
+        return DGRAFT_STATUS_NO_MEMORY;
     }
-    made->scan.store = summary->identity.store;
-    dgraft_walk_seek(made, 1);
-    *walk = made;
-    return DGRAFT_OK;
+    return begin_walk(walk, dgraft_inspect_span(&view->fs, directory, identity, after, &(*walk)->map, why),
+                      identity->store);
 }
 
 /* Opens a segment's file to keep it. Returns false if it is gone. If another error prevents this, the walk tries again

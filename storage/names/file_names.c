@@ -43,6 +43,12 @@ void dgraft_kept_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES])
     (void)snprintf(name, DGRAFT_KEPT_NAME_BYTES, DGRAFT_KEPT_FOLDER "/%s", segment);
 }
 
+void dgraft_gap_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES])
+{
+    (void)snprintf(name, DGRAFT_KEPT_NAME_BYTES, DGRAFT_KEPT_FOLDER "/gap-%016" PRIu64,
+                   sequence <= DGRAFT_SEQUENCE_MAX ? sequence : DGRAFT_SEQUENCE_MAX);
+}
+
 void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES])
 {
     (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, DGRAFT_SNAPSHOT_FORMAT, position.index, position.term);
@@ -57,6 +63,11 @@ void dgraft_spare_name(uint64_t number, char name[DGRAFT_SPARE_NAME_BYTES])
 uint64_t dgraft_segment_sequence(const char *name)
 {
     return number_after(name, "log-");
+}
+
+uint64_t dgraft_gap_sequence(const char *name)
+{
+    return number_after(name, "gap-");
 }
 
 struct dgraft_position dgraft_snapshot_named_loosely(const char *name)

@@ -46,11 +46,15 @@
 
 void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES]);
 void dgraft_kept_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES]); /* with its folder */
+void dgraft_gap_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES]);  /* the same */
 void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 void dgraft_spare_name(uint64_t number, char name[DGRAFT_SPARE_NAME_BYTES]);
 
 /* Returns the sequence in a segment's name; 0 if it is not one. */
 uint64_t dgraft_segment_sequence(const char *name);
+
+/* The same for the empty file which says that the log restarts in a kept segment. */
+uint64_t dgraft_gap_sequence(const char *name);
 
 /* Return the position in a snapshot's name; {0,0} if it is not one. The second accepts numbers of any width. */
 struct dgraft_position dgraft_snapshot_named(const char *name);

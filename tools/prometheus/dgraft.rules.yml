@@ -1,5 +1,9 @@
 # Prometheus alert rules for dgraft. List this file under `rule_files` in prometheus.yml. The rules work whether
 # Prometheus scrapes each node, or `raftctl serve` for a whole cluster. Adapt the thresholds to your disks and network.
+#
+# A critical alert means that writes do not work or are about to stop, or that data is wrong or in danger. A fault of one
+# member that the others make up for is a warning. Scrape all nodes of a cluster in one job, and give clusters of the
+# same name different jobs.
 groups:
   - name: dgraft
     rules:
@@ -10,19 +14,61 @@ groups:
           group by (job, instance, node, cluster) (dgraft_info)
           unless on (job, instance) up == 0 unless on (job, instance, node) dgraft_up == 0
 
-      # A target that is retired must be removed from prometheus.yml.
-      - alert: DgraftNoMetrics
+      # The targets that are nodes, and those that are monitors. Each is remembered for as long as it is scraped, so a
+      # target that is retired must be removed from prometheus.yml.
+      - record: instance:dgraft_monitor:known
         expr: >
-          group by (job, instance, cluster) (last_over_time(dgraft_info[1d]) or last_over_time(dgraft_cluster_info[1d]))
+          (group by (job, instance, cluster) (dgraft_cluster_info) or on (job, instance)
+          group by (job, instance, cluster) (last_over_time(instance:dgraft_monitor:known[1d])))
           and on (job, instance) up
-          unless on (job, instance) ((dgraft_info or dgraft_cluster_info) and on (job, instance) up == 1)
+
+      - record: instance:dgraft_node:known
+        expr: >
+          (group by (job, instance, cluster) (dgraft_info) or on (job, instance)
+          group by (job, instance, cluster) (last_over_time(instance:dgraft_node:known[1d])))
+          and on (job, instance) up
+
+      # A node that is cut off, is not a member, or has a fault of its own, misses the leader. That is no outage while
+      # another one is in contact with a leader.
+      - record: cluster:dgraft_leader:heard
+        expr: >
+          group by (job, cluster) ((dgraft_leader > 0
+          unless ignoring (cause) dgraft_unhealthy{cause=~"removed|no_leader|takes_no_part|disk_hangs"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live)
+
+      # A leader whose state is lost or has no room stays only if no other member can take over.
+      - record: node:dgraft_commits:stopped
+        expr: >
+          (dgraft_is_leader == 1
+          and ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|stuck|state_lost|state_not_stored"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+
+      # One alert for the whole outage, whichever nodes lead and fail meanwhile. `raftctl serve` judges that itself.
+      - alert: DgraftWritesStopped
+        expr: >
+          group by (job, cluster) (
+          (dgraft_cluster_writes_stopped == 1) * on (job, instance) group_left (cluster) dgraft_cluster_info
+          or node:dgraft_commits:stopped
+          or (instance:dgraft_node:known unless on (job, instance) instance:dgraft_monitor:known
+          unless on (job, cluster) cluster:dgraft_leader:heard))
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: {{ $labels.instance }} gives no metrics. Check that it runs.
+            Cluster {{ $labels.cluster }}: writes do not work, or no node answers. `raftctl status` says why.
 
-      # The next four need `raftctl serve`.
+      - alert: DgraftNoMetrics
+        expr: >
+          (instance:dgraft_monitor:known or on (job, instance) instance:dgraft_node:known)
+          unless on (job, instance) ((dgraft_info or dgraft_cluster_info) and on (job, instance) up == 1)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: {{ $labels.instance }} gives no metrics. Remedy: start it; if it runs, check
+            its address and its network.
+
+      # The next three need `raftctl serve`.
       - alert: DgraftClusterUnreachable
         expr: >
           (dgraft_cluster_reachable == 0)
@@ -33,16 +79,6 @@ groups:
           summary: >-
             Cluster {{ $labels.cluster }}: no member answers the monitor {{ $labels.instance }}. Check the members, and
             its --servers and --key.
-
-      - alert: DgraftWritesStopped
-        expr: >
-          (dgraft_cluster_writes_stopped == 1)
-          * on (job, instance) group_left (cluster) dgraft_cluster_info
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: >-
-            Cluster {{ $labels.cluster }}: writes do not work. `raftctl status` says why.
 
       - alert: DgraftClusterUnhealthy
         expr: >
@@ -62,17 +98,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: member {{ $labels.node }} does not answer the monitor. `raftctl status` names
-            the remedy.
+            Cluster {{ $labels.cluster }}: member {{ $labels.node }} does not answer the monitor. Remedy: start it;
+            if it runs, check its address and its network.
 
-      # A node that is not a member, or has a fault of its own, may miss the leader. That is no outage, and neither is
-      # one that is cut off while its monitor sees a healthy leader.
       - record: node:dgraft_leader:missing
         expr: >
           (dgraft_leader == 0
           unless ignoring (cause) dgraft_unhealthy{cause=~"removed|not_accepted|takes_no_part|disk_hangs"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
-          unless on (job, instance) (dgraft_is_leader == 1 and dgraft_healthy == 1)
+          unless on (job, cluster) cluster:dgraft_leader:heard
 
       - alert: DgraftNoLeader
         expr: node:dgraft_leader:missing
@@ -82,12 +116,8 @@ groups:
           summary: >-
             Cluster {{ $labels.cluster }}: node {{ $labels.node }} knows no leader. `raftctl status` says why.
 
-      # A leader whose state is lost or has no room stays only if no other member can take over.
       - alert: DgraftNoCommits
-        expr: >
-          (dgraft_is_leader == 1
-          and ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|stuck|state_lost|state_not_stored"} == 1)
-          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        expr: node:dgraft_commits:stopped
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -100,10 +130,11 @@ groups:
           (dgraft_unhealthy{cause="disk_hangs"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} hangs. Check it, and the path to it.
+            Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} hangs. Remedy: check the disk and the
+            path to it.
 
       # Such a node lags on purpose, lets its calls wait, and makes no snapshot. The alerts for those leave it out.
       - record: node:dgraft_unhealthy:not_stored
@@ -114,11 +145,23 @@ groups:
       - alert: DgraftStateNotStored
         expr: node:dgraft_unhealthy:not_stored
         for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} cannot store its state, which is whole. Remedy: make
+            room for its state, and do not delete that; it goes on by itself.
+
+      - alert: DgraftMajorityLacksRoom
+        expr: >
+          2 * count by (job, cluster) (group by (job, cluster, node) (node:dgraft_unhealthy:not_stored or
+          (dgraft_fault{fault="disk_full"} == 1) * on (job, instance, node) group_left (cluster) node:dgraft_info:live))
+          >= max by (job, cluster) (dgraft_voters * on (job, instance, node) group_left (cluster) node:dgraft_info:live)
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: node {{ $labels.node }} cannot store its state, which is whole. Make room for
-            it, and the node goes on by itself.
+            Cluster {{ $labels.cluster }}: no majority has room, so writes have stopped or soon will. `raftctl status`
+            names the members.
 
       - alert: DgraftUnhealthy
         expr: >
@@ -143,9 +186,12 @@ groups:
             Cluster {{ $labels.cluster }}: the store of node {{ $labels.node }} is nearly full. Raise --store-mib, or
             delete keys.
 
+      # The second condition holds while the largest value does not fit, even if all clients have given up.
       - alert: DgraftStoreFull
         expr: >
-          (increase(dgraft_store_refusals_total{kind="full"}[5m]) > 0)
+          group by (job, instance, node) (increase(dgraft_store_refusals_total{kind="full"}[5m]) > 0 or
+          (dgraft_store_bytes + 2^20 > (dgraft_store_max_bytes > 0) and dgraft_store_bytes > 0.9 * dgraft_store_max_bytes
+          and dgraft_is_leader == 1))
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         labels: {severity: critical}
         annotations:
@@ -161,8 +207,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: node {{ $labels.node }} does not hear member {{ $labels.peer }}. Start it, or
-            remove it.
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} does not hear member {{ $labels.peer }}. Remedy:
+            start it; if it runs, check its address and its network.
 
       # Clusters of one or two voters can never survive a failure.
       - alert: DgraftNoFailureSurvivable
@@ -173,7 +219,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: one more failure stops it. Start or replace the lost voters.
+            Cluster {{ $labels.cluster }}: one more failure stops it. `raftctl status` names the members and their
+            remedies.
 
       - alert: DgraftFrequentLeaderChanges
         expr: >
@@ -278,14 +325,35 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} will soon be full. Free space, or make a
-            snapshot.
+            Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} will soon be full. Remedy: free some space
+            outside of its directory; a kept log gives way by itself.
+
+      - alert: DgraftHistoryShort
+        expr: >
+          min by (job, cluster) ((dgraft_history_missing_seconds / (dgraft_history_wanted_seconds > 0))
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: no member can restore nine tenths of the time for which the log is to be kept.
+            Make a backup. `raftctl status` shows the gaps, and the nodes' logs say why.
 
       - alert: DgraftFault
         expr: >
-          (dgraft_fault{fault=~"poisoned|files_lost|disk_full|state_differs|load_differs"} == 1)
+          (dgraft_fault{fault=~"state_differs|load_differs"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         labels: {severity: critical}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} has the fault {{ $labels.fault }}. `raftctl status`
+            names the remedy.
+
+      - alert: DgraftFault
+        expr: >
+          (dgraft_fault{fault=~"poisoned|files_lost|disk_full"} == 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        labels: {severity: warning}
         annotations:
           summary: >-
             Cluster {{ $labels.cluster }}: node {{ $labels.node }} has the fault {{ $labels.fault }}. `raftctl status`
@@ -322,8 +390,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: the log's time is ahead of the clock of node {{ $labels.node }}. Check the
-            clocks of all nodes.
+            Cluster {{ $labels.cluster }}: the log's time is ahead of the clock of node {{ $labels.node }}. Remedy:
+            correct the clocks; the log's time runs a little slower until they have caught up.
 
       # Damage that a start finds is counted before the first scrape, so the counter shows no increase.
       - alert: DgraftDamageFound

@@ -20,7 +20,8 @@ target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore dgraft::sim)
 raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE PkgConfig::DGRAFT_ZLIB
     SOURCES input_files.c input_store.c input_stream.c input_unpack.c)
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
-    SOURCES client_options.c field_names.c json_output.c local_instance.c point_options.c point_report.c)
+    SOURCES client_options.c field_names.c finding_report.c json_output.c local_instance.c point_options.c
+            point_report.c)
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
@@ -38,7 +39,7 @@ dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)
 
 # Commands for files and directories
 raftctl_folder(format LINKS raftctl_common dgraft_status
-    SOURCES command_format.c format_damaged.c format_from.c format_join.c format_other.c format_rest.c
+    SOURCES command_format.c format_damaged.c format_from.c format_hint.c format_join.c format_other.c format_rest.c
             format_sessions.c format_snapshot.c format_spool.c command_restore.c format_options.c)
 dgraft_uses_private(raftctl_format PRIVATE directory restore state) # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common
@@ -53,7 +54,7 @@ raftctl_folder(log LINKS raftctl_inspect PkgConfig::DGRAFT_XXHASH
 target_include_directories(raftctl_log PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(verify LINKS raftctl_common
     SOURCES command_verify.c verify_backups.c verify_findings.c verify_json.c verify_logs.c verify_members.c
-            verify_replicas.c verify_text.c verify_verdict.c)
+            verify_replicas.c verify_survivor.c verify_text.c verify_verdict.c)
 raftctl_folder(decode LINKS raftctl_inspect PkgConfig::DGRAFT_PCAP
     SOURCES command_decode.c decode_capture.c decode_datagram.c decode_seals.c)
 raftctl_folder(replay LINKS raftctl_common

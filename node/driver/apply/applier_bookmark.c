@@ -150,10 +150,9 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
 {
     const char *directory = applier->base->options.directory;
     struct dgraft_why unread;
-    bool only_voter;
-    bool alone;
+    enum start_repair repair;
     const enum dgraft_status status =
-        dgraft_only_voter(applier->base->options.fs, directory, &only_voter, &alone, &unread);
+        dgraft_directory_may_repair(applier->base->options.fs, directory, &repair, &unread);
     (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                          "the state machine's data holds all up to entry %llu, and the log in %.140s ends with %llu: "
                          "the directory is new or an older copy, or has lost its end",
@@ -161,7 +160,7 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
                          (unsigned long long)found->last.index);
     dgraft_why_remedy(
         why, ". ",
-        status != DGRAFT_OK || only_voter
+        status != DGRAFT_OK || repair != START_REPAIRS_ALL
             ? dgraft_remedy(KEEP_DATA_TEXT "make a new one from the data with dgraft_restore",
                             DGRAFT_WORDED(KEEP_DATA_TEXT "use ", rescue, "", KEEP_DATA_TEXT FROM_STATE_TEXT), "")
             : DGRAFT_REMEDY_REPLACE("Put back the directory that belongs to the data. If it is lost, "

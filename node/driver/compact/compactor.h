@@ -9,8 +9,10 @@
 #include "log.h"
 
 struct compactor_history {
-    struct dgraft_history known; /* as the last job found it */
-    bool is_stale;               /* a job is due at once */
+    struct survey known; /* as the last job found it */
+    uint64_t kept_segments;
+    dgraft_index gap_after; /* the newest gap that was logged */
+    bool is_stale;          /* a job is due at once */
     dgraft_time_ns looked_at_ns;
     dgraft_index durable;      /* the log's end at that time */
     struct kept_limits limits; /* for the job */
@@ -51,5 +53,7 @@ bool dgraft_compactor_plan_drop(struct compactor *compactor);
 /* The same for the kept segments. They must leave space for the next snapshot, and `log_bytes` of log before it. */
 bool dgraft_compactor_plan_history(struct compactor *compactor, uint64_t log_bytes);
 dgraft_time_ns dgraft_compactor_wake_at(const struct compactor *compactor);
+/* Fills in the fields about the history. */
+void dgraft_compactor_status(const struct compactor *compactor, struct dgraft_driver_status *status);
 
 #endif

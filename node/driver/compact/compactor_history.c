@@ -19,11 +19,25 @@ static void tend_history(void *owner, struct job_result *result)
     dgraft_kept_tend(compactor->log->storage, &compactor->history.limits, &compactor->history.report);
 }
 
+/* No saved state stays for the entries after a gap. */
+static void warn_of_gap(struct compactor *compactor)
+{
+    struct compactor_history *history = &compactor->history;
+    const struct dgraft_history_spans *earlier = &history->report.survey.earlier;
+    const dgraft_index before = earlier->count > 0 ? earlier->items[earlier->count - 1].last : 0;
+    if (compactor->base->options.storage.keep_log_ns != 0 && before > history->gap_after) {
+        dgraft_base_log(compactor->base, DGRAFT_LOG_WARNING,
+                        "this node's history lacks entries %llu to %llu. A later point can be restored from it only "
+                        "with a backup that was made after them",
+                        (unsigned long long)before + 1, (unsigned long long)history->report.survey.open.first - 1);
+        history->gap_after = before;
+    }
+}
+
 static bool finish_history(void *owner, const struct job_result *result, struct dgraft_event *event)
 {
     static const char *const causes[] = {
         [KEPT_NO_SPACE] = "were removed early, because the disk is low on space",
-        [KEPT_CUT_OFF] = "were removed, because this node has received a snapshot instead of the entries after them",
         [KEPT_UNWANTED] = "were removed, because this node is no longer set to keep them",
         [KEPT_NOT_MOVED] = "are incomplete, because a segment could not be moved into that folder"};
     struct compactor *compactor = owner;
@@ -32,15 +46,20 @@ static bool finish_history(void *owner, const struct job_result *result, struct 
     const enum kept_loss loss = history->report.loss;
     (void)result;
     (void)event;
-    history->known = history->report.history;
     history->is_stale = history->report.has_more;
+    if (history->is_stale) {
+        return false;
+    }
+    warn_of_gap(compactor);
+    history->known = history->report.survey;
+    history->kept_segments = history->report.kept_segments;
     if (loss != KEPT_ALL && (loss != history->warned_of || base->now_ns >= history->warned_at_ns + WARN_EVERY_NS)) {
         history->warned_of = loss;
         history->warned_at_ns = base->now_ns;
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
                         "the old log segments in %s/" DGRAFT_KEPT_FOLDER
                         " %s: this node's history begins with entry %llu",
-                        base->options.directory, causes[loss], (unsigned long long)history->known.first);
+                        base->options.directory, causes[loss], (unsigned long long)history->known.open.first);
     }
     return false;
 }
@@ -52,7 +71,7 @@ bool dgraft_compactor_plan_history(struct compactor *compactor, uint64_t log_byt
     struct compactor_history *history = &compactor->history;
     struct dgraft_storage *storage = compactor->log->storage;
     const dgraft_time_ns pause_ns = history->durable != compactor->log->durable ? LOOK_BUSY_NS : LOOK_IDLE_NS;
-    if (!history->is_stale && (history->known.kept_segments == 0 || base->now_ns < history->looked_at_ns + pause_ns)) {
+    if (!history->is_stale && (history->kept_segments == 0 || base->now_ns < history->looked_at_ns + pause_ns)) {
         return false;
     }
     const uint64_t snapshot_bytes = dgraft_storage_snapshot(storage).size;
@@ -68,5 +87,15 @@ bool dgraft_compactor_plan_history(struct compactor *compactor, uint64_t log_byt
 dgraft_time_ns dgraft_compactor_wake_at(const struct compactor *compactor)
 {
     const dgraft_time_ns at_ns = compactor->history.looked_at_ns + LOOK_IDLE_NS;
-    return compactor->history.known.kept_segments != 0 && at_ns > compactor->base->now_ns ? at_ns : UINT64_MAX;
+    return compactor->history.kept_segments != 0 && at_ns > compactor->base->now_ns ? at_ns : UINT64_MAX;
+}
+
+void dgraft_compactor_status(const struct compactor *compactor, struct dgraft_driver_status *status)
+{
+    const struct compactor_history *history = &compactor->history;
+    const struct survey *known = &history->known;
+    status->history = (struct dgraft_history){known->open.first, known->open.first_wall_ns, history->kept_segments};
+    status->earlier_history = known->earlier;
+    status->keep_log_ns = compactor->base->options.storage.keep_log_ns;
+    status->history_missing_ns = dgraft_survey_missing_ns(known, status->keep_log_ns, compactor->base->wall_ns);
 }

@@ -6,8 +6,9 @@
  * start, a snapshot or a time without a leader, it is behind until it has proved that. */
 #include "assessor.h"
 
-#include <remedies.h>
+#include <remedy_table.h>
 #include <stdio.h>
+#include <string.h>
 
 #define COMMIT_UNKNOWN UINT64_MAX
 
@@ -175,12 +176,20 @@ __attribute__((format(printf, 3, 4))) static void conclude(struct dgraft_driver_
     status->healthy = false;
 }
 
+/* Ends the sentence of a conclusion. A node does not see the whole cluster. */
+static void advise(struct dgraft_driver_status *status, enum trouble trouble)
+{
+    const size_t used = strlen(status->unhealthy_why);
+    (void)snprintf(status->unhealthy_why + used, sizeof status->unhealthy_why - used, ": %s",
+                   dgraft_remedy_for(trouble, CLUSTER_UNKNOWN));
+}
+
 static void conclude_stuck(struct dgraft_driver_status *status, dgraft_time_ns for_ns)
 {
     conclude(status, DGRAFT_HEALTH_STUCK,
-             "a function of the program has been running for %llu s on this member, and commands wait for it: look for "
-             "a lock that it cannot get, or for other work that takes long",
+             "a function of the program has been running for %llu s on this member, and commands wait for it",
              (unsigned long long)(for_ns / NS_PER_S));
+    advise(status, TROUBLE_STUCK);
 }
 
 static void explain_no_leader(const struct assessor *assessor, struct dgraft_driver_status *status)
@@ -188,7 +197,8 @@ static void explain_no_leader(const struct assessor *assessor, struct dgraft_dri
     const bool alone = status->members.count == 1 && status->members.items[0].id == status->core.self;
     if (status->members.count > 0 && dgraft_members_find(&status->members, status->core.self) == NULL) {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
-                 "this node is not a member: it was removed, or has not been added yet; stop it, or add it");
+                 "this node is not a member: it was removed, or has not been added yet");
+        advise(status, TROUBLE_NO_MEMBER);
     } else if ((status->unfit & status->core.membership.voters) != 0 && !alone) {
         char nodes[NODES_TEXT_BYTES];
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
@@ -196,9 +206,9 @@ static void explain_no_leader(const struct assessor *assessor, struct dgraft_dri
                  dgraft_nodes_text(status->unfit & status->core.membership.voters, nodes));
     } else if (status->members.count > 1) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
-                 "no member leads: most of the %u members must run and reach each other; start them, and look at their "
-                 "addresses",
+                 "no member leads that this one can reach, and most of the %u members must run and reach each other",
                  status->members.count);
+        advise(status, TROUBLE_MAJORITY_DOWN);
     } else if (alone && status->core.disk_alarm && !status->lacks_room) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "this member is the only one, and still cannot write: its disk is very slow; look at its load");
@@ -229,9 +239,9 @@ static dgraft_node_set find_unfit(const struct assessor *assessor, const struct 
 
 static void conclude_disk(struct dgraft_driver_status *status)
 {
-    conclude(status, DGRAFT_HEALTH_DISK_HANGS,
-             "this member's disk hangs, and has not answered for %llu s: check the disk and the path to it",
+    conclude(status, DGRAFT_HEALTH_DISK_HANGS, "this member's disk hangs, and has not answered for %llu s",
              (unsigned long long)(status->disk_wait_ns / NS_PER_S));
+    advise(status, TROUBLE_DISK_HANGS);
 }
 
 static void conclude_no_commits(struct dgraft_driver_status *status)
@@ -262,9 +272,9 @@ static void judge_progress(const struct assessor *assessor, struct dgraft_driver
 {
     const dgraft_time_ns called_at_ns = assessor->applier->watchdog.since_ns;
     if (is_unheard(assessor, status) && is_accepted(status)) {
-        conclude(status, DGRAFT_HEALTH_UNHEARD,
-                 "the leader, member %u, does not hear this member: check the network and firewalls in that direction",
+        conclude(status, DGRAFT_HEALTH_UNHEARD, "the leader, member %u, does not hear this member",
                  status->core.leader);
+        advise(status, TROUBLE_CUT_OFF);
     } else if (awaits_snapshot(assessor, &status->core)) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "%s",
                  status->lacks_room ? "this member needs a snapshot, and its disk is short of space: make room there"
@@ -299,8 +309,9 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     status->unfit = find_unfit(assessor, status);
     status->leader_commit = assessor->progress.leader_commit;
     if (status->removed) {
-        conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
-                 "member %u was removed from the cluster, and takes no part: stop it, or add it again", core->self);
+        conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED, "member %u was removed from the cluster, and takes no part",
+                 core->self);
+        advise(status, TROUBLE_NO_MEMBER);
     } else if (status->poisoned || core->poisoned) {
         conclude(status, DGRAFT_HEALTH_POISONED, "this member takes no part: %.400s", status->poisoned_why.text);
     } else if (status->disk_wait_ns >= dgraft_assessor_hang_ns(assessor)) {
@@ -309,9 +320,9 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
         conclude(status, DGRAFT_HEALTH_STATE_LOST, "this member's state is lost, and not rebuilt yet: %.400s",
                  assessor->applier->rebuild.why.text);
     } else if (dgraft_applier_is_stalled(assessor->applier)) {
-        conclude(status, DGRAFT_HEALTH_NOT_STORED,
-                 "this member cannot store its state, which is whole, and goes on when it can: %.400s",
+        conclude(status, DGRAFT_HEALTH_NOT_STORED, "this member cannot store its state, which is whole (%.360s)",
                  assessor->applier->stall.why.text);
+        advise(status, TROUBLE_STATE_FULL);
     } else if (dgraft_quarantine_withholds(assessor->quarantine) &&
                dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
@@ -325,17 +336,17 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
                  "lasts, start a voter whose state is right",
                  core->leader);
     } else if (core->repairing) {
-        conclude(status, DGRAFT_HEALTH_CATCHING_UP,
-                 "this member's log is damaged, and it fetches the entries from other members: keep them running%s",
+        conclude(status, DGRAFT_HEALTH_CATCHING_UP, "this member's log is damaged: %s%s",
+                 dgraft_remedy_for(TROUBLE_DAMAGED, CLUSTER_UNKNOWN),
                  status->members.count == 0 && dgraft_machine_starts_quickly(&assessor->base->options.machine)
                      ? KEEP_STATE_TEXT(". If this is the only member, ")
                      : "");
     } else if (core->leader == 0) {
         explain_no_leader(assessor, status);
     } else if (!is_in_contact(assessor, status)) {
-        conclude(status, DGRAFT_HEALTH_NO_LEADER,
-                 "this member has not heard %s lately: check that the other members run, and the network to them",
+        conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member has not heard %s lately",
                  core->leader == core->self ? "a majority" : "the leader");
+        advise(status, TROUBLE_MAJORITY_DOWN);
     } else if (dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude_no_commits(status);
     } else {
@@ -354,5 +365,10 @@ void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_d
         conclude_disk(status);
     } else if (status->healthy) {
         conclude_stuck(status, now_ns - status->at_ns);
+    }
+    /* The others may have elected another leader by now. */
+    if (now_ns > status->at_ns + lately_ns(assessor)) {
+        status->core.role = status->core.role == DGRAFT_ROLE_LEADER ? DGRAFT_ROLE_FOLLOWER : status->core.role;
+        status->core.leader = 0;
     }
 }

@@ -10,7 +10,7 @@
  * with what is on the disk, as after a crash. Other nodes may have the entries. */
 #include "assessor.h"
 
-#include <remedies.h>
+#include <remedy_table.h>
 #include <string.h>
 
 #define SHORT_BYTES     (UINT64_C(8) << 20) /* the usual segment */
@@ -68,14 +68,12 @@ static bool stop_taking_part(struct assessor *assessor, const struct dgraft_why 
     assessor->stop.restart_helps = !full && !assessor->stop.files_lost && (again || !core.poisoned) &&
                                    why->code != DGRAFT_STATUS_TOO_NEW && why->code != DGRAFT_STATUS_FULL;
     assessor->stop.resume_at_ns = full ? assessor->base->now_ns + DRIVER_RESUME_NS : 0;
-    const char *remedy = full                  ? "; it tries again when there is room"
-                         : why->remedy != NULL ? ""
-                         : core.poisoned
-                             ? DGRAFT_REMEDY_REPLACE("; to follow that leader, give this node a new directory with ",
-                                                     "; keep the old one until nothing in it is missed")
-                             : "; repair the disk and start it again";
+    const enum trouble trouble = full ? TROUBLE_DISK_FULL : core.poisoned ? TROUBLE_OTHER_DATA : TROUBLE_WRITE_FAILED;
+    const bool has_remedy = why->remedy != NULL;
     dgraft_base_log(assessor->base, DGRAFT_LOG_ERROR,
-                    "this node stops taking part, and acknowledges nothing more: %s%s", why->text, remedy);
+                    "this node stops taking part, and acknowledges nothing more: %s%s%s%s", why->text,
+                    has_remedy ? "" : "; ", has_remedy ? "" : dgraft_remedy_for(trouble, CLUSTER_UNKNOWN),
+                    full ? "; it tries again when there is room" : "");
     return !again;
 }
 

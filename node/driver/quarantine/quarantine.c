@@ -46,7 +46,7 @@ void dgraft_quarantine_suspect(struct quarantine *quarantine, dgraft_index index
 void dgraft_quarantine_note_loaded(struct quarantine *quarantine)
 {
     const struct suspect_snapshots *suspects = &quarantine->suspects;
-    if (suspects->first != 0 && suspects->last != 0 && dgraft_quarantine_newest(quarantine) <= suspects->last) {
+    if (dgraft_suspects_reach(suspects, dgraft_quarantine_newest(quarantine))) {
         dgraft_applier_distrust(quarantine->applier, suspects->first, suspects->last);
     }
 }

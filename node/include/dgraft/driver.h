@@ -621,6 +621,9 @@ struct dgraft_driver_status {
     bool stands_in;                /* the leader is not in that list, and hands over when it can */
     bool majority_lacks_room;      /* as in replica.h */
     dgraft_index leader_commit;    /* as the leader has last told it; UINT64_MAX: it sends a snapshot */
+    struct dgraft_history_spans earlier_history; /* before the gaps that precede `history` */
+    uint64_t keep_log_ns;                        /* from the options */
+    uint64_t history_missing_ns;                 /* how much of that time lies in a gap, or before the history */
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -79,6 +79,23 @@ struct dgraft_history {
     uint64_t kept_segments;
 };
 
+/* A part of the history that ends at a gap. With a backup that ends at entry first - 1 or later, it gives each state up to
+ * `last`. The times are those at which this node stored the entries; 0: unknown. */
+struct dgraft_history_span {
+    dgraft_index first;
+    dgraft_index last; /* the commit index that was recorded before the gap */
+    uint64_t first_wall_ns;
+    uint64_t last_wall_ns;
+};
+
+#define DGRAFT_HISTORY_SPANS_MAX 8u
+
+/* The newest of them, in their order. Older ones can be restored, too. */
+struct dgraft_history_spans {
+    uint32_t count;
+    struct dgraft_history_span items[DGRAFT_HISTORY_SPANS_MAX];
+};
+
 /* Makes a directory for a node. It contains only its identity and `first`: the records (framed, contiguous from index
  * 1, all of term 1) with which every initial member's log begins. The term is 1, without a vote. Returns OK, NOT_EMPTY,
  * NOT_FOUND (the parent), LOCKED (another process is formatting it), READ_ONLY, FULL, IO; `why` names the path and the

@@ -12,6 +12,11 @@ tests:
       - {series: 'up{job="j",instance="a"}', values: 1x30}
       - {series: 'dgraft_info{job="j",instance="a",node="1"}', values: 1x30}
       - {series: 'dgraft_leader{node="1"}', values: 1x30}
+      - {series: 'dgraft_leader{job="j",instance="a",node="1"}', values: 1x30}
+      - {series: 'dgraft_history_wanted_seconds{node="1"}', values: 1000x30}
+      - {series: 'dgraft_history_missing_seconds{node="1"}', values: 900x30}
+      - {series: 'dgraft_history_wanted_seconds{node="2"}', values: 1000x30}
+      - {series: 'dgraft_history_missing_seconds{node="2"}', values: 50x30}
       - {series: 'dgraft_healthy{node="1"}', values: 1x30}
       - {series: 'dgraft_commit_index{node="1"}', values: 50000+6000000x30}
       - {series: 'dgraft_applied_index{node="1"}', values: 0+6000000x30}
@@ -57,7 +62,8 @@ tests:
         exp_samples:
           - {labels: '{alertname="DgraftNoMetrics",instance="a"}', value: 1}
           - {labels: '{alertname="DgraftMemberDown",node="4"}', value: 1}
-          - {labels: '{alertname="DgraftNoLeader",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftWritesStopped"}', value: 1} # of job j
+          - {labels: '{alertname="DgraftUnhealthy",node="1"}', value: 1}
           - {labels: '{alertname="DgraftUnhealthy",node="3"}', value: 1}
           - {labels: '{alertname="DgraftMemberSilent",node="1",peer="2"}', value: 1}
           - {labels: '{alertname="DgraftNoFailureSurvivable",node="1"}', value: 1}
@@ -68,7 +74,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, cluster: demo, node: "1", peer: "2"}
-            exp_annotations: {summary: "Cluster demo: node 1 does not hear member 2. Start it, or remove it."}
+            exp_annotations:
+              summary: >-
+                Cluster demo: node 1 does not hear member 2. Remedy: start it; if it runs, check its address and its
+                network.
 
   - name: lag, latency and failed requests
     interval: 1m
@@ -161,6 +170,7 @@ tests:
       - {series: 'dgraft_unhealthy{node="2",cause="state_not_stored"}', values: 1x30}
       - {series: 'dgraft_unhealthy{node="3",cause="state_not_stored"}', values: 0x30}
       - {series: 'dgraft_healthy{node="2"}', values: 0x30}
+      - {series: 'dgraft_voters{node="1"}', values: 3x30}
       - {series: 'dgraft_commit_index{node="1"}', values: 0+100x30}
       - {series: 'dgraft_applied_index{node="1"}', values: 0x30}
       - {series: 'dgraft_peer_lag_entries{node="1",peer="2"}', values: 0+100x30}
@@ -172,6 +182,8 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="DgraftNoCommits",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftWritesStopped"}', value: 1}
+          - {labels: '{alertname="DgraftMajorityLacksRoom"}', value: 1}
           - {labels: '{alertname="DgraftStateNotStored",node="1"}', value: 1}
           - {labels: '{alertname="DgraftStateNotStored",node="2"}', value: 1}
           - {labels: '{alertname="DgraftPeerLags",node="1",peer="3"}', value: 1}
@@ -190,3 +202,31 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="DgraftNoMetrics",instance="a"}', value: 1}
+          - {labels: '{alertname="DgraftWritesStopped"}', value: 1}
+
+  - name: an outage is critical for as long as it lasts, even if no node answers for days
+    interval: 1m
+    input_series:
+      - {series: 'up{job="j",instance="a"}', values: 1x9 0x1600}
+      - {series: 'dgraft_info{job="j",instance="a",node="1",cluster="demo"}', values: 1x9 stale}
+      - {series: 'dgraft_leader{job="j",instance="a",node="1"}', values: 1x9 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 26h
+        exp_samples:
+          - {labels: '{alertname="DgraftWritesStopped"}', value: 1}
+
+  - name: no member has the history that was asked for
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_history_wanted_seconds{node="1"}', values: 1000x30}
+      - {series: 'dgraft_history_missing_seconds{node="1"}', values: 200x30}
+      - {series: 'dgraft_history_wanted_seconds{node="2"}', values: 0x30}
+      - {series: 'dgraft_history_missing_seconds{node="2"}', values: 0x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DgraftHistoryShort"}', value: 1}

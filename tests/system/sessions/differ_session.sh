@@ -58,7 +58,7 @@ says out '^wrong: 2 keys'
 says err 'warning: .* node 3, which is known to be wrong'
 expect 0 "$raftctl" inspect sound --json --quiet
 says out '"suspect": *false'
-expect 0 "$raftctl" inspect wrong --json --quiet
+expect 1 "$raftctl" inspect wrong --json --quiet
 says out '"suspect": *true'
 ! compgen -G 'n3/snapshot-*' || die "node 3 has saved its state"
 stop KILL 3

@@ -45,14 +45,14 @@ second=$(jq -r 'select(.key == "price").time' out | cut -c1-19)Z
 # Damage in a segment before the backup stops nothing.
 printf 'damage' | dd of=old/n1/kept/log-0000000000000002 bs=1 seek=900000 conv=notrunc 2>/dev/null
 restore 1 none 1 --from old/n1 --to "$second"
-says err 'has kept is damaged'
-expect 0 "$raftctl" inspect old/n1 --json
+says err 'whose history is damaged'
+expect 1 "$raftctl" inspect old/n1 --json
 [ -n "$(jq 'select(.history_first > 100).last' out)" ] || die 'the history reaches across the damage'
-expect 0 "$raftctl" inspect old/n1
-says out 'kept segments are damaged'
+expect 1 "$raftctl" inspect old/n1
+says out 'its history has a gap'
 cp -a old/n1 short && rm short/kept/log-000000000000000[12]
 restore 1 none 1 --from short --to "$second"
-says err 'has kept its log from entry [0-9]\{4\} .* give a backup'
+says err 'has the log from entry [0-9]\{4\} .* give a backup'
 restore 2 none 1 --from night.backup --backup later.backup
 says err 'ends before the backup'
 TZ=EST5 restore 1 none 1 --from old/n1 --backup night.backup --to "${second%Z}"

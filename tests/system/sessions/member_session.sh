@@ -106,7 +106,7 @@ until_fails 'not a member' "$raftctl" member move "9=$(at 9)"
 mv taken n8 # the empty directory for a node 3, which is no copy of the member's
 start 8 --listen "$(at 8)"
 await is_refused 'not that of node 3' move_back "$raftctl" member move "3=$(at 8)"
-until_says "another node 3 runs at $(at 8): stop it" "$raftctl" status --servers "$(at 8),$DGRAFT_SERVERS"
+until_says "another node 3 runs at $(at 8): stop that one" "$raftctl" status --servers "$(at 8),$DGRAFT_SERVERS"
 stop 8
 expect 0 "$raftctl" member move "3=$(at 9)"
 says out 'start it there'

@@ -102,7 +102,6 @@ expect 2 'leaves out' "$raftctl" inspect --no-records --payload hex .
 expect 2 'unrecognized option' "$raftctl" inspect --frobnicate .
 
 expect 2 'which directories' "$raftctl" verify
-expect 2 'Two or more' "$raftctl" verify .
 expect 2 'unrecognized option' "$raftctl" verify --frobnicate . ..
 
 expect 2 'which file' "$raftctl" replay

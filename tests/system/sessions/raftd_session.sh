@@ -164,7 +164,7 @@ expect 1 "$raftctl" inspect n1
 says out 'DAMAGE'
 says out 'do: check the disk and start the node: it fetches'
 narrow
-tail -n 1 out | grep -q '^n1: damaged: .*cannot be read; .*only member, keep the directory' || die "the last line is no verdict with a remedy"
+tail -n 1 out | grep -q '^n1: damaged: .*cannot be read; .*no other voter has what is missing: keep the directory' || die "the last line is no verdict with a remedy"
 expect 1 "$raftctl" inspect "$victim"
 expect 1 "$raftctl" list --files n1
 says err 'cannot be read: this is the state before it'

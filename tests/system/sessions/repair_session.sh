@@ -104,7 +104,7 @@ stop 2
 stop 3
 rm n3/state
 "$raftctl" inspect --quiet n3 >out 2>err && die "inspect finds nothing"
-grep -q 'recovering: what this node had promised is lost' out || die "inspect does not say that node 3 is recovering"
+grep -q 'forgotten what it had promised' out || die "inspect does not say that node 3 is recovering"
 begin 3
 ready 3
 until_fails 'no leader: 2 of 3 reachable; start node 2 (.*; node 3 is recovering' "$raftctl" status

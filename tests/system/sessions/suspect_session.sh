@@ -28,9 +28,9 @@ damage_members() {
 }
 
 gzip -dc "$stored" >backup
-expect 0 "$raftctl" inspect backup
+expect 1 "$raftctl" inspect backup
 says out 'is suspect'
-expect 0 "$raftctl" inspect --json --quiet "$stored"
+expect 1 "$raftctl" inspect --json --quiet "$stored"
 says out '"suspect": *true'
 expect 0 "$raftctl" list --files backup
 [ "$(xargs <out)" = 'a b' ] || die 'the backup has other keys'
@@ -42,7 +42,7 @@ mv new keys
 expect 0 "$raftctl" inspect --json --quiet keys
 says out '"suspect": *false'
 echo damaged >keys/suspect.mark
-expect 0 "$raftctl" inspect --quiet keys
+expect 1 "$raftctl" inspect --quiet keys
 says out 'is suspect'
 needs_override keys
 

@@ -340,10 +340,9 @@ Test(status_verdict, knows_a_node_that_was_made_with_the_number_of_another)
     row("h:2", NODE(2, "FOLLOWER", 5, 1));
     row("h:3", NODE(2, "CANDIDATE", 5, 0));
     cr_expect_not(judge(verdict, sizeof verdict));
-    cr_expect_not_null(strstr(verdict,
-                              "node 3 (h:3) does not answer: another node 2 runs at its address. If that one was "
-                              "made with the wrong number, move its directory aside, and make a new one with `raftctl "
-                              "format DIR --node 3 --replace SERVERS`"),
+    cr_expect_not_null(strstr(verdict, "node 3 (h:3) does not answer, and another node 2 runs at its address. If that "
+                                       "one was made with the wrong number: stop it, move its directory aside and keep "
+                                       "that, and make a new one with `raftctl format DIR --node 3 --replace h:1`"),
                        "%s", verdict);
     reset();
 }
@@ -454,8 +453,7 @@ Test(status_repair, says_when_all_have_answered_and_none_has_it)
     row("h:3", NODE(3, "FOLLOWER", 5, 0));
     expect_line(
         "\nnode 1 cannot read entries 6 to 10; node 3: a shorter or another log; node 2: damaged there, too; all have "
-        "answered, and none has them: keep all directories as they are, and bring back a disk that held them. Once "
-        "another node leads, move this directory aside, and make a new one with `raftctl format --replace`\n");
+        "answered, and none has them: keep all directories as they are, and bring back a disk that held them\n");
     reset();
 }
 

@@ -11,6 +11,7 @@
 #define CLI_CARD_BYTES_MAX        16384u
 #define CLI_CARD_DIRECTORY_SUFFIX ".dgraft"
 #define CLI_CARD_REPLICA_NAME     "raft" /* in that directory */
+#define CLI_CARD_STATE_MAGIC      "dgsq" /* begins the state in its snapshots and backups */
 
 /* A text is empty if the card does not have it. */
 struct cli_card {

@@ -96,7 +96,7 @@ size_t cli_value_choice(const struct argp_state *state, const char *name, const 
     return 0;
 }
 
-void cli_value_point(const struct argp_state *state, const char *text, uint64_t *index, uint64_t *time_ns)
+uint64_t cli_value_point(const struct argp_state *state, const char *text, uint64_t *index, uint64_t *time_ns)
 {
     struct cli_when when;
     char escaped[80];
@@ -104,14 +104,15 @@ void cli_value_point(const struct argp_state *state, const char *text, uint64_t 
         argp_error(state, "give --to only once");
     }
     if (cli_number(text, 1, INT64_MAX, index)) {
-        return;
+        return 0;
     }
     if (!cli_when_parse(text, cli_when_now_ns(), &when)) {
         argp_error(state, "--to wants an index from 1 on, or a time such as " CLI_WHEN_FORMS "; not '%s'",
                    cli_escape_text(text, escaped, sizeof escaped));
-        return;
+        return 0;
     }
     /* A mistake "at 10:02" must be left out. A time with a fraction was copied from an entry, which is to be kept. */
     const uint64_t last_ns = when.last_ns - when.first_ns < 500 * NS_PER_MS ? when.last_ns : when.first_ns;
     *time_ns = last_ns != 0 ? last_ns : 1;
+    return when.last_ns;
 }

@@ -32,8 +32,9 @@ uint64_t cli_value_number(const struct argp_state *state, const char *name, cons
 double cli_value_seconds(const struct argp_state *state, const char *name, const char *text, uint64_t min_ns,
                          uint64_t max_ns);
 
-/* Reads the value of --to, and sets either *index or *time_ns. Both must be 0 until then. */
-void cli_value_point(const struct argp_state *state, const char *text, uint64_t *index, uint64_t *time_ns);
+/* Reads the value of --to, and sets either *index or *time_ns. Both must be 0 until then. Returns the last
+ * nanosecond of the period that a time names, or 0. */
+uint64_t cli_value_point(const struct argp_state *state, const char *text, uint64_t *index, uint64_t *time_ns);
 
 /* Returns the index of the choice that a text names, in any letter case. `choices` ends with NULL. */
 size_t cli_value_choice(const struct argp_state *state, const char *name, const char *text, const char *const *choices);

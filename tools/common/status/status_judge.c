@@ -161,9 +161,12 @@ static void judge_leader(struct status_check *check)
                                          .detail = quotes ? status_string(leader->json, "unhealthy_why", NULL) : NULL});
     }
     bool fragile = false;
+    check->out->has_majority = leader->poisoned == NULL && !status_repairs(leader);
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
         const struct voters *voters = &check->voters[group];
         fragile = fragile || (voters->all >= 3 && voters->good <= status_majority_of(voters));
+        check->out->has_majority =
+            check->out->has_majority && (voters->all == 0 || voters->good >= status_majority_of(voters));
     }
     uint64_t stopped_ms;
     if (fragile && status_writes_of(check->out, &stopped_ms) != STATUS_WRITES_STOPPED) {

@@ -121,6 +121,7 @@ struct status_judgement {
     bool healthy;
     bool passing; /* not healthy, but another poll may show that it is */
     bool led;
+    bool has_majority;             /* of voters without a fault, who have all that is committed */
     bool refused;                  /* some server runs, but its program does not answer raftctl */
     uint64_t refusing;             /* those among them that are known as members: bit N - 1 for node N */
     const struct status_row *best; /* the leader, or the best-informed server; NULL: none answers */

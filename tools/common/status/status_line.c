@@ -3,7 +3,6 @@
 #include "status_judge.h"
 
 #include <inttypes.h>
-#include <remedies.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -46,14 +45,5 @@ void line_add_nodes(struct line *line, dgraft_node_set nodes)
     for (; nodes != 0; nodes &= nodes - 1) {
         const uint32_t left = dgraft_node_set_count(nodes) - 1;
         line_add(line, "%u%s", dgraft_node_set_first(nodes), left > 1 ? ", " : left == 1 ? " and " : "");
-    }
-}
-
-void line_add_replace(struct line *line, uint64_t node)
-{
-    if (dgraft_words()->replace != NULL) {
-        line_add(line, "%s", dgraft_words()->replace);
-    } else {
-        line_add(line, "`raftctl format DIR --node %" PRIu64 " --replace SERVERS`", node);
     }
 }

@@ -28,9 +28,6 @@ void line_add_since(struct line *line, uint64_t since_ms);
 /* Adds "12 s", "5 min" or "3 h". */
 void line_add_duration(struct line *line, uint64_t duration_ms);
 
-/* Adds the command that gives a member a new directory. */
-void line_add_replace(struct line *line, uint64_t node);
-
 /* Adds "node 1", or "nodes 1, 2 and 3". */
 void line_add_nodes(struct line *line, dgraft_node_set nodes);
 

@@ -4,7 +4,6 @@
 #include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
-#include <remedies.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -121,8 +120,7 @@ static void print_help(const struct status_view *view, const struct status_row *
         (void)fprintf(
             stream,
             "; all have answered, and none has them: keep all directories as they are, and bring back a disk that "
-            "held them. Once another node leads, move this directory aside, and make a new one with %s",
-            DGRAFT_WORDED("", replace, "", "`raftctl format --replace`"));
+            "held them");
     }
     (void)fputs("\n", stream);
 }

@@ -5,6 +5,11 @@
 #include "status_judge.h"
 #include "status_line.h"
 
+#include <remedy_table.h>
+
+/* status_remedy.c: ends the description of a member's fault with its remedy, which depends on the rest of the cluster. */
+void status_text_remedy(struct line *line, const struct status_judgement *judged, uint64_t node, enum trouble trouble);
+
 /* status_text_cause.c: adds any cause, after "; ". */
 void status_text_cause(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
@@ -22,10 +27,10 @@ void status_text_hidden(struct line *line, const struct status_cause *cause);
 /* status_text_disk.c */
 
 /* Adds what a node reports about its disk. */
-void status_text_disk(struct line *line, const struct status_cause *cause);
+void status_text_disk(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
 /* Adds how a node's key, cluster or log differs from the others'. */
-void status_text_log(struct line *line, const struct status_cause *cause);
+void status_text_log(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
 /* Adds that a disk is not the recorded one, or lacks data that it had. */
 void status_text_data(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
@@ -33,6 +38,6 @@ void status_text_data(struct line *line, const struct status_judgement *judged, 
 /* status_text_program.c */
 
 /* Adds which members differ or are too old, or how far the log's time is ahead. */
-void status_text_program(struct line *line, const struct status_cause *cause);
+void status_text_program(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
 #endif

@@ -70,7 +70,7 @@ void status_text_claim(struct line *line, const struct status_judgement *judged,
     (void)cli_escape_text(cause->other_detail != NULL ? cause->other_detail : "?", own, sizeof(own));
     if (cause->kind == STATUS_CAUSE_CLAIMED) {
         line_add(line, "; another node %" PRIu64 " runs at %s", node, there);
-        line_add(line_begin_advice(line), ": stop it");
+        status_text_remedy(line, judged, node, TROUBLE_COPY);
     } else if (cause->kind == STATUS_CAUSE_CLAIMED_UNSEEN) {
         line_add(line,
                  "; another node %" PRIu64 " runs with an older or other disk, and not at %s: look where node %" PRIu64

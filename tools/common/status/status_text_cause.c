@@ -5,7 +5,6 @@
 #include <dgraft/membership.h>
 #include <dgraft/why.h>
 #include <inttypes.h>
-#include <remedies.h>
 
 #define LONG_ELECTION_MS 10000u
 
@@ -24,7 +23,8 @@ static void add_silent(struct line *line, const struct status_judgement *judged)
     }
 }
 
-#define RESTORE_TEXT DGRAFT_WORDED("", restore, "", "`raftctl restore`")
+#define SURVIVOR_TEXT "`raftctl verify` on the directories that are left names the one for "
+#define RESTORE_TEXT  DGRAFT_WORDED(SURVIVOR_TEXT, restore, "", SURVIVOR_TEXT "`raftctl restore`")
 
 /* Returns whether a server that does not answer is running with another key. */
 static bool is_sealed_otherwise(const struct status_judgement *judged)
@@ -52,7 +52,7 @@ static void add_following(struct line *line, const struct status_judgement *judg
         line_add(line, "; the leader does not hear node %" PRIu64, node);
         line_add_since(line, cause->since_ms);
         line_add(line, ", which answers here");
-        line_add(line_begin_advice(line), ": look at the network between them, and at what the node logs");
+        status_text_remedy(line, judged, node, TROUBLE_CUT_OFF);
     } else if (cause->kind == STATUS_CAUSE_NOT_COMMITTING && cause->detail != NULL) {
         char detail[2 * DGRAFT_WHY_BYTES];
         line_add(line, "; the leader reports: %s", cli_escape_text(cause->detail, detail, sizeof(detail)));
@@ -72,9 +72,9 @@ static void add_following(struct line *line, const struct status_judgement *judg
         if (cause->since_ms != STATUS_UNKNOWN_MS && cause->since_ms < LONG_ELECTION_MS) {
             line_add(line_begin_advice(line), ": look again");
         } else {
-            line_add(line_begin_advice(line), ": %scheck the network between it and the leader%s and what it logs",
-                     cause->since_ms == STATUS_UNKNOWN_MS ? "look again. If it lasts, " : "",
-                     for_program(judged, ", its --carrier,", ","));
+            line_add(line, ", although node %" PRIu64 " leads", judged->best->node);
+            status_text_remedy(line, judged, node, TROUBLE_CUT_OFF);
+            line_add(line, "%s", for_program(judged, ", and that both have the same --carrier", ""));
         }
     } else {
         line_add(line, "; node %" PRIu64 " is %" PRIu64 " %s behind%s", node, cause->amount,
@@ -94,7 +94,7 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
         line_add(line,
                  "; too few voters remember what they promised, and nobody can be elected: keep all directories "
                  "as they are, and bring back the disk, or the file `state`, that one of them lost. If each is "
-                 "lost for good, see %s",
+                 "lost for good, %s",
                  RESTORE_TEXT);
     } else if (cause->kind == STATUS_CAUSE_FEW_VOTE) {
         line_add(line, "; too few voters take part to elect a leader");
@@ -108,7 +108,7 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
             line_add(line, " with the same %s as the others, or without one if they have none",
                      for_program(judged, "--key", dgraft_words()->key));
         } else {
-            line_add(line, ". If %s lost for good, see %s", cause->other == 1 ? "its disk is" : "their disks are",
+            line_add(line, ". If %s lost for good, %s", cause->other == 1 ? "its disk is" : "their disks are",
                      RESTORE_TEXT);
         }
     } else if (cause->kind == STATUS_CAUSE_SCATTERED) {
@@ -143,18 +143,15 @@ static void add_silent_member(struct line *line, const struct status_judgement *
              cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address)));
     line_add_since(line, cause->since_ms);
     if (cause->other != 0) {
-        line_add(line,
-                 ": another node %" PRIu64
-                 " runs at its address. If that one was made with the wrong number, move its directory aside, and make "
-                 "a new one with ",
+        line_add(line, ", and another node %" PRIu64 " runs at its address. If that one was made with the wrong number",
                  cause->other);
-        line_add_replace(line, cause->node);
+        status_text_remedy(line, judged, cause->node, TROUBLE_WRONG_DISK);
     } else if (cause->other_detail != NULL) {
         line_add(line_begin_advice(line),
                  ": start it; if it runs, check its %s, which was not that of the others, its address and its network",
                  for_program(judged, "--key", dgraft_words()->key));
     } else {
-        line_add(line_begin_advice(line), ": start it; if it runs, check its address and its network");
+        status_text_remedy(line, judged, cause->node, TROUBLE_DOWN);
     }
 }
 
@@ -182,7 +179,7 @@ static void add_memory_use(struct line *line, const struct status_judgement *jud
 }
 
 /* Adds what a node reports about its own health, or about its contact with another one. */
-static void add_report(struct line *line, const struct status_cause *cause)
+static void add_report(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     char detail[2 * DGRAFT_WHY_BYTES];
     (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", detail, sizeof(detail));
@@ -191,7 +188,7 @@ static void add_report(struct line *line, const struct status_cause *cause)
         line_add(line_begin_advice(line), ": %s", detail);
     } else if (cause->kind == STATUS_CAUSE_NOT_STORED) {
         line_add(line, "; node %" PRIu64 " applies no commands", cause->node);
-        line_add(line_begin_advice(line), ": make room for its state. It reports: %s", detail);
+        line_add(line_begin_advice(line), ": %s", detail);
     } else if (cause->kind == STATUS_CAUSE_UNRESOLVED) {
         line_add(line, "; node %" PRIu64 " cannot look up %s, the address of node %" PRIu64, cause->other, detail,
                  cause->node);
@@ -202,24 +199,21 @@ static void add_report(struct line *line, const struct status_cause *cause)
                  cause->amount != 0 ? "; nodes %" PRIu64 " and %" PRIu64 " do not hear each other"
                                     : "; node %" PRIu64 " does not hear node %" PRIu64,
                  cause->other, cause->node);
-        line_add(
-            line_begin_advice(line),
-            ", so the next election may fail: check the network and firewalls between them before you stop the leader");
+        line_add(line, ", so the next election may fail");
+        status_text_remedy(line, judged, cause->node, TROUBLE_CUT_OFF);
     } else if (cause->kind == STATUS_CAUSE_PEER_SILENT) {
         line_add(line, "; node %" PRIu64 " is silent", cause->node);
-        line_add(line_begin_advice(line), ": start it; if it runs, check the network between it and node %" PRIu64,
-                 cause->other);
+        status_text_remedy(line, judged, cause->node, TROUBLE_DOWN);
     } else if (cause->detail != NULL) {
-        line_add(line,
-                 "; node %" PRIu64 " (%s) does not answer: start it; if it runs, check its address and its network",
-                 cause->node, detail);
+        line_add(line, "; node %" PRIu64 " (%s) does not answer", cause->node, detail);
+        status_text_remedy(line, judged, cause->node, TROUBLE_DOWN);
     } else {
         line_add(line, "; node %" PRIu64 " does not answer, and is not a member: check --node and --servers",
                  cause->node);
     }
 }
 
-static void add_note(struct line *line, const struct status_cause *cause)
+static void add_note(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     if (cause->kind == STATUS_CAUSE_FRAGILE) {
         line_add(line, "; stop no other voter meanwhile: that would stop all writes");
@@ -229,7 +223,8 @@ static void add_note(struct line *line, const struct status_cause *cause)
         line_add(line, "; the voters are changing");
     } else {
         line_add(line, "; node %" PRIu64 " is not a member", cause->node);
-        line_add(line_begin_advice(line), ": its process can be stopped, or added with `raftctl member add`");
+        status_text_remedy(line, judged, cause->node, TROUBLE_NO_MEMBER);
+        line_add(line, " with `raftctl member add`");
     }
 }
 
@@ -271,7 +266,7 @@ void status_text_cause(struct line *line, const struct status_judgement *judged,
     case STATUS_CAUSE_DISK_SHORT:
     case STATUS_CAUSE_DISK_SLOW:
     case STATUS_CAUSE_SNAPSHOT_FAILED:
-        status_text_disk(line, cause);
+        status_text_disk(line, judged, cause);
         break;
     case STATUS_CAUSE_LAST_COPY:
     case STATUS_CAUSE_REPLACEABLE:
@@ -287,7 +282,7 @@ void status_text_cause(struct line *line, const struct status_judgement *judged,
     case STATUS_CAUSE_SET_BACK:
     case STATUS_CAUSE_AHEAD:
     case STATUS_CAUSE_DIFFERS:
-        status_text_log(line, cause);
+        status_text_log(line, judged, cause);
         break;
     case STATUS_CAUSE_UNHEARD:
     case STATUS_CAUSE_STILL_LEADS:
@@ -303,7 +298,7 @@ void status_text_cause(struct line *line, const struct status_judgement *judged,
     case STATUS_CAUSE_CUT_APART:
     case STATUS_CAUSE_NODE_ABSENT:
     case STATUS_CAUSE_PEER_SILENT:
-        add_report(line, cause);
+        add_report(line, judged, cause);
         break;
     case STATUS_CAUSE_FEW_REMEMBER:
     case STATUS_CAUSE_FEW_VOTE:
@@ -324,14 +319,14 @@ void status_text_cause(struct line *line, const struct status_judgement *judged,
     case STATUS_CAUSE_PROMOTING:
     case STATUS_CAUSE_JOINT:
     case STATUS_CAUSE_NO_MEMBER:
-        add_note(line, cause);
+        add_note(line, judged, cause);
         break;
     case STATUS_CAUSE_STATE_DIFFERS:
     case STATUS_CAUSE_RESULTS_DIFFER:
     case STATUS_CAUSE_LOAD_DIFFERS:
     case STATUS_CAUSE_TOO_OLD:
     case STATUS_CAUSE_TIME_AHEAD:
-        status_text_program(line, cause);
+        status_text_program(line, judged, cause);
         break;
     }
 }

@@ -21,53 +21,43 @@ static void add_poisoned(struct line *line, const struct status_cause *cause)
     line_add(line_begin_advice(line), "%s", cli_escape_text(cause->detail + fault_bytes, text, sizeof(text)));
 }
 
-void status_text_disk(struct line *line, const struct status_cause *cause)
+void status_text_disk(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    char why[512];
+    char server[DGRAFT_ADDRESS_TEXT_BYTES];
     if (cause->kind == STATUS_CAUSE_POISONED) {
         add_poisoned(line, cause);
         return;
     }
     if (cause->kind == STATUS_CAUSE_SNAPSHOT_FAILED) {
-        line_add(line,
-                 "; node %" PRIu64 " could not store its last snapshot: its log says why. If its disk is full, make "
-                 "room. To try again at once, run `raftctl snapshot --servers %s`",
-                 cause->node, cli_escape_text(cause->detail, why, sizeof(why)));
+        line_add(line, "; node %" PRIu64 " could not store its last snapshot", cause->node);
+        status_text_remedy(line, judged, cause->node, TROUBLE_SNAPSHOT_FAILED);
+        line_add(line, ", or at once after `raftctl snapshot --servers %s`",
+                 cli_escape_text(cause->detail, server, sizeof server));
         return;
     }
-    line_add(line, "; the disk of node %" PRIu64, cause->node);
-    if (cause->kind == STATUS_CAUSE_DISK_FULL) {
-        line_add(line, " is full");
-        line_add_since(line, cause->since_ms);
-        line_add(line_begin_advice(line), ": make room, and it takes part again by itself");
-    } else if (cause->kind == STATUS_CAUSE_DISK_SHORT) {
-        line_add(line, " is short of room");
-        line_add_since(line, cause->since_ms);
-        line_add(line_begin_advice(line), ": make room before it is full");
-    } else {
-        line_add(line, " hangs in a write");
-        line_add_since(line, cause->since_ms);
-        line_add(line_begin_advice(line), ": check the disk and the path to it");
-    }
+    line_add(line, "; the disk of node %" PRIu64 " %s", cause->node,
+             cause->kind == STATUS_CAUSE_DISK_FULL    ? "is full"
+             : cause->kind == STATUS_CAUSE_DISK_SHORT ? "is short of room"
+                                                      : "hangs in a write");
+    line_add_since(line, cause->since_ms);
+    status_text_remedy(line, judged, cause->node,
+                       cause->kind == STATUS_CAUSE_DISK_SLOW ? TROUBLE_DISK_HANGS : TROUBLE_DISK_FULL);
 }
 
 /* Adds whether a node that has lost its files may be stopped. */
-static void add_lost_files(struct line *line, const struct status_cause *cause)
+static void add_lost_files(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    const uint64_t node = cause->node;
     if (cause->kind == STATUS_CAUSE_LAST_COPY) {
-        line_add(line, "; node %" PRIu64 " may hold the last copy of the data", node);
-        line_add(line_begin_advice(line), ": save it with `raftctl backup FILE`, and keep it running");
+        line_add(line, "; node %" PRIu64 " may hold the last copy of the data", cause->node);
+        line_add(line_begin_advice(line), ": %s", dgraft_remedy_for(TROUBLE_FILES_LOST, CLUSTER_UNKNOWN));
         return;
     }
-    line_add(line,
-             "; node %" PRIu64 " has the data of node %" PRIu64 ": stop node %" PRIu64
-             ", and give it a new directory: ",
-             cause->other, node, node);
-    line_add_replace(line, node);
+    line_add(line, "; node %" PRIu64 " has the data of node %" PRIu64 "%s. For node %" PRIu64, cause->other,
+             cause->node, judged->has_majority ? "" : ", but no majority has", cause->node);
+    status_text_remedy(line, judged, cause->node, TROUBLE_FILES_LOST);
 }
 
-void status_text_log(struct line *line, const struct status_cause *cause)
+void status_text_log(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     const uint64_t node = cause->node;
     char key[40];
@@ -96,11 +86,10 @@ void status_text_log(struct line *line, const struct status_cause *cause)
         line_add(line, "; nodes %" PRIu64 " and %" PRIu64 " hold different data at entry %" PRIu64, cause->other, node,
                  cause->amount);
     }
-    line_add(line_begin_advice(line), ". %s, stop node %" PRIu64 ", keep its directory, and make a new one: ",
-             cause->kind == STATUS_CAUSE_SET_BACK ? "If the leader does not bring it up to date in a moment"
-                                                  : "If the leader's data is right",
+    line_add(line, cause->kind == STATUS_CAUSE_SET_BACK ? ". If that lasts, for node %" PRIu64 : ". For node %" PRIu64,
              node);
-    line_add_replace(line, node);
+    status_text_remedy(line, judged, node,
+                       cause->kind == STATUS_CAUSE_SET_BACK ? TROUBLE_WRONG_DISK : TROUBLE_OTHER_DATA);
 }
 
 /* Adds what a node waits for that has received nothing yet. */
@@ -119,46 +108,31 @@ static void add_empty(struct line *line, const struct status_cause *cause)
     }
 }
 
-/* Adds that an initial member was formatted again, although another node remembers its old disk. */
-static void add_new_disk(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
-{
-    line_add(line,
-             "; the disk of node %" PRIu64 " is new, and does not vote, because node %" PRIu64 " remembers another one",
-             cause->node, cause->other);
-    if (!status_has_cause(judged, STATUS_CAUSE_LAST_COPY,
-                          cause->other)) { /* otherwise it has no directory that could be kept */
-        line_add(line, ". To keep the cluster's data, move the new directory aside, and make it again: ");
-        line_add_replace(line, cause->node);
-        line_add(line, "; to start over without the data, stop node %" PRIu64 " and move its directory aside",
-                 cause->other);
-    }
-}
-
 void status_text_data(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
+    const uint64_t node = cause->node;
     if (cause->kind == STATUS_CAUSE_LAST_COPY || cause->kind == STATUS_CAUSE_REPLACEABLE) {
-        add_lost_files(line, cause);
+        add_lost_files(line, judged, cause);
     } else if (cause->kind == STATUS_CAUSE_EMPTY) {
         add_empty(line, cause);
     } else if (cause->kind == STATUS_CAUSE_RECOVERING) {
-        line_add(line,
-                 "; node %" PRIu64
-                 " is recovering: it forgot what it had promised, and counts for nothing until the leader has added it "
-                 "again, which it does by itself; check the disk of node %" PRIu64,
-                 cause->node, cause->node);
+        line_add(line, "; node %" PRIu64 " is recovering: it has forgotten what it had promised, and does not vote yet",
+                 node);
+        status_text_remedy(line, judged, node, TROUBLE_FORGOT);
     } else if (cause->kind == STATUS_CAUSE_DAMAGED) {
-        line_add(
-            line,
-            "; node %" PRIu64 " lacks %" PRIu64
-            " damaged entr%s and asks for them: until it has them it acknowledges nothing behind them, and cannot lead",
-            cause->node, cause->amount, cause->amount == 1 ? "y" : "ies");
-    } else if (cause->kind == STATUS_CAUSE_FOREIGN_DISK) {
         line_add(line,
-                 "; the disk of node %" PRIu64
-                 " was wiped or exchanged, and what it says counts for nothing: `raftctl member remove %" PRIu64
-                 "`, then add it again",
-                 cause->node, cause->node);
+                 "; node %" PRIu64 " lacks %" PRIu64
+                 " damaged entr%s, so it acknowledges no later ones, and cannot lead",
+                 node, cause->amount, cause->amount == 1 ? "y" : "ies");
+        status_text_remedy(line, judged, node, TROUBLE_DAMAGED);
+    } else if (cause->kind == STATUS_CAUSE_FOREIGN_DISK) {
+        line_add(line, "; node %" PRIu64 " does not count, because its disk was wiped or exchanged", node);
+        status_text_remedy(line, judged, node, TROUBLE_WRONG_DISK);
     } else {
-        add_new_disk(line, judged, cause);
+        line_add(line,
+                 "; the disk of node %" PRIu64 " is new, and does not vote, because node %" PRIu64
+                 " remembers another one. For node %" PRIu64,
+                 node, cause->other, node);
+        status_text_remedy(line, judged, node, TROUBLE_WRONG_DISK);
     }
 }

@@ -3,8 +3,6 @@
 
 #include <inttypes.h>
 
-#define SEE_MANUAL "see \"When members differ\" in docs/operations.md"
-
 static void add_difference(struct line *line, const struct status_cause *cause)
 {
     const bool states = cause->kind == STATUS_CAUSE_STATE_DIFFERS;
@@ -15,10 +13,10 @@ static void add_difference(struct line *line, const struct status_cause *cause)
     if (cause->node != 0) {
         line_add(line, " %s in the minority", dgraft_node_set_count(cause->nodes) > 1 ? "are" : "is");
     }
-    line_add(line_begin_advice(line), "%s",
-             states ? ": " SEE_MANUAL
-                    : ": that is harmless if `apply` returns unset bytes, such as the padding of a struct. "
-                      "Otherwise " SEE_MANUAL);
+    line_add(line_begin_advice(line), ": %s%s",
+             states ? ""
+                    : "that is harmless if `apply` returns unset bytes, such as the padding of a struct. Otherwise ",
+             dgraft_remedy_for(TROUBLE_STATE_DIFFERS, CLUSTER_UNKNOWN));
 }
 
 static void add_too_old(struct line *line, const struct status_cause *cause)
@@ -30,24 +28,22 @@ static void add_too_old(struct line *line, const struct status_cause *cause)
     } else {
         line_add(line, "the cluster uses a later one");
     }
-    line_add(line_begin_advice(line), ". Start a newer program with the same directory");
 }
 
-void status_text_program(struct line *line, const struct status_cause *cause)
+void status_text_program(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     if (cause->kind == STATUS_CAUSE_TOO_OLD) {
         add_too_old(line, cause);
+        status_text_remedy(line, judged, cause->node, TROUBLE_TOO_OLD);
     } else if (cause->kind == STATUS_CAUSE_LOAD_DIFFERS) {
         line_add(line, "; the state that node %" PRIu64 " loaded differs from the one that was saved at entry %" PRIu64,
                  cause->node, cause->amount);
-        line_add(line_begin_advice(line), ": " SEE_MANUAL);
+        status_text_remedy(line, judged, cause->node, TROUBLE_STATE_DIFFERS);
     } else if (cause->kind == STATUS_CAUSE_TIME_AHEAD) {
         line_add(line, "; the log's time is ");
         line_add_duration(line, cause->amount);
-        line_add(line,
-                 " ahead of the clock of node %" PRIu64
-                 ": check the clocks. The log's time runs a little slower until the leader's clock has caught up",
-                 cause->node);
+        line_add(line, " ahead of the clock of node %" PRIu64, cause->node);
+        status_text_remedy(line, judged, cause->node, TROUBLE_CLOCK);
     } else {
         add_difference(line, cause);
     }

@@ -1,5 +1,5 @@
 /* Writes the verdict of `raftctl status`: a headline, then the faults with their advice. Faults that need the same advice
- * share it, and advice is left out if it could contradict more urgent advice. */
+ * share it, and each member gets one remedy. */
 #include "status_verdict.h"
 
 #include "status_text.h"
@@ -73,16 +73,40 @@ static void add_headline(struct line *line, const struct status_judgement *judge
     }
 }
 
-/* Returns whether a cause's advice gives way. Only one cause says what to do with a node that has lost its files,
- * because stopping it may destroy the last copy of the data. */
+/* Of the remedies for one member, the one with the highest rank is given, or else the first. Stopping a node that has lost
+ * its files may destroy the last copy of the data. Rank 0 is about something else than the member, such as a copy of it. */
+static int rank_of(const struct status_cause *cause)
+{
+    static const enum status_cause_kind ranked[] = {
+        STATUS_CAUSE_SILENT,    STATUS_CAUSE_FOREIGN_DISK, STATUS_CAUSE_REMEMBERED, STATUS_CAUSE_OTHER_CLUSTER,
+        STATUS_CAUSE_EXCHANGED, STATUS_CAUSE_REPLACEABLE,  STATUS_CAUSE_LAST_COPY};
+    for (size_t i = 0; i < sizeof ranked / sizeof *ranked; i++) {
+        if (ranked[i] == cause->kind) {
+            return 2 + (int)i;
+        }
+    }
+    return cause->node != 0 && cause->kind != STATUS_CAUSE_CLAIMED && cause->kind != STATUS_CAUSE_TIME_AHEAD;
+}
+
+static bool has_advice(const struct status_judgement *judged, const struct status_cause *cause)
+{
+    char text[CAUSE_BYTES];
+    struct line line = {.text = text, .capacity = sizeof text};
+    status_text_cause(&line, judged, cause);
+    return line.advice != NULL;
+}
+
+/* Returns whether a cause's advice gives way. */
 static bool is_overruled(const struct status_judgement *judged, const struct status_cause *cause)
 {
+    const int rank = rank_of(cause);
     for (const struct status_cause *other = judged->causes; other < judged->causes + judged->count; other++) {
-        const bool same_node = other->node == cause->node && other->kind != cause->kind;
         const bool stops_it = cause->kind == STATUS_CAUSE_SCATTERED ||
-                              (cause->kind == STATUS_CAUSE_EXCHANGED && cause->other == other->node);
-        if ((other->kind == STATUS_CAUSE_LAST_COPY && (same_node || stops_it)) ||
-            (other->kind == STATUS_CAUSE_REPLACEABLE && same_node && cause->kind == STATUS_CAUSE_POISONED)) {
+                              (cause->kind == STATUS_CAUSE_EXCHANGED && cause->other == other->node) ||
+                              (cause->kind == STATUS_CAUSE_CLAIMED && cause->node == other->node);
+        const bool comes_first = other->node == cause->node && rank != 0 &&
+                                 (rank_of(other) > rank || (rank_of(other) == rank && other < cause));
+        if ((other->kind == STATUS_CAUSE_LAST_COPY && stops_it) || (comes_first && has_advice(judged, other))) {
             return true;
         }
     }

@@ -190,6 +190,20 @@ void status_print_history(FILE *stream, const struct dgraft_history *history)
     (void)fputs("\n", stream);
 }
 
+void status_print_span(FILE *stream, const struct dgraft_history_span *span)
+{
+    char first[CLI_RFC3339_BYTES];
+    char last[CLI_RFC3339_BYTES];
+    (void)fprintf(stream, "  before a gap, it has entries %" PRIu64 " to %" PRIu64, span->first, span->last);
+    if (span->first_wall_ns != 0) {
+        (void)fprintf(stream, " (%.19sZ to %.19sZ)", cli_rfc3339(span->first_wall_ns, first),
+                      cli_rfc3339(span->last_wall_ns, last));
+    } else if (span->last_wall_ns != 0) {
+        (void)fprintf(stream, " (until %.19sZ)", cli_rfc3339(span->last_wall_ns, last));
+    }
+    (void)fputs("\n", stream);
+}
+
 static void print_snapshot(const struct status_row *row, FILE *stream)
 {
     const json_t *snapshots = json_object_get(row->json, "snapshots");
@@ -205,6 +219,14 @@ static void print_snapshot(const struct status_row *row, FILE *stream)
         status_print_history(stream, &(struct dgraft_history){status_number(snapshots, "history_first"),
                                                               status_number(snapshots, "history_time_ms") * 1000000,
                                                               status_number(snapshots, "kept_segments")});
+    }
+    const json_t *spans = json_object_get(snapshots, "earlier_history");
+    for (size_t i = json_array_size(spans); status_number(snapshots, "keep_log_ms") != 0 && i-- > 0;) {
+        const json_t *span = json_array_get(spans, i);
+        status_print_span(stream,
+                          &(struct dgraft_history_span){status_number(span, "first"), status_number(span, "last"),
+                                                        status_number(span, "first_time_ms") * 1000000,
+                                                        status_number(span, "last_time_ms") * 1000000});
     }
     if (status_number(snapshots, "receiving") != 0) {
         (void)fprintf(stream,

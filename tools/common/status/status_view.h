@@ -83,4 +83,7 @@ uint64_t status_member_at(const struct status_row *row, const struct status_row 
 /* Prints the rest of a line that says how far back a log reaches. */
 void status_print_history(FILE *stream, const struct dgraft_history *history);
 
+/* Prints a line about an earlier part of that history. */
+void status_print_span(FILE *stream, const struct dgraft_history_span *span);
+
 #endif

@@ -18,12 +18,14 @@ static const struct argp_option options[] = {
     {0},
 };
 
+static uint64_t period_end_ns;
+
 static error_t parse(int key, char *argument, struct argp_state *state)
 {
     struct dgraft_stored_source *source = state->input;
     switch (key) {
     case OPTION_TO:
-        cli_value_point(state, argument, &source->last_index, &source->last_time_ns);
+        period_end_ns = cli_value_point(state, argument, &source->last_index, &source->last_time_ns);
         return 0;
     case OPTION_BACKUP:
         source->backup = argument;
@@ -38,6 +40,11 @@ const struct argp point_argp = {options, parse, NULL, NULL, NULL, NULL, NULL};
 bool point_given(const struct dgraft_stored_source *source)
 {
     return source->last_index != 0 || source->last_time_ns != 0 || source->backup != NULL;
+}
+
+uint64_t point_period_end_ns(void)
+{
+    return period_end_ns;
 }
 
 bool point_open(const char *program, struct dgraft_stored_source *source)

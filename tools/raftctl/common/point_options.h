@@ -13,6 +13,9 @@ extern const struct argp point_argp;
 /* Returns whether one of the options was given. */
 bool point_given(const struct dgraft_stored_source *source);
 
+/* Returns the last nanosecond of the second, minute or day that --to has named; 0: it has named no time. */
+uint64_t point_period_end_ns(void);
+
 /* Unpacks the files if necessary, so that they can be read in input_fs(). Returns false after an error message. */
 bool point_open(const char *program, struct dgraft_stored_source *source);
 

@@ -1,6 +1,7 @@
 /* Describes a point in a log's history (point_report.h). */
 #include "point_report.h"
 
+#include "point_options.h"
 #include "time_units.h"
 
 #include <cli_rfc3339.h>
@@ -29,6 +30,14 @@ static const char *both_times(uint64_t time_ns, char text[TIMES_BYTES])
     }
     (void)snprintf(text, TIMES_BYTES, "%s (local time %s)", cli_rfc3339(time_ns, utc), local);
     return text;
+}
+
+void point_warn_of_findings(const struct dgraft_stored_source *source, enum finding_form form)
+{
+    finding_warn(source->path, form);
+    if (source->backup != NULL) {
+        finding_warn(source->backup, form);
+    }
 }
 
 enum dgraft_status point_check(const struct dgraft_stored_source *source, const struct dgraft_stored_state *state,
@@ -109,6 +118,23 @@ void point_warn_ahead(struct dgraft_fs *fs, const char *path)
     (void)compare_clocks(fs, path, 0, 0);
 }
 
+/* `raftctl log --until` includes all of the second or minute that it is given. */
+static void warn_of_same_period(const struct dgraft_stored_source *source, const struct dgraft_log_point *dropped)
+{
+    char time[CLI_RFC3339_BYTES];
+    const uint64_t end_ns = point_period_end_ns();
+    const uint64_t period_ns = end_ns - source->last_time_ns;
+    if (dropped->position.index != 0 && dropped->log_time_ns <= end_ns) {
+        (void)fprintf(stderr,
+                      "warning: this leaves out entries of that very %s, which `raftctl log --until` shows; --to %s "
+                      "includes them\n",
+                      period_ns <= NS_PER_S        ? "second"
+                      : period_ns <= 60 * NS_PER_S ? "minute"
+                                                   : "period",
+                      cli_rfc3339(end_ns, time));
+    }
+}
+
 void point_print(FILE *stream, const struct dgraft_stored_source *source, const struct dgraft_stored_state *state)
 {
     struct dgraft_history_view view;
@@ -127,6 +153,7 @@ void point_print(FILE *stream, const struct dgraft_stored_source *source, const 
     if (source->last_time_ns == 0) {
         return;
     }
+    warn_of_same_period(source, &state->dropped);
     const uint64_t stored_ns = compare_clocks(dgraft_history_fs(&view, input_fs(), state->applied.index), source->path,
                                               state->end.log_time_ns, state->applied.index);
     if (stored_ns > source->last_time_ns && stored_ns >= state->log_time_ns + AHEAD_MIN_NS) {

@@ -2,8 +2,13 @@
 #ifndef RAFTCTL_POINT_REPORT_H
 #define RAFTCTL_POINT_REPORT_H
 
+#include "finding_report.h"
+
 #include <dgraft/stored_state.h>
 #include <stdio.h>
+
+/* Prints the findings about the files that a state is to be loaded from. */
+void point_warn_of_findings(const struct dgraft_stored_source *source, enum finding_form form);
 
 /* Refuses a time that is later than the clock and the log. Returns OK or NOT_FOUND. */
 enum dgraft_status point_check(const struct dgraft_stored_source *source, const struct dgraft_stored_state *state,

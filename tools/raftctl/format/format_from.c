@@ -8,11 +8,13 @@
 #include <cli_escape.h>
 #include <dgraft/restore.h>
 #include <dgraft/stored_state.h>
+#include <file_names.h>
 #include <input_files.h>
 #include <inttypes.h>
 #include <kv_owner.h>
 #include <kv_snapshot.h>
 #include <kv_store.h>
+#include <limits.h>
 #include <restore_finish.h>
 #include <stdio.h>
 
@@ -26,17 +28,6 @@ struct format_from_result {
     struct dgraft_why doubts; /* otherwise: why one may */
     struct format_damaged damaged;
 };
-
-struct old_files {
-    char snapshot[1024]; /* the newest snapshot's file */
-};
-
-static void on_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
-{
-    struct old_files *old = context;
-    (void)header;
-    (void)snprintf(old->snapshot, sizeof old->snapshot, "%s", path);
-}
 
 /* Initial members that begin with other keys than these must not take each other for members of one cluster. */
 static uint64_t mix_missing(uint64_t origin, const struct format_damaged *damaged)
@@ -85,38 +76,37 @@ static struct dgraft_why judge_damaged(const char *path, struct dgraft_inspect_s
     return suspect;
 }
 
-/* Loads the old keys once. *again: a running node may have removed or renamed files meanwhile. */
+/* Loads the old keys once. Damage before an earlier point is not passed over. *again: a running node may have removed or
+ * renamed files meanwhile. */
 static enum dgraft_status read_once(const struct format_from *what, struct kv **kv, uint64_t *origin, bool last_try,
                                     bool *again, struct format_from_result *result, struct dgraft_why *why)
 {
-    struct old_files old = {.snapshot = ""};
-    const struct dgraft_inspect_visitor visitor = {.context = &old, .snapshot = on_snapshot};
-    struct dgraft_inspect_summary summary = {.running = false};
-    struct dgraft_position applied = {0, 0};
     if (!replace_store(kv)) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
     const struct dgraft_state_machine machine = kv_machine(*kv);
-    enum dgraft_status status = dgraft_inspect(input_fs(), what->source.path, &visitor, &summary, why);
-    if (status == DGRAFT_OK) {
-        status = dgraft_stored_state_load_to(input_fs(), &what->source, &machine, &result->state, why);
-        summary = result->state.summary;
-        applied = result->state.applied;
-    }
-    if (status == DGRAFT_OK && applied.index < summary.last.index) {
+    const bool is_whole = !point_given(&what->source);
+    enum dgraft_status status = dgraft_stored_state_load_to(input_fs(), &what->source, &machine, &result->state, why);
+    struct dgraft_inspect_summary summary = result->state.summary;
+    struct dgraft_position applied = result->state.applied;
+    status = status == DGRAFT_OK ? point_check(&what->source, &result->state, why) : status;
+    if (status == DGRAFT_OK && is_whole && applied.index < summary.last.index) {
         status = dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                                 "%.300s: entry %" PRIu64 " cannot be read; `raftctl inspect` says more",
                                 what->source.path, applied.index + 1);
     }
-    const bool damaged = status == DGRAFT_STATUS_DAMAGED &&
+    const bool damaged = status == DGRAFT_STATUS_DAMAGED && is_whole &&
                          ((summary.damages != 0 && (summary.segments != 0 || summary.snapshot.index != 0)) ||
                           format_damaged_helps(what->source.path));
-    *again = status != DGRAFT_OK && summary.running && !last_try;
+    *again = status != DGRAFT_OK && is_whole && summary.running && !last_try;
     if (damaged && !*again && what->accept_loss) {
         if (!replace_store(kv)) {
             return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         }
-        status = format_damaged_load(what->source.path, summary.snapshot.index != 0 ? old.snapshot : NULL,
+        char snapshot[PATH_MAX];
+        (void)snprintf(snapshot, sizeof snapshot, "%s/" DGRAFT_SNAPSHOT_FORMAT, what->source.path,
+                       summary.snapshot.index, summary.snapshot.term);
+        status = format_damaged_load(what->source.path, summary.snapshot.index != 0 ? snapshot : NULL,
                                      summary.identity.cluster, *kv, &applied, &result->damaged);
         result->state.suspect = judge_damaged(what->source.path, summary, &result->damaged);
         summary.end_lost = summary.end_lost || result->damaged.missing.end_lost;
@@ -125,7 +115,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
         result->state.log_time_ns = 0;
         dgraft_log_point_raise(&result->state.end, applied, 0);
         *why = result->damaged.why;
-    } else if (status == DGRAFT_STATUS_DAMAGED) {
+    } else if (status == DGRAFT_STATUS_DAMAGED && is_whole) {
         print_remedy(what, damaged && !what->accept_loss, summary.damages != 0, why);
     }
     *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
@@ -135,24 +125,6 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
         result->complete = dgraft_restore_is_complete_to(input_fs(), &what->source, &result->state, &result->doubts);
     }
     return status;
-}
-
-/* Loads the keys of an earlier entry. Damage before that entry is not passed over. */
-static enum dgraft_status read_earlier(const struct format_from *what, struct kv **kv, uint64_t *origin,
-                                       struct format_from_result *result, struct dgraft_why *why)
-{
-    struct dgraft_stored_state state;
-    if (!replace_store(kv)) {
-        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
-    }
-    const struct dgraft_state_machine machine = kv_machine(*kv);
-    const enum dgraft_status status = dgraft_stored_state_load_to(input_fs(), &what->source, &machine, &state, why);
-    if (status == DGRAFT_OK) {
-        *origin = dgraft_restore_origin(&state.summary, &state.applied);
-        result->state = state;
-        result->complete = dgraft_restore_is_complete_to(input_fs(), &what->source, &state, &result->doubts);
-    }
-    return status == DGRAFT_OK ? point_check(&what->source, &state, why) : status;
 }
 
 static enum dgraft_status read_source(const struct format_from *what, struct kv **kv, uint64_t *origin,
@@ -208,16 +180,12 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
 
 void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state)
 {
+    *what->restored = state->applied.index;
     if (what->continues || point_given(&what->source)) {
         point_print(stdout, &what->source, state);
     }
     if (what->continues) {
         (void)printf("  new entries    from index %" PRIu64 " on\n", state->end.position.index + what->skip + 1);
-    }
-    if (state->suspect.code != DGRAFT_OK) {
-        char escaped[2 * DGRAFT_WHY_BYTES];
-        (void)fflush(stdout);
-        (void)fprintf(stderr, "warning: %s\n", cli_escape_text(state->suspect.text, escaped, sizeof escaped));
     }
     if (what->continues && state->summary.running) {
         (void)fflush(stdout);
@@ -236,6 +204,9 @@ static void print_saved(const struct format_from *what, const struct format_from
         point_text(result->state.applied.index, point_given(&what->source) ? result->state.log_time_ns : 0, text));
     format_from_print_point(what, &result->state);
     format_damaged_print(&result->damaged);
+    if (result->damaged.intact > 0 && result->state.suspect.code != DGRAFT_OK) {
+        (void)printf("  %s\n", cli_escape_text(result->state.suspect.text, escaped, sizeof escaped));
+    }
     if (!result->complete) {
         (void)printf("  %s\n", cli_escape_text(result->doubts.text, escaped, sizeof escaped));
     }
@@ -263,8 +234,7 @@ enum dgraft_status format_from(const struct format_from *what, struct dgraft_why
     struct format_from_result result = {.keys = 0};
     struct kv *kv = NULL;
     uint64_t origin = 0;
-    enum dgraft_status status =
-        (point_given(&what->source) ? read_earlier : read_source)(what, &kv, &origin, &result, why);
+    enum dgraft_status status = read_source(what, &kv, &origin, &result, why);
     if (status == DGRAFT_OK && !result.complete) {
         status = format_from_judge_doubts(what, &result.doubts, why);
     }

@@ -17,13 +17,14 @@ struct format_from {
     bool accept_loss; /* accept a directory that lacks entries, or whose other voters may know later ones */
     bool continues;   /* the indexes, terms and log time */
     uint64_t skip;
+    dgraft_index *restored; /* receives the last entry that is kept */
 };
 
 /* Reads the keys, makes the directory with them, and reads everything back. Prints what was saved, and what may be
  * missing or outdated. Returns OK, or an error and a sentence. */
 enum dgraft_status format_from(const struct format_from *what, struct dgraft_why *why);
 
-/* Prints the last entry that was kept, how the new log goes on, and whether the state is suspect. */
+/* Prints the last entry that was kept, and how the new log goes on. */
 void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state);
 
 /* Decides about a source that may lack confirmed writes, or have a wrong state. Returns OK, or says how to go on. */

@@ -8,9 +8,8 @@
 #include <cli_number.h>
 #include <cli_parse.h>
 #include <cli_value.h>
-#include <dgraft/advice.h>
+#include <finding_report.h>
 #include <input_files.h>
-#include <kv_owner.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -152,22 +151,11 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     }
 }
 
-/* Keeps raftd's commands out of what is said about another program's files. */
-static void find_owner(const char *path, struct inspect_options *view)
-{
-    view->foreign = kv_foreign(input_fs(), path, NULL);
-    if (view->foreign) {
-        dgraft_advise_functions();
-    } else {
-        dgraft_advise_commands();
-    }
-}
-
 /* Prints the verdict on a path that cannot be unpacked. */
 static void print_unopened(const struct arguments *arguments, const char *name, const struct input *input)
 {
     const struct inspect_result result = {
-        .status = input->why.code, .summary = {.incomplete = input->incomplete}, .why = input->why};
+        .status = input->why.code, .verdict.summary.incomplete = input->incomplete, .why = input->why};
     char escaped[1024];
     char line[2048];
     if (arguments->json) {
@@ -191,7 +179,7 @@ static bool inspect_path(struct arguments *arguments, const char *path)
         if (i > 0 && !arguments->json && !arguments->view.quiet) {
             (void)putchar('\n');
         }
-        find_owner(input.paths[i], &arguments->view);
+        arguments->view.foreign = finding_note_owner(input.paths[i]);
         const bool one = (arguments->json ? inspect_show_json : inspect_show_text)(stdout, input_fs(), input.paths[i],
                                                                                    &arguments->view);
         healthy = healthy && one;
@@ -207,7 +195,7 @@ const struct argp command_inspect_argp = {
     "Shows what a node's directory, or one of its files, holds: state slots, segments, batches and records. Then "
     "reports any damage, and ends with a verdict and a remedy. It changes nothing, and the node may be running."
     "\v" INPUT_HELP " For a large log, only the first and last batches and records are shown. Exit code: 0 all are "
-    "healthy, 1 one is damaged, incomplete or cannot be read, 2 misuse.\n\n"
+    "healthy, 1 one has a finding, is incomplete or cannot be read, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl inspect n1\n"
     "  raftctl inspect n1 --from 2 --payload json",
@@ -222,7 +210,7 @@ int command_inspect(int argc, char **argv)
     cli_parse(&command_inspect_argp, argc, argv, &arguments);
     arguments.view.shorten = arguments.view.rows == INSPECT_ROWS_SOME && isatty(STDOUT_FILENO) == 1;
     if (arguments.follow) {
-        find_owner(arguments.paths[0], &arguments.view);
+        arguments.view.foreign = finding_note_owner(arguments.paths[0]);
         struct inspect_follow follow = {.stream = stdout,
                                         .fs = dgraft_fs_posix(),
                                         .path = arguments.paths[0],

@@ -5,6 +5,7 @@
 #include "inspect_view.h"
 #include "json_output.h"
 #include "time_units.h"
+#include <finding_report.h>
 
 #include <stdlib.h>
 
@@ -176,10 +177,6 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
                        const char *sentence, const char *remedy)
 {
     struct json_view *view = context;
-    view->result.newer += severity == DGRAFT_SEVERITY_NEWER ? 1 : 0;
-    if (view->options->quiet) {
-        return;
-    }
     json_t *object = output_object("finding", path);
     output_set_number(object, "offset", offset);
     json_object_set_new(object, "severity",
@@ -217,10 +214,38 @@ static void set_interruption(json_t *summary, const struct apply_interruption *i
     json_object_set_new(summary, "interrupted_apply", object);
 }
 
+static void set_findings(json_t *object, const struct inspect_result *result)
+{
+    const struct dgraft_verdict *verdict = &result->verdict;
+    const struct dgraft_history_report *history = &verdict->history;
+    json_t *spans = json_array();
+    json_t *findings = json_array();
+    for (const struct dgraft_history_span *span = history->earlier.items;
+         span < history->earlier.items + history->earlier.count; span++) {
+        json_array_append_new(spans, json_pack("{so so so so}", "first", output_number(span->first), "last",
+                                               output_number(span->last), "first_time_ms",
+                                               output_number(span->first_wall_ns / NS_PER_MS), "last_time_ms",
+                                               output_number(span->last_wall_ns / NS_PER_MS)));
+    }
+    for (uint32_t i = 0; i < verdict->count; i++) {
+        json_array_append_new(findings, finding_json(&verdict->findings[i]));
+    }
+    output_set_number(object, "history_first", history->unbroken.first);
+    output_set_number(object, "history_time_ms", history->unbroken.wall_ns / NS_PER_MS);
+    output_set_number(object, "kept_segments", history->unbroken.kept_segments);
+    json_object_set_new(object, "earlier_history", spans);
+    json_object_set_new(object, "findings", findings);
+    json_object_set_new(object, "needs_address", json_boolean(verdict->start == DGRAFT_START_NEEDS_ADDRESS));
+    if (result->has_database) {
+        json_object_set_new(object, "database_checked", json_false());
+    }
+}
+
 void inspect_json_summary(FILE *stream, const char *path, const struct inspect_result *result)
 {
-    const struct dgraft_inspect_summary *summary = &result->summary;
-    char line[2048];
+    const struct dgraft_verdict *verdict = &result->verdict;
+    const struct dgraft_inspect_summary *summary = &verdict->summary;
+    char line[INSPECT_VERDICT_BYTES];
     json_t *object = output_object("summary", path);
     json_object_set_new(object, "verdict", json_string(inspect_verdict_word(result)));
     json_object_set_new(object, "status", json_string(dgraft_status_name(result->status)));
@@ -250,14 +275,13 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
         output_set_number(object, "mended", summary->mended);
         json_object_set_new(object, "missing", stretches(summary->missing, summary->missing_count));
         output_set_number(object, "salvaged", summary->salvaged);
-        json_object_set_new(object, "refused", json_boolean(summary->refused));
+        json_object_set_new(object, "refused",
+                            json_boolean(summary->refused || verdict->start == DGRAFT_START_IS_REFUSED));
         json_object_set_new(object, "recovering", json_boolean(summary->recovering));
         json_object_set_new(object, "end_lost", json_boolean(summary->end_lost));
-        json_object_set_new(object, "suspect", json_boolean(result->suspect));
+        json_object_set_new(object, "suspect", json_boolean(dgraft_verdict_has(verdict, DGRAFT_FINDING_SUSPECT)));
         set_interruption(object, &result->interruption);
-        output_set_number(object, "history_first", result->history.first);
-        output_set_number(object, "history_time_ms", result->history.wall_ns / NS_PER_MS);
-        output_set_number(object, "kept_segments", result->history.kept_segments);
+        set_findings(object, result);
     }
     inspect_object_print(stream, object);
 }
@@ -267,9 +291,9 @@ bool inspect_show_json(FILE *stream, struct dgraft_fs *fs, const char *path, con
     struct json_view view = {.stream = stream, .options = options, .fs = fs};
     bool rows = options->rows != INSPECT_ROWS_NONE && !options->quiet;
     struct dgraft_inspect_visitor visitor = {.context = &view,
-                                             .state_slot = options->quiet ? NULL : on_slot,
-                                             .segment = options->quiet ? NULL : on_segment,
-                                             .snapshot = options->quiet ? NULL : on_snapshot,
+                                             .state_slot = on_slot,
+                                             .segment = on_segment,
+                                             .snapshot = on_snapshot,
                                              .batch = rows ? on_batch : NULL,
                                              .record = rows ? on_record : NULL,
                                              .finding = on_finding};
@@ -278,7 +302,7 @@ bool inspect_show_json(FILE *stream, struct dgraft_fs *fs, const char *path, con
         inspect_history_read(&history, fs, path);
     }
     view.judge.history = &history;
-    inspect_run(fs, path, &visitor, &view.result);
+    inspect_run(fs, path, options->quiet ? NULL : &visitor, &view.result);
     inspect_judge_free(&view.judge);
     inspect_history_free(&history);
     inspect_json_summary(stream, path, &view.result);

@@ -177,7 +177,6 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
     struct view *view = context;
     char where[256];
     char what[2 * DGRAFT_WHY_BYTES];
-    view->result.newer += severity == DGRAFT_SEVERITY_NEWER ? 1 : 0;
     if (view->findings_count++ >= FINDINGS_MAX) {
         return;
     }
@@ -236,13 +235,13 @@ static void print_identity(const struct view *view, const char *path, const stru
     (void)fprintf(view->stream, summary->vote == 0 ? "none" : "for node %u", summary->vote);
     (void)fprintf(view->stream, "; floor %" PRIu64 " of term %" PRIu64 ", commit at least %" PRIu64 "\n",
                   summary->floor.index, summary->floor.term, summary->commit);
-    if (summary->snapshot.index != 0 && view->result.history.first != 0) {
+    const struct dgraft_history_report *history = &view->result.verdict.history;
+    if (summary->snapshot.index != 0 && history->unbroken.first != 0) {
         (void)fputs("  its history ", view->stream);
-        status_print_history(view->stream, &view->result.history);
-        (void)fputs(view->result.kept_damaged
-                        ? "  the kept segments are damaged before that entry; the node does not need them\n"
-                        : "",
-                    view->stream);
+        status_print_history(view->stream, &history->unbroken);
+    }
+    for (uint32_t i = history->earlier.count; i-- > 0;) {
+        status_print_span(view->stream, &history->earlier.items[i]);
     }
     if (summary->spares > 0) {
         (void)fprintf(view->stream, "  %" PRIu64 " segment%s prepared for later\n", summary->spares,
@@ -325,7 +324,7 @@ static void print_interruption(FILE *stream, const struct inspect_result *result
 bool inspect_show_text(FILE *stream, struct dgraft_fs *fs, const char *path, const struct inspect_options *options)
 {
     struct view *view = calloc(1, sizeof(*view));
-    char line[2048];
+    char line[INSPECT_VERDICT_BYTES];
     char escaped[1024];
     if (view == NULL) {
         (void)fputs("raftctl inspect: out of memory\n", stderr);
@@ -347,9 +346,9 @@ bool inspect_show_text(FILE *stream, struct dgraft_fs *fs, const char *path, con
                                              .batch = rows ? on_batch : NULL,
                                              .record = rows ? on_record : NULL,
                                              .finding = on_finding};
-    inspect_run(fs, path, &visitor, result);
+    inspect_run(fs, path, options->quiet ? NULL : &visitor, result);
     if (!options->quiet && result->status == DGRAFT_OK) {
-        print_identity(view, path, &result->summary);
+        print_identity(view, path, &result->verdict.summary);
         print_tables(view, path);
         print_interruption(stream, result);
     }

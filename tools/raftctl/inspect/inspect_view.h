@@ -6,8 +6,7 @@
 #include "inspect_payload.h"
 
 #include <apply_marker.h>
-#include <dgraft/inspect.h>
-#include <dgraft/membership.h>
+#include <dgraft/verdict.h>
 #include <stdio.h>
 
 /* Which rows of the tables of batches and records to show. */
@@ -33,21 +32,17 @@ static inline enum inspect_payload inspect_payload_form(const struct inspect_opt
                                                                         : options->payload;
 }
 
-/* The result for one path; `summary` is valid if `status` is OK. */
+/* The result for one path; `verdict` is valid if `status` is OK. */
 struct inspect_result {
     enum dgraft_status status;
-    struct dgraft_inspect_summary summary;
+    struct dgraft_verdict verdict;
     struct dgraft_why why;
-    uint32_t newer;    /* findings that a newer version wrote something */
     const char *other; /* describes the file if another command reads it; otherwise NULL */
-    bool single;       /* the path is a file */
-    struct dgraft_history history;
-    bool kept_damaged; /* the history would begin earlier otherwise */
     struct apply_interruption interruption;
-    bool suspect; /* its snapshot may hold a wrong state */
+    bool has_database; /* it is an SQLite member's directory, whose database file is not read */
 };
 
-/* Inspects a path. The visitor must count findings about newer versions in result->newer. */
+/* Judges a path, and shows its contents to a visitor unless that is NULL. */
 void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_visitor *visitor,
                  struct inspect_result *result);
 
@@ -87,6 +82,8 @@ char *inspect_hint_whole(const struct inspect_options *options, const struct dgr
 
 /* Prints the last object of a path, which has the verdict. */
 void inspect_json_summary(FILE *stream, const char *path, const struct inspect_result *result);
+
+#define INSPECT_VERDICT_BYTES (DGRAFT_FINDINGS_MAX * 2 * DGRAFT_WHY_BYTES)
 
 /* Writes the verdict on a path, and what to do about it, as one line. Returns text. */
 char *inspect_verdict(const struct inspect_result *result, char *text, size_t text_bytes);

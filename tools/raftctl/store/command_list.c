@@ -136,7 +136,8 @@ static bool ask_page(const char *program, struct kv_client *client, struct listi
     dgraft_client_call(client, &ask);
     if (ask.fate == KV_REFUSED && !dgraft_client_ask_timed_out(&ask)) { /* older servers refuse unknown requests */
         char escaped[2 * KV_WHY_BYTES];
-        (void)fprintf(stderr, "%s: the server cannot list keys; is raftd there as new as this command? It says: %s\n",
+        (void)fprintf(stderr,
+                      "%s: the server cannot list keys, because it is an older raftd or another program. It says: %s\n",
                       program, cli_escape_text(ask.why, escaped, sizeof(escaped)));
     } else if (ask.fate != KV_DONE) {
         (void)client_failed(program, &ask);
@@ -175,11 +176,6 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
                       point_text(applied, state->log_time_ns, text), state->at_limit ? "" : ", where the files end");
         point_print(stderr, files, state);
     }
-    if (state->suspect.code != DGRAFT_OK) {
-        char escaped[2 * DGRAFT_WHY_BYTES];
-        (void)fprintf(stderr, "%s: warning: %s\n", program,
-                      cli_escape_text(state->suspect.text, escaped, sizeof escaped));
-    }
     if (unreadable) {
         (void)fprintf(stderr,
                       "%s: entry %" PRIu64 " cannot be read: this is the state before it, and %" PRIu64
@@ -217,6 +213,8 @@ static int list_files(const char *program, const struct arguments *arguments, st
     bool done = false;
     if (kv != NULL && page != NULL && !kv_foreign(input_fs(), arguments->files.path, &why)) {
         const struct dgraft_state_machine machine = kv_machine(kv);
+        point_warn_of_findings(&arguments->files,
+                               arguments->form == LIST_FORM_JSON ? FINDINGS_AS_JSON : FINDINGS_AS_TEXT);
         done = dgraft_stored_state_load_to(input_fs(), &arguments->files, &machine, &state, &why) == DGRAFT_OK &&
                point_check(&arguments->files, &state, &why) == DGRAFT_OK;
     }

@@ -4,9 +4,8 @@
 
 #include <argp.h>
 #include <cli_parse.h>
-#include <dgraft/advice.h>
+#include <finding_report.h>
 #include <input_files.h>
-#include <kv_owner.h>
 #include <stdlib.h>
 
 enum option_key { OPTION_JSON = 'j', OPTION_QUIET = 'q' };
@@ -42,13 +41,11 @@ static bool open_paths(const char *program, struct arguments *arguments)
             arguments->found[arguments->found_count++] = input.paths[k];
         }
     }
-    if (arguments->found_count < 2) {
-        (void)fprintf(stderr,
-                      "%s: which directories? Two or more, of different nodes of one cluster, or a backup and one; "
-                      "`raftctl inspect` looks at one\n",
+    if (arguments->found_count == 0) {
+        (void)fprintf(stderr, "%s: which directories? Those of different nodes of one cluster, and any backups\n",
                       program);
     }
-    return arguments->found_count >= 2;
+    return arguments->found_count > 0;
 }
 
 static error_t parse(int key, char *argument, struct argp_state *state)
@@ -77,7 +74,8 @@ const struct argp command_verify_argp = {
     "DIRECTORY...",
     "Compares the directories of a cluster's nodes. Checks that entries with the same index and term are identical, "
     "and that a majority has every committed entry. Reports where logs diverge, and which node can supply entries that "
-    "another has lost. It changes nothing, and the nodes may be running. A backup among the arguments is compared with "
+    "another has lost. Given too few for a majority, it names the one to restore if the others are lost for good. It "
+    "changes nothing, and the nodes may be running. A backup among the arguments is compared with "
     "the state that each directory had at the backup's entry."
     "\v" INPUT_HELP " Exit code: 0 no findings, 1 findings, 2 misuse, an unreadable directory, directories of "
     "different clusters, or two directories of one node.\n\n"
@@ -94,10 +92,7 @@ int command_verify(int argc, char **argv)
     if (!open_paths(argv[0], &arguments)) {
         return argp_err_exit_status;
     }
-    for (unsigned i = 0; i < arguments.found_count; i++) {
-        if (kv_foreign(input_fs(), arguments.found[i], NULL)) {
-            dgraft_advise_functions(); /* the commands for raftd's keys would refuse it */
-        }
+    for (unsigned i = 0; i < arguments.found_count && !finding_note_owner(arguments.found[i]); i++) {
     }
     return (int)(arguments.json ? verify_show_json : verify_show_text)(stdout, input_fs(), arguments.found,
                                                                        arguments.found_count, &arguments.view);

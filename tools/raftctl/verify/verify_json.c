@@ -8,11 +8,13 @@ struct json_view {
     const struct verify_report *report;
 };
 
-static const char *kind_name(enum verify_kind kind)
+static const char *kind_name(const struct verify_finding *finding)
 {
-    switch (kind) {
+    switch (finding->kind) {
     case VERIFY_DAMAGE:
-        return "damage";
+        return dgraft_finding_name(finding->own_kind);
+    case VERIFY_SURVIVOR:
+        return "survivor";
     case VERIFY_NAMELESS:
         return "nameless";
     case VERIFY_DISK_ID:
@@ -63,7 +65,7 @@ static void on_finding(void *context, const struct verify_finding *finding)
         return;
     }
     json_t *object = output_object("finding", NULL);
-    json_object_set_new(object, "kind", json_string(kind_name(finding->kind)));
+    json_object_set_new(object, "kind", json_string(kind_name(finding)));
     json_object_set_new(object, "severity",
                         json_string(finding->severity == DGRAFT_SEVERITY_DAMAGE ? "damage" : "note"));
     set_paths(object, "of", view->report, finding->of);
@@ -98,7 +100,7 @@ static void print_replica(FILE *stream, const struct verify_replica *replica)
     output_set_number(object, "last_term", summary->last.term);
     output_set_number(object, "commit", summary->commit);
     output_set_number(object, "snapshot", summary->snapshot.index);
-    output_set_number(object, "damages", replica->damages);
+    output_set_number(object, "damages", summary->damages);
     output_print(stream, object, JSON_COMPACT);
 }
 
@@ -127,6 +129,8 @@ enum verify_result verify_show_json(FILE *stream, struct dgraft_fs *fs, const ch
         output_set_number(object, "compared", report.compared);
         output_set_number(object, "notes", report.notes);
         output_set_number(object, "damages", report.damages);
+        json_object_set_new(object, "survivor",
+                            report.survivor != NULL ? output_text(report.survivor->path) : json_null());
     }
     output_print(stream, object, JSON_COMPACT);
     verify_close(&report);

@@ -2,7 +2,6 @@
 #include "verify_replicas.h"
 
 #include <dgraft/program.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <remedies.h>
 #include <stdarg.h>
@@ -53,43 +52,26 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
     }
 }
 
-static void on_finding(void *context, const char *path, uint64_t offset, enum dgraft_severity severity,
-                       const char *text, const char *remedy)
-{
-    struct verify_replica *replica = context;
-    (void)remedy;
-    if (severity == DGRAFT_SEVERITY_NEWER) {
-        (void)snprintf(replica->newer, sizeof(replica->newer), "%s", path);
-    }
-    if (severity == DGRAFT_SEVERITY_DAMAGE && replica->damages++ == 0) {
-        (void)snprintf(replica->damage, sizeof(replica->damage), "%.200s at %" PRIu64 ": %s", path, offset, text);
-    }
-}
-
-static int ignore_name(void *context, const char *name)
-{
-    (void)context, (void)name;
-    return 0;
-}
-
 static enum dgraft_status open_one(struct verify_replica *replica, struct dgraft_fs *fs, struct dgraft_why *why)
 {
-    const struct dgraft_inspect_visitor visitor = {.context = replica, .snapshot = on_snapshot, .finding = on_finding};
+    const struct dgraft_inspect_visitor visitor = {.context = replica, .snapshot = on_snapshot};
     dgraft_walk_close(replica->walk);
-    replica->damages = 0;
     replica->snapshot_path[0] = '\0';
-    replica->newer[0] = '\0';
     if (dgraft_origin_read(fs, replica->path, &replica->origin, why) != DGRAFT_OK) {
         replica->origin = 0; /* for example, the path is a snapshot's file */
     }
-    const enum dgraft_status status =
-        dgraft_walk_open(fs, replica->path, &visitor, &replica->summary, &replica->walk, why);
-    replica->backup = replica->summary.segments == 0 && fs->ops->list(fs, replica->path, ignore_name, NULL) == -ENOTDIR;
-    return status != DGRAFT_OK || replica->newer[0] == '\0'
+    return dgraft_walk_open(fs, replica->path, &visitor, &replica->summary, &replica->walk, why);
+}
+
+static enum dgraft_status judge_files(struct verify_replica *replica, struct dgraft_fs *fs, struct dgraft_why *why)
+{
+    const enum dgraft_status status = dgraft_judge(fs, replica->path, &replica->verdict, why);
+    replica->backup = replica->verdict.is_file;
+    return status != DGRAFT_OK || !replica->verdict.is_newer
                ? status
                : dgraft_why_set(why, DGRAFT_STATUS_TOO_NEW,
                                 "%.250s was written by a newer version of dgraft; use the newer program",
-                                replica->newer);
+                                replica->path);
 }
 
 /* Directories of different clusters, or two of the same node, are not compared, because differences between them mean
@@ -168,11 +150,11 @@ static void judge_one(struct verify_report *report, unsigned number)
     struct verify_finding finding = {.severity = DGRAFT_SEVERITY_DAMAGE, .of = UINT64_C(1) << number};
     const uint64_t store = disk_id_of(&report->members, node);
     replica->counts = replica->summary.has_identity && !replica->backup;
-    if (replica->damages != 0) {
+    for (uint32_t i = 0; i < replica->verdict.count; i++) {
+        const struct dgraft_finding *own = &replica->verdict.findings[i];
         finding.kind = VERIFY_DAMAGE;
-        verify_tell(report, finding, "`raftctl inspect` of this directory names each place and what to do",
-                    "%.200s: %u finding%s of damage; the first: %s", replica->path, replica->damages,
-                    replica->damages == 1 ? "" : "s", replica->damage);
+        finding.own_kind = own->kind;
+        verify_tell(report, finding, own->remedy, "%.200s: %s", replica->path, own->text);
     }
     if (replica->backup) {
         return;
@@ -220,6 +202,11 @@ enum verify_result verify_open(struct verify_report *report, struct dgraft_fs *f
     report->count = count;
     for (unsigned i = 0; i < count; i++) {
         report->replicas[i].path = paths[i];
+        if (judge_files(&report->replicas[i], fs, why) != DGRAFT_OK) {
+            return VERIFY_IMPOSSIBLE;
+        }
+    }
+    for (unsigned i = 0; i < count; i++) {
         if (open_one(&report->replicas[i], fs, why) != DGRAFT_OK) {
             return VERIFY_IMPOSSIBLE;
         }
@@ -251,6 +238,7 @@ void verify_judge(struct verify_report *report)
         judge_one(report, i);
     }
     verify_backups(report);
+    verify_find_survivor(report);
 }
 
 void verify_close(struct verify_report *report)

@@ -3,8 +3,7 @@
 #ifndef VERIFY_REPLICAS_H
 #define VERIFY_REPLICAS_H
 
-#include <dgraft/log_walk.h>
-#include <dgraft/membership.h>
+#include <dgraft/verdict.h>
 
 /* A set of directories: bit n stands for directory n, in the order in which they were given. */
 typedef uint64_t verify_set;
@@ -15,17 +14,15 @@ struct verify_replica {
     const char *path; /* borrowed */
     struct dgraft_inspect_summary summary;
     struct dgraft_walk *walk;
-    char snapshot_path[1024];            /* "": none */
-    char newer[1024];                    /* what a newer version wrote; "": nothing */
-    uint32_t damages;                    /* damage found by inspection */
-    char damage[DGRAFT_WHY_BYTES + 256]; /* the first damage: file, offset, text */
-    uint64_t origin;                     /* fingerprint of the state that it was restored with; 0: none */
-    bool backup;                         /* a snapshot file, which stands for no node */
-    bool counts;                         /* its node is a member, and this is the member's disk */
+    char snapshot_path[1024];      /* "": none */
+    struct dgraft_verdict verdict; /* from an earlier reading than `summary` */
+    uint64_t origin;               /* fingerprint of the state that it was restored with; 0: none */
+    bool backup;                   /* a snapshot file, which stands for no node */
+    bool counts;                   /* its node is a member, and this is the member's disk */
 };
 
 enum verify_kind {
-    VERIFY_DAMAGE = 1,     /* inspection found damage in one directory */
+    VERIFY_DAMAGE = 1,     /* a finding of dgraft_judge about one directory */
     VERIFY_NAMELESS = 2,   /* its identity cannot be read */
     VERIFY_DISK_ID = 3,    /* the members have another disk for this node */
     VERIFY_NON_MEMBER = 4, /* its node is not a member */
@@ -39,11 +36,13 @@ enum verify_kind {
     VERIFY_FORK = 12,      /* the first entry at which logs differ */
     VERIFY_BACKUP_MATCHES = 13,
     VERIFY_BACKUP_DIFFERS = 14,
-    VERIFY_BACKUP_UNCOMPARED = 15 /* the other files do not give the state at the backup's entry */
+    VERIFY_BACKUP_UNCOMPARED = 15, /* the other files do not give the state at the backup's entry */
+    VERIFY_SURVIVOR = 16           /* which directory to restore */
 };
 
 struct verify_finding {
     enum verify_kind kind;
+    enum dgraft_finding_kind own_kind; /* of VERIFY_DAMAGE */
     enum dgraft_severity severity;
     verify_set of;      /* the directories concerned */
     verify_set holders; /* the directories with intact copies */
@@ -63,6 +62,7 @@ struct verify_report {
     struct dgraft_membership members_next; /* by an entry after `commit`; index 0: none */
     uint64_t compared;                     /* entries of which two or more copies were compared */
     dgraft_index fork;                     /* the first entry at which two logs differ; 0: none */
+    const struct verify_replica *survivor; /* the one to restore; NULL: a majority is here, or none is fit */
     uint32_t backups_not_compared;
     uint32_t damages;
     uint32_t notes;
@@ -86,6 +86,9 @@ void verify_judge(struct verify_report *report);
 
 /* Compares each backup with the other files. verify_judge calls it. */
 void verify_backups(struct verify_report *report);
+
+/* Names the one to restore, if these cannot elect a leader. verify_judge calls it. */
+void verify_find_survivor(struct verify_report *report);
 
 /* Compares all logs. Returns FINE, FINDINGS (at least one is damage, here or before), IMPOSSIBLE. */
 enum verify_result verify_logs(struct verify_report *report, struct dgraft_why *why);

@@ -33,7 +33,7 @@ static const char *state_of(const struct verify_replica *replica)
     if (!replica->summary.has_identity) {
         return "nameless";
     }
-    if (replica->damages != 0) {
+    if (replica->verdict.count != 0) {
         return "damaged";
     }
     if (replica->backup) {

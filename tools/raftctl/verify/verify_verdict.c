@@ -46,5 +46,10 @@ char *verify_verdict(const struct verify_report *report, enum verify_result resu
     if (result != VERIFY_IMPOSSIBLE && report->backups_not_compared != 0) {
         (void)snprintf(text + used, text_bytes - used, "; a backup could not be compared");
     }
+    used = strlen(text);
+    if (result != VERIFY_IMPOSSIBLE && report->survivor != NULL) {
+        (void)snprintf(text + used, text_bytes - used, "; if the other members are lost for good, restore %s",
+                       cli_escape_text(report->survivor->path, reason, sizeof reason));
+    }
     return text;
 }

@@ -19,7 +19,7 @@ static void close_cluster(void)
 static void count_warning(void *context, enum dgraft_log_level level, const char *text)
 {
     (void)context;
-    warnings += level == DGRAFT_LOG_WARNING && strstr(text, "/kept") != NULL;
+    warnings += level == DGRAFT_LOG_WARNING && strstr(text, "history") != NULL;
 }
 
 static struct dgraft_history history(void)
@@ -105,8 +105,9 @@ Test(kept_log, stays_without_the_option_until_the_log_drops_more)
     cr_assert(history().kept_segments == 0 && warnings == 1);
 }
 
-Test(kept_log, does_not_reach_beyond_a_snapshot_that_was_received)
+Test(kept_log, stays_before_a_snapshot_that_was_received_until_it_expires)
 {
+    const dgraft_index commit = rig_status(&cluster, 1).core.commit;
     cluster.cut = dgraft_node_set_of(1);
     rig_run(&cluster, 1000);
     write_entries();
@@ -114,9 +115,18 @@ Test(kept_log, does_not_reach_beyond_a_snapshot_that_was_received)
     cr_assert(rig_settled(&cluster, 2000));
     const dgraft_index received = rig_status(&cluster, 1).core.snapshot.position.index;
     write_entries();
-    cr_assert(history().first == received + 1 && history().kept_segments > 5 && warnings == 1);
-    restart_first();
-    cr_assert_eq(history().first, received + 1);
+    cr_assert(history().kept_segments > 10 && warnings == 1);
+    for (int starts = 0; starts < 2; starts++) {
+        const struct dgraft_driver_status status = rig_status(&cluster, 1);
+        const struct dgraft_history_span *span = status.earlier_history.items;
+        cr_assert(status.history.first == received + 1 && status.earlier_history.count == 1);
+        cr_assert(span->first == 1 && span->last <= commit && span->last + 3 >= commit);
+        cr_assert(status.history_missing_ns > 1000 * RIG_MS && status.history_missing_ns < 4000 * RIG_MS);
+        restart_first();
+    }
+    rig_run(&cluster, 15000);
+    const struct dgraft_driver_status status = rig_status(&cluster, 1);
+    cr_assert(status.history.kept_segments == 0 && status.earlier_history.count == 0 && status.history_missing_ns == 0);
 }
 
 /* Gives a new disk the log of a restore, and starts it. */

@@ -3,6 +3,7 @@
 #include "temp_directory.h"
 
 #include <backup_file.h>
+#include <dgraft/history.h>
 #include <dgraft/node.h>
 #include <dgraft/restore.h>
 #include <file_names.h>
@@ -31,8 +32,9 @@ struct member {
     dgraft_index matched; /* later entries are a deposed leader's */
     dgraft_index last;
     dgraft_index commit;
+    dgraft_index recorded; /* the commit index in its last batch */
     dgraft_index snapshot;
-    dgraft_index received; /* the last snapshot that replaced its log */
+    bool follows_gap[ENTRIES + 1]; /* a restore must not be expected to go from the entry before to this one */
 };
 
 static const char members_text[] = "1=127.0.0.1:1,2=127.0.0.1:2,3=127.0.0.1:3";
@@ -42,7 +44,7 @@ static struct member member;
 static struct dgraft_why why;
 static uint64_t dice;
 static struct {
-    unsigned exact, from_kept, refused, warned;
+    unsigned exact, from_kept, before_gap, refused, warned;
 } outcomes;
 
 #define MUST(call) cr_assert_eq(call, DGRAFT_OK, "%s", why.text)
@@ -80,7 +82,7 @@ static void write_log(struct dgraft_storage_write write)
     write.state = write.log = true;
     write.term = truth[ENTRIES].term;
     write.first = write.keep + 1;
-    write.commit = member.commit;
+    write.commit = member.recorded = member.commit;
     MUST(dgraft_storage_prepare(member.storage, &write));
     dgraft_storage_perform(member.storage);
     MUST(dgraft_storage_complete(member.storage, &why));
@@ -131,7 +133,10 @@ static void store_snapshot(dgraft_index index)
     free(writer.bytes);
     member.snapshot = index;
     if (index > member.matched) {
-        member.matched = member.commit = member.received = index;
+        for (dgraft_index i = member.recorded + 1; i <= index; i++) {
+            member.follows_gap[i] = true;
+        }
+        member.matched = member.commit = index;
         write_log((struct dgraft_storage_write){.keep = index, .restart = made.position.term, .last = made.position});
     }
     dgraft_storage_forget(member.storage, index);
@@ -195,7 +200,7 @@ static void live_history(void)
             append(member.last + 1, &lost);
         }
         if (draw(15) == 0 && member.commit > member.snapshot + 1) {
-            store_snapshot(draw(12) == 0 ? member.matched + 1 + draw(5) : member.commit);
+            store_snapshot(draw(4) == 0 ? member.matched + 1 + draw(5) : member.commit);
         } else if (draw(25) == 0) {
             dgraft_storage_abandon(member.storage);
             start_member();
@@ -230,8 +235,10 @@ static void try_point(const char *backup, dgraft_index backup_index)
     struct dgraft_stored_state state;
     const bool is_known = wanted + by_time <= member.commit;
     const bool contradicts = backup_index > member.matched && backup_index <= member.last;
-    const bool is_kept =
-        member.keeps && !member.damaged && member.received <= (backup_index <= wanted ? backup_index : 0);
+    bool is_kept = member.keeps && !member.damaged;
+    for (dgraft_index i = backup_index <= wanted ? backup_index + 1 : 1; i <= wanted + by_time; i++) {
+        is_kept = is_kept && !member.follows_gap[i];
+    }
     if (dgraft_stored_state_load_to(dgraft_fs_posix(), &source, &machine, &state, &why) != DGRAFT_OK) {
         cr_assert(!is_known || contradicts || (wanted < member.snapshot && !is_kept), "%u: %s", (unsigned)wanted,
                   why.text);
@@ -249,6 +256,29 @@ static void try_point(const char *backup, dgraft_index backup_index)
     cr_assert(!by_time || state.dropped.log_time_ns == truth[wanted + 1].time_ns);
     outcomes.exact++;
     outcomes.from_kept += wanted + 10 < member.snapshot;
+    outcomes.before_gap += memchr(member.follows_gap + wanted, true, ENTRIES - wanted) != NULL;
+}
+
+/* Without damage, the quick survey and the thorough one must both find the model's last gap. */
+static void check_spans(void)
+{
+    struct dgraft_inspect_summary summary;
+    struct dgraft_history_report report;
+    dgraft_index first = 1;
+    MUST(dgraft_inspect(dgraft_fs_posix(), member.directory, &(struct dgraft_inspect_visitor){.context = NULL},
+                        &summary, &why));
+    MUST(dgraft_history_check(dgraft_fs_posix(), member.directory, &summary, &report, &why));
+    for (dgraft_index i = 1; i <= ENTRIES; i++) {
+        first = member.follows_gap[i] ? i + 1 : first;
+    }
+    cr_assert(report.unbroken.first == first && report.damaged_segment == 0, "%s", member.directory);
+    cr_assert_eq(dgraft_history_of(dgraft_fs_posix(), member.directory, &summary).first, first);
+    for (const struct dgraft_history_span *span = report.earlier.items;
+         span < report.earlier.items + report.earlier.count; span++) {
+        cr_assert(memchr(member.follows_gap + span->first, true, span->last + 2 - span->first) ==
+                      member.follows_gap + span->last + 1,
+                  "%s", member.directory);
+    }
 }
 
 Test(stored_model, every_point_gives_its_state_a_refusal_or_a_true_warning)
@@ -265,6 +295,8 @@ Test(stored_model, every_point_gives_its_state_a_refusal_or_a_true_warning)
         live_history();
         if (history % 4 == 1) {
             damage_kept_segment();
+        } else if (member.keeps) {
+            check_spans();
         }
         for (unsigned i = 0; i <= BACKUPS; i++) {
             const dgraft_index index = 2 + draw(ENTRIES - 1);
@@ -277,6 +309,6 @@ Test(stored_model, every_point_gives_its_state_a_refusal_or_a_true_warning)
     }
     cr_log_info("%u exact (%u from kept segments), %u refused, %u warned", outcomes.exact, outcomes.from_kept,
                 outcomes.refused, outcomes.warned);
-    cr_assert(outcomes.from_kept > 300 && outcomes.refused > 300 && outcomes.warned > 100);
+    cr_assert(outcomes.from_kept > 300 && outcomes.before_gap > 100 && outcomes.refused > 300 && outcomes.warned > 100);
     temp_directory_remove(base);
 }

@@ -218,10 +218,10 @@ Test(stored_point, may_be_in_the_log_after_an_older_backup)
     expect_state(6, 0, "abc");
     expect_state(0, AT(5), "ab");
     cr_assert(is_complete());
-    expect_refusal(3, 0, DGRAFT_STATUS_NOT_FOUND, "entry 4 (");
+    expect_state(3, 0, "a"); /* from before the gap */
     source.backup = NULL;
-    expect_refusal(6, 0, DGRAFT_STATUS_NOT_FOUND, "entry 7 (1970-01-01T00:00:07.000000Z)");
-    expect_refusal(0, AT(6), DGRAFT_STATUS_NOT_FOUND, "entry 7 (");
+    expect_refusal(6, 0, DGRAFT_STATUS_NOT_FOUND, "to entry 3, and from entry 5 on; give a backup");
+    expect_refusal(0, AT(6), DGRAFT_STATUS_NOT_FOUND, "other members");
     source.path = backup;
     expect_state(0, AT(6), "ab");
     cr_assert_not(is_complete(), "a backup lacks the writes after it");
@@ -249,8 +249,8 @@ Test(stored_point, is_not_in_a_gap_after_the_backup)
     snapshot((struct dgraft_position){6, 1}, "abcd", AT(6));
     restart_after(6);
     expect_state(3, 0, "a");
-    expect_refusal(5, 0, DGRAFT_STATUS_NOT_FOUND, "entry 6 (");
-    expect_refusal(0, AT(5), DGRAFT_STATUS_NOT_FOUND, "entry 3 (");
+    expect_refusal(5, 0, DGRAFT_STATUS_NOT_FOUND, "from entry 7 on; that point is not in it");
+    expect_refusal(0, AT(5), DGRAFT_STATUS_NOT_FOUND, "other members");
 }
 
 Test(stored_point, refuses_a_backup_of_another_history)

@@ -1,0 +1,312 @@
+/* Judges a directory (verdict.h). Recovery decides what a start makes of the log, and only_voter.h how much of that the
+ * node may repair: a start asks the same two. */
+#include <dgraft/verdict.h>
+
+#include "marker_files.h"
+#include "moved_members.h"
+#include "only_voter.h"
+
+#include <dgraft/stored_state.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <remedy_table.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { STRETCHES_TOLD = 3 };
+
+struct judging {
+    struct dgraft_fs *fs;
+    const char *path;
+    struct dgraft_verdict *verdict;
+    char first_damage[96]; /* the name of its file */
+};
+
+__attribute__((format(printf, 2, 3))) static void append(char text[DGRAFT_WHY_BYTES], const char *format, ...)
+{
+    const size_t used = strlen(text);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text + used, DGRAFT_WHY_BYTES - used, format, arguments);
+    va_end(arguments);
+}
+
+static struct dgraft_finding *add_finding(struct dgraft_verdict *verdict, enum dgraft_finding_kind kind,
+                                          const char *text, const char *remedy)
+{
+    struct dgraft_finding *finding = &verdict->findings[verdict->count++];
+    *finding = (struct dgraft_finding){.kind = kind};
+    append(finding->text, "%s", text);
+    append(finding->remedy, "%s", remedy);
+    return finding;
+}
+
+static void note_place(void *context, const char *path, uint64_t offset, enum dgraft_severity severity,
+                       const char *text, const char *remedy)
+{
+    struct judging *judging = context;
+    const size_t length = strlen(judging->path);
+    (void)offset, (void)text, (void)remedy;
+    judging->verdict->is_newer = judging->verdict->is_newer || severity == DGRAFT_SEVERITY_NEWER;
+    if (severity == DGRAFT_SEVERITY_DAMAGE && judging->first_damage[0] == '\0' && strlen(path) > length + 1) {
+        (void)snprintf(judging->first_damage, sizeof judging->first_damage, "%s", strrchr(path, '/') + 1);
+    }
+}
+
+/* With this in the visitor, each payload's own checksum is checked, as at a start. */
+static void skip_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
+                        enum dgraft_refusal refusal)
+{
+    (void)context, (void)path, (void)offset, (void)record, (void)refusal;
+}
+
+static int stop_listing(void *context, const char *name)
+{
+    (void)context, (void)name;
+    return 1;
+}
+
+/* A running node may replace its snapshot before the members in it are read. They are then unknown. */
+static enum dgraft_status read_files(struct judging *judging, struct dgraft_why *why)
+{
+    struct dgraft_verdict *verdict = judging->verdict;
+    const struct dgraft_inspect_visitor visitor = {.context = judging, .record = skip_record, .finding = note_place};
+    dgraft_index index;
+    verdict->is_file = judging->fs->ops->list(judging->fs, judging->path, stop_listing, NULL) == -ENOTDIR;
+    if (!verdict->is_file) {
+        const enum dgraft_status status = dgraft_directory_visit_members(
+            judging->fs, judging->path, &visitor, &verdict->summary, &verdict->members, &index, why);
+        if (status != DGRAFT_STATUS_IO || !verdict->summary.running) {
+            return status;
+        }
+    }
+    return dgraft_inspect(judging->fs, judging->path, &visitor, &verdict->summary, why);
+}
+
+static enum dgraft_start_outcome foresee_start(const struct dgraft_verdict *verdict)
+{
+    const struct dgraft_inspect_summary *summary = &verdict->summary;
+    const enum start_repair needed = summary->recovering          ? START_REPAIRS_ALL
+                                     : summary->missing_count > 0 ? START_REPAIRS_ENTRIES
+                                                                  : START_REPAIRS_NOTHING;
+    if (summary->refused || needed > dgraft_start_may_repair(summary, &verdict->members)) {
+        return DGRAFT_START_IS_REFUSED;
+    }
+    return summary->running || dgraft_members_find(&verdict->members, summary->identity.node) != NULL
+               ? DGRAFT_START_SUCCEEDS
+               : DGRAFT_START_NEEDS_ADDRESS;
+}
+
+static void advise_rescue(char remedy[DGRAFT_WHY_BYTES])
+{
+    append(remedy, "%s",
+           DGRAFT_REMEDY_RESCUE("keep the directory, and make a new cluster from a backup or from what is left: "));
+    if (dgraft_words()->rescue == NULL) {
+        append(remedy, "%s", dgraft_remedy("", ". Keep a state on disk, too: `from_state` restores that", ""));
+    }
+}
+
+/* Writes what to do about damaged files, and about lost promises. */
+static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAFT_WHY_BYTES])
+{
+    const struct dgraft_inspect_summary *summary = &verdict->summary;
+    const bool is_refused = verdict->start == DGRAFT_START_IS_REFUSED;
+    const bool lacks_data = summary->missing_count > 0 || summary->recovering || summary->damages == 0;
+    if (verdict->is_file) {
+        append(remedy, "if this is a backup, copy it again or use another one; if it is a file of a node's directory, "
+                       "inspect the directory");
+    } else if (summary->running && (is_refused || summary->recovering)) {
+        append(remedy, "%s", dgraft_remedy_for(TROUBLE_FILES_LOST, CLUSTER_UNKNOWN));
+    } else if (summary->running) {
+        append(remedy, "check the disk, and leave the node running: %s",
+               lacks_data ? "the other members send what it lacks" : "nothing else is needed");
+    } else if (is_refused && dgraft_votes_alone(summary, &verdict->members)) {
+        append(remedy, "a start is refused, because no other voter has what is missing: ");
+        advise_rescue(remedy);
+    } else if (is_refused) {
+        append(remedy,
+               "a start is refused. Keep this directory as it is until the other members have a leader and a majority; "
+               "then move it aside, and make a new one with %s",
+               DGRAFT_REMEDY_REPLACE("", ""));
+        append(remedy, "%s", dgraft_words()->replace == NULL ? dgraft_remedy("", ", and an empty state", "") : "");
+    } else {
+        append(remedy, "check the disk, and start the node%s: %s",
+               verdict->start == DGRAFT_START_NEEDS_ADDRESS
+                   ? dgraft_remedy(" with `listen` set to its address", "", " with --listen and its address")
+                   : "",
+               lacks_data ? "the other members send what it lacks" : "it goes on by itself");
+    }
+    if (!verdict->is_file && !summary->running && verdict->members.count == 0) {
+        append(remedy, ". If there are no others, ");
+        advise_rescue(remedy);
+    }
+}
+
+/* Adds "entry 5", "entries 5 to 9 and 12", or "entries 5 to 9, 12, 20 to 30 and more". */
+static void append_missing(const struct dgraft_inspect_summary *summary, char text[DGRAFT_WHY_BYTES])
+{
+    const uint32_t count = summary->missing_count;
+    append(text, "%s", count == 1 && summary->missing[0].first == summary->missing[0].last ? "entry " : "entries ");
+    for (uint32_t i = 0; i < count && i < STRETCHES_TOLD; i++) {
+        const struct dgraft_inspect_stretch *stretch = &summary->missing[i];
+        append(text, "%s%" PRIu64, i == 0 ? "" : i + 1 == count ? " and " : ", ", stretch->first);
+        if (stretch->first != stretch->last) {
+            append(text, " to %" PRIu64, stretch->last);
+        }
+    }
+    append(text, "%s", count > STRETCHES_TOLD ? " and more" : "");
+}
+
+static void judge_damage(const struct judging *judging)
+{
+    struct dgraft_verdict *verdict = judging->verdict;
+    const struct dgraft_inspect_summary *summary = &verdict->summary;
+    if (summary->damages == 0) {
+        return;
+    }
+    struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_DAMAGE, "", "");
+    append(finding->text, "damage in %u place%s", summary->damages, summary->damages == 1 ? "" : "s");
+    if (judging->first_damage[0] != '\0') {
+        append(finding->text, ", %sin `%s`", summary->damages == 1 ? "" : "first ", judging->first_damage);
+    }
+    if (summary->missing_count > 0) {
+        append(finding->text, "; ");
+        append_missing(summary, finding->text);
+        append(finding->text, " cannot be read");
+    } else if (!verdict->is_file && !summary->refused && !summary->recovering) {
+        append(finding->text, "; all entries can still be read");
+    }
+    if (summary->end_lost) {
+        append(finding->text, "; the log's end is lost: confirmed writes after entry %" PRIu64 " may be missing",
+               summary->last.index);
+    }
+    advise_start(verdict, finding->remedy);
+}
+
+/* A start gives such a node a new disk id, which the members name once they have accepted it. */
+static void judge_promises(struct dgraft_verdict *verdict)
+{
+    const struct dgraft_inspect_summary *summary = &verdict->summary;
+    const struct dgraft_member *self = dgraft_members_find(&verdict->members, summary->identity.node);
+    if (summary->recovering ||
+        (summary->successor != 0 && (self != NULL ? self->store != summary->successor : !summary->running))) {
+        advise_start(verdict,
+                     add_finding(verdict, DGRAFT_FINDING_FORGOTTEN,
+                                 "this node has forgotten what it had promised, and may lack confirmed writes; "
+                                 "it does not count until a leader has added it again",
+                                 "")
+                         ->remedy);
+    }
+}
+
+static void judge_trust(const struct judging *judging)
+{
+    struct dgraft_verdict *verdict = judging->verdict;
+    const struct dgraft_inspect_summary *summary = &verdict->summary;
+    const char *remedy = dgraft_remedy_for(TROUBLE_STATE_DIFFERS, CLUSTER_UNKNOWN);
+    struct suspect_snapshots suspects = {0, 0};
+    struct dgraft_why cause;
+    if (dgraft_stored_is_suspect(judging->fs, judging->path, summary, &cause)) {
+        struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_SUSPECT, "", remedy);
+        append(finding->text, "%s is suspect: it may hold a wrong state, so a restore refuses it",
+               verdict->is_file ? "this file" : "its snapshot");
+    } else if (!verdict->is_file && (dgraft_suspects_read(judging->fs, judging->path, summary->identity.store,
+                                                          &suspects, &cause) == DGRAFT_STATUS_DAMAGED ||
+                                     dgraft_suspects_reach(&suspects, summary->snapshot.index))) {
+        add_finding(verdict, DGRAFT_FINDING_WRONG_STATE,
+                    "this node's state counts as wrong until a majority has confirmed it; its log is not affected",
+                    remedy);
+    }
+}
+
+static void judge_markers(const struct judging *judging)
+{
+    struct dgraft_verdict *verdict = judging->verdict;
+    struct loss_marks loss;
+    if (dgraft_loss_read(judging->fs, judging->path, verdict->summary.identity.store, &loss, NULL) == DGRAFT_OK &&
+        loss.lost) {
+        add_finding(
+            verdict, DGRAFT_FINDING_STATE_LOST, "the state that its program stores is lost, or half replaced",
+            loss.beginning == BEGINNING_UNSAVED && verdict->summary.snapshot.index == 0
+                ? "keep that state, which was never saved, and see \"A first start with data\" in docs/embedding.md"
+                : "do not use or copy that state; the node rebuilds it when it runs");
+    }
+    const char *name = dgraft_moved_is_damaged(judging->fs, judging->path)
+                           ? DGRAFT_MOVED_FILE
+                           : dgraft_marker_find_damaged(judging->fs, judging->path);
+    if (name != NULL) {
+        struct dgraft_finding *finding =
+            add_finding(verdict, DGRAFT_FINDING_MARKER, "", "check the disk, and delete that file");
+        append(finding->text, "`%s` is damaged, and a start ignores it", name);
+        append(finding->remedy, "%s",
+               strcmp(name, DGRAFT_MOVED_FILE) == 0 ? "; then give the members their new addresses again" : "");
+    }
+}
+
+static void judge_history(struct dgraft_verdict *verdict)
+{
+    char name[DGRAFT_KEPT_NAME_BYTES];
+    if (verdict->history.damaged_segment != 0) {
+        struct dgraft_finding *finding = add_finding(
+            verdict, DGRAFT_FINDING_HISTORY, "",
+            "check the disk, and make a backup; the node does not need that file, and removes it when it expires");
+        dgraft_kept_name(verdict->history.damaged_segment, name);
+        append(finding->text, "its history has a gap, because `%s` is damaged or missing", name);
+    }
+}
+
+enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path, struct dgraft_verdict *verdict,
+                                struct dgraft_why *why)
+{
+    struct judging judging = {.fs = fs, .path = path, .verdict = verdict};
+    *verdict = (struct dgraft_verdict){.count = 0};
+    enum dgraft_status status = read_files(&judging, why);
+    if (status == DGRAFT_OK && !verdict->is_file) {
+        verdict->start = foresee_start(verdict);
+        status = dgraft_history_check(fs, path, &verdict->summary, &verdict->history, why);
+    }
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    judge_damage(&judging);
+    if (!verdict->is_file) {
+        judge_promises(verdict);
+    }
+    judge_trust(&judging);
+    if (!verdict->is_file && !verdict->is_newer) {
+        judge_markers(&judging);
+        judge_history(verdict);
+    }
+    return DGRAFT_OK;
+}
+
+bool dgraft_verdict_has(const struct dgraft_verdict *verdict, enum dgraft_finding_kind kind)
+{
+    uint32_t i = 0;
+    while (i < verdict->count && verdict->findings[i].kind != kind) {
+        i++;
+    }
+    return i < verdict->count;
+}
+
+const char *dgraft_finding_name(enum dgraft_finding_kind kind)
+{
+    switch (kind) {
+    case DGRAFT_FINDING_DAMAGE:
+        return "damage";
+    case DGRAFT_FINDING_FORGOTTEN:
+        return "forgotten";
+    case DGRAFT_FINDING_SUSPECT:
+        return "suspect";
+    case DGRAFT_FINDING_WRONG_STATE:
+        return "wrong_state";
+    case DGRAFT_FINDING_STATE_LOST:
+        return "state_lost";
+    case DGRAFT_FINDING_HISTORY:
+        return "history";
+    case DGRAFT_FINDING_MARKER:
+        return "marker";
+    }
+    return "?";
+}

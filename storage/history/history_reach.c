@@ -1,0 +1,173 @@
+/* Tells readers of a directory how far back it reaches (history.h). */
+#include "disk_format.h"
+#include "file_names.h"
+#include "history_survey.h"
+#include "history_view.h"
+#include "recovery.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+struct reach {
+    struct dgraft_disk disk;
+    const struct dgraft_inspect_summary *summary;
+    struct survey survey;
+    struct survey_stops stops;
+    uint64_t oldest; /* segment */
+    uint64_t log_begin;
+    uint64_t log_end;
+    uint64_t kept_segments;
+    uint64_t damaged; /* the newest kept segment with damage that was not repaired; 0: none */
+    uint64_t damaged_before;
+};
+
+static bool list_segments(struct reach *reach, struct dgraft_fs *fs, const char *directory)
+{
+    uint64_t *sequences = NULL;
+    size_t count = 0;
+    dgraft_disk_init(&reach->disk, fs, directory);
+    if (dgraft_recover_list(&reach->disk, &sequences, &count) == 0 && count > 0) {
+        reach->log_begin = reach->oldest = sequences[0];
+        reach->log_end = sequences[count - 1] + 1;
+        uint64_t oldest = 0;
+        const int64_t kept = dgraft_survey_list(&reach->disk, &oldest, reach->log_begin, &reach->stops);
+        reach->oldest = kept > 0 ? oldest : reach->oldest;
+        reach->kept_segments = kept > 0 ? (uint64_t)kept : 0;
+    }
+    free(sequences);
+    return reach->log_begin != 0;
+}
+
+/* A node may have received a snapshot, and ended before its log restarted. */
+static struct dgraft_history finish_survey(struct reach *reach)
+{
+    const struct dgraft_inspect_summary *summary = reach->summary;
+    struct survey *survey = &reach->survey;
+    if (survey->open.first == 0 ||
+        (summary->first.index == 0 && !summary->running && survey->last != summary->last.index)) {
+        dgraft_survey_end_span(survey);
+        survey->open.first = summary->first.index != 0 ? summary->first.index : summary->last.index + 1;
+    }
+    return (struct dgraft_history){survey->open.first, survey->open.first_wall_ns, reach->kept_segments};
+}
+
+/* A file may have any number in its name, so this does not count up to the newest. */
+static uint64_t next_segment(struct reach *reach, uint64_t sequence)
+{
+    uint64_t oldest = sequence + 1;
+    if (sequence + 1 < reach->log_begin && dgraft_history_lacks(&reach->disk, sequence + 1)) {
+        const int64_t kept = dgraft_survey_list(&reach->disk, &oldest, reach->log_begin, &reach->stops);
+        return kept > 0 ? oldest : reach->log_begin;
+    }
+    return sequence + 1 < reach->log_begin || !dgraft_history_lacks(&reach->disk, sequence + 1) ? sequence + 1
+                                                                                                : reach->log_end;
+}
+
+struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *directory,
+                                        const struct dgraft_inspect_summary *summary)
+{
+    struct reach reach = {.summary = summary};
+    const uint64_t disk_id = summary->identity.store;
+    if (!list_segments(&reach, fs, directory)) {
+        return (struct dgraft_history){.first = 0};
+    }
+    while (dgraft_survey_step(&reach.survey, &reach.disk, disk_id, reach.oldest, &reach.stops)) {
+    }
+    uint64_t sequence = reach.survey.sequence < reach.log_begin ? reach.log_begin : reach.survey.sequence + 1;
+    for (; sequence < reach.log_end; sequence = next_segment(&reach, sequence)) {
+        (void)dgraft_survey_read(&reach.survey, &reach.disk, disk_id, sequence);
+    }
+    return finish_survey(&reach);
+}
+
+static void note_damage(struct reach *reach, uint64_t sequence)
+{
+    if (sequence < reach->log_begin) {
+        reach->damaged_before = reach->damaged;
+        reach->damaged = sequence;
+    }
+}
+
+static void check_header(void *context, const char *path, const struct dgraft_segment_header *header)
+{
+    struct reach *reach = context;
+    (void)path;
+    if (header->refusal != DGRAFT_ACCEPT) {
+        note_damage(reach, reach->survey.sequence);
+        dgraft_survey_end_span(&reach->survey);
+        reach->survey.number = 0;
+    } else if (reach->survey.number == 0) {
+        reach->survey.number = header->follows;
+    } else if (header->follows > reach->survey.number && dgraft_survey_note_follows(&reach->survey, header->follows)) {
+        note_damage(reach, reach->survey.sequence - 1);
+    }
+}
+
+static void check_batch(void *context, const char *path, const struct dgraft_batch *batch)
+{
+    struct reach *reach = context;
+    const uint32_t spans = reach->survey.earlier.count;
+    (void)path;
+    if (batch->refusal != DGRAFT_ACCEPT) {
+        return;
+    }
+    const bool lacks_first = reach->survey.number == 0 && reach->survey.sequence == 1 && batch->number > 1;
+    if (dgraft_survey_note_batch(&reach->survey, batch) || lacks_first) {
+        note_damage(reach, reach->survey.sequence);
+    } else if (batch->mends && reach->survey.earlier.count < spans) {
+        reach->damaged = reach->damaged_before;
+    }
+}
+
+/* A running node removes the oldest segments meanwhile. */
+static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, struct dgraft_why *why)
+{
+    const struct dgraft_inspect_visitor visitor = {
+        .context = reach, .segment = check_header, .batch = check_batch, .trust_batches = true};
+    struct dgraft_inspect_summary summary;
+    char name[DGRAFT_KEPT_NAME_BYTES];
+    char path[DGRAFT_DISK_PATH_BYTES];
+    if (reach->summary->running && reach->survey.sequence + 1 != sequence &&
+        dgraft_history_lacks(&reach->disk, reach->survey.sequence)) {
+        reach->survey = (struct survey){.sequence = 0};
+    }
+    const uint64_t before = reach->survey.sequence;
+    reach->survey.sequence = sequence;
+    dgraft_segment_name(sequence, name);
+    dgraft_disk_path(&reach->disk, name, path);
+    enum dgraft_status status = dgraft_inspect(reach->disk.fs, path, &visitor, &summary, why);
+    if (status == DGRAFT_STATUS_NOT_FOUND) {
+        dgraft_kept_name(sequence, name);
+        dgraft_disk_path(&reach->disk, name, path);
+        status = dgraft_inspect(reach->disk.fs, path, &visitor, &summary, why);
+    }
+    if (status == DGRAFT_STATUS_NOT_FOUND) {
+        reach->survey.sequence = before;
+    } else if (status == DGRAFT_STATUS_IO) {
+        note_damage(reach, sequence);
+    }
+    return status == DGRAFT_STATUS_NOT_FOUND || status == DGRAFT_STATUS_IO ? DGRAFT_OK : status;
+}
+
+enum dgraft_status dgraft_history_check(struct dgraft_fs *fs, const char *directory,
+                                        const struct dgraft_inspect_summary *summary,
+                                        struct dgraft_history_report *report, struct dgraft_why *why)
+{
+    struct reach reach = {.summary = summary};
+    enum dgraft_status status = DGRAFT_OK;
+    *report = (struct dgraft_history_report){.damaged_segment = 0};
+    if (!list_segments(&reach, fs, directory)) {
+        return DGRAFT_OK;
+    }
+    for (uint64_t at = reach.oldest; status == DGRAFT_OK && at < reach.log_end; at = next_segment(&reach, at)) {
+        if (at <= reach.log_begin && reach.kept_segments > 0) {
+            status = check_segment(&reach, at, why);
+        } else { /* the inspection has checked it */
+            (void)dgraft_survey_read(&reach.survey, &reach.disk, summary->identity.store, at);
+        }
+    }
+    report->unbroken = finish_survey(&reach);
+    report->earlier = reach.survey.earlier;
+    report->damaged_segment = reach.damaged;
+    return status;
+}

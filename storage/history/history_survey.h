@@ -1,0 +1,59 @@
+/* Finds the spans of a log that can be restored, from its batches in their order (history.h).
+ *
+ * A span ends where the log restarts after a snapshot that it did not lead to, and where batches are missing. It may end
+ * in a deposed leader's entries, so only those up to its own commit index count.
+ *
+ * A restart may be anywhere in a segment, and a node cannot read all kept segments at each start. So an empty file marks
+ * each kept segment that has one, and a quick survey reads only the segments beside a gap. */
+#ifndef DGRAFT_STORAGE_HISTORY_SURVEY_H
+#define DGRAFT_STORAGE_HISTORY_SURVEY_H
+
+#include <dgraft/storage.h>
+
+struct dgraft_disk;
+struct dgraft_batch;
+
+enum { SURVEY_STOPS_MAX = 2 * DGRAFT_HISTORY_SPANS_MAX + 4 };
+
+/* All zero at the beginning. */
+struct survey {
+    struct dgraft_history_spans earlier;
+    struct dgraft_history_span open; /* first 0: it has no batch yet */
+    bool is_whole;                   /* the oldest span begins where its directory was made */
+    dgraft_index last;               /* entry */
+    uint64_t number;                 /* of the last batch; 0: unknown */
+    dgraft_index lost; /* the first entry that is missing before `open`; 0: no repair could close that gap */
+    uint64_t sequence; /* of the last segment that was read */
+};
+
+/* The segments that a quick survey reads besides the oldest, in ascending order. */
+struct survey_stops {
+    uint64_t oldest; /* gaps before this segment were too many to note */
+    uint32_t count;
+    uint64_t items[SURVEY_STOPS_MAX];
+};
+
+void dgraft_survey_add_stop(struct survey_stops *stops, uint64_t sequence);
+
+/* Lists the kept segments from `oldest` up to `end`, with which the log begins. Returns their number, or a negative errno.
+ * *oldest becomes the first of them, or `end`. */
+int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t end, struct survey_stops *stops);
+
+/* Notes that a segment follows this batch, or takes an intact batch. Return true if batches are missing before it. */
+bool dgraft_survey_note_follows(struct survey *survey, uint64_t number);
+bool dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *batch);
+
+/* Ends the open span. */
+void dgraft_survey_end_span(struct survey *survey);
+
+/* Takes the batches of a segment, kept or not, by their headers. Returns whether the log restarts in it. */
+bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence);
+
+/* Reads the next segment of a quick survey, which begins with `oldest`. Returns false if there is none. */
+bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t oldest,
+                        const struct survey_stops *stops);
+
+/* Returns how much of the last `keep_ns` before `wall_ns` lies in no span. */
+uint64_t dgraft_survey_missing_ns(const struct survey *survey, uint64_t keep_ns, uint64_t wall_ns);
+
+#endif

@@ -1,0 +1,67 @@
+#include "finding_report.h"
+
+#include "json_output.h"
+
+#include <cli_card.h>
+#include <cli_escape.h>
+#include <input_files.h>
+#include <kv_owner.h>
+#include <remedies.h>
+#include <string.h>
+
+#define REPLICA_CLUSTER "replica" /* the name of every cluster that replica.h has made */
+
+static void note_name(void *is_replica, const char *path, const struct dgraft_state_slot *slot)
+{
+    (void)path;
+    *(bool *)is_replica |= slot->refusal == DGRAFT_ACCEPT && strcmp(slot->identity.cluster_name, REPLICA_CLUSTER) == 0;
+}
+
+bool finding_note_owner(const char *path)
+{
+    char state[PATH_MAX];
+    uint8_t magic[sizeof CLI_CARD_STATE_MAGIC - 1];
+    bool is_replica = false;
+    struct dgraft_inspect_summary summary;
+    if (!kv_foreign(input_fs(), path, NULL)) {
+        dgraft_advise_commands();
+        return false;
+    }
+    dgraft_advise_functions();
+    (void)snprintf(state, sizeof state, "%s/state", path);
+    if (kv_state_head_read(input_fs(), path, magic, sizeof magic) &&
+        memcmp(magic, CLI_CARD_STATE_MAGIC, sizeof magic) == 0) {
+        cli_card_use_words();
+    } else if (dgraft_inspect(input_fs(), state,
+                              &(struct dgraft_inspect_visitor){.context = &is_replica, .state_slot = note_name},
+                              &summary, NULL) == DGRAFT_OK &&
+               is_replica) {
+        dgraft_remedy_use_replica();
+    }
+    return true;
+}
+
+json_t *finding_json(const struct dgraft_finding *finding)
+{
+    return json_pack("{ss so so}", "kind", dgraft_finding_name(finding->kind), "text", output_text(finding->text),
+                     "remedy", output_text(finding->remedy));
+}
+
+void finding_warn(const char *path, enum finding_form form)
+{
+    static struct dgraft_verdict verdict;
+    struct dgraft_why unread;
+    char name[1024];
+    char text[2 * DGRAFT_WHY_BYTES];
+    const uint32_t count = dgraft_judge(input_fs(), path, &verdict, &unread) == DGRAFT_OK ? verdict.count : 0;
+    for (const struct dgraft_finding *finding = verdict.findings; finding < verdict.findings + count; finding++) {
+        if (form == FINDINGS_AS_JSON) {
+            json_t *object = output_object("finding", path);
+            (void)json_object_update_new(object, finding_json(finding));
+            output_print(stderr, object, OUTPUT_LINE);
+        } else {
+            (void)fprintf(stderr, "warning: %s: %s\n", cli_escape_text(path, name, sizeof name),
+                          cli_escape_text(finding->text, text, sizeof text));
+        }
+    }
+}

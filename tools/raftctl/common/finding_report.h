@@ -1,0 +1,20 @@
+/* Shows the verdict on a directory (dgraft/verdict.h) alike for all commands. */
+#ifndef RAFTCTL_FINDING_REPORT_H
+#define RAFTCTL_FINDING_REPORT_H
+
+#include <dgraft/verdict.h>
+#include <jansson.h>
+
+enum finding_form { FINDINGS_AS_TEXT, FINDINGS_AS_JSON };
+
+/* Lets this process's advice suit the program whose files these are. Returns whether that is another one than raftd. */
+bool finding_note_owner(const char *path);
+
+/* Returns an object with the fields kind, text and remedy. */
+json_t *finding_json(const struct dgraft_finding *finding);
+
+/* Judges a path in input_fs(), and prints its findings as warnings on standard error. If it cannot be read, the caller's
+ * own reading says so. */
+void finding_warn(const char *path, enum finding_form form);
+
+#endif

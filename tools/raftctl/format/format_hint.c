@@ -1,0 +1,97 @@
+/* The hint has up to three steps: make the other members, start this one, and add it. */
+#include "format_hint.h"
+
+#include "client_options.h"
+
+#include <cli_card.h>
+#include <cli_escape.h>
+#include <inttypes.h>
+#include <local_instance.h>
+#include <remedies.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* A time such as "5m" is another entry in each run, and so are the files of a node that runs. */
+static void print_others(const struct format_arguments *arguments, dgraft_index restored)
+{
+    if (arguments->join != NULL || arguments->members.count == 1) {
+        return;
+    }
+    if (arguments->from.path == NULL) {
+        (void)fputs("format the other members with the same --cluster and --members; then ", stdout);
+        return;
+    }
+    (void)fputs("make the other members from copies of the same files, changing only DIR and --node", stdout);
+    if (arguments->from.last_time_ns != 0 || arguments->from.last_index != 0) {
+        (void)printf(", and with --to %" PRIu64, restored);
+    }
+    (void)fputs("; then ", stdout);
+}
+
+/* Returns false if the packaged unit does not use this directory. */
+static bool find_unit(const char *directory, char name[NAME_MAX])
+{
+    char path[PATH_MAX];
+    if (realpath(directory, path) == NULL || strncmp(path, INSTANCE_DATA "/", sizeof INSTANCE_DATA) != 0 ||
+        strchr(path + sizeof INSTANCE_DATA, '/') != NULL) {
+        return false;
+    }
+    (void)cli_escape_text(path + sizeof INSTANCE_DATA, name, NAME_MAX);
+    return true;
+}
+
+/* `listen` is NULL if the directory has the node's address. */
+static void print_start(const struct format_arguments *arguments, const char *directory, const char *listen)
+{
+    char unit[NAME_MAX];
+    char key[1024 + 8];
+    if (arguments->other_program) {
+        (void)printf("start your program on it%s%s (replica.h: with %s in `members`, and no older state)",
+                     listen != NULL ? ", listening at " : "", listen != NULL ? listen : "",
+                     listen != NULL ? "this member" : "the same list");
+    } else if (find_unit(arguments->directory, unit)) {
+        (void)printf("`systemctl start raftd@%s`, which needs " INSTANCE_SETTINGS "/%s.key and %s.conf", unit, unit,
+                     unit);
+        if (listen != NULL) {
+            (void)printf(" with `listen = %s`", listen);
+        }
+    } else {
+        (void)printf("start it with `raftd %s%s%s%s`", directory, listen != NULL ? " --listen " : "",
+                     listen != NULL ? listen : "",
+                     listen != NULL ? client_raftd_key(client_key_file(arguments->key_file), key, sizeof key) : "");
+    }
+}
+
+void format_print_hint(const struct format_arguments *arguments, const struct format_join *join, dgraft_index restored)
+{
+    char directory[1024];
+    char address[DGRAFT_ADDRESS_TEXT_BYTES + 8];
+    (void)cli_escape_text(arguments->directory, directory, sizeof directory);
+    (void)fputs("next: ", stdout);
+    if (join->taken) {
+        (void)printf("node %" PRIu64
+                     " is a member already. If its disk is lost, remove %s, which holds no data yet, and "
+                     "make it with --replace; if this is a new node, make it with another --node\n",
+                     arguments->node, directory);
+        return;
+    }
+    if (dgraft_words()->restore != NULL) {
+        (void)printf("this is only a part of an SQLite member, and cannot be opened by itself. Make a whole one with "
+                     "`" CLI_CARD_PROGRAM " %s`\n",
+                     arguments->join != NULL ? "serve" : "restore");
+        return;
+    }
+    print_others(arguments, restored);
+    print_start(arguments, directory,
+                arguments->replace        ? cli_escape_text(join->address, address, sizeof address)
+                : arguments->join != NULL ? "HOST:PORT"
+                                          : NULL);
+    if (arguments->replace) {
+        (void)fputs("; the leader adds it again by itself: `raftctl member list`", stdout);
+    } else if (arguments->join != NULL) {
+        (void)printf(", then `raftctl member add %" PRIu64 "=HOST:PORT`", arguments->node);
+    } else if (arguments->members.count == 1 && !arguments->other_program) {
+        (void)fputs("; others join it: `raftctl format --join`, then `raftctl member add`", stdout);
+    }
+    (void)putchar('\n');
+}

@@ -1,0 +1,75 @@
+/* Names the directory to restore if too few are left for a leader. As in an election, the log whose last entry has the
+ * highest term, and then the highest index, has every committed entry that any of them has [§3.6.1]. */
+#include "verify_replicas.h"
+
+#include <inttypes.h>
+#include <remedies.h>
+#include <stdio.h>
+
+static struct dgraft_position end_of(const struct verify_replica *replica)
+{
+    const struct dgraft_inspect_summary *summary = &replica->verdict.summary;
+    return summary->snapshot.index > summary->last.index ? summary->snapshot : summary->last;
+}
+
+static bool ends_later(const struct verify_replica *replica, const struct verify_replica *other)
+{
+    const struct dgraft_position end = end_of(replica);
+    return other == NULL ||
+           (end.term != end_of(other).term ? end.term > end_of(other).term : end.index > end_of(other).index);
+}
+
+/* Returns whether a restore takes all of its entries, without an override for a wrong state. */
+static bool is_fit(const struct verify_replica *replica)
+{
+    const struct dgraft_verdict *verdict = &replica->verdict;
+    return !verdict->summary.refused && verdict->summary.missing_count == 0 &&
+           !dgraft_verdict_has(verdict, DGRAFT_FINDING_SUSPECT);
+}
+
+static void tell_survivor(struct verify_report *report, const struct verify_replica *fit,
+                          const struct verify_replica *latest)
+{
+    char remedy[VERIFY_TEXT_BYTES];
+    char other[VERIFY_TEXT_BYTES / 2] = "";
+    const struct verify_replica *best = fit != NULL ? fit : latest;
+    if (fit != NULL && ends_later(latest, fit)) {
+        (void)snprintf(other, sizeof other, "; %.200s goes on to entry %" PRIu64 ", but is damaged or suspect",
+                       latest->path, end_of(latest).index);
+    }
+    (void)snprintf(remedy, sizeof remedy,
+                   "start the other members if you can. Only if they are lost for good, stop all nodes, keep their "
+                   "directories, and restore %s: %s",
+                   fit != NULL ? "this one on every member" : "a backup, or what is left of this one",
+                   DGRAFT_WORDED("", rescue, "", DGRAFT_ADVICE_RESCUE("")));
+    report->survivor = fit;
+    verify_tell(report,
+                (struct verify_finding){.kind = VERIFY_SURVIVOR,
+                                        .severity = DGRAFT_SEVERITY_NOTE,
+                                        .of = UINT64_C(1) << (best - report->replicas)},
+                remedy, "these are too few for a majority%s %.200s, up to entry %" PRIu64 " of term %" PRIu64 "%s",
+                fit != NULL ? ". The most complete trusted one is"
+                            : ", and each is damaged or suspect. The one that goes furthest is",
+                best->path, end_of(best).index, end_of(best).term, other);
+}
+
+void verify_find_survivor(struct verify_report *report)
+{
+    const struct verify_replica *fit = NULL;
+    const struct verify_replica *latest = NULL;
+    verify_set voting = 0;
+    for (unsigned i = 0; i < report->count; i++) {
+        const struct verify_replica *replica = &report->replicas[i];
+        if (replica->backup || end_of(replica).index == 0) {
+            continue;
+        }
+        const bool votes = replica->verdict.start != DGRAFT_START_IS_REFUSED &&
+                           !dgraft_verdict_has(&replica->verdict, DGRAFT_FINDING_FORGOTTEN);
+        voting |= votes ? UINT64_C(1) << i : 0;
+        latest = ends_later(replica, latest) ? replica : latest;
+        fit = is_fit(replica) && ends_later(replica, fit) ? replica : fit;
+    }
+    if (latest != NULL && !verify_decides(report, voting, 0)) {
+        tell_survivor(report, fit, latest);
+    }
+}
