@@ -178,7 +178,9 @@ static void happen(struct sim_run *run, const struct sim_planned *planned)
 bool sim_go_on(struct sim_run *run, uint64_t until_ns)
 {
     struct sim_planned planned;
-
+    if (sim_is_at_last_step(run)) {
+        return false;
+    }
     while (!sim_check_broken(&run->check) && sim_queue_pop(&run->queue, &planned)) {
         if (planned.at_ns > until_ns) {
             run->now_ns = until_ns;
@@ -191,7 +193,7 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns)
         run->trace.now_ns = planned.at_ns;
         happen(run, &planned);
         run->steps++;
-        if (run->options.steps_max != 0 && run->steps >= run->options.steps_max) {
+        if (sim_is_at_last_step(run)) {
             return false;
         }
     }

@@ -429,6 +429,11 @@ void sim_snapshots_ask(struct sim_run *run, struct sim_node *node);
 uint32_t sim_destination(const struct sim_run *run, dgraft_node_id sender, const struct dgraft_address *to);
 /* Runs events up to a time. Returns false after a finding, or at the limit of events. */
 bool sim_go_on(struct sim_run *run, uint64_t until_ns);
+
+static inline bool sim_is_at_last_step(const struct sim_run *run)
+{
+    return run->options.steps_max != 0 && run->steps >= run->options.steps_max;
+}
 /* Returns the only leader; NULL if there is none, or more than one, or a node is down. */
 struct sim_node *sim_only_leader(struct sim_run *run);
 /* Begins the checker's history for a new cluster. */

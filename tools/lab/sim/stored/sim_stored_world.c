@@ -114,6 +114,9 @@ bool sim_stored_wait(struct sim_stored_world *world, uint64_t duration_ns)
     struct sim_run *run = world->run;
     const uint64_t until_ns = world->now_ns + duration_ns;
     struct sim_planned planned;
+    if (sim_is_at_last_step(run)) {
+        return false;
+    }
     while (!sim_check_broken(&run->check) && world->queue.count > 0 && world->queue.items[0].at_ns <= until_ns &&
            sim_queue_pop(&world->queue, &planned)) {
         if (run->options.steps_now != NULL) {
@@ -123,7 +126,7 @@ bool sim_stored_wait(struct sim_stored_world *world, uint64_t duration_ns)
         happen(world, &planned);
         end_dead_processes(world);
         run->steps++;
-        if (run->options.steps_max != 0 && run->steps >= run->options.steps_max) {
+        if (sim_is_at_last_step(run)) {
             return false;
         }
     }
