@@ -32,6 +32,7 @@ static const struct marker_format {
     [MARKER_EXTRAS] = {DGRAFT_EXTRAS_FILE, DGRAFT_EXTRAS_DRAFT, "dgex", true, 3},
     [MARKER_SUSPECT] = {DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT, "dgsu", true, 2},
     [MARKER_REBUILT] = {DGRAFT_REBUILT_FILE, DGRAFT_REBUILT_DRAFT, "dgrb", true, 2},
+    [MARKER_ASSUMED] = {DGRAFT_ASSUMED_FILE, NULL, "dgas", true, 1},
 };
 _Static_assert(sizeof formats / sizeof formats[0] == MARKER_KINDS, "each kind has a row");
 
@@ -344,7 +345,11 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     struct marker_bytes unsaved = {.exists = false};
     struct marker_bytes empty = {.exists = false};
     struct marker rebuilt = {.kind = MARKER_REBUILT, .disk_id = disk_id};
+    struct marker assumed = {.kind = MARKER_ASSUMED, .disk_id = disk_id};
     enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_LOST_FILE, &lost, why);
+    if (status == DGRAFT_OK) {
+        status = read_marker(fs, directory, &assumed, why);
+    }
     if (status == DGRAFT_OK) {
         status = read_marker(fs, directory, &rebuilt, why);
     }
@@ -357,6 +362,8 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     *marks = (struct loss_marks){.lost = lost.exists,
                                  .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
                                  .damaged = rebuilt.damaged,
+                                 .assumed_to = assumed.numbers[0],
+                                 .assumption_damaged = assumed.damaged,
                                  .beginning = empty.exists     ? BEGINNING_EMPTY
                                               : unsaved.exists ? BEGINNING_UNSAVED
                                                                : BEGINNING_UNKNOWN};
@@ -392,6 +399,22 @@ enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *direc
                                          struct dgraft_why *why)
 {
     return write_empty(fs, directory, beginning == BEGINNING_EMPTY ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE, why);
+}
+
+/* In this order, a start after a crash repeats it. */
+enum dgraft_status dgraft_assumption_drop(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+{
+    static const char *const names[] = {DGRAFT_EMPTY_FILE, DGRAFT_ASSUMED_FILE};
+    char path[PATH_MAX];
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        (void)snprintf(path, sizeof path, "%s/%s", directory, names[i]);
+        int result = fs->ops->unlink(fs, path);
+        result = result < 0 && result != -ENOENT ? result : fs->ops->sync_directory(fs, directory);
+        if (result < 0) {
+            return fail_io("remove", path, -result, why);
+        }
+    }
+    return DGRAFT_OK;
 }
 
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)

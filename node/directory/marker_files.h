@@ -20,6 +20,7 @@ enum marker_kind {
     MARKER_EXTRAS,  /* the fields of struct snapshot_extras */
     MARKER_SUSPECT, /* the fields of struct suspect_snapshots */
     MARKER_REBUILT, /* the fields of struct rebuilt_state */
+    MARKER_ASSUMED, /* where the log ended when a state was first built from it alone */
     MARKER_KINDS
 };
 
@@ -124,6 +125,8 @@ struct loss_marks {
     struct rebuilt_state rebuilt;
     bool damaged; /* that file is, so `rebuilt` is unknown */
     enum state_beginning beginning;
+    dgraft_index assumed_to; /* where the log ended when the state was missing, and was taken to have begun empty */
+    bool assumption_damaged;
 };
 
 /* Returns whether the state with this bookmark must be replaced. */
@@ -145,9 +148,13 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const 
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
                                                     struct dgraft_why *why);
 
-/* The same for a `beginning` that is known. Only the operator changes it later. */
+/* The same for a `beginning` that is known. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory,
                                                          enum state_beginning beginning, struct dgraft_why *why);
+
+/* Clears `assumed_to` and the `beginning` that was assumed with it. Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_assumption_drop(struct dgraft_fs *fs, const char *directory,
+                                                          struct dgraft_why *why);
 
 /* Clears `lost`. If that fails or is not durable, the next start only rebuilds the state again. */
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory);

@@ -146,7 +146,6 @@ static enum dgraft_status fail_no_memory(struct dgraft_why *why)
 static void step_start(struct dgraft_driver *driver, const struct dgraft_found *found, struct dgraft_event *event)
 {
     struct dgraft_event first;
-    dgraft_snapshotter_mark_beginning(&driver->snapshotter, found);
     dgraft_driver_step(driver, event);
     if (dgraft_snapshotter_first_event(&driver->snapshotter, found, &first)) {
         dgraft_driver_step(driver, &first);
@@ -220,6 +219,7 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     if (driver->recorder.flight == NULL && !driver->recorder.failed) {
         status = dgraft_driver_flight_open(driver, why);
     }
+    status = status != DGRAFT_OK ? status : dgraft_snapshotter_mark_beginning(&driver->snapshotter, &found, why);
     if (status != DGRAFT_OK) {
         return status;
     }

@@ -44,16 +44,12 @@ unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)
     return writer->to->version;
 }
 
-enum marking { WITHOUT_MARK, WITH_MARK };
-
-static void begin_replacing(struct dgraft_replica *replica, const char *function, enum marking mark)
+static void begin_replacing(struct dgraft_replica *replica, const char *function)
 {
     dgraft_replica_enter(replica, "save");
     dgraft_replica_await_thaw(replica);
     atomic_store(&replica->lost, false);
-    if (mark == WITH_MARK) {
-        dgraft_replica_distrust(replica);
-    }
+    dgraft_replica_distrust(replica);
     atomic_store(&replica->batch.lacks_room, false);
     replica->batch.open = replica->batch.replaces = replica->program.commit != NULL;
     dgraft_replica_enter(replica, function);
@@ -73,7 +69,8 @@ static bool call_load(struct dgraft_replica_reader *reader)
 {
     struct dgraft_replica *replica = reader->replica;
     const struct dgraft_replica_options *program = &replica->program;
-    begin_replacing(replica, program->load != NULL ? "load" : "load_from", WITH_MARK);
+    atomic_store(&replica->mark.applies, true);
+    begin_replacing(replica, program->load != NULL ? "load" : "load_from");
     const bool loaded = program->load != NULL ? program->load(program->state, reader->bytes, reader->size)
                                               : program->load_from(program->state, reader);
     return end_replacing(replica, loaded);
@@ -119,13 +116,10 @@ uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader)
     return reader->loader != NULL ? dgraft_loader_bytes_left(reader->loader) : reader->size;
 }
 
-/* A state that has never had a bookmark is cleared again after a crash, even without a mark. It may only stand in for one
- * on a missing volume, which a mark would condemn when it returns. */
 static bool call_clear(void *context)
 {
     struct dgraft_replica *replica = context;
-    const bool is_new = replica->mark.began_without_bookmark && atomic_load(&replica->losses) == 0;
-    begin_replacing(replica, "clear", is_new ? WITHOUT_MARK : WITH_MARK);
+    begin_replacing(replica, "clear");
     const bool cleared = end_replacing(replica, replica->program.clear(replica->program.state));
     if (cleared && replica->program.commit != NULL) {
         dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});

@@ -32,6 +32,7 @@
 #define DGRAFT_SUSPECT_DRAFT      "suspect.mark.new"
 #define DGRAFT_ASIDE_FIRST_FILE   "aside.first" /* snapshots that a node with a wrong state has set aside */
 #define DGRAFT_ASIDE_LAST_FILE    "aside.last"
+#define DGRAFT_ASSUMED_FILE       "assumed.mark"
 #define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */
 #define DGRAFT_RESTORE_FOLDER     "partial"
 

@@ -88,8 +88,9 @@ struct apply_stall {
 struct apply_stored {
     dgraft_index handed_to; /* the highest bookmark that the program may have stored */
     struct rebuilt_state rebuilt;
-    uint32_t stamps;  /* drawn since the start */
-    bool unconfirmed; /* that replacement has not been confirmed, so a start would repeat it */
+    dgraft_index assumed_to; /* up to here, bookmarks say that this state may only stand in for a missing one */
+    uint32_t stamps;         /* drawn since the start */
+    bool unconfirmed;        /* that replacement has not been confirmed, so a start would repeat it */
 };
 
 /* What a call of a durable state machine costs, however few commands it has. */

@@ -18,7 +18,8 @@
 #include <stdio.h>
 
 /* A stamp is the disk id with other bits from this one up (marker_files.h). */
-#define STAMP_SHIFT 40u
+#define STAMP_SHIFT  40u
+#define STAND_IN_BIT (UINT64_C(1) << 63)
 
 bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index)
 {
@@ -38,14 +39,20 @@ bool dgraft_applier_may_be_ahead(const struct applier *applier)
             dgraft_log_term_at(applier->log, applier->applied) <= applier->doubted.term);
 }
 
+/* The parts of a batch share its stamp. */
+static bool begins_by(const struct applier *applier, struct dgraft_position position, dgraft_index index)
+{
+    return position.index <= index || applier->applied < index;
+}
+
 struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier, struct dgraft_position position,
                                                   uint64_t log_time_ns)
 {
     const struct rebuilt_state *rebuilt = &applier->stored.rebuilt;
-    const bool is_stamped =
-        position.index <= rebuilt->void_to || applier->applied < rebuilt->void_to; /* parts of a batch */
+    const uint64_t own =
+        applier->disk_id ^ (begins_by(applier, position, applier->stored.assumed_to) ? STAND_IN_BIT : 0);
     return (struct dgraft_bookmark){.cluster = applier->base->identity.cluster,
-                                    .store = is_stamped ? rebuilt->stamp : applier->disk_id,
+                                    .store = begins_by(applier, position, rebuilt->void_to) ? rebuilt->stamp : own,
                                     .position = position,
                                     .log_time_ns = log_time_ns};
 }

@@ -10,6 +10,38 @@
 
 #define WRITE_AGAIN_NS NS_PER_S
 
+/* An only member has once missed its state, and built a stand-in from the log alone (snapshotter_first.c). The stand-in
+ * stamps its bookmarks up to where the log ended then. So one without a stamp belongs to the missing state, which may have
+ * earlier data. That is taken back, unless the stand-in has left a snapshot or a mark that would replace it. */
+static enum dgraft_status recall_assumption(struct quarantine *quarantine, const struct dgraft_found *found,
+                                            struct loss_marks *loss, struct dgraft_why *why)
+{
+    const struct base *base = quarantine->base;
+    struct applier *applier = quarantine->applier;
+    const struct dgraft_bookmark *bookmark = &applier->bookmark;
+    const dgraft_index index = bookmark->position.index;
+    const dgraft_index snapshot = found->snapshot.position.index;
+    const bool voided = dgraft_loss_voids(loss, bookmark);
+    if (index != 0 && loss->assumption_damaged && (voided || snapshot > index)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                              "%.200s/" DGRAFT_ASSUMED_FILE " is damaged, so it is unknown whether this state may be "
+                              "replaced. If it had no data before its first start, delete that file",
+                              base->options.directory);
+    }
+    if (index == 0 || index > loss->assumed_to || bookmark->store != applier->disk_id) {
+        applier->stored.assumed_to = loss->assumed_to;
+        return DGRAFT_OK;
+    }
+    if (voided || snapshot != 0) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                              "this state was missing at an earlier start, so another was built from the log alone. "
+                              "The other may have later commands, but lacks any data from before the first start. Keep "
+                              "both. To go on with the other, start with it, or with an empty state");
+    }
+    loss->beginning = BEGINNING_UNKNOWN;
+    return dgraft_assumption_drop(base->options.fs, base->place, why);
+}
+
 /* A state whose log is damaged may be the best copy of the entries. It is replaced only when they are repaired. */
 static enum dgraft_status recall_loss(struct quarantine *quarantine, const struct dgraft_found *found,
                                       struct dgraft_why *why)
@@ -18,14 +50,17 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     struct applier *applier = quarantine->applier;
     const dgraft_index bookmark = applier->bookmark.position.index;
     struct loss_marks loss;
-    const enum dgraft_status status = dgraft_loss_read(base->options.fs, base->place, applier->disk_id, &loss, why);
+    if (dgraft_loss_read(base->options.fs, base->place, applier->disk_id, &loss, why) != DGRAFT_OK ||
+        recall_assumption(quarantine, found, &loss, why) != DGRAFT_OK) {
+        return why->code;
+    }
     if (loss.damaged) {
         dgraft_base_log(base, DGRAFT_LOG_ERROR,
                         "%s/" DGRAFT_REBUILT_FILE " is damaged, and is ignored. If the power failed just after this "
                         "member had rebuilt its state, start it with an empty one. Then delete that file",
                         base->options.directory);
     }
-    const bool voided = status == DGRAFT_OK && dgraft_loss_voids(&loss, &applier->bookmark);
+    const bool voided = dgraft_loss_voids(&loss, &applier->bookmark);
     const bool replaceable = found->snapshot.position.index != 0 || base->options.machine.extension->clear != NULL;
     dgraft_applier_recall_rebuilt(applier, loss.rebuilt);
     base->beginning = loss.beginning;
@@ -40,7 +75,7 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
         dgraft_applier_report_loss(applier,
                                    "it may be newer than its bookmark, and is kept as it is until the log is repaired");
     }
-    return status;
+    return DGRAFT_OK;
 }
 
 /* A damaged mark may have named any snapshot and state. */

@@ -15,44 +15,63 @@ static bool is_alone(const struct snapshotter *snapshotter, const struct dgraft_
     return members->count == 1 && members->items[0].id == found->identity.node;
 }
 
-/* A state that is built from the log alone has nothing else. It must not be saved for that reason: if it only stands in for
- * one on a missing volume, its snapshot would replace the real one. */
-static enum state_beginning find_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+/* Returns whether the state is about to be built from the log alone. It must not be saved for that reason: if it only
+ * stands in for one on a missing volume, its snapshot would replace the real one. */
+static bool is_built_from_log(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+{
+    const struct applier *applier = snapshotter->applier;
+    return applier->bookmark.position.index == 0 && is_alone(snapshotter, found) &&
+           (applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found));
+}
+
+/* A state that was there, and is known to be lost, cannot come back. */
+static enum dgraft_status note_assumption(const struct snapshotter *snapshotter, const struct dgraft_found *found,
+                                          struct dgraft_why *why)
 {
     struct base *base = snapshotter->base;
-    const struct applier *applier = snapshotter->applier;
-    const bool is_new = applier->bookmark.position.index == 0;
-    if (is_new && is_alone(snapshotter, found) &&
-        (applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found))) {
-        dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                        "the state is built from the log alone, and so counts as having begun empty. If the real one "
-                        "is only missing, and had data before its first start, put it back and delete "
-                        "%s/" DGRAFT_EMPTY_FILE,
-                        base->options.directory);
-        return BEGINNING_EMPTY;
+    struct applier *applier = snapshotter->applier;
+    dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                    "the state is built from the log alone, and so counts as having begun empty. If the real one is "
+                    "only missing, and had data before its first start, stop this member and put it back");
+    if (base->options.machine.bookmark.position.index != 0) {
+        return DGRAFT_OK;
     }
-    if (is_new && base->options.machine.extension->is_empty != NULL) {
+    applier->stored.assumed_to = found->last.index;
+    return dgraft_marker_save_hash(base->options.fs, base->place, MARKER_ASSUMED, applier->disk_id, found->last.index,
+                                   why);
+}
+
+static enum state_beginning find_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+{
+    const struct applier *applier = snapshotter->applier;
+    if (is_built_from_log(snapshotter, found) ||
+        (applier->bookmark.position.index == 0 && snapshotter->base->options.machine.extension->is_empty != NULL)) {
         return BEGINNING_EMPTY;
     }
     return is_alone(snapshotter, found) && !applier->stored.unconfirmed ? BEGINNING_UNSAVED : BEGINNING_UNKNOWN;
 }
 
-/* A start without a bookmark has asked `is_empty`, or cleared the state. If a mark cannot be written, the next start
+/* A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next start
  * assumes data, unless the state is lost by then. */
-void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found)
+enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found,
+                                                     struct dgraft_why *why)
 {
     struct base *base = snapshotter->base;
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
-    struct dgraft_why why;
+    struct dgraft_why unmarked;
     if (base->turns != 0 || extension == NULL || !extension->may_predate_log || found->snapshot.position.index != 0 ||
         base->beginning != BEGINNING_UNKNOWN || snapshotter->applier->state_lost) {
-        return;
+        return DGRAFT_OK;
+    }
+    if (is_built_from_log(snapshotter, found) && note_assumption(snapshotter, found, why) != DGRAFT_OK) {
+        return why->code;
     }
     base->beginning = find_beginning(snapshotter, found);
     if (base->beginning != BEGINNING_UNKNOWN &&
-        dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &why) != DGRAFT_OK) {
-        dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", why.text);
+        dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &unmarked) != DGRAFT_OK) {
+        dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", unmarked.text);
     }
+    return DGRAFT_OK;
 }
 
 bool dgraft_first_is_missing(const struct snapshotter *snapshotter)

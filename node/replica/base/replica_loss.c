@@ -12,18 +12,17 @@ bool dgraft_replica_place_mark(struct dgraft_replica *replica, struct dgraft_fs 
     static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
     const void *bookmark = replica->program.bookmark;
     dgraft_marker_place(fs, directory, place);
-    replica->mark =
-        (struct replica_mark){.fs = replica->program.commit != NULL ? fs : NULL,
-                              .place = strdup(place),
-                              .began_without_bookmark = bookmark == NULL || memcmp(bookmark, none, sizeof none) == 0,
-                              .lock = PTHREAD_MUTEX_INITIALIZER};
+    replica->mark = (struct replica_mark){.fs = replica->program.commit != NULL ? fs : NULL,
+                                          .place = strdup(place),
+                                          .applies = bookmark != NULL && memcmp(bookmark, none, sizeof none) != 0,
+                                          .lock = PTHREAD_MUTEX_INITIALIZER};
     return replica->mark.place != NULL;
 }
 
 void dgraft_replica_distrust(void *context)
 {
     struct replica_mark *mark = &((struct dgraft_replica *)context)->mark;
-    if (mark->fs == NULL) {
+    if (mark->fs == NULL || !atomic_load(&mark->applies)) {
         return;
     }
     (void)pthread_mutex_lock(&mark->lock);

@@ -136,7 +136,8 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
 static void commit_batch(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark)
 {
     uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES] = {0};
-    if (atomic_load(&replica->mark.missing)) {
+    const bool is_first = bookmark->position.index != 0 && !atomic_exchange(&replica->mark.applies, true);
+    if (atomic_load(&replica->mark.missing) || (is_first && atomic_load(&replica->lost))) {
         dgraft_replica_distrust(replica);
     }
     if (!atomic_load(&replica->mark.missing)) {

@@ -210,11 +210,62 @@ Test(stored_trust, a_stand_in_is_not_saved_in_place_of_the_real_state)
         stored_start(1);
         rig_run(&cluster, 1000);
     }
+    cr_assert_eq(members[1].saves, 0);
     stored_kill(1);
     members[1].disk = real;
     stored_start(1);
     rig_run(&cluster, 1000);
-    cr_assert(members[1].saves == 0 && members[1].disk.count == 1001, "%s", members[1].log);
+    cr_assert(members[1].saves == 1 && members[1].disk.count == 1001, "%s", members[1].log);
+    stored_kill(1);
+    memset(&members[1].disk, 0, sizeof members[1].disk);
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(members[1].disk.count, 1001);
+}
+
+Test(stored_trust, an_older_copy_of_a_stand_in_is_not_taken_for_the_real_state)
+{
+    stored_open(1);
+    members[1].program.is_empty = NULL;
+    stored_start(1);
+    stored_add(1, 1);
+    stored_kill(1);
+    memset(&members[1].disk, 0, sizeof members[1].disk);
+    members[1].may_predate_log = true;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    const __typeof__(members[1].disk) older = members[1].disk;
+    stored_add(1, 2);
+    stored_save(1);
+    stored_kill(1);
+    members[1].disk = older;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(members[1].disk.count, 3);
+}
+
+Test(stored_trust, the_real_state_is_refused_and_kept_once_its_stand_in_has_been_saved)
+{
+    struct dgraft_why why;
+    stored_open(1);
+    members[1].program.is_empty = NULL;
+    members[1].disk.count = 1000;
+    stored_start(1);
+    stored_add(1, 1);
+    stored_kill(1);
+    const __typeof__(members[1].disk) real = members[1].disk;
+    memset(&members[1].disk, 0, sizeof members[1].disk);
+    members[1].may_predate_log = true;
+    stored_start(1);
+    stored_add(1, 2);
+    stored_save(1);
+    stored_kill(1);
+    members[1].disk = real;
+    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && members[1].disk.count == 1001, "%s", why.text);
+    memset(&members[1].disk, 0, sizeof members[1].disk);
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(members[1].disk.count, 3);
 }
 
 Test(stored_trust, a_state_that_may_have_commands_and_has_no_bookmark_is_cleared)
