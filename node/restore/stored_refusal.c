@@ -62,6 +62,6 @@ enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struc
                           "%.100s%s has the log %.220s; %s the other members' directories", source->path,
                           report.damaged_segment != 0 ? ", whose history is damaged," : "", spans,
                           has_point(source, &report)
-                              ? "give a backup from before that point and within the same range, or try"
-                              : "that point is not in it, so use a backup of that very moment, or try");
+                              ? "give a backup from before that point, with no gap between the two, or try"
+                              : "that point is not among them: restore a backup alone, or try");
 }

@@ -224,8 +224,14 @@ static void judge_markers(const struct judging *judging)
 {
     struct dgraft_verdict *verdict = judging->verdict;
     struct loss_marks loss;
-    if (dgraft_loss_read(judging->fs, judging->path, verdict->summary.identity.store, &loss, NULL) == DGRAFT_OK &&
-        loss.lost) {
+    const bool is_lost =
+        dgraft_loss_read(judging->fs, judging->path, verdict->summary.identity.store, &loss, NULL) == DGRAFT_OK &&
+        loss.lost;
+    if (is_lost && verdict->summary.running) {
+        add_finding(verdict, DGRAFT_FINDING_STATE_LOST,
+                    "the state that its program stores is being replaced, or is lost",
+                    "do not copy that state now; the node's status says whether anything must be done");
+    } else if (is_lost) {
         add_finding(
             verdict, DGRAFT_FINDING_STATE_LOST, "the state that its program stores is lost, or half replaced",
             loss.beginning == BEGINNING_UNSAVED && verdict->summary.snapshot.index == 0
@@ -248,10 +254,13 @@ static void judge_history(struct dgraft_verdict *verdict)
 {
     char name[DGRAFT_KEPT_NAME_BYTES];
     if (verdict->history.damaged_segment != 0) {
-        struct dgraft_finding *finding = add_finding(
-            verdict, DGRAFT_FINDING_HISTORY, "",
-            "check the disk, and make a backup; the node does not need that file, and removes it when it expires");
+        struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_HISTORY, "",
+                                                     "check the disk, and make a backup. Do not delete that file: the "
+                                                     "node runs with it, and removes it in time");
         dgraft_kept_name(verdict->history.damaged_segment, name);
+        if (verdict->history.is_in_log) {
+            dgraft_segment_name(verdict->history.damaged_segment, name);
+        }
         append(finding->text, "its history has a gap, because `%s` is damaged or missing", name);
     }
 }

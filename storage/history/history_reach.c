@@ -17,8 +17,7 @@ struct reach {
     uint64_t log_begin;
     uint64_t log_end;
     uint64_t kept_segments;
-    uint64_t damaged; /* the newest kept segment with damage that was not repaired; 0: none */
-    uint64_t damaged_before;
+    bool checks_log; /* it has damage that the node does not need repaired, and history is wanted */
 };
 
 static bool list_segments(struct reach *reach, struct dgraft_fs *fs, const char *directory)
@@ -82,9 +81,8 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
 
 static void note_damage(struct reach *reach, uint64_t sequence)
 {
-    if (sequence < reach->log_begin) {
-        reach->damaged_before = reach->damaged;
-        reach->damaged = sequence;
+    if (sequence < reach->log_begin || reach->checks_log) {
+        dgraft_survey_note_damage(&reach->survey, sequence);
     }
 }
 
@@ -92,13 +90,14 @@ static void check_header(void *context, const char *path, const struct dgraft_se
 {
     struct reach *reach = context;
     (void)path;
+    if (header->refusal != DGRAFT_ACCEPT && reach->checks_log && reach->survey.sequence >= reach->log_begin) {
+        return; /* it is only prepared, or the inspection would have found damage */
+    }
     if (header->refusal != DGRAFT_ACCEPT) {
-        note_damage(reach, reach->survey.sequence);
         dgraft_survey_end_span(&reach->survey);
+        note_damage(reach, reach->survey.sequence);
         reach->survey.number = 0;
-    } else if (reach->survey.number == 0) {
-        reach->survey.number = header->follows;
-    } else if (header->follows > reach->survey.number && dgraft_survey_note_follows(&reach->survey, header->follows)) {
+    } else if (dgraft_survey_note_header(&reach->survey, header)) {
         note_damage(reach, reach->survey.sequence - 1);
     }
 }
@@ -106,7 +105,6 @@ static void check_header(void *context, const char *path, const struct dgraft_se
 static void check_batch(void *context, const char *path, const struct dgraft_batch *batch)
 {
     struct reach *reach = context;
-    const uint32_t spans = reach->survey.earlier.count;
     (void)path;
     if (batch->refusal != DGRAFT_ACCEPT) {
         return;
@@ -114,8 +112,6 @@ static void check_batch(void *context, const char *path, const struct dgraft_bat
     const bool lacks_first = reach->survey.number == 0 && reach->survey.sequence == 1 && batch->number > 1;
     if (dgraft_survey_note_batch(&reach->survey, batch) || lacks_first) {
         note_damage(reach, reach->survey.sequence);
-    } else if (batch->mends && reach->survey.earlier.count < spans) {
-        reach->damaged = reach->damaged_before;
     }
 }
 
@@ -143,10 +139,24 @@ static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, 
     }
     if (status == DGRAFT_STATUS_NOT_FOUND) {
         reach->survey.sequence = before;
-    } else if (status == DGRAFT_STATUS_IO) {
+    } else if (status == DGRAFT_STATUS_IO && sequence < reach->log_begin) {
         note_damage(reach, sequence);
     }
     return status == DGRAFT_STATUS_NOT_FOUND || status == DGRAFT_STATUS_IO ? DGRAFT_OK : status;
+}
+
+static int stop_listing(void *context, const char *name)
+{
+    (void)context, (void)name;
+    return 1;
+}
+
+static bool is_history_wanted(struct dgraft_disk *disk)
+{
+    struct dgraft_disk folder;
+    char path[DGRAFT_DISK_PATH_BYTES];
+    dgraft_history_folder(disk, path, &folder);
+    return dgraft_disk_list(&folder, stop_listing, NULL) >= 0;
 }
 
 enum dgraft_status dgraft_history_check(struct dgraft_fs *fs, const char *directory,
@@ -159,15 +169,17 @@ enum dgraft_status dgraft_history_check(struct dgraft_fs *fs, const char *direct
     if (!list_segments(&reach, fs, directory)) {
         return DGRAFT_OK;
     }
+    reach.checks_log = summary->mended > 0 && summary->damages == 0 && is_history_wanted(&reach.disk);
     for (uint64_t at = reach.oldest; status == DGRAFT_OK && at < reach.log_end; at = next_segment(&reach, at)) {
-        if (at <= reach.log_begin && reach.kept_segments > 0) {
+        if (reach.checks_log || (at <= reach.log_begin && reach.kept_segments > 0)) {
             status = check_segment(&reach, at, why);
         } else { /* the inspection has checked it */
             (void)dgraft_survey_read(&reach.survey, &reach.disk, summary->identity.store, at);
         }
     }
     report->unbroken = finish_survey(&reach);
-    report->earlier = reach.survey.earlier;
-    report->damaged_segment = reach.damaged;
+    report->earlier = dgraft_survey_earlier(&reach.survey);
+    report->damaged_segment = dgraft_survey_damaged(&reach.survey);
+    report->is_in_log = report->damaged_segment >= reach.log_begin;
     return status;
 }

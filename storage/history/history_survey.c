@@ -12,47 +12,122 @@
 #include <string.h>
 
 /* Entry 1 is only the first list of members. */
-void dgraft_survey_end_span(struct survey *survey)
+static bool is_useful(const struct dgraft_history_span *span)
 {
-    struct dgraft_history_spans *earlier = &survey->earlier;
+    return span->last >= span->first && span->last != 1;
+}
+
+static void remove_part(struct survey *survey, uint32_t at)
+{
+    memmove(survey->parts + at, survey->parts + at + 1, (--survey->count - at) * sizeof *survey->parts);
+}
+
+/* `lost` is that of the gap after it. */
+static void end_span(struct survey *survey, dgraft_index lost)
+{
     struct dgraft_history_span span = survey->open;
     span.last = span.last < survey->last ? span.last : survey->last;
     survey->open = (struct dgraft_history_span){.first = 0};
-    survey->lost = 0;
-    if (span.first == 0 || span.last < span.first || span.last == 1) {
-        survey->is_whole = survey->is_whole && earlier->count > 0;
+    survey->unsure = 0;
+    if (span.first == 0 || (lost == 0 && !is_useful(&span))) {
+        survey->is_whole = survey->is_whole && survey->count > 0;
         return;
     }
-    if (earlier->count == DGRAFT_HISTORY_SPANS_MAX) {
-        memmove(earlier->items, earlier->items + 1, --earlier->count * sizeof span);
+    if (survey->count == DGRAFT_HISTORY_SPANS_MAX) {
+        survey->damaged = survey->parts[0].damaged > survey->damaged ? survey->parts[0].damaged : survey->damaged;
+        remove_part(survey, 0);
         survey->is_whole = false;
     }
-    earlier->items[earlier->count++] = span;
-    survey->lost = survey->last + 1;
+    survey->parts[survey->count++] = (struct survey_part){.span = span, .lost = lost};
 }
 
-bool dgraft_survey_note_follows(struct survey *survey, uint64_t number)
+void dgraft_survey_end_span(struct survey *survey)
+{
+    end_span(survey, survey->last + 1);
+}
+
+/* No repair reaches back beyond a restart. */
+static void note_restart(struct survey *survey)
+{
+    end_span(survey, 0);
+    for (uint32_t i = 0; i < survey->count; i++) {
+        survey->parts[i].lost = 0;
+    }
+}
+
+void dgraft_survey_note_damage(struct survey *survey, uint64_t sequence)
+{
+    struct survey_part *part = survey->count > 0 ? &survey->parts[survey->count - 1] : NULL;
+    *(part != NULL && part->lost != 0 ? &part->damaged : &survey->damaged) = sequence;
+}
+
+uint64_t dgraft_survey_damaged(const struct survey *survey)
+{
+    uint64_t newest = survey->damaged;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        newest = survey->parts[i].damaged > newest ? survey->parts[i].damaged : newest;
+    }
+    return newest;
+}
+
+struct dgraft_history_spans dgraft_survey_earlier(const struct survey *survey)
+{
+    struct dgraft_history_spans earlier = {.count = 0};
+    for (uint32_t i = 0; i < survey->count; i++) {
+        if (is_useful(&survey->parts[i].span)) {
+            earlier.items[earlier.count++] = survey->parts[i].span;
+        }
+    }
+    return earlier;
+}
+
+static bool note_follows(struct survey *survey, uint64_t number)
 {
     const bool is_missing = survey->number != 0 && number > survey->number;
     if (is_missing) {
         dgraft_survey_end_span(survey);
     }
-    survey->number = number;
     return is_missing;
 }
 
-/* Joins the last two spans once the entries between them have been written again. */
+/* A start may skip numbers between two segments. */
+bool dgraft_survey_note_header(struct survey *survey, const struct dgraft_segment_header *header)
+{
+    const bool is_missing = note_follows(survey, header->follows);
+    survey->number = header->first_batch - 1;
+    return is_missing;
+}
+
+/* Joins two spans once the entries between them have been written again. */
 static void note_repair(struct survey *survey, const struct dgraft_batch *batch)
 {
-    if (survey->lost == 0 || survey->lost - batch->first >= batch->count) {
-        return;
+    for (uint32_t i = survey->count; i-- > 0;) {
+        struct survey_part *part = &survey->parts[i];
+        struct dgraft_history_span *next = i + 1 < survey->count ? &survey->parts[i + 1].span : &survey->open;
+        if (part->lost == 0 || part->lost - batch->first >= batch->count) {
+            continue;
+        }
+        part->lost = batch->first + batch->count;
+        if (next->first != 0 && part->lost >= next->first) {
+            next->first = part->span.first;
+            next->first_wall_ns = part->span.first_wall_ns;
+            remove_part(survey, i);
+        }
     }
-    survey->lost = batch->first + batch->count;
-    if (survey->lost >= survey->open.first) {
-        const struct dgraft_history_span *before = &survey->earlier.items[--survey->earlier.count];
-        survey->open.first = before->first;
-        survey->open.first_wall_ns = before->first_wall_ns;
-        survey->lost = 0;
+}
+
+/* A span's time ends with a batch that is committed, or a little earlier. */
+static void note_time(struct survey *survey, const struct dgraft_batch *batch)
+{
+    if (survey->unsure != 0 && survey->unsure <= batch->keep && survey->unsure <= batch->commit) {
+        survey->open.last_wall_ns = survey->unsure_wall_ns;
+    }
+    if (survey->unsure > batch->keep || survey->unsure <= batch->commit) {
+        survey->unsure = batch->count > 0 ? batch->keep + batch->count : 0;
+        survey->unsure_wall_ns = batch->wall_clock_ns;
+    }
+    if (batch->count > 0 && batch->keep + batch->count <= batch->commit) {
+        survey->open.last_wall_ns = batch->wall_clock_ns;
     }
 }
 
@@ -60,25 +135,24 @@ static void note_repair(struct survey *survey, const struct dgraft_batch *batch)
 bool dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *batch)
 {
     struct dgraft_history_span *open = &survey->open;
-    const bool is_missing = dgraft_survey_note_follows(survey, batch->number - 1);
+    const bool is_missing = note_follows(survey, batch->number - 1);
     survey->number = batch->number;
     if (batch->mends) {
         note_repair(survey, batch);
         return is_missing;
     }
     if (batch->restart) {
-        dgraft_survey_end_span(survey);
-        survey->lost = 0;
+        note_restart(survey);
     }
-    if (open->first == 0 && survey->earlier.count == 0) {
+    if (open->first == 0 && survey->count == 0) {
         survey->is_whole = batch->keep == 0 || batch->wall_clock_ns == 0;
     }
     if (open->first == 0 || batch->keep < open->first) {
         open->first = batch->keep + 1;
-        open->first_wall_ns = batch->wall_clock_ns;
+        open->first_wall_ns = open->last_wall_ns = batch->wall_clock_ns;
     }
     open->last = batch->commit > open->last ? batch->commit : open->last;
-    open->last_wall_ns = batch->count > 0 ? batch->wall_clock_ns : open->last_wall_ns;
+    note_time(survey, batch);
     survey->last = batch->keep + batch->count;
     return is_missing;
 }
@@ -99,6 +173,13 @@ bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_
     const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
     dgraft_window_init(&window, disk, DGRAFT_BLOCK_BYTES);
     dgraft_window_switch(&window, file, size > 0 ? (uint64_t)size : 0);
+    if ((bytes = dgraft_window_view(&window, 0, DGRAFT_BLOCK_BYTES, &error)) != NULL) {
+        struct dgraft_segment_header header;
+        dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
+        if (header.refusal == DGRAFT_ACCEPT) {
+            (void)dgraft_survey_note_header(survey, &header);
+        }
+    }
     while ((bytes = dgraft_window_view(&window, place.offset, DGRAFT_BATCH_HEADER_BYTES, &error)) != NULL &&
            dgraft_batch_decode(bytes, &place, &batch) == DGRAFT_ACCEPT && dgraft_scan_fields(&batch) == DGRAFT_ACCEPT &&
            batch.length <= window.file_bytes) {
@@ -188,8 +269,8 @@ uint64_t dgraft_survey_missing_ns(const struct survey *survey, uint64_t keep_ns,
 {
     uint64_t from_ns = wall_ns > keep_ns ? wall_ns - keep_ns : 0;
     uint64_t missing_ns = 0;
-    for (uint32_t i = 0; i <= survey->earlier.count; i++) {
-        const struct dgraft_history_span *span = i < survey->earlier.count ? &survey->earlier.items[i] : &survey->open;
+    for (uint32_t i = 0; i <= survey->count; i++) {
+        const struct dgraft_history_span *span = i < survey->count ? &survey->parts[i].span : &survey->open;
         const uint64_t begin_ns = span->first_wall_ns < wall_ns ? span->first_wall_ns : wall_ns;
         missing_ns += begin_ns > from_ns && !(i == 0 && survey->is_whole) ? begin_ns - from_ns : 0;
         from_ns = span->last_wall_ns > from_ns ? span->last_wall_ns : from_ns;

@@ -12,17 +12,28 @@
 
 struct dgraft_disk;
 struct dgraft_batch;
+struct dgraft_segment_header;
 
 enum { SURVEY_STOPS_MAX = 2 * DGRAFT_HISTORY_SPANS_MAX + 4 };
 
+/* A span that has ended, and the gap after it. It may have no committed entry, as long as a repair can join it to others. */
+struct survey_part {
+    struct dgraft_history_span span;
+    dgraft_index lost; /* the first entry that is still missing; 0: no repair could close the gap */
+    uint64_t damaged;  /* the segment whose damage has caused it; 0: none is known */
+};
+
 /* All zero at the beginning. */
 struct survey {
-    struct dgraft_history_spans earlier;
+    uint32_t count;
+    struct survey_part parts[DGRAFT_HISTORY_SPANS_MAX];
+    uint64_t damaged;                /* the newest segment with damage that is in no part */
     struct dgraft_history_span open; /* first 0: it has no batch yet */
     bool is_whole;                   /* the oldest span begins where its directory was made */
     dgraft_index last;               /* entry */
     uint64_t number;                 /* of the last batch; 0: unknown */
-    dgraft_index lost; /* the first entry that is missing before `open`; 0: no repair could close that gap */
+    dgraft_index unsure;             /* the end of the oldest batch that is not known to be committed; 0: none */
+    uint64_t unsure_wall_ns;
     uint64_t sequence; /* of the last segment that was read */
 };
 
@@ -39,12 +50,21 @@ void dgraft_survey_add_stop(struct survey_stops *stops, uint64_t sequence);
  * *oldest becomes the first of them, or `end`. */
 int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t end, struct survey_stops *stops);
 
-/* Notes that a segment follows this batch, or takes an intact batch. Return true if batches are missing before it. */
-bool dgraft_survey_note_follows(struct survey *survey, uint64_t number);
+/* These take an intact header or batch, and return true if batches are missing before it. */
+bool dgraft_survey_note_header(struct survey *survey, const struct dgraft_segment_header *header);
 bool dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *batch);
 
 /* Ends the open span. */
 void dgraft_survey_end_span(struct survey *survey);
+
+/* Notes that damage in a segment has caused the last gap. */
+void dgraft_survey_note_damage(struct survey *survey, uint64_t sequence);
+
+/* Returns the newest segment with damage that was not repaired; 0: none. */
+uint64_t dgraft_survey_damaged(const struct survey *survey);
+
+/* Returns the spans before the open one. */
+struct dgraft_history_spans dgraft_survey_earlier(const struct survey *survey);
 
 /* Takes the batches of a segment, kept or not, by their headers. Returns whether the log restarts in it. */
 bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence);

@@ -29,6 +29,17 @@ static void list_segments(struct dgraft_storage *storage)
     kept->surveyed_from = 0;
 }
 
+static void make_folder(struct dgraft_storage *storage)
+{
+    struct dgraft_disk folder;
+    char path[DGRAFT_DISK_PATH_BYTES];
+    dgraft_history_folder(&storage->disk, path, &folder);
+    if (dgraft_disk_make_directory(&folder) == 0) {
+        (void)dgraft_disk_sync_directory(&storage->disk);
+        list_segments(storage); /* somebody may have removed the folder */
+    }
+}
+
 /* Only the log's segments up to its newest restart can have one. Returns 0 or a negative errno. */
 static int mark_restart(struct dgraft_storage *storage, uint64_t sequence)
 {
@@ -64,11 +75,8 @@ bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence)
     if (!kept->listed) {
         list_segments(storage);
     }
+    make_folder(storage);
     dgraft_history_folder(&storage->disk, path, &folder);
-    if (dgraft_disk_make_directory(&folder) == 0) {
-        (void)dgraft_disk_sync_directory(&storage->disk);
-        list_segments(storage); /* somebody may have removed the folder */
-    }
     dgraft_segment_name(sequence, from);
     dgraft_kept_name(sequence, to);
     int result = mark_restart(storage, sequence);
@@ -189,6 +197,9 @@ void dgraft_kept_tend(struct dgraft_storage *storage, const struct kept_limits *
     struct kept_segments *kept = &storage->kept;
     if (!kept->listed || (kept->count > 0 && dgraft_history_lacks(&storage->disk, kept->oldest))) {
         list_segments(storage);
+    }
+    if (kept->keep_ns != 0 && kept->count == 0) {
+        make_folder(storage); /* it tells readers that history is wanted */
     }
     const bool pruned = kept->listed && kept->count > 0 && prune_oldest(storage, limits);
     for (unsigned i = 0; i < STAMPS_AT_ONCE && kept->stamped < kept->end; i++) {

@@ -23,8 +23,8 @@ static void tend_history(void *owner, struct job_result *result)
 static void warn_of_gap(struct compactor *compactor)
 {
     struct compactor_history *history = &compactor->history;
-    const struct dgraft_history_spans *earlier = &history->report.survey.earlier;
-    const dgraft_index before = earlier->count > 0 ? earlier->items[earlier->count - 1].last : 0;
+    const struct dgraft_history_spans earlier = dgraft_survey_earlier(&history->report.survey);
+    const dgraft_index before = earlier.count > 0 ? earlier.items[earlier.count - 1].last : 0;
     if (compactor->base->options.storage.keep_log_ns != 0 && before > history->gap_after) {
         dgraft_base_log(compactor->base, DGRAFT_LOG_WARNING,
                         "this node's history lacks entries %llu to %llu. A later point can be restored from it only "
@@ -95,7 +95,7 @@ void dgraft_compactor_status(const struct compactor *compactor, struct dgraft_dr
     const struct compactor_history *history = &compactor->history;
     const struct survey *known = &history->known;
     status->history = (struct dgraft_history){known->open.first, known->open.first_wall_ns, history->kept_segments};
-    status->earlier_history = known->earlier;
+    status->earlier_history = dgraft_survey_earlier(known);
     status->keep_log_ns = compactor->base->options.storage.keep_log_ns;
     status->history_missing_ns = dgraft_survey_missing_ns(known, status->keep_log_ns, compactor->base->wall_ns);
 }

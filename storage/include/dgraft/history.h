@@ -26,7 +26,8 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
 struct dgraft_history_report {
     struct dgraft_history unbroken; /* after the last gap or damage */
     struct dgraft_history_spans earlier;
-    uint64_t damaged_segment; /* the sequence of the newest kept one that is damaged or missing; 0: none */
+    uint64_t damaged_segment; /* the sequence of the newest one whose history is damaged or missing; 0: none */
+    bool is_in_log;           /* that one has not been moved to the kept ones yet */
 };
 
 /* Reads and checks all kept segments of an inspected directory. Returns OK, READ_ONLY or NO_MEMORY. */

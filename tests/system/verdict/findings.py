@@ -62,6 +62,7 @@ FAULTS = {
     "the snapshot is damaged": (lambda node: flip(newest(node, "snapshot-*"), 5000), {"damage"}),
     "the snapshot is missing": (lambda node: newest(node, "snapshot-*").unlink(), {"damage"}),
     "a kept segment is damaged": (lambda node: flip(newest(node, "kept/log-*"), MIB // 2), {"history"}),
+    "history in the log is damaged": (lambda node: flip(min(node.glob("log-*")), MIB // 2), {"history"}),
     "a kept header is damaged": (lambda node: flip(min(node.glob("kept/log-*")), 20), {"history"}),
     "a kept segment is missing": (lambda node: newest(node, "kept/log-*").unlink(), {"history"}),
     "the history is missing": (lambda node: shutil.rmtree(node / "kept"), set()),
@@ -71,7 +72,8 @@ FAULTS = {
     "moved is damaged": (lambda node: (node / "moved").write_bytes(struct.pack("4s60x", b"dgmv")), {"marker"}),
     "lost.mark is there": (lambda node: (node / "lost.mark").touch(), {"state_lost"}),
 }
-LASTING = {"history", "forgotten", "suspect"}  # a start alone does not mend these
+# A start mends these only with the help of other members. An only member confirms its own state.
+LASTING = {1: {"history", "forgotten"}, 3: {"history", "forgotten", "suspect"}}
 
 
 class Bench(Nodes):
@@ -129,8 +131,7 @@ class Bench(Nodes):
 
     def starts(self, *options):
         node = self.start(1, *OPTIONS, *options)
-        until("a start or its refusal", lambda: node.poll() is not None or
-              '"node": 1' in self.call("status", "--json", "-s", self.at[1], "-t", "0.2").stdout)
+        until("a start or its refusal", lambda: node.poll() is not None or " ready on " in node.log())
         runs = node.poll() is None
         node.stop()
         return runs
@@ -149,7 +150,21 @@ class Bench(Nodes):
             assert "--listen" in before["text"] and self.starts("--listen", self.at[1]), before
         assert ("start the node" in before["text"]) == ("damage" in found and not before["refused"]), before
         after = self.judge()
-        assert {finding["kind"] for finding in after["findings"]} >= found & LASTING, after
+        assert {finding["kind"] for finding in after["findings"]} >= found & LASTING[len(self.at)], after
+
+    def try_repair(self, *values):
+        """Entries that the others have repaired leave no gap in the history."""
+        node = self.directory / "n1"
+        shutil.rmtree(node)
+        shutil.copytree(self.directory / "intact", node)
+        log = newest(node, "log-*")
+        flip(log, *[log.read_bytes().index(value) for value in values])
+        for n in self.at:
+            self.start(n, *OPTIONS)
+        self.ask("status", "--wait")
+        self.nodes[1].stop()
+        summary = self.judge()
+        assert not summary["findings"] and not summary["earlier_history"] and summary["history_first"] == 1, summary
 
 
 if __name__ == "__main__":
@@ -159,3 +174,5 @@ if __name__ == "__main__":
             for fault in FAULTS:
                 print(f"{members} members: {fault}", flush=True)
                 bench.try_fault(fault)
+            if members > 1:
+                bench.try_repair(b"value 2.", b"value 3.")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Stages each trouble of the table of remedies, and does what `raftctl status` says, to the letter. The cluster must end
-healthy, with all of its writes. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRARY [TROUBLE...]."""
+"""Stages each trouble of the table of remedies, and does what `raftctl status` says, to the letter. The cluster must
+end healthy, with all of its writes. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRARY [TROUBLE...]."""
 
 import concurrent.futures
 import contextlib
@@ -99,9 +99,11 @@ def majority_is_lost(stage):
 
 def member_is_cut_off(stage):
     stage.fault(3, "mute").touch()
+    stage.fault(3, "deaf").touch()
     stage.write()
     stage.advice("check the network and firewalls")
     stage.fault(3, "mute").unlink()
+    stage.fault(3, "deaf").unlink()
 
 
 def disk_is_full(stage):

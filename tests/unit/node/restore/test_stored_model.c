@@ -28,8 +28,8 @@ struct member {
     char directory[PATH_BYTES];
     struct dgraft_storage *storage;
     bool keeps;
-    bool damaged;
-    dgraft_index matched; /* later entries are a deposed leader's */
+    dgraft_index needs_backup_at; /* or later, because of damage */
+    dgraft_index matched;         /* later entries are a deposed leader's */
     dgraft_index last;
     dgraft_index commit;
     dgraft_index recorded; /* the commit index in its last batch */
@@ -208,15 +208,34 @@ static void live_history(void)
     }
 }
 
+/* A backup after the batch that follows the damage does not need the damaged entries. */
+static void note_damaged(void *end, const char *path, const struct dgraft_batch *batch)
+{
+    (void)path;
+    if (batch->offset < *(const uint64_t *)end) {
+        member.needs_backup_at = ENTRIES;
+    } else if (member.needs_backup_at == ENTRIES) {
+        member.needs_backup_at = batch->keep + 10; /* beyond a deposed leader's entries */
+    }
+}
+
 static void damage_kept_segment(void)
 {
     char path[2 * PATH_BYTES];
     (void)snprintf(path, sizeof path, "%s/kept/" DGRAFT_SEGMENT_FORMAT, member.directory, 2 + draw(15));
     FILE *file = fopen(path, "r+");
     if (file != NULL) {
-        member.damaged = true;
-        cr_assert_eq(fseek(file, 3500 + (long)draw(4000), SEEK_SET), 0);
-        cr_assert_gt(fprintf(file, "%*s", (int)draw(1500), "x"), 0);
+        struct dgraft_inspect_summary summary;
+        const uint64_t begin = 3500 + draw(4000);
+        uint64_t end = begin + 1 + draw(1500);
+        member.needs_backup_at = ENTRIES;
+        if (begin >= 4096) {
+            MUST(dgraft_inspect(dgraft_fs_posix(), path,
+                                &(struct dgraft_inspect_visitor){.context = &end, .batch = note_damaged}, &summary,
+                                &why));
+        }
+        cr_assert_eq(fseek(file, (long)begin, SEEK_SET), 0);
+        cr_assert_gt(fprintf(file, "%*s", (int)(end - begin), "x"), 0);
         cr_assert_eq(fclose(file), 0);
     }
 }
@@ -235,7 +254,7 @@ static void try_point(const char *backup, dgraft_index backup_index)
     struct dgraft_stored_state state;
     const bool is_known = wanted + by_time <= member.commit;
     const bool contradicts = backup_index > member.matched && backup_index <= member.last;
-    bool is_kept = member.keeps && !member.damaged;
+    bool is_kept = member.keeps && member.needs_backup_at <= (backup_index <= wanted ? backup_index : 0);
     for (dgraft_index i = backup_index <= wanted ? backup_index + 1 : 1; i <= wanted + by_time; i++) {
         is_kept = is_kept && !member.follows_gap[i];
     }

@@ -249,7 +249,7 @@ Test(stored_point, is_not_in_a_gap_after_the_backup)
     snapshot((struct dgraft_position){6, 1}, "abcd", AT(6));
     restart_after(6);
     expect_state(3, 0, "a");
-    expect_refusal(5, 0, DGRAFT_STATUS_NOT_FOUND, "from entry 7 on; that point is not in it");
+    expect_refusal(5, 0, DGRAFT_STATUS_NOT_FOUND, "from entry 7 on; that point is not among them");
     expect_refusal(0, AT(5), DGRAFT_STATUS_NOT_FOUND, "other members");
 }
 
