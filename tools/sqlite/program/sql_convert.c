@@ -199,7 +199,8 @@ static bool import_plain(struct conversion *job)
     warn_of_member_file(job->from);
     if (original == NULL && sql_original_is_in_use(job->from)) {
         sql_log(SQLITE_WARNING, job->from, "another process has it open, and its later commits are not imported");
-    } else if (original == NULL && !sql_original_check_wal(job->from, job->why)) {
+    }
+    if (original == NULL && !sql_original_check_wal(job->from, job->why)) {
         return false;
     }
     (void)sql_directory_path(job->target.work, "bytes", bytes);
@@ -257,8 +258,8 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
     struct sql_state stored = {.directory = find_member(job->from, directory)};
     const uint32_t in_file = sql_beside_counter(directory, SQL_DATA_NAME);
     bool done = run_restore(job, source);
-    if (!source->accept_loss || source->last_index != 0 || source->last_time_ns != 0 ||
-        (!done && !sql_rescue_is_log_damaged(directory))) {
+    if (source->last_index != 0 || source->last_time_ns != 0 ||
+        (!done && (!source->accept_loss || !sql_rescue_is_log_damaged(directory)))) {
         return done;
     }
     const uint32_t in_log = done ? sql_beside_counter(job->target.work, SQL_DATA_NAME) : 0;
@@ -267,6 +268,12 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
         return SQL_FAIL(job->why, false,
                         "the member's database file has commits that its log does not give: use `export --local`, or "
                         "stop the member first");
+    }
+    if (in_file > in_log && !source->accept_loss) {
+        return SQL_FAIL(
+            job->why, false,
+            "the member's database file has commits that its log does not give: add --accept-loss, which uses "
+            "that file if it is whole");
     }
     if (in_file <= in_log || !sql_rescue_open(&stored, source->accept_suspect) ||
         (done && stored.ledger.version <= logged)) {

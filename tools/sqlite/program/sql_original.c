@@ -16,7 +16,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COPY_BYTES (1u << 30)
+#define COPY_BYTES      (1u << 30)
+#define WAL_READS       4
+#define AT_READ_VERSION 19
 
 #define DISTURBED_TEXT                                                                                                 \
     "another process has opened or replaced it meanwhile: stop the programs that use it, and try again"
@@ -85,16 +87,40 @@ static bool take_file(struct sql_original *original, struct sql_why *why)
            SQL_FAIL(why, false, IN_USE_TEXT);
 }
 
+/* Otherwise an index is left from an earlier database. Closing the file gives up this process's locks on it. */
+static bool is_in_wal_mode(const char *path)
+{
+    uint8_t version = 0;
+    const int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (file < 0) {
+        return false;
+    }
+    const bool is_wal = pread(file, &version, 1, AT_READ_VERSION) == 1 && version == 2;
+    (void)close(file);
+    return is_wal;
+}
+
+/* A program that runs may begin its WAL file again while that is read, but damage stays. */
 bool sql_original_check_wal(const char *path, struct sql_why *why)
 {
     char real[PATH_MAX];
     char name[PATH_MAX];
-    return realpath(path, real) == NULL || !sql_wal_hides_commits(sql_beside_name(real, "-wal", name)) ||
-           SQL_FAIL(
-               why, false,
-               "%.400s is damaged, and SQLite would drop the commits after the damage. Nothing was changed. To go on "
-               "without them, keep a copy of both files, and read the database once with `sqlite3`",
-               name);
+    char index[PATH_MAX];
+    enum sql_wal_state state = realpath(path, real) != NULL ? SQL_WAL_HIDES_COMMITS : SQL_WAL_READABLE;
+    for (int i = 0; state != SQL_WAL_READABLE && i < WAL_READS; i++) {
+        state = sql_wal_judge(sql_beside_name(real, "-wal", name),
+                              is_in_wal_mode(real) ? sql_beside_name(real, "-shm", index) : "");
+    }
+    if (state == SQL_WAL_SPENT) {
+        return SQL_FAIL(
+            why, false,
+            "%.400s is damaged, but the database has all of its commits: move that file away, and try again", name);
+    }
+    return state == SQL_WAL_READABLE ||
+           SQL_FAIL(why, false,
+                    "%.400s is damaged or missing, so SQLite would drop commits. Nothing was changed. To go on without "
+                    "them, keep a copy of all files, and run `sqlite3 DATABASE 'PRAGMA integrity_check'`",
+                    name);
 }
 
 /* A read rolls a hot journal back, and the last connection takes its WAL file in when it closes. */

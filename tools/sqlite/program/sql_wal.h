@@ -3,10 +3,14 @@
 #ifndef SQL_WAL_H
 #define SQL_WAL_H
 
-#include <stdbool.h>
+enum sql_wal_state {
+    SQL_WAL_READABLE, /* or not needed */
+    SQL_WAL_HIDES_COMMITS,
+    SQL_WAL_SPENT /* damaged, but the database has all of its commits, and SQLite would write older pages over them */
+};
 
-/* Returns whether the header is damaged, or an intact commit follows a damaged frame. A frame that is damaged in a commit's
- * last page looks like an interrupted write. Returns false if the file cannot be read. */
-bool sql_wal_hides_commits(const char *path);
+/* Judges a WAL file with the help of the `-shm` file at `index_path`. If that is missing or outdated, damage in the very
+ * last commit may look like an interrupted write. A file that cannot be opened is left to SQLite. */
+enum sql_wal_state sql_wal_judge(const char *path, const char *index_path);
 
 #endif
