@@ -66,6 +66,16 @@ class Waits(Case):
                 return
         self.fail("every commit was overtaken")
 
+    def test_an_impatient_writer_is_refused_during_a_slow_commit(self):
+        """SQLite counts only its own sleeps, so each of its 18 tries in a second must fail at once."""
+        first, _, third = self.cluster_behind_relay()
+        first.open("m1", timeout=1)
+        self.network("3 1 rate=2800")
+        third.sql("BEGIN IMMEDIATE", f"INSERT INTO t {rows(2000, 3000)}")
+        third.send("db.commit()")
+        self.assertEqual([first.outcome("INSERT INTO t VALUES (1)") for _ in range(3)], ["SQLITE_BUSY"] * 3)
+        self.assertFalse(select.select([third.stdout], [], [], 0)[0], "it has waited for the whole commit")
+
     def test_an_open_waits_for_a_restart_unless_that_is_stopped(self):
         self.alone().crash()
         self.environment["LD_PRELOAD"] = str(BUILD / "tests/system/sqlite/libheld_start.so")

@@ -20,6 +20,11 @@ size_t sql_pace_part_bytes(const struct sql_pace *pace, uint64_t now_ns)
     return now_ns <= pace->measured_ns + TRUSTED_NS ? pace->part_bytes : sql_min(pace->part_bytes, FIRST_PART_BYTES);
 }
 
+size_t sql_pace_first_bytes(const struct sql_pace *pace, uint64_t now_ns)
+{
+    return sql_min(sql_pace_part_bytes(pace, now_ns), pace->is_slow ? FIRST_PART_BYTES : PART_BYTES_MAX);
+}
+
 void sql_pace_note(struct sql_pace *pace, size_t bytes, uint64_t begin_ns, uint64_t end_ns)
 {
     const uint64_t took_ns = end_ns - begin_ns + 1;
@@ -33,4 +38,5 @@ void sql_pace_note(struct sql_pace *pace, size_t bytes, uint64_t begin_ns, uint6
     const uint64_t wanted = fitting + SQL_CHANGE_BYTES_MAX; /* a part ends when another change might not fit */
     pace->part_bytes = wanted < PART_BYTES_MIN ? PART_BYTES_MIN : sql_min(wanted, PART_BYTES_MAX);
     pace->measured_ns = end_ns;
+    pace->is_slow = took_ns > pace->base_ns + PART_NS / 8;
 }

@@ -12,6 +12,7 @@
 #define ASK_EVERY_NS (250 * NS_PER_MS)
 #define REMIND_NS    (500 * NS_PER_MS)
 #define PART_NS      (5 * NS_PER_S)    /* how long another member's large commit may stand still */
+#define ALIVE_NS     (2 * NS_PER_S)    /* how long after a part it certainly counts as under way */
 #define PLACE_NS     (5 * NS_PER_MS)   /* how long a place is kept for a program that sleeps elsewhere */
 #define STARVED_NS   (250 * NS_PER_MS) /* after so long, it is kept for twice that program's pause */
 #define PLACE_MAX_NS NS_PER_S
@@ -239,22 +240,27 @@ static int ask_for_write_token(struct sql_queue *queue, unsigned wait_ms, struct
     return code;
 }
 
+/* Returns whether the holder has answered this member's TAKE with KEEP. */
+static bool is_kept(const struct sql_queue *queue)
+{
+    return sql_rules_is_waiting(ledger_of(queue), queue->cluster->id) && ledger_of(queue)->answer_by_ns == 0;
+}
+
 /* A program without a busy handler must not fail unless somebody really writes. So this waits for a holder that is idle
- * or dead, and for a waiter that may have given up. The time that this member needs to catch up with its own TAKE does
- * not count. */
+ * or dead, unless its large commit is under way, and for a waiter that may have given up. The time that this member needs to catch up with its own TAKE does
+ * not count, nor does the wait for a late part. */
 static int await_write_token(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t version, unsigned wait_ms,
                              struct sql_why *why)
 {
-    for (uint64_t waited_ns = 0;;) {
+    for (uint64_t waited_ns = 0, rounds = 0;; rounds++) {
         const struct sql_waiter *first = first_waiter(queue);
         if (queue->writer != NULL || (first != NULL && first != waiter && first->insists) ||
-            waited_ns > wait_ms * NS_PER_MS) {
+            waited_ns > wait_ms * NS_PER_MS || (rounds > 0 && is_kept(queue))) {
             return SQLITE_BUSY;
         }
         const int code = must_ask(queue) ? ask_for_write_token(queue, wait_ms, why) : SQLITE_OK;
-        const struct sql_ledger *ledger = ledger_of(queue);
-        const bool is_kept = sql_rules_is_waiting(ledger, queue->cluster->id) && ledger->answer_by_ns == 0;
-        if (code != SQLITE_OK || ledger->version != version || is_kept) {
+        const bool goes_on = awaits_part(queue) && sql_now_ns() < queue->staged_ns + ALIVE_NS;
+        if (code != SQLITE_OK || ledger_of(queue)->version != version || is_kept(queue) || goes_on) {
             return code != SQLITE_OK ? code : SQLITE_BUSY;
         }
         if (may_write(queue) && first_waiter(queue) == waiter) {
@@ -262,7 +268,7 @@ static int await_write_token(struct sql_queue *queue, struct sql_waiter *waiter,
         }
         const uint64_t now_ns = sql_now_ns();
         sql_wait_until(&waiter->woken, lock_of(queue), now_ns + PLACE_NS);
-        waited_ns += sql_now_ns() - now_ns;
+        waited_ns += awaits_part(queue) ? 0 : sql_now_ns() - now_ns;
     }
 }
 

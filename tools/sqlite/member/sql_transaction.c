@@ -170,7 +170,7 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
     }
     command.transaction |= 1;
     const uint32_t count = sql_block_count(command.file_bytes);
-    size_t part_bytes = sql_pace_part_bytes(&transaction->queue->pace, sql_now_ns());
+    size_t part_bytes = sql_pace_first_bytes(&transaction->queue->pace, sql_now_ns());
     for (uint32_t block = 0; code == SQLITE_OK && sql_map_find(&transaction->slots, &block) && block < count; block++) {
         uint8_t before[SQL_BLOCK_BYTES];
         uint8_t after[SQL_BLOCK_BYTES];
