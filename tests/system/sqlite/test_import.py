@@ -45,15 +45,42 @@ class Import(Case):
         run("sqlite3", "m1", ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode = WAL", "CREATE TABLE t(x)",
             *[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 51)])
         whole = Path("m1-wal").read_bytes()
-        for at in 17, whole.find(b"row 5."):
+        for at in 17, whole.find(b"row 5."), whole.rfind(b"row 50."):
             damaged = whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:]
             Path("m1-wal").write_bytes(damaged)
             for arguments in IMPORT, (TOOL, "import", "m1", "m2"):
                 self.assertIn("m1-wal is damaged", run(*arguments, code=1))
                 self.assertEqual(Path("m1-wal").read_bytes(), damaged)
+        Path("m1-wal").write_bytes(whole[:20])
+        self.assertIn("m1-wal is damaged", run(*IMPORT, code=1))
+        Path("m1-wal").unlink()
+        self.assertIn("m1-wal is damaged or missing", run(*IMPORT, code=1))
+        Path("m1-wal").write_bytes(whole.replace(b"row 5.", b"row 6.", 1))
+        run("sqlite3", "-readonly", "m1", ".tables")  # its index ends before the damage
+        self.assertIn("m1-wal is damaged", run(*IMPORT, code=1))
+        Path("m1-shm").unlink()
+        Path("m1-wal").write_bytes(whole[:-9000] + bytes(4096) + whole[-4904:])
+        self.assertIn("m1-wal is damaged", run(*IMPORT, code=1))
         Path("m1-wal").write_bytes(whole[:-9] + bytes(9))
         run(*IMPORT)
         self.assertEqual(plain_count("m1.plain"), 49)
+
+    def test_an_index_of_an_earlier_database_is_ignored(self):
+        self.leave_wal()
+        Path("m1").unlink()
+        Path("m1-wal").unlink()
+        run("sqlite3", "m1", "CREATE TABLE t AS SELECT 1 x")
+        self.assertTrue(Path("m1-shm").exists())
+        run(*IMPORT)
+
+    def test_a_damaged_wal_file_that_is_checkpointed_is_to_be_moved_away(self):
+        run("sqlite3", "m1", ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode = WAL", "CREATE TABLE t(x)",
+            *[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 51)], "PRAGMA wal_checkpoint")
+        Path("m1-wal").write_bytes(Path("m1-wal").read_bytes().replace(b"row 5.", b"row 6.", 1))
+        self.assertIn("move that file away", run(*IMPORT, code=1))
+        Path("m1-wal").rename("away")
+        run(*IMPORT)
+        self.assertEqual(plain_count("m1.plain"), 50)
 
     def test_a_hot_journal_is_rolled_back_and_a_spent_one_removed(self):
         for mode, end in ("DELETE", "pass"), ("PERSIST", "db.rollback()"):
@@ -246,11 +273,20 @@ class Rescue(Case):
         for segment in Path("m1.dgraft/raft").glob("log-*"):
             kept, found, rest = segment.read_bytes().partition(b"row 3.")
             segment.write_bytes(kept + bytes(len(found + rest)))
-        serve = self.spawn(TOOL, "serve", "m1", log=Path("log"))
-        until("the warning", lambda: "18 commits more than the log gives" in serve.log())
-        serve.crash()
-        self.assertEqual(self.worker().open().sql("INSERT INTO t VALUES (1)", COUNT), [3])
+        member = self.worker("--log").open()
+        self.assertEqual(member.sql("INSERT INTO t VALUES (1)", COUNT), [3])
+        self.assertRegex(member.logged(), r"18 commits more than the log\s+gives")
         self.assertEqual(plain_count("m1.dgraft/data.lost"), 20)
+
+    def test_no_export_or_restore_silently_leaves_out_what_only_the_file_has(self):
+        member = self.alone()
+        earlier = {path: path.read_bytes() for path in Path("m1.dgraft/raft").glob("log-*")}
+        member.sql(*["INSERT INTO t VALUES (1)"] * 5)
+        member.crash()
+        for path, content in earlier.items():
+            path.write_bytes(content)
+        for command in ("export", "m1", "plain"), ("restore", "m1", "new", "--id", 1):
+            self.assertIn("add --accept-loss", run(TOOL, *command, code=1))
 
     def test_a_crashed_only_member_goes_on_with_the_same_file(self):
         self.alone().end()

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 from harness import run
-from sql_rig import MEMBERS, NOT_DONE, TOOL, Case, uri
+from sql_rig import MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, uri
 
 REMEDIES = "(?s)dgraft-sqlite restore.*dgraft-sqlite import"
 
@@ -48,6 +48,14 @@ class Lost(Case):
         self.assertIn("half a transaction", run(TOOL, "import", "m1.dgraft/data.lost", "new", "--id", "1"))
         self.assertEqual(Path("m1.dgraft/data.lost.1").read_text(), "from an earlier loss")
         self.assertEqual(self.worker().open("new").sql("SELECT x FROM t"), [7])
+
+    def test_a_member_without_the_file_state_starts_as_inspect_says(self):
+        Path("m3.dgraft/raft/state").unlink()
+        self.assertIn("start the node", run(RAFTCTL, "inspect", "m3", "--quiet", code=1))
+        members = [self.begin_open(n) for n in (1, 2, 3)]
+        for member in members:
+            member.receive()
+        self.assertEqual(members[2].sql("INSERT INTO t VALUES (8)", "SELECT x FROM t"), [7, 8])
 
     def test_new_members_found_nothing_with_a_lost_one(self):
         for n in 1, 2, 3:

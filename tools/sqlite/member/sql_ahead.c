@@ -6,6 +6,7 @@
 #include "sql_transaction.h"
 
 #include <dgraft/session_entry.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -74,46 +75,67 @@ static bool lacks_commit(const char *directory, uint32_t counter)
            dgraft_inspect(fs, replica, &visitor, &summary, &why) == DGRAFT_OK && !search.found;
 }
 
+/* Such an error says nothing about a file. */
+static bool is_shortage(int error)
+{
+    return error == EMFILE || error == ENFILE || error == ENOMEM;
+}
+
 static bool is_past_checkpoint(const char *directory)
 {
     struct sql_state state = {.directory = directory};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     uint8_t block[SQL_BLOCK_BYTES];
     bool is_past = false;
-    if (sql_checkpoint_read(&state, O_RDONLY, bookmark) == 0) {
+    const int error = sql_checkpoint_read(&state, O_RDONLY, bookmark);
+    if (error == 0) {
         struct sql_view view;
         sql_state_open_view(&state, &view);
         is_past = view.size == 0 || sql_view_read(&view, 0, block) != 0;
         sql_view_close(&view);
     }
     sql_state_clear(&state);
-    return is_past;
+    return is_past || is_shortage(error);
 }
 
-void sql_ahead_protect(const char *directory)
+int sql_ahead_protect(const char *path, const char *directory)
 {
-    char path[PATH_MAX];
+    char closed[PATH_MAX];
+    errno = 0;
     const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME);
-    if (counter != 0 && access(sql_directory_path(directory, SQL_CLOSED_NAME, path), F_OK) != 0 &&
+    if (counter == 0 && is_shortage(errno)) {
+        return errno;
+    }
+    if (counter != 0 && access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
         is_past_checkpoint(directory) && lacks_commit(directory, counter)) {
+        if (sql_ahead_settle(path, directory)) {
+            (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
+        }
+        sql_log(SQLITE_WARNING, path,
+                "the log lacks the database file's last commit, so that file is set aside, and a new one is built");
         (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     }
+    return 0;
 }
 
-void sql_ahead_settle(const char *path, const char *directory, uint32_t counter)
+bool sql_ahead_settle(const char *path, const char *directory)
 {
+    errno = 0;
     const uint32_t old_counter = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    const uint32_t lost = old_counter - counter;
+    const bool is_known = old_counter != 0 || errno == 0 || errno == EIO;
+    const uint32_t lost = old_counter != 0 ? old_counter - sql_beside_counter(directory, SQL_DATA_NAME) : 0;
     struct sql_why why;
-    if (old_counter == 0 || lost == 0 || lost > INT32_MAX) {
-        (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME);
-        return;
+    if (lost == 0 || lost > INT32_MAX) {
+        return is_known;
     }
-    sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
-    sql_explain(&why,
-                "the database file had %u commits more than the log gives, so the disk has lost confirmed writes. That "
-                "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check the disk, and take "
-                "the missing data from a copy of that file",
-                lost, directory);
+    sql_explain(
+        &why,
+        "the database file had %u commit%s more than the log gives, so the disk has lost confirmed writes. That "
+        "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check the disk, and take "
+        "the missing data from a copy of that file",
+        lost, lost == 1 ? "" : "s", directory);
     sql_log(SQLITE_WARNING, path, why.text);
+    sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
+    (void)sql_directory_sync(directory);
+    return false;
 }

@@ -6,14 +6,13 @@
 #ifndef SQL_AHEAD_H
 #define SQL_AHEAD_H
 
-#include <stdint.h>
+#include <stdbool.h>
 
 /* Call it before the state is opened. If the file may be ahead, it removes the checkpoint: the state is then rebuilt in a
- * new file, and this one becomes `data.old`. */
-void sql_ahead_protect(const char *directory);
+ * new file, and this one becomes `data.old`. Warnings are about the database at `path`. Returns 0 or an errno. */
+int sql_ahead_protect(const char *path, const char *directory);
 
-/* Call it when the member has caught up, with the counter that its file had then. Removes `data.old`, unless that has
- * later commits: then it becomes `data.lost`, with a warning about the database at `path`. */
-void sql_ahead_settle(const char *path, const char *directory, uint32_t counter);
+/* Call it when the member has caught up, before it can commit. A `data.old` with later commits becomes `data.lost`. Returns true if there is one that may be removed. */
+bool sql_ahead_settle(const char *path, const char *directory);
 
 #endif

@@ -1,7 +1,7 @@
 /* Waits for the replica on behalf of connections (sql_cluster.h). */
 #include "sql_cluster.h"
 
-#include "sql_beside.h"
+#include "sql_ahead.h"
 #include "sql_process.h"
 
 #include <inttypes.h>
@@ -124,12 +124,13 @@ static uint32_t epoch_of(const struct sql_cluster *cluster)
 static void note_caught_up(void *state, void *argument)
 {
     struct sql_cluster *cluster = argument;
-    const uint32_t counter = sql_beside_counter(cluster->machine.directory, SQL_DATA_NAME);
     (void)state;
+    if (!atomic_exchange(&cluster->has_caught_up, true)) {
+        atomic_store(&cluster->old_data_is_spent, sql_ahead_settle(cluster->path, cluster->machine.directory));
+    }
     (void)pthread_mutex_lock(&cluster->machine.lock);
     cluster->machine.unconfirmed = false;
     if (cluster->settled_epoch == 0) {
-        cluster->first_counter = counter;
         cluster->settled_epoch = epoch_of(cluster) + UINT64_C(1);
     }
     (void)pthread_mutex_unlock(&cluster->machine.lock);

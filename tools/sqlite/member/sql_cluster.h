@@ -15,14 +15,15 @@ struct sql_cluster {
     const char *path;           /* of the card */
     unsigned id;
     struct dgraft_replica *replica;
-    atomic_bool closed; /* is set under the machine's lock */
+    atomic_bool closed;            /* is set under the machine's lock */
+    atomic_bool has_caught_up;     /* since its start */
+    atomic_bool old_data_is_spent; /* `data.old` has nothing that the new file lacks */
     struct sql_gate gate;
     int (*hand_over)(struct sql_cluster *cluster, struct sql_why *why); /* as SQL_CALL_HAND_OVER; may be NULL */
     _Atomic uint64_t has_room_until_ns; /* for so long a majority is taken to have room (sql_space.h) */
     /* The rest is under the machine's lock. A commit of an epoch below this one may still be under way: one that has no
      * result, one of a dead guest, or one of the member's last process. 0 until the member has caught up. */
     uint64_t settled_epoch;
-    uint32_t first_counter;            /* in the file's header, when it first caught up */
     const struct sql_sending *sending; /* the writer's command; NULL: none */
 };
 

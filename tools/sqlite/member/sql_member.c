@@ -248,11 +248,20 @@ static bool has_bytes(const char *directory, const char *name)
     return stat(sql_directory_path(directory, name, path), &found) == 0 && found.st_size > 0;
 }
 
-/* The folder alone may be a mount point whose disk was replaced. */
+static int is_segment(void *context, const char *name)
+{
+    (void)context;
+    return dgraft_name_is_segment(name);
+}
+
+/* The folder alone may be a mount point whose disk was replaced. Segments without data may be left from a first start. */
 static bool has_log(const char *directory)
 {
     char path[PATH_MAX];
-    return access(sql_directory_path(directory, SQL_REPLICA_NAME "/" DGRAFT_STATE_FILE, path), F_OK) == 0;
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    return access(sql_directory_path(directory, SQL_REPLICA_NAME "/" DGRAFT_STATE_FILE, path), F_OK) == 0 ||
+           (has_bytes(directory, SQL_DATA_NAME) &&
+            fs->ops->list(fs, sql_directory_path(directory, SQL_REPLICA_NAME, path), is_segment, NULL) > 0);
 }
 
 /* `card` already includes the URI's settings, so a card that was copied for a member with another id counts as new. A
@@ -315,8 +324,8 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
         sql_directory_keep_lost(member->directory, SQL_DATA_NAME);
-    } else {
-        sql_ahead_protect(member->directory);
+    } else if (sql_fail_io(why, sql_ahead_protect(member->path, member->directory), member->directory) != SQLITE_OK) {
+        return false;
     }
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
         open_replica(cluster, options,
@@ -379,8 +388,10 @@ static void catch_up(struct sql_member *member)
     struct sql_why ignored;
     while (!cluster->closed && sql_gate_enter(&cluster->gate, false)) {
         const bool has_caught_up = sql_cluster_catch_up(cluster, CATCH_UP_MS, &ignored) == SQLITE_OK;
+        if (has_caught_up && atomic_load(&cluster->old_data_is_spent)) {
+            (void)sql_directory_remove(member->directory, SQL_OLD_DATA_NAME);
+        }
         if (has_caught_up) {
-            sql_ahead_settle(member->path, member->directory, cluster->first_counter);
             warn_if_empty(member);
         }
         sql_gate_leave(&cluster->gate);

@@ -48,15 +48,16 @@ int sql_directory_remove(const char *directory, const char *name)
     return unlink(sql_directory_path(directory, name, path)) == 0 ? sql_directory_sync(directory) : errno;
 }
 
-void sql_directory_set_aside(const char *directory)
+int sql_directory_set_aside(const char *directory)
 {
     char path[PATH_MAX];
     char aside[PATH_MAX];
     struct stat facts;
     if (stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) == 0 && facts.st_size > 0 &&
         access(sql_directory_path(directory, SQL_OLD_DATA_NAME, aside), F_OK) != 0) {
-        (void)rename(path, aside);
+        return rename(path, aside) == 0 ? 0 : errno;
     }
+    return 0;
 }
 
 void sql_directory_keep_lost(const char *directory, const char *file)

@@ -272,8 +272,8 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
     if (error == ENOENT || error == EBADMSG || error == ENOTSUP || error == EIO) {
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);
-        sql_directory_set_aside(directory);
-        error = sql_directory_renew(&machine->state);
+        error = sql_directory_set_aside(directory);
+        error = error != 0 ? error : sql_directory_renew(&machine->state);
         machine->checkpoints.has_none = true;
     }
     sql_room_open(&machine->room, directory, machine->state.ledger.file_bytes);
