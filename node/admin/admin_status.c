@@ -237,10 +237,11 @@ static void add_disk(struct dgraft_json *json, const struct admin_status *status
 {
     const struct dgraft_driver_status *driver = status->driver;
     dgraft_json_begin_object(json, "disk");
-    dgraft_json_boolean(json, "lacks_room", driver->lacks_room);
+    dgraft_json_boolean(json, "lacks_room", driver->lacks_room || driver->room_is_short);
     dgraft_json_boolean(json, "waits_for_room", driver->waits_for_room);
     dgraft_json_boolean(json, "slow", driver->core.disk_alarm && !driver->lacks_room);
     dgraft_json_boolean(json, "files_lost", driver->files_lost);
+    dgraft_json_boolean(json, "majority_lacks_room", driver->majority_lacks_room);
     dgraft_json_end_object(json);
     dgraft_json_begin_object(json, "since");
     add_age(json, "leader_ms", status, status->since.leader_ns);

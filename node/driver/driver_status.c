@@ -93,6 +93,8 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->log_time_ahead_ns = dgraft_log_time_ahead_ns(&driver->log);
     dgraft_applier_report_comparison(&driver->applier, &status->comparison);
     dgraft_peers_report_silence(&driver->peers, status);
+    status->room_is_short =
+        driver->assessor.room.kind == DGRAFT_CONSENT_ROOM_SHORT && !dgraft_applier_is_stalled(&driver->applier);
     status->majority_lacks_room = dgraft_assessor_majority_lacks_room(&driver->assessor, status);
     dgraft_driver_report_leaders(driver, status);
     dgraft_assessor_judge_health(&driver->assessor, status);

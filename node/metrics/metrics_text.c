@@ -203,6 +203,10 @@ static void write_consensus(struct writer *out, const struct metrics_source *sou
     single(out, "commit_index", core->commit, "The last entry that this node knows to be committed.");
     single(out, "applied_index", core->applied, "The last entry that this node has applied.");
     single(out, "members", status->members.count, "Members, including learners.");
+    single(out, "is_learner",
+           dgraft_members_find(&status->members, core->self) != NULL &&
+               !dgraft_node_set_has(core->membership.voters | core->membership.outgoing, core->self),
+           "1 if this node is a member that does not vote.");
     single(out, "voters", dgraft_node_set_count(core->membership.voters), "Members that vote.");
     begin(out, "survivable_failures", "Further voters that may fail; negative: no majority. The leader knows best.");
     open_sample(out, "");
@@ -295,9 +299,9 @@ static void write_history(struct writer *out, const struct metrics_source *sourc
     const struct dgraft_history_spans *earlier = &status->earlier_history;
     begin(out, "history_wanted_seconds", "For how long this node is set to keep its log.");
     sample_seconds(out, 0, status->keep_log_ns);
-    begin(out, "history_missing_seconds", "How much of that time this node cannot restore.");
+    begin(out, "history_missing_seconds", "For how much of that time this node has no log.");
     sample_seconds(out, 0, status->history_missing_ns);
-    begin(out, "history_time_seconds", "When each span that this node can restore begins and ends, since 1970.");
+    begin(out, "history_time_seconds", "When each unbroken span of its log begins and ends, since 1970.");
     for (uint32_t age = 0; status->keep_log_ns != 0 && age <= earlier->count; age++) {
         const struct dgraft_history_span span =
             age > 0 ? earlier->items[earlier->count - age]
@@ -315,7 +319,7 @@ static void write_faults(struct writer *out, const struct dgraft_driver_status *
     begin(out, "fault", "1 while this node has the fault. Its log and its status name the remedy.");
     sample_with(out, "fault", "poisoned", status->poisoned);
     sample_with(out, "fault", "files_lost", status->files_lost);
-    sample_with(out, "fault", "disk_full", status->lacks_room || status->waits_for_room);
+    sample_with(out, "fault", "disk_full", status->lacks_room || status->waits_for_room || status->room_is_short);
     sample_with(out, "fault", "disk_slow", status->core.disk_alarm && !status->lacks_room);
     sample_with(out, "fault", "damaged", status->core.repairing);
     sample_with(out, "fault", "recovering", status->core.recovering);

@@ -12,13 +12,13 @@ static const struct row {
     [TROUBLE_MAJORITY_DOWN] = {.usual =
                                    "start the members that are down, and check the network between those that run"},
     [TROUBLE_CUT_OFF] = {.usual = "check the network and firewalls between them, in both directions"},
-    [TROUBLE_DISK_FULL] = {.usual = "free some space outside of its directory; a kept log gives way by itself"},
+    [TROUBLE_DISK_FULL] = {.usual = "free some space, but delete nothing in its directory"},
     [TROUBLE_STATE_FULL] = {.usual = "make room for its state, and do not delete that; it goes on by itself"},
     [TROUBLE_DISK_HANGS] = {.usual = "check the disk and the path to it"},
     [TROUBLE_WRITE_FAILED] = {.usual = "check the disk, then restart the node"},
-    [TROUBLE_DAMAGED] =
-        {.usual = "check its disk, and start any member that is down, because it fetches the entries from others",
-         .with_majority = "check its disk; it fetches the entries by itself"},
+    [TROUBLE_DAMAGED] = {.usual =
+                             "check its disk, and start any member that is down: it needs the entries from the others",
+                         .with_majority = "check its disk; it fetches the entries by itself"},
     [TROUBLE_FORGOT] = {.usual = "check its disk, keep all directories as they are, and start any voter that is down",
                         .with_majority = "check its disk; the leader adds it again by itself"},
     [TROUBLE_FILES_LOST] = {.usual = "save its memory with `raftctl backup FILE`, and keep it running until `raftctl "
@@ -35,7 +35,7 @@ static const struct row {
                             .replaces = true},
     [TROUBLE_COPY] = {.usual = "stop that one at once"},
     [TROUBLE_SNAPSHOT_FAILED] = {.usual =
-                                     "read its log, and free some space if it lacks that; it tries again by itself"},
+                                     "read its log, and free some space if its disk is full; it tries again by itself"},
     [TROUBLE_STATE_DIFFERS] = {.usual = "see \"When members differ\" in docs/operations.md"},
     [TROUBLE_TOO_OLD] = {.usual = "start a newer program with the same directory"},
     [TROUBLE_NO_MEMBER] = {.usual = "stop it, or add it to the cluster"},

@@ -199,6 +199,10 @@ static void explain_no_leader(const struct assessor *assessor, struct dgraft_dri
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
                  "this node is not a member: it was removed, or has not been added yet");
         advise(status, TROUBLE_NO_MEMBER);
+    } else if (status->remembered_by != 0) {
+        conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member's disk is new, and member %u remembers another one",
+                 status->remembered_by);
+        advise(status, TROUBLE_WRONG_DISK);
     } else if ((status->unfit & status->core.membership.voters) != 0 && !alone) {
         char nodes[NODES_TEXT_BYTES];
         conclude(status, DGRAFT_HEALTH_NO_LEADER,

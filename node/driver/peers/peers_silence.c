@@ -5,7 +5,7 @@
  * leader changes nothing. */
 #include "peers.h"
 
-#include <dgraft/advice.h>
+#include <remedy_table.h>
 
 /* A member is silent after ten rounds of probes, which loss alone hardly explains. With a long election timeout an idle
  * node seldom wakes to send them, so it gets longer. */
@@ -51,11 +51,9 @@ static void note_quiet(struct peers *peers, const struct dgraft_member *member, 
     contact->steady_since_ns = contact->quiet_ns < dgraft_peers_silence_ns(peers) / 2 ? contact->steady_since_ns : 0;
     if (contact->quiet_ns >= dgraft_peers_silence_ns(peers) && !contact->logged) {
         contact->logged = true;
-        dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
-                        "node %u at %s has been silent for %llu s: start it; if it runs, check the network between it "
-                        "and node %u. If it is lost for good, remove it%s",
-                        member->id, member->address, (unsigned long long)(contact->quiet_ns / NS_PER_S),
-                        peers->base->identity.node, dgraft_advice("", " with `raftctl member remove`"));
+        dgraft_base_log(peers->base, DGRAFT_LOG_WARNING, "node %u at %s has been silent for %llu s: %s", member->id,
+                        member->address, (unsigned long long)(contact->quiet_ns / NS_PER_S),
+                        dgraft_remedy_for(TROUBLE_DOWN, CLUSTER_UNKNOWN));
     }
 }
 

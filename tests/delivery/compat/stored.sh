@@ -145,7 +145,12 @@ for version; do
         tar --extract --file "$archive"
         check "${name#*-}"
         stop TERM "${!pids[@]}"
-        [ ! -e n2 ] || raftctl verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"
+        if [[ $name == *-suspect ]]; then
+            findings=$(raftctl verify n? --json | jq -r 'select(.severity == "damage") | .kind + " " + .of[0]' || true)
+            [ "$findings" = 'suspect n3' ] || die "verify finds: $findings"
+        elif [ -e n2 ]; then
+            raftctl verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"
+        fi
         echo "$name: all data, in all directories"
         rm -rf n? n?.db m? m?.dgraft files stored-*
     done

@@ -155,7 +155,7 @@ await is_refused 'is running' delete_replacement "$raftctl" format n4new --node 
 until_fails 'not a member' "$raftctl" format n4new --node 5 --replace "$(at 2)"
 delete_in_use n4
 expect 0 "$raftctl" put key value
-until_says 'deleted while.*has the data of node 4.*--node 4 --replace SERVERS' "$raftctl" status
+until_says 'deleted while.*has the data of node 4.*--node 4 --replace 127' "$raftctl" status
 stop KILL 4
 until_says 'made n4' "$raftctl" format n4 --node 4 --replace "$(at 2)"
 says out "--listen $(at 4)"

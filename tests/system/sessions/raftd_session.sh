@@ -170,7 +170,7 @@ expect 1 "$raftctl" list --files n1
 says err 'cannot be read: this is the state before it'
 expect 1 "$raftctl" inspect --json --quiet n1
 says out '"verdict":"damaged"'
-says out '"refused":false'
+says out '"refused":true'
 cat n1/* >before
 expect 1 "$raftd" n1
 says err "$(basename "$victim")"

@@ -82,7 +82,7 @@ rm -rf n3
 initial_members="1=$(at 1),2=$(at 2),3=$(at 3)"
 for n in 1 2 3; do
     expect 0 "$raftctl" format n$n --from old --accept-loss --cluster again --node $n --members "$initial_members"
-    says out 'the same files, with the same options'
+    says out 'the same files, changing only'
 done
 grep 'cluster id' out >same
 expect 0 "$raftctl" inspect n3

@@ -1,5 +1,6 @@
 """Members on small disks that run full. It needs a mount namespace, so run it as a script."""
 
+import json
 import unittest
 from pathlib import Path
 
@@ -144,6 +145,9 @@ class NoRoom(Case):
         self.fill(2, 3)
         outcomes = (first.outcome("UPDATE t SET x = randomblob(50000)") for _ in range(1000))
         self.assertEqual(next(filter(None, outcomes)), FULL)
+        status = json.loads(run(RAFTCTL, "status", "--json", "--servers", name(1), code=1))
+        self.assertEqual(status["writes"], "stopped")
+        self.assertEqual({cause["member"] for cause in status["causes"] if "free some space" in cause["text"]}, {2, 3})
         self.fill(1)
         first.crash()
         members[0] = self.worker().open(name(1))

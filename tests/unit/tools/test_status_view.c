@@ -1,76 +1,9 @@
 /* The verdict of `raftctl status`, from what servers may say. */
-#include <status_verdict.h>
+#include "status_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define MEMBERS                                                                                                        \
-    "\"cluster\":\"demo\",\"cluster_id\":\"c1\",\"members\":["                                                         \
-    "{\"id\":1,\"address\":\"h:1\",\"role\":\"voter\"},{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\"},"             \
-    "{\"id\":3,\"address\":\"h:3\",\"role\":\"voter\"}]"
-
-static struct status_view view;
-static struct status_view first; /* an earlier look, when there was one */
-static struct status_judgement judged;
-static char verdict[2000];
-
-static void row(const char *server, const char *json)
-{
-    struct status_row *added = &view.rows[view.count++];
-    *added = (struct status_row){.server = server};
-    if (json != NULL) {
-        added->json = json_loads(json, 0, NULL);
-        cr_assert_not_null(added->json, "%s", json);
-    }
-    status_row_read(added);
-}
-
-static void forget(struct status_view *old)
-{
-    for (unsigned i = 0; i < old->count; i++) {
-        json_decref(old->rows[i].json);
-    }
-    old->count = 0;
-}
-
-static void reset(void)
-{
-    forget(&view);
-    forget(&first);
-}
-
-/* What was said so far was the first look; what comes is another. */
-static void look_again(void)
-{
-    first = view;
-    view.count = 0;
-}
-
-static bool judge(char *text, size_t text_bytes)
-{
-    status_judge(first.count != 0 ? &first : &view, &view, &judged);
-    status_verdict(&judged, "why?", text, text_bytes);
-    return judged.healthy;
-}
-
-/* Judges, and fails unless the verdict is exactly this. */
-static void expect(bool healthy, const char *text)
-{
-    cr_expect_eq(judge(verdict, sizeof verdict), healthy);
-    cr_assert_str_eq(verdict, text);
-    reset();
-}
-
-#define NODE(id, role, term, leader)                                                                                   \
-    "{\"node\":" #id ",\"role\":\"" role "\",\"term\":" #term ",\"leader\":" #leader                                   \
-    ",\"commit\":9,\"applied\":9,\"last\":9," MEMBERS "}"
-/* The same with this log: what is committed, applied, and there. */
-#define LOG(id, leader, commit, applied, last)                                                                         \
-    "{\"node\":" #id ",\"role\":\"x\",\"term\":5,\"leader\":" #leader ",\"commit\":" #commit ",\"applied\":" #applied  \
-    ",\"last\":" #last "," MEMBERS "}"
-#define START   ": start it; if it runs, check its address and its network"
-#define FRAGILE "; stop no other voter meanwhile: that would stop all writes"
 
 Test(status_verdict, is_healthy_when_one_leads_and_all_follow)
 {
@@ -122,8 +55,12 @@ Test(status_verdict, a_leader_that_commits_nothing_is_not_healthy)
 }
 
 #define REPLACE(id)                                                                                                    \
-    "top node " #id ", keep its directory, and make a new one: `raftctl format DIR "                                   \
-    "--node " #id " --replace SERVERS`"
+    "stop it, move its directory aside and keep that, and make a new one with `raftctl format DIR --node " #id         \
+    " --replace h:1`"
+#define WITH_STATE ". If its program keeps its state on disk, move that aside, too"
+#define DECIDE(id)                                                                                                     \
+    "For node " #id ": decide which data is right, with `raftctl log`. If its own is, restore its directory on all "   \
+    "members. If the leader's is, " REPLACE(id)
 
 Test(status_verdict, names_logs_that_contradict_the_leaders)
 {
@@ -131,8 +68,8 @@ Test(status_verdict, names_logs_that_contradict_the_leaders)
     row("h:2", LOG(2, 1, 9, 9, 9));
     row("h:3", LOG(3, 1, 12, 12, 12));
     expect(false, "not healthy: node 1 leads term 5, 3 of 3 reachable; node 3 has committed up to entry 12, and the "
-                  "leader's log ends at 9: one of the two is of an older cluster, or was put back. If the leader's "
-                  "data is right, s" REPLACE(3) FRAGILE);
+                  "leader's log ends at 9: one of the two is of an older cluster, or was put back. " DECIDE(3)
+                      WITH_STATE FRAGILE);
 #define MATCH(match)                                                                                                   \
     "{\"node\":1,\"term\":5,\"leader\":1,\"commit\":9,\"applied\":9,\"last\":9,\"members\":[{\"id\":1,\"role\":"       \
     "\"voter\"},"                                                                                                      \
@@ -140,8 +77,9 @@ Test(status_verdict, names_logs_that_contradict_the_leaders)
     row("h:1", MATCH(9));
     row("h:2", "{\"node\":2,\"term\":5,\"leader\":1,\"commit\":4,\"applied\":4,\"last\":6}");
     expect(false, "not healthy: node 1 leads term 5, 2 of 2 reachable; the log of node 2 ends at entry 6, and it had "
-                  "acknowledged entry 9: an older copy of its directory was put back. If the leader does not bring it "
-                  "up to date in a moment, s" REPLACE(2));
+                  "acknowledged entry 9: an older copy of its directory was put back. For node 2, unless it catches "
+                  "up: keep all directories as they are, start any voter that is down, and run `raftctl status` when "
+                  "the others have a leader and a majority");
 #define DATA(id, hash)                                                                                                 \
     "{\"node\":" #id ",\"term\":5,\"leader\":1,\"commit\":9,\"applied\":9,\"last\":9,"                                 \
     "\"kv\":{\"applied\":8,\"hash\":\"" hash "\"}," MEMBERS "}"
@@ -149,7 +87,7 @@ Test(status_verdict, names_logs_that_contradict_the_leaders)
     row("h:2", DATA(2, "aa"));
     row("h:3", DATA(3, "ab"));
     expect(false, "not healthy: node 1 leads term 5, 3 of 3 reachable; nodes 1 and 3 hold different data at entry "
-                  "8. If the leader's data is right, s" REPLACE(3) FRAGILE);
+                  "8. " DECIDE(3) FRAGILE);
 }
 
 Test(status_verdict, names_disks_of_another_cluster)
@@ -158,20 +96,22 @@ Test(status_verdict, names_disks_of_another_cluster)
     "{\"node\":" #id ",\"term\":5,\"leader\":" #leader ",\"commit\":9,\"applied\":9,\"last\":9," what "," MEMBERS "}"
     static const char stranger[] =
         "; the disk of node 3 belongs to another cluster of the same name and members: it and "
-        "node 1 exchange nothing. If the leader's data is right, s" REPLACE(3);
+        "node 1 exchange nothing. ";
     char wanted[1000];
     row("h:1", SAYS(1, 1, "\"strangers\":[3]"));
     row("h:2", SAYS(2, 1, "\"strangers\":[3]"));
     row("h:3", SAYS(3, 0, "\"strangers\":[1,2]"));
-    (void)snprintf(wanted, sizeof wanted, "not healthy: node 1 leads term 5, 3 of 3 reachable%s" FRAGILE, stranger);
+    (void)snprintf(wanted, sizeof wanted,
+                   "not healthy: node 1 leads term 5, 3 of 3 reachable%s" DECIDE(3) WITH_STATE FRAGILE, stranger);
     expect(false, wanted);
     row("h:1", SAYS(1, 0, "\"strangers\":[3]"));
     row("h:2", NULL);
     row("h:3", SAYS(3, 0, "\"strangers\":[1]"));
-    (void)snprintf(
-        wanted, sizeof wanted,
-        "no leader: 2 of 3 reachable; start node 2 (h:2). If its disk is lost for good, see `raftctl restore`%s",
-        stranger);
+    (void)snprintf(wanted, sizeof wanted,
+                   "no leader: 2 of 3 reachable; start node 2 (h:2). If its disk is lost for good, `raftctl verify` on "
+                   "the directories that are left names the one for `raftctl restore`%sFor node 3: stop it, keep all "
+                   "directories as they are, and compare them with `raftctl log`",
+                   stranger);
     expect(false, wanted);
     row("h:1", SAYS(1, 0, "\"strangers\":[]"));
     row("h:2", SAYS(2, 0, "\"remembered_by\":1"));
@@ -179,9 +119,9 @@ Test(status_verdict, names_disks_of_another_cluster)
     expect(
         false,
         "no leader: 3 of 3 reachable; too few voters take part to elect a leader; the disk of node 2 is new, and does "
-        "not vote, because node 1 remembers another one. To keep the cluster's data, move the new directory aside, "
-        "and make it again: `raftctl format DIR --node 2 --replace SERVERS`; to start over without the data, stop "
-        "node 1 and move its directory aside; node 3 takes no part: why");
+        "not vote, because node 1 remembers another one. For node 2: bring back its old disk. If that is lost for "
+        "good, `raftctl verify` on the directories that are left names the one for `raftctl restore`; node 3 takes no "
+        "part: why");
 }
 
 Test(status_verdict, names_what_a_disk_lacks)
@@ -190,13 +130,13 @@ Test(status_verdict, names_what_a_disk_lacks)
         const char *said, *words;
     } rows[] = {
         {"\"disk\":{\"lacks_room\":true},\"since\":{\"disk_ms\":240000}",
-         "the disk of node 3 is short of room (for 4 min): make room before it is full"},
+         "the disk of node 3 is short of room (for 4 min): free some space, but delete nothing in its directory"},
         {"\"snapshots\":{\"failed\":3,\"last_failed\":true}",
-         "node 3 could not store its last snapshot: its log says why. If its disk is full, make room. To try again "
-         "at once, run `raftctl snapshot --servers h:3`"},
+         "node 3 could not store its last snapshot: read its log, and free some space if its disk is full; it tries "
+         "again by itself, or at once after `raftctl snapshot --servers h:3`"},
         {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check the disk and the path to it" FRAGILE},
         {"\"disk\":{\"waits_for_room\":true},\"poisoned\":\"no space\"",
-         "the disk of node 3 is full: make room, and it takes part again by itself" FRAGILE},
+         "the disk of node 3 is full: free some space, but delete nothing in its directory" FRAGILE},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char said[1000];
@@ -219,9 +159,8 @@ Test(status_verdict, a_server_that_is_no_member_harms_nothing)
     row("h:2", NODE(2, "leader", 5, 2));
     row("h:3", NODE(3, "follower", 5, 2));
     row("h:4", "{\"node\":4,\"role\":\"follower\",\"term\":3,\"leader\":0,\"cluster_id\":\"c1\",\"members\":[]}");
-    expect(true,
-           "healthy: node 2 leads term 5, 3 of 3 reachable; node 4 is not a member: its process can be stopped, or "
-           "added with `raftctl member add`");
+    expect(true, "healthy: node 2 leads term 5, 3 of 3 reachable; node 4 is not a member: stop it, or add it to the "
+                 "cluster with `raftctl member add`");
 }
 
 Test(status_verdict, a_member_that_only_its_leader_cannot_hear_is_not_healthy)
@@ -229,9 +168,8 @@ Test(status_verdict, a_member_that_only_its_leader_cannot_hear_is_not_healthy)
     row("h:1", "{\"node\":1,\"term\":5,\"leader\":1,\"members\":[{\"id\":1,\"role\":\"voter\"},"
                "{\"id\":2,\"role\":\"voter\",\"reachable\":false,\"heard_ms\":7000}]}");
     row("h:2", "{\"node\":2,\"term\":5,\"leader\":1}");
-    expect(false,
-           "not healthy: node 1 leads term 5, 2 of 2 reachable; the leader does not hear node 2 (for 7 s), which "
-           "answers here: look at the network between them, and at what the node logs");
+    expect(false, "not healthy: node 1 leads term 5, 2 of 2 reachable; the leader does not hear node 2 (for 7 s), "
+                  "which answers here: check the network and firewalls between them, in both directions");
 }
 
 Test(status_verdict, names_who_is_to_be_started)
@@ -248,7 +186,7 @@ Test(status_verdict, says_how_many_are_missing_for_a_leader)
     row("h:2", NULL);
     row("h:3", NULL);
     expect(false, "no leader: 1 of 3 reachable; start one of the nodes 2 (h:2), 3 (h:3). If their disks are lost for "
-                  "good, see `raftctl restore`");
+                  "good, `raftctl verify` on the directories that are left names the one for `raftctl restore`");
 }
 
 Test(status_verdict, tells_an_election_from_an_outage)
@@ -302,7 +240,8 @@ Test(status_verdict, knows_a_member_that_was_made_for_another_cluster)
     row("h:1", NODE(1, "LEADER", 5, 1));
     row("h:3", "{\"node\":3,\"role\":\"CANDIDATE\",\"term\":1,\"leader\":0,\"cluster_id\":\"c2\",\"members\":[]}");
     expect(false,
-           "two clusters: h:3 is not of the cluster of h:1; node 3 of that one should be there. If it is new, its "
+           "two clusters: h:3 is not of the cluster of h:1; node 3 of that one should be there. During a restore, stop "
+           "all nodes of the old cluster. If it is a new member, its "
            "directory was made with another --cluster, --members or --from than the others: move it aside, and make it "
            "again with theirs");
 }
@@ -383,15 +322,47 @@ Test(status_verdict, a_node_that_lacks_entries_is_not_well)
     row("h:2", NODE(2, "LEADER", 5, 2));
     row("h:3", NODE(3, "FOLLOWER", 5, 2));
     expect_line("\nnode 1 cannot read entries 6 to 10; asking nodes 2, 3, who may have them\n");
-    expect(false, "not healthy: node 2 leads term 5, 3 of 3 reachable; node 1 lacks 5 damaged entries and asks for "
-                  "them: until it has them it acknowledges nothing behind them, and cannot lead" FRAGILE);
+    expect(false,
+           "not healthy: node 2 leads term 5, 3 of 3 reachable; node 1 lacks 5 damaged entries, so it acknowledges no "
+           "later ones, and cannot lead: check its disk; it fetches the entries by itself" FRAGILE);
 }
 
 #define RECOVERS(id, term, leader)                                                                                     \
     "{\"node\":" #id ",\"role\":\"FOLLOWER\",\"term\":" #term ",\"leader\":" #leader ",\"recovering\":true," MEMBERS "}"
-#define RECOVERING(id)                                                                                                 \
-    "; node " #id " is recovering: it forgot what it had promised, and counts for nothing until the leader has added " \
-    "it again, which it does by itself; check the disk of node " #id
+#define FORGOT(id) "node " #id " is recovering: it has forgotten what it had promised, and does not vote yet"
+#define KEEP_ALL   "check its disk, keep all directories as they are, and start any voter that is down"
+
+Test(status_verdict, names_who_may_have_the_entries_that_prevent_an_election)
+{
+    row("h:1", REPAIRS("\"have_not\":[3],\"damaged\":[],\"compacted\":[],\"waiting\":[2]"));
+    view.rows[0].leader = 0;
+    row("h:2", NULL);
+    row("h:3", NODE(3, "CANDIDATE", 5, 0));
+    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "start node 2, which may have them") != NULL, "%s",
+              verdict);
+    reset();
+}
+
+Test(status_verdict, one_damaged_member_does_not_explain_why_the_others_elect_nobody)
+{
+    row("h:1", REPAIRS("\"have_not\":[],\"damaged\":[],\"compacted\":[],\"waiting\":[2,3]"));
+    view.rows[0].leader = 0;
+    row("h:2", NODE(2, "CANDIDATE", 5, 0));
+    row("h:3", NODE(3, "CANDIDATE", 5, 0));
+    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "restore") == NULL, "%s", verdict);
+    reset();
+}
+
+Test(status_verdict, advises_no_restore_while_a_majority_has_its_directories)
+{
+    row("h:1", NODE(1, "CANDIDATE", 5, 0));
+    row("h:2", NULL);
+    row("h:3", "{\"node\":3,\"term\":5,\"poisoned\":\"no space\",\"disk\":{\"waits_for_room\":true}," MEMBERS "}");
+    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "start node 2") != NULL &&
+                  strstr(verdict, "restore") == NULL,
+              "%s", verdict);
+    reset();
+}
 
 Test(status_verdict, a_node_that_forgot_is_recovering)
 {
@@ -399,7 +370,8 @@ Test(status_verdict, a_node_that_forgot_is_recovering)
     row("h:2", NODE(2, "LEADER", 5, 2));
     row("h:3", NODE(3, "FOLLOWER", 5, 2));
     expect_line("  RECOVERING\n");
-    expect(false, "not healthy: node 2 leads term 5, 3 of 3 reachable" RECOVERING(1) FRAGILE);
+    expect(false, "not healthy: node 2 leads term 5, 3 of 3 reachable; " FORGOT(
+                      1) ": check its disk; the leader adds it again by itself" FRAGILE);
 }
 
 /* The leader knows it of one that does not answer here, and does not call its disk exchanged. */
@@ -409,7 +381,7 @@ Test(status_verdict, a_leader_says_who_is_recovering)
                "{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\"},"
                "{\"id\":3,\"address\":\"h:3\",\"role\":\"voter\",\"foreign_store\":\"ab\",\"recovering\":true}]}");
     expect(false,
-           "not healthy: node 2 leads term 5, 1 of 2 reachable" RECOVERING(3) "; node 3 (h:3) does not answer" START);
+           "not healthy: node 2 leads term 5, 1 of 2 reachable; " FORGOT(3) "; node 3 (h:3) does not answer" START);
 }
 
 Test(status_verdict, who_is_recovering_elects_nobody)
@@ -417,15 +389,17 @@ Test(status_verdict, who_is_recovering_elects_nobody)
     row("h:1", RECOVERS(1, 5, 0));
     row("h:2", NODE(2, "FOLLOWER", 5, 0));
     row("h:3", NULL);
-    expect(false, "no leader: 2 of 3 reachable; start node 3 (h:3). If its disk is lost for good, see `raftctl "
-                  "restore`" RECOVERING(1));
+    expect(false, "no leader: 2 of 3 reachable; start node 3 (h:3). If its disk is lost for good, `raftctl verify` on "
+                  "the directories that are left names the one for `raftctl restore`; " FORGOT(1) ": " KEEP_ALL);
     row("h:1", RECOVERS(1, 5, 0));
     row("h:2", NODE(2, "FOLLOWER", 5, 0));
     row("h:3", RECOVERS(3, 5, 0));
-    expect(false, "no leader: 3 of 3 reachable; too few voters remember what they promised, and nobody can be elected: "
-                  "keep all directories as they are, and bring back the disk, or the file `state`, that one of them "
-                  "lost. If each is lost for good, see "
-                  "`raftctl restore`" RECOVERING(1) RECOVERING(3));
+    expect(
+        false,
+        "no leader: 3 of 3 reachable; too few voters remember what they promised, and nobody can be elected: keep all "
+        "directories as they are, and bring back the disk, or the file `state`, that one of them lost. If each is lost "
+        "for good, `raftctl verify` on the directories that are left names the one for `raftctl restore`; " FORGOT(
+            1) ", and " FORGOT(3) ": in each case, " KEEP_ALL);
 }
 
 Test(status_verdict, a_node_without_a_list_of_members_may_have_been_the_only_one)
@@ -586,123 +560,6 @@ Test(status_verdict, names_a_node_that_lacks_the_key_of_another)
     expect(true, "healthy: node 1 leads term 5, 3 of 3 reachable");
 }
 
-/* Nodes that say which disk and which process they are. `more` are further fields, each with a comma after it. */
-#define OWN(id, leader, store, process, more)                                                                          \
-    "{\"node\":" #id ",\"role\":\"x\",\"term\":5,\"leader\":" #leader                                                  \
-    ",\"commit\":9,\"applied\":9,\"last\":9,\"store\":\"" store "\",\"process\":\"" process "\"," more                 \
-    "\"cluster_id\":\"c1\",\"members\":["                                                                              \
-    "{\"id\":1,\"address\":\"h:1\",\"store\":\"s1\"},{\"id\":2,\"address\":\"h:2\",\"store\":\"s2\"},"                 \
-    "{\"id\":3,\"address\":\"h:3\",\"store\":\"s3\"" FOREIGN "}]}"
-#define FOREIGN ""
-#define LED     "healthy: node 1 leads term 5, 3 of 3 reachable"
-
-/* Nodes 1 and 2, of which 1 leads. */
-static void two_rows(void)
-{
-    row("h:1", OWN(1, 1, "s1", "p1", ""));
-    row("h:2", OWN(2, 1, "s2", "p2", ""));
-}
-
-Test(status_verdict, names_another_node_with_the_id_of_a_member)
-{
-    static const char *const servers[] = {"h:9", "h:3"};
-    for (int copy = 0; copy < 2; copy++) { /* of the same disk, or an older disk that was replaced */
-        for (int i = 0; i < 2; i++) {      /* whatever the order of the servers */
-            two_rows();
-            for (int k = 0; k < 2; k++) {
-                const char *server = servers[(i + k) % 2];
-                row(server, strcmp(server, "h:3") == 0 ? OWN(3, 1, "s3", "p3", "")
-                            : copy                     ? OWN(3, 1, "s3", "p9", "")
-                                                       : OWN(3, 0, "s0", "p9", ""));
-            }
-            expect(false, "not " LED "; another node 3 runs at h:9: stop it");
-        }
-    }
-    two_rows();
-    row("h:3", OWN(3, 1, "s3", "p3", ""));
-    row("other-name:3", OWN(3, 1, "s3", "p3", ""));
-    expect(true, LED);
-}
-
-Test(status_verdict, does_not_take_another_node_for_a_member_that_is_down)
-{
-    two_rows();
-    row("h:3", NULL);
-    row("h:9", OWN(3, 0, "s0", "p9", ""));
-    expect(false,
-           "not healthy: node 1 leads term 5, 2 of 3 reachable; another node 3 runs at h:9: stop it; node 3 (h:3) "
-           "does not answer" START FRAGILE);
-}
-
-Test(status_verdict, says_where_the_disk_of_a_member_is)
-{
-    two_rows();
-    row("h:3", OWN(3, 0, "s0", "p9", ""));
-    row("h:8", OWN(3, 1, "s3", "p3", ""));
-    expect(false, "not " LED "; node 3 runs at h:8, and the others look for it at h:3, where another disk is: stop the "
-                  "one at h:3, then `raftctl member move 3=h:8`" FRAGILE);
-    two_rows();
-    row("h:3", NULL);
-    row("h:8", "{\"node\":3,\"store\":\"s9\",\"generation\":1,\"last\":0,\"cluster_id\":\"c1\",\"members\":[]}");
-    expect(false,
-           "not healthy: node 1 leads term 5, 2 of 3 reachable; node 3 runs at h:8, and the others look for it at "
-           "h:3: `raftctl member move 3=h:8`; node 3 (h:3) does not answer" START FRAGILE);
-    two_rows();
-    row("h:3", NULL);
-    row("h:8", OWN(3, 1, "s3", "p3", ""));
-    expect(true,
-           LED "; node 3 answers at h:8, and nothing at its address h:3: if it has moved, tell the others: `raftctl "
-               "member move 3=h:8`");
-}
-
-#undef FOREIGN
-#define FOREIGN ",\"reachable\":true"
-
-/* The leader hears node 3, but not from the disk that answers at its address. */
-Test(status_verdict, knows_that_a_member_runs_elsewhere)
-{
-    row("h:1", OWN(1, 1, "s1", "p1", ""));
-    row("h:2", OWN(2, 1, "s2", "p2", ""));
-    row("h:3", OWN(3, 0, "s0", "p9", ""));
-    expect(false,
-           "not " LED "; node 3 does not run at its address h:3, where another disk is: stop that one, find out "
-           "where node 3 runs, and tell the others: `raftctl member move 3=HOST:PORT --servers HOST:PORT`" FRAGILE);
-}
-
-#undef FOREIGN
-#define FOREIGN ",\"foreign_store\":\"s0\""
-
-/* The leader hears a replaced disk that runs again, at an address that nobody asked. */
-Test(status_verdict, does_not_blame_the_disk_of_a_member_for_another_node)
-{
-    row("h:1", OWN(1, 1, "s1", "p1", ""));
-    row("h:2", OWN(2, 1, "s2", "p2", ""));
-    row("h:3", OWN(3, 1, "s3", "p3", ""));
-    expect(false, "not " LED "; another node 3 runs with an older or other disk, and not at h:3: look where node 3 ran "
-                  "before, and stop it");
-    row("h:1", OWN(1, 1, "s1", "p1", ""));
-    row("h:2", OWN(2, 1, "s2", "p2", ""));
-    row("h:3", OWN(3, 0, "s0", "p3", ""));
-    expect(false,
-           "not " LED "; the disk of node 3 was wiped or exchanged, and what it says counts for nothing: `raftctl "
-           "member remove 3`, then add it again" FRAGILE);
-}
-#undef FOREIGN
-#define FOREIGN ""
-
-Test(status_verdict, names_nodes_that_run_at_each_others_addresses)
-{
-    row("h:2", NODE(1, "candidate", 5, 0));
-    row("h:1", NODE(2, "candidate", 5, 0));
-    row("h:3", NODE(3, "candidate", 5, 0));
-    expect(
-        false,
-        "no leader: 3 of 3 reachable; too few voters take part to elect a leader; node 1 runs at h:2, which is the "
-        "address "
-        "of node 2: stop both, then start node 1 at its own, h:1; node 2 runs at h:1, which is the address of node 1: "
-        "stop both, then start node 2 at its own, h:2");
-}
-
 #define JOINT(id, role3)                                                                                               \
     "{\"node\":" #id ",\"role\":\"candidate\",\"term\":5,\"leader\":0,\"commit\":9,\"joint\":true,"                    \
     "\"cluster_id\":\"c1\",\"members\":[{\"id\":1,\"address\":\"h:1\",\"role\":\"voter\"" OLD                          \
@@ -713,8 +570,8 @@ Test(status_verdict, names_nodes_that_run_at_each_others_addresses)
 /* Node 3 is being removed. The new voters are 1 and 2, and need both. */
 Test(status_verdict, counts_the_old_and_the_new_voters_separately)
 {
-    static const char start[] =
-        "no leader: 2 of 3 reachable; start node 2 (h:2). If its disk is lost for good, see `raftctl restore`";
+    static const char start[] = "no leader: 2 of 3 reachable; start node 2 (h:2). If its disk is lost for good, "
+                                "`raftctl verify` on the directories that are left names the one for `raftctl restore`";
     row("h:1", JOINT(1, "outgoing"));
     row("h:2", NULL);
     row("h:3", JOINT(3, "outgoing"));
@@ -740,8 +597,9 @@ Test(status_verdict, names_the_carrier_when_a_node_never_had_a_leader)
     row("h:1", SINCE(1, 1, ""));
     row("h:2", NODE(2, "follower", 5, 1));
     row("h:3", SINCE(3, 0, "\"leader_ms\":null,\"start_ms\":12000"));
-    expect(false, "not " LED "; node 3 follows nobody (for 12 s): check the network between it and the leader, its "
-                  "--carrier, and what it logs" FRAGILE);
+    expect(false,
+           "not " LED "; node 3 follows nobody (for 12 s), although node 1 leads: check the network and firewalls "
+           "between them, in both directions, and that both have the same --carrier" FRAGILE);
     row("h:1", SINCE(1, 0, "\"leader_ms\":null,\"start_ms\":12000"));
     row("h:2", NODE(2, "follower", 5, 0));
     row("h:3", NODE(3, "follower", 5, 0));

@@ -12,8 +12,10 @@ struct voters {
     unsigned answering;
     unsigned good; /* they answer, follow, and have everything committed */
     unsigned forgetful;
-    unsigned mute; /* they answer here, but do not vote; includes the forgetful ones */
-    unsigned away; /* they answer here, and nothing does at their own address */
+    unsigned mute;     /* they answer here, but do not vote; includes the forgetful ones */
+    unsigned hindered; /* mute ones whose directory is whole: their disk is full, hangs or has failed a write */
+    unsigned damaged;  /* they vote, but cannot lead */
+    unsigned away;     /* they answer here, and nothing does at their own address */
 };
 
 /* The input and the result of the judgement, with counts of voters. */

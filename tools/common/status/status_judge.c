@@ -241,6 +241,16 @@ static const struct status_row *first_foreign(const struct status_view *view)
     return NULL;
 }
 
+/* Returns whether more servers answer for other clusters than for the watched one, as late in a restore. */
+static bool is_outnumbered(const struct status_view *view)
+{
+    int lead = 0;
+    for (unsigned i = 0; i < view->count; i++) {
+        lead += view->rows[i].foreign ? -1 : view->rows[i].json != NULL;
+    }
+    return lead < 0;
+}
+
 void status_judge(const struct status_view *first, const struct status_view *now, struct status_judgement *out)
 {
     struct status_check check = {.first = first, .now = now, .out = out};
@@ -256,12 +266,13 @@ void status_judge(const struct status_view *first, const struct status_view *now
                                                        .detail = foreign != NULL ? foreign->server : NULL});
         return;
     }
-    const struct status_row *other = foreign != NULL ? foreign : of_another_cluster(now, out->best);
+    const struct status_row *other = is_outnumbered(now) ? foreign : of_another_cluster(now, out->best);
     if (other != NULL) {
         status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
                                                        .other = status_member_at(out->best, other),
                                                        .detail = other->server,
                                                        .other_detail = out->best->server});
+        out->is_ambiguous = true;
         judge_lost_files(&check);
         return;
     }
@@ -280,6 +291,12 @@ void status_judge(const struct status_view *first, const struct status_view *now
     status_judge_program(&check);
     judge_memory(&check);
     judge_others(&check);
+    if (foreign != NULL) {
+        status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
+                                                       .node = status_member_at(out->best, foreign),
+                                                       .detail = foreign->server,
+                                                       .other_detail = out->best->server});
+    }
     judge_lost_files(&check);
     decide_health(out);
 }

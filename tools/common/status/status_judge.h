@@ -122,6 +122,9 @@ struct status_judgement {
     bool passing; /* not healthy, but another poll may show that it is */
     bool led;
     bool has_majority;             /* of voters without a fault, who have all that is committed */
+    bool lacks_disks;              /* without a leader: the voters that answer have too few whole directories for one */
+    bool lacks_entries;            /* without a leader: the voters that answer and have no damage are no majority */
+    bool is_ambiguous;             /* the servers are of two clusters, and it is unknown which one is meant */
     bool refused;                  /* some server runs, but its program does not answer raftctl */
     uint64_t refusing;             /* those among them that are known as members: bit N - 1 for node N */
     const struct status_row *best; /* the leader, or the best-informed server; NULL: none answers */

@@ -375,6 +375,8 @@ static void count_answering(struct status_check *check, unsigned votes, const st
             check->voters[group].good += voter->good;
             check->voters[group].forgetful += voter->forgetful;
             check->voters[group].mute += voter->mute;
+            check->voters[group].hindered += voter->hindered;
+            check->voters[group].damaged += voter->damaged;
             check->voters[group].away += voter->away;
         }
     }
@@ -407,6 +409,8 @@ void status_judge_member(struct status_check *check, const json_t *member)
     const bool placed = place != PLACE_EXCHANGED;
     const bool mute = !known || !placed || row->poisoned != NULL || status_disk_hangs(row) || row->recovering ||
                       status_number(row->json, "remembered_by") != 0;
+    const bool is_hindered = (row->poisoned != NULL || status_disk_hangs(row)) && !row->recovering &&
+                             !status_flag(json_object_get(row->json, "disk"), "files_lost");
     judge_keys(check, row);
     const bool understands = status_judge_version(check, row);
     good = understands && status_judge_disk(check, row) && known && placed && good;
@@ -421,8 +425,11 @@ void status_judge_member(struct status_check *check, const json_t *member)
     if (understands && status_flag(member, "promote")) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_PROMOTING, .node = node});
     }
-    count_answering(
-        check, votes,
-        &(struct voters){
-            .good = good, .forgetful = row->recovering, .mute = mute, .away = !mute && place == PLACE_AWAY});
+    count_answering(check, votes,
+                    &(struct voters){.good = good,
+                                     .forgetful = row->recovering,
+                                     .mute = mute,
+                                     .hindered = is_hindered && known,
+                                     .damaged = !mute && status_repairs(row),
+                                     .away = !mute && place == PLACE_AWAY});
 }

@@ -50,6 +50,7 @@ static void judge_missing(struct status_check *check, struct status_cause *cause
             const unsigned lacking = status_majority_of(voters) - (voters->answering - voters->mute);
             all |= lacking == voters->all - voters->answering ? 1u << group : 0u;
             some |= 1u << group;
+            check->out->lacks_disks = check->out->lacks_disks || lacking > voters->hindered;
             cause->amount = lacking > cause->amount ? lacking : cause->amount;
         }
     }
@@ -119,6 +120,9 @@ void status_judge_leaderless(struct status_check *check)
         check->out->causes[0] = cause;
         return;
     }
+    const struct voters *voters = &check->voters[VOTERS_PRESENT];
+    check->out->lacks_entries =
+        voters->damaged > 0 && voters->answering - voters->mute - voters->damaged < status_majority_of(voters);
     cause = (struct status_cause){.since_ms = cause.since_ms};
     if (present != STATUS_CAUSE_NONE || outgoing != STATUS_CAUSE_NONE) {
         /* The kinds are in the order of their weight. */

@@ -23,9 +23,6 @@ static void add_silent(struct line *line, const struct status_judgement *judged)
     }
 }
 
-#define SURVIVOR_TEXT "`raftctl verify` on the directories that are left names the one for "
-#define RESTORE_TEXT  DGRAFT_WORDED(SURVIVOR_TEXT, restore, "", SURVIVOR_TEXT "`raftctl restore`")
-
 /* Returns whether a server that does not answer is running with another key. */
 static bool is_sealed_otherwise(const struct status_judgement *judged)
 {
@@ -82,6 +79,32 @@ static void add_following(struct line *line, const struct status_judgement *judg
     }
 }
 
+static const struct status_cause *find_cause(const struct status_judgement *judged, enum status_cause_kind kind)
+{
+    for (unsigned i = 0; i < judged->count; i++) {
+        if (judged->causes[i].kind == kind) {
+            return &judged->causes[i];
+        }
+    }
+    return NULL;
+}
+
+/* A node with damaged entries cannot lead, nor vote for one whose log is shorter. */
+static void add_damaged_election(struct line *line, const struct status_judgement *judged)
+{
+    const struct status_cause *silent = find_cause(judged, STATUS_CAUSE_SILENT);
+    line_add(line, "; no election succeeds while entries are damaged");
+    if (silent != NULL) {
+        line_add(line, ": start node %" PRIu64 ", which may have them, and do not replace or remove it", silent->node);
+    } else {
+        line_add(line, ": check the network between the nodes");
+    }
+    line_add(
+        line,
+        ". If no member has them, stop all nodes, keep their directories, and restore a backup or what is left: %s",
+        DGRAFT_WORDED("", rescue, "", DGRAFT_ADVICE_RESCUE("")));
+}
+
 /* Adds why there is no leader. */
 static void add_leaderless(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
@@ -107,7 +130,7 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
         if (is_sealed_otherwise(judged)) {
             line_add(line, " with the same %s as the others, or without one if they have none",
                      for_program(judged, "--key", dgraft_words()->key));
-        } else {
+        } else if (judged->lacks_disks) {
             line_add(line, ". If %s lost for good, %s", cause->other == 1 ? "its disk is" : "their disks are",
                      RESTORE_TEXT);
         }
@@ -118,6 +141,8 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
     } else if (cause->kind == STATUS_CAUSE_LEADER_GONE) {
         line_add(line, "; node %" PRIu64 " led and does not answer: the others will elect one of them, look again",
                  cause->node);
+    } else if (judged->lacks_entries && cause->since_ms >= LONG_ELECTION_MS) {
+        add_damaged_election(line, judged);
     } else if (cause->kind == STATUS_CAUSE_NO_CANDIDATE) {
         line_add(line, "; nobody stands for election%s", judged->count == 1 ? ": look at what the nodes log" : "");
     } else if (cause->since_ms == STATUS_UNKNOWN_MS || cause->since_ms < LONG_ELECTION_MS) {
@@ -153,6 +178,27 @@ static void add_silent_member(struct line *line, const struct status_judgement *
     } else {
         status_text_remedy(line, judged, cause->node, TROUBLE_DOWN);
     }
+}
+
+/* Adds a server that answers for another cluster than the watched one. A member that was formatted again does so, too. */
+static void add_other_cluster(struct line *line, const struct status_judgement *judged,
+                              const struct status_cause *cause)
+{
+    char server[DGRAFT_ADDRESS_TEXT_BYTES];
+    if (judged->is_ambiguous) {
+        return; /* the headline says it */
+    }
+    line_add(line, "; two clusters: %s is not part of the watched one",
+             cli_escape_text(cause->detail, server, sizeof server));
+    if (cause->node == 0) {
+        line_add(line_begin_advice(line), ": take it off the list of servers");
+        return;
+    }
+    line_add(line,
+             ". During a restore, stop all nodes of the old cluster. If instead that is node %" PRIu64
+             " with a wiped or exchanged disk",
+             cause->node);
+    status_text_remedy(line, judged, cause->node, TROUBLE_WRONG_DISK);
 }
 
 static void add_memory_use(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
@@ -248,8 +294,10 @@ void status_text_cause(struct line *line, const struct status_judgement *judged,
     switch (cause->kind) {
     case STATUS_CAUSE_NONE:
     case STATUS_CAUSE_NOBODY:
+        break; /* status_verdict.c writes this */
     case STATUS_CAUSE_TWO_CLUSTERS:
-        break; /* status_verdict.c writes these */
+        add_other_cluster(line, judged, cause);
+        break;
     case STATUS_CAUSE_SILENT:
         add_silent_member(line, judged, cause);
         break;

@@ -53,7 +53,7 @@ static void add_lost_files(struct line *line, const struct status_judgement *jud
         return;
     }
     line_add(line, "; node %" PRIu64 " has the data of node %" PRIu64 "%s. For node %" PRIu64, cause->other,
-             cause->node, judged->has_majority ? "" : ", but no majority has", cause->node);
+             cause->node, judged->has_majority ? "" : ", but a majority does not", cause->node);
     status_text_remedy(line, judged, cause->node, TROUBLE_FILES_LOST);
 }
 
@@ -86,8 +86,8 @@ void status_text_log(struct line *line, const struct status_judgement *judged, c
         line_add(line, "; nodes %" PRIu64 " and %" PRIu64 " hold different data at entry %" PRIu64, cause->other, node,
                  cause->amount);
     }
-    line_add(line, cause->kind == STATUS_CAUSE_SET_BACK ? ". If that lasts, for node %" PRIu64 : ". For node %" PRIu64,
-             node);
+    line_add(line, ". For node %" PRIu64 "%s", node,
+             cause->kind == STATUS_CAUSE_SET_BACK ? ", unless it catches up" : "");
     status_text_remedy(line, judged, node,
                        cause->kind == STATUS_CAUSE_SET_BACK ? TROUBLE_WRONG_DISK : TROUBLE_OTHER_DATA);
 }
@@ -133,6 +133,10 @@ void status_text_data(struct line *line, const struct status_judgement *judged, 
                  "; the disk of node %" PRIu64 " is new, and does not vote, because node %" PRIu64
                  " remembers another one. For node %" PRIu64,
                  node, cause->other, node);
-        status_text_remedy(line, judged, node, TROUBLE_WRONG_DISK);
+        if (status_has_cause(judged, STATUS_CAUSE_FEW_VOTE, 0)) {
+            line_add(line_begin_advice(line), ": bring back its old disk. If that is lost for good, %s", RESTORE_TEXT);
+        } else {
+            status_text_remedy(line, judged, node, TROUBLE_WRONG_DISK);
+        }
     }
 }

@@ -34,20 +34,23 @@ static bool add_only(struct line *line, const struct status_judgement *judged, c
     } else if (cause->kind == STATUS_CAUSE_NOBODY) {
         line_add(line, "%s: 0 of %" PRIu64 " asked; %s",
                  judged->refused ? "no server gives its status" : "nobody answers", cause->amount, silence);
-    } else if (cause->kind == STATUS_CAUSE_TWO_CLUSTERS) {
+    } else if (judged->is_ambiguous) {
         line_add(line, "two clusters: %s is not of the cluster of ",
                  cli_escape_text(cause->detail, server, sizeof(server)));
         line_add(line, "%s; ", cli_escape_text(cause->other_detail, server, sizeof(server)));
         if (cause->other == 0) {
             line_add(line, "ask the servers of one");
+        } else if (judged->best->leader != judged->best->node) {
+            line_add(line, "keep all directories as they are, and stop the nodes of the cluster that is not wanted");
         } else {
             line_add(line,
-                     "node %" PRIu64 " of that one should be there. If it is new, its directory was made with another "
+                     "node %" PRIu64 " of that one should be there. During a restore, stop all nodes of the old "
+                     "cluster. If it is a new member, its directory was made with another "
                      "--cluster, --members or --from than the others: move it aside, and make it again with theirs",
                      cause->other);
         }
     }
-    return cause->kind == STATUS_CAUSE_NOBODY || cause->kind == STATUS_CAUSE_TWO_CLUSTERS;
+    return cause->kind == STATUS_CAUSE_NOBODY || judged->is_ambiguous;
 }
 
 static void add_headline(struct line *line, const struct status_judgement *judged, const char *silence)
@@ -78,8 +81,8 @@ static void add_headline(struct line *line, const struct status_judgement *judge
 static int rank_of(const struct status_cause *cause)
 {
     static const enum status_cause_kind ranked[] = {
-        STATUS_CAUSE_SILENT,    STATUS_CAUSE_FOREIGN_DISK, STATUS_CAUSE_REMEMBERED, STATUS_CAUSE_OTHER_CLUSTER,
-        STATUS_CAUSE_EXCHANGED, STATUS_CAUSE_REPLACEABLE,  STATUS_CAUSE_LAST_COPY};
+        STATUS_CAUSE_SILENT,        STATUS_CAUSE_TWO_CLUSTERS, STATUS_CAUSE_FOREIGN_DISK, STATUS_CAUSE_REMEMBERED,
+        STATUS_CAUSE_OTHER_CLUSTER, STATUS_CAUSE_EXCHANGED,    STATUS_CAUSE_REPLACEABLE,  STATUS_CAUSE_LAST_COPY};
     for (size_t i = 0; i < sizeof ranked / sizeof *ranked; i++) {
         if (ranked[i] == cause->kind) {
             return 2 + (int)i;

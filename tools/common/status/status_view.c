@@ -201,7 +201,7 @@ void status_print_span(FILE *stream, const struct dgraft_history_span *span)
     } else if (span->last_wall_ns != 0) {
         (void)fprintf(stream, " (until %.19sZ)", cli_rfc3339(span->last_wall_ns, last));
     }
-    (void)fputs("\n", stream);
+    (void)fputs("; later points need a backup from after the gap\n", stream);
 }
 
 static void print_snapshot(const struct status_row *row, FILE *stream)

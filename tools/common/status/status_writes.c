@@ -3,6 +3,7 @@
 
 #include "status_check.h"
 
+#include <cli_card.h>
 #include <string.h>
 
 /* Entries that wait for less than this are no outage. */
@@ -23,6 +24,13 @@ static bool lacks_majority(const struct status_row *row)
         }
     }
     return spare <= 0;
+}
+
+/* SQLite's members refuse commits before their logs are full. */
+static bool refuses_for_room(const struct status_row *row)
+{
+    return status_flag(json_object_get(row->json, "disk"), "majority_lacks_room") &&
+           strcmp(status_string(row->json, "program", ""), CLI_CARD_PROGRAM) == 0;
 }
 
 /* Returns for how long a leader has committed nothing although entries wait. Older versions do not measure that. */
@@ -47,8 +55,7 @@ enum status_writes status_writes_of(const struct status_judgement *judged, uint6
     const struct status_row *best = judged->best;
     const enum status_cause_kind first = judged->causes[0].kind;
     *since_ms = 0;
-    if (best == NULL || first == STATUS_CAUSE_TWO_CLUSTERS || first == STATUS_CAUSE_LEADER_HIDDEN ||
-        first == STATUS_CAUSE_EMPTY) {
+    if (best == NULL || judged->is_ambiguous || first == STATUS_CAUSE_LEADER_HIDDEN || first == STATUS_CAUSE_EMPTY) {
         return STATUS_WRITES_UNKNOWN;
     }
     if (judged->node != 0 && is_outside(best)) {
@@ -63,7 +70,7 @@ enum status_writes status_writes_of(const struct status_judgement *judged, uint6
         best->leader == best->node &&
         (status_row_blames(best, "disk_hangs") || status_row_blames(best, "stuck") || status_cannot_apply(best));
     const uint64_t commit_ms = commit_wait_ms(judged);
-    if (commit_ms >= OUTAGE_MS || leader_hangs || lacks_majority(best)) {
+    if (commit_ms >= OUTAGE_MS || leader_hangs || lacks_majority(best) || refuses_for_room(best)) {
         *since_ms = commit_ms != 0 ? commit_ms : status_number(json_object_get(best->json, "health"), "disk_wait_ms");
         return STATUS_WRITES_STOPPED;
     }

@@ -205,7 +205,7 @@ static void print_saved(const struct format_from *what, const struct format_from
     format_from_print_point(what, &result->state);
     format_damaged_print(&result->damaged);
     if (result->damaged.intact > 0 && result->state.suspect.code != DGRAFT_OK) {
-        (void)printf("  %s\n", cli_escape_text(result->state.suspect.text, escaped, sizeof escaped));
+        (void)fprintf(stderr, "warning: %s\n", cli_escape_text(result->state.suspect.text, escaped, sizeof escaped));
     }
     if (!result->complete) {
         (void)printf("  %s\n", cli_escape_text(result->doubts.text, escaped, sizeof escaped));

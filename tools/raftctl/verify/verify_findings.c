@@ -105,7 +105,7 @@ void verify_report_covered(struct merge *merge, const struct run *run)
     if (run->whole) {
         finding.severity = DGRAFT_SEVERITY_NOTE;
         verify_tell(merge->report, finding, "name the directories of all members",
-                    "whether a majority holds %s cannot be seen: of those named, %s", stretch(run, what), who);
+                    "whether a majority holds %s cannot be seen: it is intact on %s", stretch(run, what), who);
     } else {
         verify_tell(merge->report, finding,
                     run->holders == 0     ? nowhere(merge)

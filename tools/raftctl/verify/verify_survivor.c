@@ -1,4 +1,4 @@
-/* Names the directory to restore if too few are left for a leader. As in an election, the log whose last entry has the
+/* Names the directory or backup to restore if too few are left for a leader. As in an election, the log whose last entry has the
  * highest term, and then the highest index, has every committed entry that any of them has [§3.6.1]. */
 #include "verify_replicas.h"
 
@@ -12,11 +12,14 @@ static struct dgraft_position end_of(const struct verify_replica *replica)
     return summary->snapshot.index > summary->last.index ? summary->snapshot : summary->last;
 }
 
+/* Of two that end alike, a directory is preferred to a backup. */
 static bool ends_later(const struct verify_replica *replica, const struct verify_replica *other)
 {
     const struct dgraft_position end = end_of(replica);
-    return other == NULL ||
-           (end.term != end_of(other).term ? end.term > end_of(other).term : end.index > end_of(other).index);
+    if (other == NULL || end.term != end_of(other).term) {
+        return other == NULL || end.term > end_of(other).term;
+    }
+    return end.index != end_of(other).index ? end.index > end_of(other).index : other->backup && !replica->backup;
 }
 
 /* Returns whether a restore takes all of its entries, without an override for a wrong state. */
@@ -43,14 +46,14 @@ static void tell_survivor(struct verify_report *report, const struct verify_repl
                    fit != NULL ? "this one on every member" : "a backup, or what is left of this one",
                    DGRAFT_WORDED("", rescue, "", DGRAFT_ADVICE_RESCUE("")));
     report->survivor = fit;
-    verify_tell(report,
-                (struct verify_finding){.kind = VERIFY_SURVIVOR,
-                                        .severity = DGRAFT_SEVERITY_NOTE,
-                                        .of = UINT64_C(1) << (best - report->replicas)},
-                remedy, "these are too few for a majority%s %.200s, up to entry %" PRIu64 " of term %" PRIu64 "%s",
-                fit != NULL ? ". The most complete trusted one is"
-                            : ", and each is damaged or suspect. The one that goes furthest is",
-                best->path, end_of(best).index, end_of(best).term, other);
+    verify_tell(
+        report,
+        (struct verify_finding){
+            .kind = VERIFY_SURVIVOR, .severity = DGRAFT_SEVERITY_NOTE, .of = UINT64_C(1) << (best - report->replicas)},
+        remedy, "too few of these can vote to form a majority%s %.200s, up to entry %" PRIu64 " of term %" PRIu64 "%s",
+        fit != NULL ? ". The most complete trusted one is"
+                    : ", and each is damaged or suspect. The one that goes furthest is",
+        best->path, end_of(best).index, end_of(best).term, other);
 }
 
 void verify_find_survivor(struct verify_report *report)
@@ -58,18 +61,20 @@ void verify_find_survivor(struct verify_report *report)
     const struct verify_replica *fit = NULL;
     const struct verify_replica *latest = NULL;
     verify_set voting = 0;
+    bool has_directory = false;
     for (unsigned i = 0; i < report->count; i++) {
         const struct verify_replica *replica = &report->replicas[i];
-        if (replica->backup || end_of(replica).index == 0) {
+        if (end_of(replica).index == 0) {
             continue;
         }
-        const bool votes = replica->verdict.start != DGRAFT_START_IS_REFUSED &&
+        has_directory = has_directory || !replica->backup;
+        const bool votes = !replica->backup && replica->verdict.start != DGRAFT_START_IS_REFUSED &&
                            !dgraft_verdict_has(&replica->verdict, DGRAFT_FINDING_FORGOTTEN);
         voting |= votes ? UINT64_C(1) << i : 0;
         latest = ends_later(replica, latest) ? replica : latest;
         fit = is_fit(replica) && ends_later(replica, fit) ? replica : fit;
     }
-    if (latest != NULL && !verify_decides(report, voting, 0)) {
+    if (has_directory && !verify_decides(report, voting, 0)) {
         tell_survivor(report, fit, latest);
     }
 }

@@ -2,6 +2,7 @@
 #include "driver_rig.h"
 
 #include <criterion/criterion.h>
+#include <driver_private.h>
 #include <string.h>
 
 static struct rig_cluster cluster;
@@ -199,6 +200,17 @@ Test(health, needs_a_leader_and_is_about_one_member)
     rig_run(&cluster, 1500);
     cr_assert_eq(health_of(leader), DGRAFT_HEALTH_NO_LEADER);
     cr_assert_eq(health_of(first), DGRAFT_HEALTH_OK);
+}
+
+Test(health, a_leader_whose_loop_hangs_claims_no_role)
+{
+    struct dgraft_driver_status status = rig_status(&cluster, leader);
+    const struct dgraft_driver *driver = cluster.nodes[leader - 1].driver;
+    dgraft_driver_status_age(driver, &status, status.at_ns + 100 * RIG_MS);
+    cr_assert(status.core.role == DGRAFT_ROLE_LEADER && status.core.leader == leader);
+    dgraft_driver_status_age(driver, &status, status.at_ns + 10000 * RIG_MS);
+    cr_assert(status.health == DGRAFT_HEALTH_STUCK && status.core.role != DGRAFT_ROLE_LEADER &&
+              status.core.leader == 0);
 }
 
 Test(health, ends_with_the_membership_and_nobody_is_missed)
