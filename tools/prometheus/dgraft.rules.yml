@@ -2,8 +2,8 @@
 # Prometheus scrapes each node, or `raftctl serve` for a whole cluster. Adapt the thresholds to your disks and network.
 #
 # A critical alert means that writes do not work or are about to stop, or that data is wrong or in danger. A fault of one
-# member that the others make up for is a warning. Scrape all nodes of a cluster in one job, and give clusters of the
-# same name different jobs.
+# member is a warning, as long as another one could fail, too. Scrape all nodes of a cluster in one job, and give
+# clusters of the same name different jobs.
 groups:
   - name: dgraft
     rules:
@@ -153,8 +153,9 @@ groups:
 
       - alert: DgraftMajorityLacksRoom
         expr: >
-          2 * count by (job, cluster) (group by (job, cluster, node) (node:dgraft_unhealthy:not_stored or
-          (dgraft_fault{fault="disk_full"} == 1) * on (job, instance, node) group_left (cluster) node:dgraft_info:live))
+          2 * count by (job, cluster) (group by (job, cluster, node) ((node:dgraft_unhealthy:not_stored or
+          (dgraft_fault{fault="disk_full"} == 1) * on (job, instance, node) group_left (cluster) node:dgraft_info:live)
+          unless on (job, instance, node) dgraft_is_learner == 1))
           >= max by (job, cluster) (dgraft_voters * on (job, instance, node) group_left (cluster) node:dgraft_info:live)
         for: 1m
         labels: {severity: critical}
@@ -186,12 +187,12 @@ groups:
             Cluster {{ $labels.cluster }}: the store of node {{ $labels.node }} is nearly full. Raise --store-mib, or
             delete keys.
 
-      # The second condition holds while the largest value does not fit, even if all clients have given up.
+      # This lasts while the largest value does not fit, even if all clients have given up.
       - alert: DgraftStoreFull
         expr: >
-          group by (job, instance, node) (increase(dgraft_store_refusals_total{kind="full"}[5m]) > 0 or
-          (dgraft_store_bytes + 2^20 > (dgraft_store_max_bytes > 0) and dgraft_store_bytes > 0.9 * dgraft_store_max_bytes
-          and dgraft_is_leader == 1))
+          group by (job, instance, node) (dgraft_store_bytes + 2^20 > (dgraft_store_max_bytes > 0)
+          and on (job, instance, node) (increase(dgraft_store_refusals_total{kind="full"}[5m]) > 0
+          or (dgraft_store_bytes > 0.9 * dgraft_store_max_bytes and dgraft_is_leader == 1)))
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         labels: {severity: critical}
         annotations:
@@ -325,8 +326,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} will soon be full. Remedy: free some space
-            outside of its directory; a kept log gives way by itself.
+            Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} will soon be full. Remedy: free some
+            space, but delete nothing in its directory.
 
       - alert: DgraftHistoryShort
         expr: >
@@ -336,7 +337,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: no member can restore nine tenths of the time for which the log is to be kept.
+            Cluster {{ $labels.cluster }}: no member has the log for nine tenths of the time that was asked for.
             Make a backup. `raftctl status` shows the gaps, and the nodes' logs say why.
 
       - alert: DgraftFault

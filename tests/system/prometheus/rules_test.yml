@@ -188,6 +188,21 @@ tests:
           - {labels: '{alertname="DgraftStateNotStored",node="2"}', value: 1}
           - {labels: '{alertname="DgraftPeerLags",node="1",peer="3"}', value: 1}
 
+  - name: a full learner is not part of a majority
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x5}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x5}
+      - {series: 'dgraft_voters{node="1"}', values: 1x5}
+      - {series: 'dgraft_is_leader{node="1"}', values: 1x5}
+      - {series: 'dgraft_is_learner{node="2"}', values: 1x5}
+      - {series: 'dgraft_unhealthy{node="2",cause="state_not_stored"}', values: 1x5}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="DgraftStateNotStored",node="2"}', value: 1}
+
   - name: the old samples of a dead node raise no alert of their own
     interval: 1m
     input_series:

@@ -2,7 +2,8 @@
  *
  *   hang   syncs do not return
  *   fail   syncs fail
- *   mute   datagrams to the members' ports are lost; clients have higher ones */
+ *   mute   datagrams to the members' ports are lost; clients have higher ones
+ *   deaf   so are those from these ports */
 #include "harness.h"
 
 #include <arpa/inet.h>
@@ -52,4 +53,15 @@ int sendmmsg(int fd, struct mmsghdr *vmessages, unsigned vlen, int flags)
         return (int)syscall(SYS_sendmmsg, fd, vmessages, vlen, flags);
     }
     return is_lost(&vmessages->msg_hdr) ? 1 : (int)syscall(SYS_sendmmsg, fd, vmessages, 1, flags);
+}
+
+int recvmmsg(int fd, struct mmsghdr *vmessages, unsigned vlen, int flags, struct timespec *tmo)
+{
+    const bool is_deaf = has_fault("deaf");
+    const int count = (int)syscall(SYS_recvmmsg, fd, vmessages, is_deaf ? 1 : vlen, flags, tmo);
+    if (count == 1 && is_deaf && is_lost(&vmessages->msg_hdr)) {
+        errno = EAGAIN;
+        return -1;
+    }
+    return count;
 }

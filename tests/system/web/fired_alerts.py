@@ -15,7 +15,7 @@ def scrape(targets):
     """Returns the samples of these addresses, with the labels and the `up` that Prometheus adds."""
     samples = {}
     for instance, address in targets.items():
-        own = f'job="dgraft",instance="{instance}"'
+        own = f'job="{"serve" if instance == "serve" else "nodes"}",instance="{instance}"'
         try:
             response = get(address, "/metrics")
             text = response.text if response.status == 200 else ""
@@ -66,15 +66,16 @@ def values_of(series, scrapes):
 
 
 def fired(scrapes, file):
-    """Returns the (name, cluster) of each alert that ever fires, if the scrapes are 30 s apart, and things then go on
-    for twelve minutes as between the last two."""
+    """Returns the (name, cluster, job, severity) of each alert that ever fires, if the scrapes are 30 s apart, and
+    things then go on for twelve minutes as between the last two."""
     series = sorted({name for samples in scrapes for name in samples if "_bucket" not in name})
     file.write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": "30s", "tests": [{
         "interval": "30s", "input_series": [{"series": name, "values": values_of(name, scrapes)} for name in series],
         "promql_expr_test": [{
-            "expr": 'group by (alertname, cluster) (max_over_time(ALERTS{alertstate="firing"}[1h])) or vector(0)',
+            "expr": 'group by (alertname, cluster, job, severity) (max_over_time(ALERTS{alertstate="firing"}[1h])) '
+                    "or vector(0)",
             "eval_time": f"{30 * (len(scrapes) + STEPS)}s", "exp_samples": []}]}]}))
     said = run("promtool", "test", "rules", file, code=None)
     assert "got:" in said, said
-    alerts = re.findall(r'alertname="Dgraft(\w+)"(?:, cluster="([^"]*)")?', said)
+    alerts = re.findall(r'alertname="Dgraft(\w+)"(?:, cluster="([^"]*)")?, job="(\w+)", severity="(\w+)"', said)
     return {alert for alert in alerts if alert[0] not in OF_THE_MACHINE}

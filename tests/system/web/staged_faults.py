@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Stages faults on real processes, and checks that /health, /live, `raftctl status`, the log, the metrics and the
-alerts agree on each. Prints them as a table. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRARY [FAULT...]."""
+alerts agree on each. Prints them as a table. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRARY [--live] [FAULT...].
+
+The alerts come from promtool, and with --live also from a real Prometheus."""
 
 import concurrent.futures
 import os
@@ -13,9 +15,19 @@ import time
 
 from fired_alerts import fired, scrape, scrape_all, scrape_settled
 from harness import PATIENCE, Nodes, address, until
+from live_alerts import Prometheus
 from web_cluster import RAFTCTL, RAFTD, get, state
 
 STEADY = "60s"  # a timeout that no pause reaches
+LIVE = "--live" in sys.argv
+
+
+def is_graded_right(alerts, writes):
+    """An outage is critical whichever way it is scraped. Without one, only the loss of the last spare voter is."""
+    critical = {(name, job) for name, _, job, severity in alerts if severity == "critical"}
+    if writes == "work":
+        return {name for name, _ in critical} <= {"NoFailureSurvivable"}
+    return critical >= {("WritesStopped", "nodes"), ("WritesStopped", "serve")}
 
 
 class Stage(Nodes):
@@ -34,6 +46,9 @@ class Stage(Nodes):
         self.serve = self.spawn("serve", RAFTCTL, "serve", "--http", self.http["serve"], "-s", self.at[1])
         until("the monitor", lambda: "ready" in self.log("serve"))
         self.await_health()
+        if LIVE:
+            self.prometheus = Prometheus(self, address(9, port), self.http)
+            until("Prometheus", lambda: len(self.prometheus.query("instance:dgraft_node:known")) == 4)
 
     def make_node_1_lead(self):
         until("node 1 to lead", lambda: self.run("transfer", "1").returncode == 0)
@@ -67,9 +82,9 @@ class Stage(Nodes):
     def alerts(self, scrapes=(), between=lambda: None, cluster="demo", sample=scrape_settled):
         first = sample(self.http)
         between()
-        alerts = fired([*scrapes, first, sample(self.http)], self.directory / "rules.yml")
-        assert all(named == cluster for _, named in alerts), alerts
-        return {name for name, _ in alerts}
+        self.fired = fired([*scrapes, first, sample(self.http)], self.directory / "rules.yml")
+        assert all(named == cluster for _, named, *_ in self.fired), self.fired
+        return {name for name, *_ in self.fired}
 
     def await_answers(self, n, health, live):
         until(f"/health and /live to answer {health} and {live}",
@@ -88,7 +103,10 @@ class Stage(Nodes):
         until("its own status", lambda: self.run("status", "--node", str(n), seconds="1").returncode == 1)
         sample = scrape_all if writes == "work" else scrape
         found = until(f"the alerts {alerts}", lambda: (found := self.alerts(sample=sample)) >= alerts and found)
-        assert writes != "work" or not found & {"NoLeader", "NoCommits", "WritesStopped"}, found
+        assert is_graded_right(self.fired, writes), self.fired
+        if LIVE:
+            until(f"Prometheus to fire {alerts}", lambda: is_graded_right(live := self.prometheus.firing(), writes) and
+                  {name for name, *_ in live} >= alerts)
         return f"{n}: 503", live, status, words, cause, found
 
 
@@ -121,6 +139,13 @@ def follower_is_not_heard(stage):
     stage.spoil("mute", 3)
     return stage.expect(3, "unheard", "does not hear this", status="leader_cannot_hear",
                         alerts={"Unhealthy", "ClusterUnhealthy", "NoFailureSurvivable"})
+
+
+def follower_is_cut_off(stage):
+    stage.spoil("mute", 3)
+    stage.spoil("deaf", 3)
+    return stage.expect(3, "no_leader", "no member leads", status="follows_nobody",
+                        alerts={"Unhealthy", "MemberSilent", "NoFailureSurvivable"})
 
 
 def sync_fails(stage):
@@ -208,14 +233,15 @@ def backup_under_full_load(stage):
     return sound_row(stage, alerts)
 
 
-FAULTS = [rolling_restart, disks_of_both_followers_hang, disk_of_the_leader_hangs, follower_is_not_heard, sync_fails,
-          files_are_lost, member_is_removed, majority_is_down, store_is_full, monitor_has_a_wrong_key,
-          backup_under_full_load]
+FAULTS = [rolling_restart, disks_of_both_followers_hang, disk_of_the_leader_hangs, follower_is_not_heard,
+          follower_is_cut_off, sync_fails, files_are_lost, member_is_removed, majority_is_down, store_is_full,
+          monitor_has_a_wrong_key, backup_under_full_load]
 
 # These faults show only after a timeout, or after a multiple of it. 3 and 4 s still outlast a pause.
 TIMEOUTS = {disks_of_both_followers_hang: {"election_timeout": "4s", "write_stall": "3s"},
             disk_of_the_leader_hangs: {"write_stall": "3s"},
             follower_is_not_heard: {"election_timeout": "3s"},
+            follower_is_cut_off: {"election_timeout": "3s"},
             member_is_removed: {"election_timeout": "3s"},
             majority_is_down: {"election_timeout": "1200"}}
 
@@ -231,5 +257,5 @@ if __name__ == "__main__":
     assert os.path.exists(sys.argv[3]), "the library is missing, and the loader would only warn of that"
     print("| fault | /health | /live | status | log | metric | alerts |\n" + "|---" * 7 + "|")
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
-        for row in pool.map(try_fault, [fault for fault in FAULTS if fault.__name__ in sys.argv or not sys.argv[4:]]):
+        for row in pool.map(try_fault, [fault for fault in FAULTS if fault.__name__ in sys.argv] or FAULTS):
             print("|", " | ".join(row), "|")
