@@ -401,20 +401,18 @@ enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *direc
     return write_empty(fs, directory, beginning == BEGINNING_EMPTY ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE, why);
 }
 
-/* In this order, a start after a crash repeats it. */
-enum dgraft_status dgraft_assumption_drop(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+/* empty.mark overrides the other, so a start after a crash repeats this. */
+enum dgraft_status dgraft_assumption_revoke(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
 {
-    static const char *const names[] = {DGRAFT_EMPTY_FILE, DGRAFT_ASSUMED_FILE};
     char path[PATH_MAX];
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        (void)snprintf(path, sizeof path, "%s/%s", directory, names[i]);
-        int result = fs->ops->unlink(fs, path);
-        result = result < 0 && result != -ENOENT ? result : fs->ops->sync_directory(fs, directory);
-        if (result < 0) {
-            return fail_io("remove", path, -result, why);
-        }
+    const enum dgraft_status status = dgraft_beginning_mark(fs, directory, BEGINNING_UNSAVED, why);
+    if (status != DGRAFT_OK) {
+        return status;
     }
-    return DGRAFT_OK;
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_EMPTY_FILE, directory);
+    int result = fs->ops->unlink(fs, path);
+    result = result < 0 && result != -ENOENT ? result : fs->ops->sync_directory(fs, directory);
+    return result < 0 ? fail_io("remove", path, -result, why) : DGRAFT_OK;
 }
 
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)

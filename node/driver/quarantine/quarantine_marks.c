@@ -11,25 +11,34 @@
 #define WRITE_AGAIN_NS NS_PER_S
 
 /* An only member has once missed its state, and built a stand-in from the log alone (snapshotter_first.c). The stand-in
- * stamps its bookmarks up to where the log ended then. So one without a stamp belongs to the missing state, which may have
- * earlier data. That is taken back, unless the stand-in has left a snapshot or a mark that would replace it. */
+ * stamps its bookmarks until there is a snapshot, and always up to where the log ended then. So a bookmark without a stamp
+ * belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays. */
 static enum dgraft_status recall_assumption(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct loss_marks *loss, struct dgraft_why *why)
 {
     const struct base *base = quarantine->base;
     struct applier *applier = quarantine->applier;
-    const struct dgraft_bookmark *bookmark = &applier->bookmark;
-    const dgraft_index index = bookmark->position.index;
+    const dgraft_index index = applier->bookmark.position.index;
     const dgraft_index snapshot = found->snapshot.position.index;
-    const bool voided = dgraft_loss_voids(loss, bookmark);
+    const dgraft_index stamped_to = snapshot == 0 ? UINT64_MAX : loss->assumed_to;
+    const bool is_stamped = index != 0 && applier->bookmark.store != applier->disk_id;
+    const bool voided = dgraft_loss_voids(loss, &applier->bookmark);
     if (index != 0 && loss->assumption_damaged && (voided || snapshot > index)) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                               "%.200s/" DGRAFT_ASSUMED_FILE " is damaged, so it is unknown whether this state may be "
                               "replaced. If it had no data before its first start, delete that file",
                               base->options.directory);
     }
-    if (index == 0 || index > loss->assumed_to || bookmark->store != applier->disk_id) {
-        applier->stored.assumed_to = loss->assumed_to;
+    if (loss->assumed_to == 0 || loss->beginning == BEGINNING_UNSAVED) { /* the missing one is back */
+        return loss->assumed_to == 0 || !is_stamped || snapshot != 0
+                   ? DGRAFT_OK
+                   : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                                    "this state only stood in for another, which has been back since, and has not "
+                                    "been saved yet: start with that one");
+    }
+    if (index == 0 || is_stamped || index > stamped_to) {
+        loss->beginning = BEGINNING_EMPTY;
+        applier->stored.assumed_to = stamped_to;
         return DGRAFT_OK;
     }
     if (voided || snapshot != 0) {
@@ -38,8 +47,8 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
                               "The other may have later commands, but lacks any data from before the first start. Keep "
                               "both. To go on with the other, start with it, or with an empty state");
     }
-    loss->beginning = BEGINNING_UNKNOWN;
-    return dgraft_assumption_drop(base->options.fs, base->place, why);
+    loss->beginning = BEGINNING_UNSAVED;
+    return dgraft_assumption_revoke(base->options.fs, base->place, why);
 }
 
 /* A state whose log is damaged may be the best copy of the entries. It is replaced only when they are repaired. */

@@ -36,7 +36,7 @@ static enum dgraft_status note_assumption(const struct snapshotter *snapshotter,
     if (base->options.machine.bookmark.position.index != 0) {
         return DGRAFT_OK;
     }
-    applier->stored.assumed_to = found->last.index;
+    applier->stored.assumed_to = UINT64_MAX;
     return dgraft_marker_save_hash(base->options.fs, base->place, MARKER_ASSUMED, applier->disk_id, found->last.index,
                                    why);
 }

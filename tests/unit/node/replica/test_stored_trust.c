@@ -194,22 +194,28 @@ Test(stored_trust, a_missing_state_that_was_never_saved_gets_no_stand_in)
     cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "unsaved.mark") != NULL);
 }
 
-/* The directory is one of version 0.3.0. */
-Test(stored_trust, a_stand_in_is_not_saved_in_place_of_the_real_state)
+/* Starts an only member of version 0.3.0 without its state, which had begun with this count. Returns that state. */
+static __typeof__(members[1].disk) miss_state(uint64_t count)
 {
     stored_open(1);
     members[1].program.is_empty = NULL;
-    members[1].disk.count = 1000;
+    members[1].disk.count = count;
     stored_start(1);
     stored_add(1, 1);
     stored_kill(1);
     const __typeof__(members[1].disk) real = members[1].disk;
     memset(&members[1].disk, 0, sizeof members[1].disk);
     members[1].may_predate_log = true;
-    for (int starts = 0; starts < 2; starts++) {
-        stored_start(1);
-        rig_run(&cluster, 1000);
-    }
+    stored_start(1);
+    return real;
+}
+
+Test(stored_trust, a_stand_in_is_not_saved_in_place_of_the_real_state)
+{
+    const __typeof__(members[1].disk) real = miss_state(1000);
+    rig_run(&cluster, 1000);
+    stored_start(1);
+    rig_run(&cluster, 1000);
     cr_assert_eq(members[1].saves, 0);
     stored_kill(1);
     members[1].disk = real;
@@ -223,16 +229,36 @@ Test(stored_trust, a_stand_in_is_not_saved_in_place_of_the_real_state)
     cr_assert_eq(members[1].disk.count, 1001);
 }
 
+Test(stored_trust, a_stand_in_is_refused_while_the_real_state_waits_for_its_first_save)
+{
+    struct dgraft_why why;
+    const __typeof__(members[1].disk) real = miss_state(1000);
+    stored_add(1, 2);
+    stored_kill(1);
+    const __typeof__(members[1].disk) stand_in = members[1].disk;
+    members[1].disk = real;
+    const __typeof__(members[1].save) works = members[1].save;
+    members[1].save = SAVE_FAILS;
+    stored_start(1);
+    stored_add(1, 4);
+    stored_kill(1);
+    const __typeof__(members[1].disk) later = members[1].disk;
+    members[1].disk = stand_in;
+    members[1].save = works;
+    cr_assert_eq(stored_try_start(1, &why), DGRAFT_STATUS_FOREIGN);
+    members[1].disk = later;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    stored_kill(1);
+    members[1].disk = stand_in;
+    stored_start(1);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(members[1].disk.count, 1007);
+}
+
 Test(stored_trust, an_older_copy_of_a_stand_in_is_not_taken_for_the_real_state)
 {
-    stored_open(1);
-    members[1].program.is_empty = NULL;
-    stored_start(1);
-    stored_add(1, 1);
-    stored_kill(1);
-    memset(&members[1].disk, 0, sizeof members[1].disk);
-    members[1].may_predate_log = true;
-    stored_start(1);
+    (void)miss_state(0);
     rig_run(&cluster, 1000);
     const __typeof__(members[1].disk) older = members[1].disk;
     stored_add(1, 2);
@@ -247,16 +273,7 @@ Test(stored_trust, an_older_copy_of_a_stand_in_is_not_taken_for_the_real_state)
 Test(stored_trust, the_real_state_is_refused_and_kept_once_its_stand_in_has_been_saved)
 {
     struct dgraft_why why;
-    stored_open(1);
-    members[1].program.is_empty = NULL;
-    members[1].disk.count = 1000;
-    stored_start(1);
-    stored_add(1, 1);
-    stored_kill(1);
-    const __typeof__(members[1].disk) real = members[1].disk;
-    memset(&members[1].disk, 0, sizeof members[1].disk);
-    members[1].may_predate_log = true;
-    stored_start(1);
+    const __typeof__(members[1].disk) real = miss_state(1000);
     stored_add(1, 2);
     stored_save(1);
     stored_kill(1);
