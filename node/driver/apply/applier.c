@@ -90,6 +90,7 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
     applier->stall.taken_to = 0;
     atomic_store(&applier->machine_at, index);
     dgraft_applier_restart_checkpoints(applier);
+    dgraft_applier_restart_watch(applier);
     dgraft_forwarder_note_snapshot(applier->forwarder);
 }
 

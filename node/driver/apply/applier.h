@@ -304,6 +304,8 @@ void dgraft_applier_report_comparison(const struct applier *applier, struct dgra
 
 /* applier_backpressure.c */
 
+/* Call it after a snapshot was loaded. That ends a backlog, but does not show that the machine has become quick. */
+void dgraft_applier_restart_watch(struct applier *applier);
 /* Returns how many of an append's entries this node takes; the others are as good as lost. */
 uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dgraft_append *append);
 

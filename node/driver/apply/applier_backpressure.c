@@ -28,15 +28,23 @@ static void begin_watch(struct applier *applier, dgraft_time_ns cost_ns)
     backpressure->cost_ns = cost_ns;
 }
 
+void dgraft_applier_restart_watch(struct applier *applier)
+{
+    begin_watch(applier, applier->backpressure.cost_ns);
+}
+
 /* Returns how long the machine needs for an entry at least; 0 if it keeps up. A watch that has not ended counts, too,
  * as if the call under way were about to return: a quick leader commits thousands of entries within WATCH_NS. */
 static dgraft_time_ns watch_cost_ns(struct applier *applier)
 {
     const struct apply_backpressure *backpressure = &applier->backpressure;
-    if (applier->applied >= backpressure->to || applier->in_snapshot_call || dgraft_applier_rebuilds(applier) ||
-        dgraft_applier_is_stalled(applier)) {
-        begin_watch(applier, 0);
+    if (applier->in_snapshot_call || dgraft_applier_rebuilds(applier) || dgraft_applier_is_stalled(applier)) {
+        begin_watch(applier, backpressure->cost_ns);
         return 0;
+    }
+    if (applier->applied >= backpressure->to) { /* a watch without entries has shown nothing */
+        begin_watch(applier, backpressure->from < backpressure->to ? 0 : backpressure->cost_ns);
+        return backpressure->cost_ns;
     }
     const dgraft_time_ns took_ns = applier->base->now_ns - backpressure->at_ns;
     const uint64_t done = applier->applied - backpressure->from;

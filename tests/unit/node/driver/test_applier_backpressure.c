@@ -12,6 +12,7 @@ static uint64_t command_ms[RIG_NODES + 1]; /* how long each node's machine takes
 static bool turns_beside;                  /* a node has brief turns meanwhile; only one may then be slow */
 static void (*meanwhile)(void);            /* what the first follower's machine does instead; NULL: nothing */
 static bool durable;                       /* the machines are, and command_ms is the time of a whole call */
+static bool saves;                         /* the machines do, and the log keeps no tail */
 static size_t under_way = UNDER_WAY;
 static void (*each_ms)(void); /* NULL: nothing */
 static bool stopping;
@@ -68,6 +69,19 @@ static void commit(void *context, const struct dgraft_applied *entries, size_t c
     apply(context, entries, 1);
 }
 
+static bool save(void *context, struct dgraft_snapshot_writer *writer)
+{
+    (void)context;
+    return dgraft_snapshot_write(writer, "state", 5);
+}
+
+static bool load(void *context, const uint8_t *bytes, size_t size)
+{
+    (void)bytes, (void)size;
+    ((struct rig_node *)context)->machine.restored++;
+    return true;
+}
+
 static void propose(void *context, const struct dgraft_proposal_answer *answer)
 {
     static const struct iovec piece = {.iov_base = "command", .iov_len = 8};
@@ -84,11 +98,14 @@ static void propose(void *context, const struct dgraft_proposal_answer *answer)
 static void begin(uint64_t first_ms, uint64_t second_ms)
 {
     static struct dgraft_proposal proposals[UNDER_WAY];
-    rig_open(&cluster, RIG_NODES, 0, 0, 1000);
+    rig_open(&cluster, RIG_NODES, 0, saves ? 1 : 0, 1000);
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
         struct rig_node *node = &cluster.nodes[id];
-        node->options.machine = (struct dgraft_state_machine){
-            .context = node, .apply = durable ? NULL : apply, .apply_durably = durable ? commit : NULL};
+        node->options.machine = (struct dgraft_state_machine){.context = node,
+                                                              .apply = durable ? NULL : apply,
+                                                              .apply_durably = durable ? commit : NULL,
+                                                              .snapshot = saves ? save : NULL,
+                                                              .restore = saves ? load : NULL};
         node->options.clock = read_clock;
         node->options.clock_context = node;
         node->options.storage.segment_bytes = 262144;
@@ -204,6 +221,29 @@ Test(backpressure, a_long_backlog_shrinks_while_commands_go_on)
     backlog_max[follower(0)] = 0;
     run_ms(2000);
     assert_backlog_stayed_short(follower(0));
+    end();
+}
+
+/* The follower has its snapshot when it is needed again, and more uncommitted entries wait than it can apply in time. */
+Test(backpressure, a_snapshot_does_not_make_a_slow_follower_quick)
+{
+    saves = true;
+    begin(100, 0);
+    run_ms(3000);
+    cluster.cut = dgraft_node_set_of(follower(0));
+    run_ms(100);
+    cluster.cut |= dgraft_node_set_of(follower(1));
+    run_ms(10);
+    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[leader].driver), DGRAFT_OK);
+    run_ms(10);
+    cluster.cut = dgraft_node_set_of(follower(1));
+    cluster.nodes[follower(0)].busy_until_ns = 0;
+    while (cluster.nodes[follower(0)].machine.restored == 0) {
+        run_ms(1);
+    }
+    const dgraft_index loaded = cluster.nodes[follower(0)].driver->applier.applied;
+    run_ms(100);
+    cr_assert_leq(rig_status(&cluster, leader).core.commit - loaded, LAG_MS * 5 / 4 / command_ms[follower(0)]);
     end();
 }
 
