@@ -253,6 +253,44 @@ Test(stored_point, is_not_in_a_gap_after_the_backup)
     expect_refusal(0, AT(5), DGRAFT_STATUS_NOT_FOUND, "other members");
 }
 
+Test(stored_point, is_not_between_two_backups)
+{
+    char later[128];
+    make_backup(3, "a", AT(3));
+    snapshot((struct dgraft_position){6, 1}, "abcd", AT(6));
+    (void)snprintf(later, sizeof later, "%s/snapshot-%016u-%016u", directory, 6u, 1u);
+    source.path = later;
+    expect_state(3, 0, "a");
+    expect_refusal(5, 0, DGRAFT_STATUS_NOT_FOUND, "reaches back only to entry 6");
+    expect_refusal(0, AT(5), DGRAFT_STATUS_NOT_FOUND, "reaches back only to entry 6");
+}
+
+static void damage_entry_3(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
+                           enum dgraft_refusal refusal)
+{
+    (void)context, (void)refusal;
+    if (record->entry.index == 3) {
+        FILE *file = fopen(path, "r+");
+        cr_assert(fseek(file, (long)offset, SEEK_SET) == 0 && fputs("damage", file) >= 0 && fclose(file) == 0);
+    }
+}
+
+Test(stored_point, before_a_gap_needs_no_entry_that_the_backup_has)
+{
+    struct dgraft_inspect_summary summary;
+    append(5, 1, 'c', 5);
+    make_backup(5, "abc", AT(5));
+    append(6, 1, 'd', 6);
+    append(7, 1, 'e', 7);
+    snapshot((struct dgraft_position){9, 1}, "abcdefg", AT(9));
+    restart_after(9);
+    MUST(dgraft_inspect(dgraft_fs_posix(), directory, &(struct dgraft_inspect_visitor){.record = damage_entry_3},
+                        &summary, &why));
+    expect_state(6, 0, "abcd");
+    source.backup = NULL;
+    cr_assert_eq(load(6, 0), DGRAFT_STATUS_NOT_FOUND);
+}
+
 Test(stored_point, refuses_a_backup_of_another_history)
 {
     make_backup(3, "a", AT(3) + 1);
