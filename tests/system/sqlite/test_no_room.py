@@ -1,6 +1,7 @@
 """Members on small disks that run full. It needs a mount namespace, so run it as a script."""
 
 import json
+import re
 import unittest
 from pathlib import Path
 
@@ -10,10 +11,16 @@ from sql_rig import MEMBERS, RAFTCTL, Case, Failure, data, rows, uri
 FULL = "SQLITE_FULL"
 COUNT = "SELECT count(*) FROM t"
 MIB = 2**20
+ROOM_REMEDIES = "free some space|make room for its state"  # the second while a commit waits for the reserve
 
 
 def name(n):
     return f"disk{n}/m"
+
+
+def saved_bytes():
+    """The member may remove a snapshot while this runs."""
+    return sum(path.stat().st_size for path in Path("disk1").rglob("snapshot-*"))
 
 
 class NoRoom(Case):
@@ -147,7 +154,8 @@ class NoRoom(Case):
         self.assertEqual(next(filter(None, outcomes)), FULL)
         status = json.loads(run(RAFTCTL, "status", "--json", "--servers", name(1), code=1))
         self.assertEqual(status["writes"], "stopped")
-        self.assertEqual({cause["member"] for cause in status["causes"] if "free some space" in cause["text"]}, {2, 3})
+        advised = {cause["member"] for cause in status["causes"] if re.search(ROOM_REMEDIES, cause["text"])}
+        self.assertEqual(advised, {2, 3}, status)
         self.fill(1)
         first.crash()
         members[0] = self.worker().open(name(1))
@@ -170,9 +178,9 @@ class NoRoom(Case):
     def test_space_comes_back_after_a_vacuum(self):
         member, = self.start(1, mib=400, save_after_mib=1)
         member.sql(f"INSERT INTO t {rows(40, MIB)}")
-        until("a save", lambda: any(path.stat().st_size > 10 * MIB for path in Path("disk1").rglob("snapshot-*")))
+        until("a save", lambda: saved_bytes() > 10 * MIB, despite=FileNotFoundError)
         member.sql("PRAGMA secure_delete = OFF", "DELETE FROM t", "VACUUM")
-        until("a small save", lambda: sum(path.stat().st_size for path in Path("disk1").rglob("snapshot-*")) < MIB)
+        until("a small save", lambda: saved_bytes() < MIB, despite=FileNotFoundError)
 
 
 if __name__ == "__main__":
