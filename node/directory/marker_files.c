@@ -32,7 +32,7 @@ static const struct marker_format {
     [MARKER_EXTRAS] = {DGRAFT_EXTRAS_FILE, DGRAFT_EXTRAS_DRAFT, "dgex", true, 3},
     [MARKER_SUSPECT] = {DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT, "dgsu", true, 2},
     [MARKER_REBUILT] = {DGRAFT_REBUILT_FILE, DGRAFT_REBUILT_DRAFT, "dgrb", true, 2},
-    [MARKER_ASSUMED] = {DGRAFT_ASSUMED_FILE, NULL, "dgas", true, 1},
+    [MARKER_ASSUMED] = {DGRAFT_ASSUMED_FILE, DGRAFT_ASSUMED_DRAFT, "dgas", true, 2},
 };
 _Static_assert(sizeof formats / sizeof formats[0] == MARKER_KINDS, "each kind has a row");
 
@@ -362,7 +362,7 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     *marks = (struct loss_marks){.lost = lost.exists,
                                  .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
                                  .damaged = rebuilt.damaged,
-                                 .assumed_to = assumed.numbers[0],
+                                 .assumed = {assumed.numbers[0], assumed.numbers[1]},
                                  .assumption_damaged = assumed.damaged,
                                  .beginning = empty.exists     ? BEGINNING_EMPTY
                                               : unsaved.exists ? BEGINNING_UNSAVED
@@ -376,6 +376,14 @@ enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, const char *direct
     const struct marker marker = {
         .kind = MARKER_REBUILT, .disk_id = disk_id, .numbers = {rebuilt.void_to, rebuilt.stamp}};
     return write_marker(fs, directory, marker, NULL);
+}
+
+enum dgraft_status dgraft_assumption_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
+                                           struct assumption assumed, struct dgraft_why *why)
+{
+    const struct marker marker = {
+        .kind = MARKER_ASSUMED, .disk_id = disk_id, .numbers = {assumed.missed_at, assumed.found_at}};
+    return write_marker(fs, directory, marker, why);
 }
 
 /* A file that exists is not made again, because a crash in between would leave none. */

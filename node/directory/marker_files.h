@@ -20,7 +20,7 @@ enum marker_kind {
     MARKER_EXTRAS,  /* the fields of struct snapshot_extras */
     MARKER_SUSPECT, /* the fields of struct suspect_snapshots */
     MARKER_REBUILT, /* the fields of struct rebuilt_state */
-    MARKER_ASSUMED, /* where the log ended when a state was first built from it alone */
+    MARKER_ASSUMED, /* the fields of struct assumption */
     MARKER_KINDS
 };
 
@@ -65,7 +65,7 @@ struct marker dgraft_marker_decode(enum marker_kind kind, uint64_t disk_id, cons
 /* Writes a path to the directory that does not depend on the working directory, which a program may change. */
 void dgraft_marker_place(const struct dgraft_fs *fs, const char *directory, char place[PATH_MAX]);
 
-/* Returns the name of a marker file that is damaged, and that a start ignores; NULL: there is none. */
+/* Returns the name of the first damaged marker file other than suspect.mark, or NULL if all are intact. */
 const char *dgraft_marker_find_damaged(struct dgraft_fs *fs, const char *directory);
 
 /* Checks a program's name, which may be NULL. Returns OK or CONFIG. */
@@ -119,13 +119,19 @@ enum state_beginning {
     BEGINNING_UNSAVED /* the state may have data from before the first start, which the log lacks */
 };
 
+/* What an only member had to assume about its state, in a directory that does not say how that began. One field is set. */
+struct assumption {
+    dgraft_index missed_at; /* the state was missing, and is taken to have begun empty; the log ended here */
+    dgraft_index found_at;  /* the state had its bookmark here, and is taken for the real one */
+};
+
 /* What a directory says about the state that its program stores. */
 struct loss_marks {
     bool lost; /* the state was lost, or was being replaced, or was loaded wrongly */
     struct rebuilt_state rebuilt;
     bool damaged; /* that file is, so `rebuilt` is unknown */
     enum state_beginning beginning;
-    dgraft_index assumed_to; /* where the log ended when the state was missing, and was taken to have begun empty */
+    struct assumption assumed;
     bool assumption_damaged;
 };
 
@@ -139,6 +145,11 @@ static inline bool dgraft_loss_voids(const struct loss_marks *marks, const struc
 /* Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                         struct rebuilt_state rebuilt);
+
+/* Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_assumption_write(struct dgraft_fs *fs, const char *directory,
+                                                           uint64_t disk_id, struct assumption assumed,
+                                                           struct dgraft_why *why);
 
 /* Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,

@@ -33,6 +33,7 @@
 #define DGRAFT_ASIDE_FIRST_FILE   "aside.first" /* snapshots that a node with a wrong state has set aside */
 #define DGRAFT_ASIDE_LAST_FILE    "aside.last"
 #define DGRAFT_ASSUMED_FILE       "assumed.mark"
+#define DGRAFT_ASSUMED_DRAFT      "assumed.mark.new"
 #define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */
 #define DGRAFT_RESTORE_FOLDER     "partial"
 
@@ -76,5 +77,12 @@ bool dgraft_name_is_reserved(const char *name); /* any file of a node */
 
 /* Returns whether the path is, or would be, a file of a node's directory. Any other file there may be a backup. */
 bool dgraft_path_is_reserved(const char *path);
+
+/* Ends the listing of a directory at its first name, for a caller that only asks whether the directory exists. */
+static inline int dgraft_stop_listing(void *context, const char *name)
+{
+    (void)context, (void)name;
+    return 1;
+}
 
 #endif

@@ -12,7 +12,8 @@
 
 /* An only member has once missed its state, and built a stand-in from the log alone (snapshotter_first.c). The stand-in
  * stamps its bookmarks until there is a snapshot, and always up to where the log ended then. So a bookmark without a stamp
- * belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays. */
+ * belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays.
+ * A stand-in of version 0.3.0 has no stamp, and is known only to be newer than the missing state. */
 static enum dgraft_status recall_assumption(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct loss_marks *loss, struct dgraft_why *why)
 {
@@ -20,17 +21,24 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
     struct applier *applier = quarantine->applier;
     const dgraft_index index = applier->bookmark.position.index;
     const dgraft_index snapshot = found->snapshot.position.index;
-    const dgraft_index stamped_to = snapshot == 0 ? UINT64_MAX : loss->assumed_to;
+    const dgraft_index stamped_to = snapshot == 0 ? UINT64_MAX : loss->assumed.missed_at;
     const bool is_stamped = index != 0 && applier->bookmark.store != applier->disk_id;
     const bool voided = dgraft_loss_voids(loss, &applier->bookmark);
-    if (index != 0 && loss->assumption_damaged && (voided || snapshot > index)) {
+    const bool is_replaced = index != 0 && (voided || snapshot > index);
+    if (is_replaced && loss->assumption_damaged) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                               "%.200s/" DGRAFT_ASSUMED_FILE " is damaged, so it is unknown whether this state may be "
                               "replaced. If it had no data before its first start, delete that file",
                               base->options.directory);
     }
-    if (loss->assumed_to == 0 || loss->beginning == BEGINNING_UNSAVED) { /* the missing one is back */
-        return loss->assumed_to == 0 || !is_stamped || snapshot != 0
+    if (is_replaced && index < loss->assumed.found_at && loss->beginning == BEGINNING_UNSAVED) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                              "this state is older than the one that was saved at the upgrade. If that one was built "
+                              "while this one was missing, it lacks any data from before the first start. Keep both. "
+                              "To go on with the saved one, start with an empty state");
+    }
+    if (loss->assumed.missed_at == 0 || loss->beginning == BEGINNING_UNSAVED) { /* the missing one is back */
+        return loss->assumed.missed_at == 0 || !is_stamped || snapshot != 0
                    ? DGRAFT_OK
                    : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                                     "this state only stood in for another, which has been back since, and has not "

@@ -37,8 +37,8 @@ static enum dgraft_status note_assumption(const struct snapshotter *snapshotter,
         return DGRAFT_OK;
     }
     applier->stored.assumed_to = UINT64_MAX;
-    return dgraft_marker_save_hash(base->options.fs, base->place, MARKER_ASSUMED, applier->disk_id, found->last.index,
-                                   why);
+    return dgraft_assumption_write(base->options.fs, base->place, applier->disk_id,
+                                   (struct assumption){.missed_at = found->last.index}, why);
 }
 
 static enum state_beginning find_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found)
@@ -49,6 +49,19 @@ static enum state_beginning find_beginning(const struct snapshotter *snapshotter
         return BEGINNING_EMPTY;
     }
     return is_alone(snapshotter, found) && !applier->stored.unconfirmed ? BEGINNING_UNSAVED : BEGINNING_UNKNOWN;
+}
+
+/* Version 0.3.0 did not stamp a stand-in, so a state with a bookmark may be one. */
+static enum dgraft_status write_beginning(const struct snapshotter *snapshotter, struct dgraft_why *why)
+{
+    const struct base *base = snapshotter->base;
+    const struct applier *applier = snapshotter->applier;
+    const struct assumption assumed = {.found_at = applier->bookmark.position.index};
+    if (assumed.found_at != 0 &&
+        dgraft_assumption_write(base->options.fs, base->place, applier->disk_id, assumed, why) != DGRAFT_OK) {
+        return why->code;
+    }
+    return dgraft_beginning_mark(base->options.fs, base->place, base->beginning, why);
 }
 
 /* A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next start
@@ -67,8 +80,7 @@ enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapsho
         return why->code;
     }
     base->beginning = find_beginning(snapshotter, found);
-    if (base->beginning != BEGINNING_UNKNOWN &&
-        dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &unmarked) != DGRAFT_OK) {
+    if (base->beginning != BEGINNING_UNKNOWN && write_beginning(snapshotter, &unmarked) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", unmarked.text);
     }
     return DGRAFT_OK;
