@@ -208,6 +208,10 @@ static void explain_no_leader(const struct assessor *assessor, struct dgraft_dri
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "no member leads, and %s cannot vote: most voters must be healthy, and reach each other",
                  dgraft_nodes_text(status->unfit & status->core.membership.voters, nodes));
+    } else if (status->members.count > 1 && !is_accepted(status)) {
+        conclude(status, DGRAFT_HEALTH_NO_LEADER,
+                 "no member leads, and this one does not count until a leader has accepted its disk");
+        advise(status, TROUBLE_WRONG_DISK);
     } else if (status->members.count > 1) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "no member leads that this one can reach, and most of the %u members must run and reach each other",
@@ -276,7 +280,9 @@ static void judge_progress(const struct assessor *assessor, struct dgraft_driver
 {
     const dgraft_time_ns called_at_ns = assessor->applier->watchdog.since_ns;
     if (is_unheard(assessor, status) && is_accepted(status)) {
-        conclude(status, DGRAFT_HEALTH_UNHEARD, "the leader, member %u, does not hear this member",
+        conclude(status, DGRAFT_HEALTH_UNHEARD,
+                 "the leader, member %u, does not hear this member. Either its disk has been replaced, which `raftctl "
+                 "status` shows, or the path between them is broken",
                  status->core.leader);
         advise(status, TROUBLE_CUT_OFF);
     } else if (awaits_snapshot(assessor, &status->core)) {

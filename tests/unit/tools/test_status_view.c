@@ -338,8 +338,8 @@ Test(status_verdict, names_who_may_have_the_entries_that_prevent_an_election)
     view.rows[0].leader = 0;
     row("h:2", NULL);
     row("h:3", NODE(3, "CANDIDATE", 5, 0));
-    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "start node 2, which may have them") != NULL, "%s",
-              verdict);
+    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "start node 2 (h:2), which may have them") != NULL,
+              "%s", verdict);
     reset();
 }
 

@@ -291,11 +291,13 @@ void status_judge(const struct status_view *first, const struct status_view *now
     status_judge_program(&check);
     judge_memory(&check);
     judge_others(&check);
-    if (foreign != NULL) {
-        status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
-                                                       .node = status_member_at(out->best, foreign),
-                                                       .detail = foreign->server,
-                                                       .other_detail = out->best->server});
+    for (const struct status_row *row = now->rows; row < now->rows + now->count; row++) {
+        if (row->foreign) {
+            status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
+                                                           .node = status_member_at(out->best, row),
+                                                           .detail = row->server,
+                                                           .other_detail = out->best->server});
+        }
     }
     judge_lost_files(&check);
     decide_health(out);

@@ -289,6 +289,17 @@ static bool judge_disk_id(struct status_check *check, const json_t *member, cons
     return false;
 }
 
+/* Such a node runs, so it must not be started. status_judge.c reports it. */
+static bool answers_for_other_cluster(const struct status_check *check, uint64_t node)
+{
+    for (unsigned i = 0; i < check->now->count; i++) {
+        if (check->now->rows[i].foreign && status_member_at(check->out->best, &check->now->rows[i]) == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Describes a member that does not answer, with what the others report about it. */
 static struct status_cause silence_cause(const struct status_view *view, const json_t *member, unsigned votes)
 {
@@ -395,12 +406,12 @@ void status_judge_member(struct status_check *check, const json_t *member)
     const bool own = judge_claims(check, member, row, &claims);
     bool good = judge_disk_id(check, member, row, claims);
     judge_name(check, node);
-    if (row == NULL) {
+    if (row == NULL && !answers_for_other_cluster(check, node)) {
         status_check_add(check, silence_cause(check->now, member, votes));
         return;
     }
     check->out->reachable++;
-    if (!own) {
+    if (row == NULL || !own) {
         count_answering(check, votes, &(struct voters){.mute = 1});
         return;
     }

@@ -8,14 +8,14 @@
 
 #define LONG_ELECTION_MS 10000u
 
-/* Adds the voters that do not answer: "node 2 (127.0.0.1:7002), 3 (...)". */
-static void add_silent(struct line *line, const struct status_judgement *judged)
+/* Adds the members that do not answer: "node 2 (127.0.0.1:7002), 3 (...)". */
+static void add_silent(struct line *line, const struct status_judgement *judged, bool only_voters)
 {
     const char *separator = "";
     for (unsigned i = 0; i < judged->count; i++) {
         const struct status_cause *cause = &judged->causes[i];
         char address[DGRAFT_ADDRESS_TEXT_BYTES];
-        if (cause->kind == STATUS_CAUSE_SILENT && cause->amount != 0) {
+        if (cause->kind == STATUS_CAUSE_SILENT && (cause->amount != 0 || !only_voters)) {
             line_add(line, "%s%" PRIu64 " (%s)", separator, cause->node,
                      cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address)));
             separator = ", ";
@@ -79,23 +79,14 @@ static void add_following(struct line *line, const struct status_judgement *judg
     }
 }
 
-static const struct status_cause *find_cause(const struct status_judgement *judged, enum status_cause_kind kind)
-{
-    for (unsigned i = 0; i < judged->count; i++) {
-        if (judged->causes[i].kind == kind) {
-            return &judged->causes[i];
-        }
-    }
-    return NULL;
-}
-
 /* A node with damaged entries cannot lead, nor vote for one whose log is shorter. */
 static void add_damaged_election(struct line *line, const struct status_judgement *judged)
 {
-    const struct status_cause *silent = find_cause(judged, STATUS_CAUSE_SILENT);
     line_add(line, "; no election succeeds while entries are damaged");
-    if (silent != NULL) {
-        line_add(line, ": start node %" PRIu64 ", which may have them, and do not replace or remove it", silent->node);
+    if (judged->reachable < judged->members) {
+        line_add(line, ": start node ");
+        add_silent(line, judged, false);
+        line_add(line, ", which may have them, and replace or remove no member");
     } else {
         line_add(line, ": check the network between the nodes");
     }
@@ -126,7 +117,7 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
         line_add(line, all                  ? "; start node "
                        : cause->amount == 1 ? "; start one of the nodes "
                                             : "; start more of node ");
-        add_silent(line, judged);
+        add_silent(line, judged, true);
         if (is_sealed_otherwise(judged)) {
             line_add(line, " with the same %s as the others, or without one if they have none",
                      for_program(judged, "--key", dgraft_words()->key));
