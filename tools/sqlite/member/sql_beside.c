@@ -82,5 +82,5 @@ uint32_t sql_beside_counter(const char *directory, const char *name)
     }
     const bool has_header = read(file, header, sizeof header) == sizeof header;
     (void)close(file);
-    return has_header ? sql_header_counter(header) : 0;
+    return has_header && sql_header_is_sound(header) ? sql_header_counter(header) : 0;
 }

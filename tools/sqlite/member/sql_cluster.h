@@ -33,7 +33,7 @@ struct sql_caller {
     int socket; /* of a guest; -1: the connection is in this process */
 };
 
-/* A transaction that has held the write lock for 20 seconds or more. All zero: there is none. */
+/* A transaction that has held the write lock for 20 seconds or more. Otherwise both fields are 0. */
 struct sql_long_writer {
     int pid; /* 0: its process cannot be seen from here */
     unsigned seconds;

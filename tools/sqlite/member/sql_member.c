@@ -3,6 +3,7 @@
 
 #include "clock.h"
 #include "file_names.h"
+#include "only_voter.h"
 #include "replica_open.h"
 #include "sql_ahead.h"
 #include "sql_beside.h"
@@ -254,14 +255,25 @@ static int is_segment(void *context, const char *name)
     return dgraft_name_is_segment(name);
 }
 
-/* The folder alone may be a mount point whose disk was replaced. Segments without data may be left from a first start. */
+/* An interrupted first start leaves a segment with entry 1. */
+static bool has_entries(const char *replica)
+{
+    struct dgraft_inspect_summary summary;
+    struct dgraft_members listed;
+    dgraft_index index;
+    struct dgraft_why why;
+    return dgraft_directory_members(dgraft_fs_posix(), replica, &summary, &listed, &index, &why) == DGRAFT_OK &&
+           summary.last.index > 1;
+}
+
+/* The folder alone may be a mount point whose disk was replaced. */
 static bool has_log(const char *directory)
 {
     char path[PATH_MAX];
     struct dgraft_fs *fs = dgraft_fs_posix();
     return access(sql_directory_path(directory, SQL_REPLICA_NAME "/" DGRAFT_STATE_FILE, path), F_OK) == 0 ||
-           (has_bytes(directory, SQL_DATA_NAME) &&
-            fs->ops->list(fs, sql_directory_path(directory, SQL_REPLICA_NAME, path), is_segment, NULL) > 0);
+           (fs->ops->list(fs, sql_directory_path(directory, SQL_REPLICA_NAME, path), is_segment, NULL) > 0 &&
+            (has_bytes(directory, SQL_DATA_NAME) || has_entries(path)));
 }
 
 /* `card` already includes the URI's settings, so a card that was copied for a member with another id counts as new. A

@@ -118,8 +118,9 @@ bool sql_original_check_wal(const char *path, struct sql_why *why)
     }
     return state == SQL_WAL_READABLE ||
            SQL_FAIL(why, false,
-                    "%.400s is damaged or missing, so SQLite would drop commits. Nothing was changed. To go on without "
-                    "them, keep a copy of all files, and run `sqlite3 DATABASE 'PRAGMA integrity_check'`",
+                    "%.200s is damaged or missing, so SQLite would drop commits. Nothing was changed. Copy all its "
+                    "files now: any program that opens the database, even read-only, drops them without a word. To "
+                    "go on without them, run `sqlite3 DATABASE 'PRAGMA integrity_check'`",
                     name);
 }
 

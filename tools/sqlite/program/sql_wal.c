@@ -100,7 +100,7 @@ static struct frame_counts count_frames(FILE *file, const struct wal_header *hea
     }
 }
 
-/* Returns all zeros if there is none. */
+/* An index that is missing or half written is returned as all zeros. */
 static struct wal_index read_index(const char *path)
 {
     struct wal_index index;
