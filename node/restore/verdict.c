@@ -19,6 +19,7 @@ enum { STRETCHES_TOLD = 3 };
 struct judging {
     struct dgraft_fs *fs;
     const char *path;
+    const struct dgraft_state_machine *machine; /* may be NULL */
     struct dgraft_verdict *verdict;
     char first_damage[96]; /* the name of its file */
 };
@@ -61,19 +62,13 @@ static void skip_record(void *context, const char *path, uint64_t offset, const 
     (void)context, (void)path, (void)offset, (void)record, (void)refusal;
 }
 
-static int stop_listing(void *context, const char *name)
-{
-    (void)context, (void)name;
-    return 1;
-}
-
 /* A running node may replace its snapshot before the members in it are read. They are then unknown. */
 static enum dgraft_status read_files(struct judging *judging, struct dgraft_why *why)
 {
     struct dgraft_verdict *verdict = judging->verdict;
     const struct dgraft_inspect_visitor visitor = {.context = judging, .record = skip_record, .finding = note_place};
     dgraft_index index;
-    verdict->is_file = judging->fs->ops->list(judging->fs, judging->path, stop_listing, NULL) == -ENOTDIR;
+    verdict->is_file = judging->fs->ops->list(judging->fs, judging->path, dgraft_stop_listing, NULL) == -ENOTDIR;
     if (!verdict->is_file) {
         const enum dgraft_status status = dgraft_directory_visit_members(
             judging->fs, judging->path, &visitor, &verdict->summary, &verdict->members, &index, why);
@@ -200,6 +195,20 @@ static void judge_promises(struct dgraft_verdict *verdict)
     }
 }
 
+/* Faulty memory can change a state after its digest was computed, and the file's checksum then covers the wrong bytes. The
+ * saved digest is set only once the machine has loaded the snapshot. */
+static bool loads_differently(const struct judging *judging)
+{
+    const struct dgraft_stored_source source = {.path = judging->path,
+                                                .last_index = judging->verdict->summary.snapshot.index};
+    struct dgraft_stored_state state = {.saved_version = 0};
+    struct dgraft_why why;
+    return judging->machine != NULL && source.last_index != 0 &&
+           dgraft_stored_state_load_to(judging->fs, &source, judging->machine, &state, &why) ==
+               DGRAFT_STATUS_UNSUPPORTED &&
+           state.saved_version != 0;
+}
+
 static void judge_trust(const struct judging *judging)
 {
     struct dgraft_verdict *verdict = judging->verdict;
@@ -207,10 +216,12 @@ static void judge_trust(const struct judging *judging)
     const char *remedy = dgraft_remedy_for(TROUBLE_STATE_DIFFERS, CLUSTER_UNKNOWN);
     struct suspect_snapshots suspects = {0, 0};
     struct dgraft_why cause;
-    if (dgraft_stored_is_suspect(judging->fs, judging->path, summary, &cause)) {
+    const bool is_marked = dgraft_stored_is_suspect(judging->fs, judging->path, summary, &cause);
+    if (is_marked || loads_differently(judging)) {
         struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_SUSPECT, "", remedy);
-        append(finding->text, "%s is suspect: it may hold a wrong state, so a restore refuses it",
-               verdict->is_file ? "this file" : "its snapshot");
+        append(finding->text, "%s is suspect: %s, so a restore refuses it",
+               verdict->is_file ? "this file" : "its snapshot",
+               is_marked ? "it may hold a wrong state" : "it loads with another digest than was saved");
     } else if (!verdict->is_file && (dgraft_suspects_read(judging->fs, judging->path, summary->identity.store,
                                                           &suspects, &cause) == DGRAFT_STATUS_DAMAGED ||
                                      dgraft_suspects_reach(&suspects, summary->snapshot.index))) {
@@ -265,10 +276,10 @@ static void judge_history(struct dgraft_verdict *verdict)
     }
 }
 
-enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path, struct dgraft_verdict *verdict,
-                                struct dgraft_why *why)
+enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path, const struct dgraft_state_machine *machine,
+                                struct dgraft_verdict *verdict, struct dgraft_why *why)
 {
-    struct judging judging = {.fs = fs, .path = path, .verdict = verdict};
+    struct judging judging = {.fs = fs, .path = path, .machine = machine, .verdict = verdict};
     *verdict = (struct dgraft_verdict){.count = 0};
     enum dgraft_status status = read_files(&judging, why);
     if (status == DGRAFT_OK && !verdict->is_file) {

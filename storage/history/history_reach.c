@@ -17,6 +17,7 @@ struct reach {
     uint64_t log_begin;
     uint64_t log_end;
     uint64_t kept_segments;
+    bool is_foreign; /* the segment that is being checked belongs to another disk, or under another name */
     bool checks_log; /* it has damage that the node does not need repaired, and history is wanted */
 };
 
@@ -93,7 +94,10 @@ static void check_header(void *context, const char *path, const struct dgraft_se
     if (header->refusal != DGRAFT_ACCEPT && reach->checks_log && reach->survey.sequence >= reach->log_begin) {
         return; /* it is only prepared, or the inspection would have found damage */
     }
-    if (header->refusal != DGRAFT_ACCEPT) {
+    reach->is_foreign =
+        header->refusal == DGRAFT_ACCEPT && reach->summary->has_identity &&
+        (header->identity.store != reach->summary->identity.store || header->sequence != reach->survey.sequence);
+    if (header->refusal != DGRAFT_ACCEPT || reach->is_foreign) {
         dgraft_survey_end_span(&reach->survey);
         note_damage(reach, reach->survey.sequence);
         reach->survey.number = 0;
@@ -106,7 +110,7 @@ static void check_batch(void *context, const char *path, const struct dgraft_bat
 {
     struct reach *reach = context;
     (void)path;
-    if (batch->refusal != DGRAFT_ACCEPT) {
+    if (batch->refusal != DGRAFT_ACCEPT || reach->is_foreign) {
         return;
     }
     const bool lacks_first = reach->survey.number == 0 && reach->survey.sequence == 1 && batch->number > 1;
@@ -129,6 +133,7 @@ static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, 
     }
     const uint64_t before = reach->survey.sequence;
     reach->survey.sequence = sequence;
+    reach->is_foreign = false;
     dgraft_segment_name(sequence, name);
     dgraft_disk_path(&reach->disk, name, path);
     enum dgraft_status status = dgraft_inspect(reach->disk.fs, path, &visitor, &summary, why);
@@ -145,18 +150,12 @@ static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, 
     return status == DGRAFT_STATUS_NOT_FOUND || status == DGRAFT_STATUS_IO ? DGRAFT_OK : status;
 }
 
-static int stop_listing(void *context, const char *name)
-{
-    (void)context, (void)name;
-    return 1;
-}
-
 static bool is_history_wanted(struct dgraft_disk *disk)
 {
     struct dgraft_disk folder;
     char path[DGRAFT_DISK_PATH_BYTES];
     dgraft_history_folder(disk, path, &folder);
-    return dgraft_disk_list(&folder, stop_listing, NULL) >= 0;
+    return dgraft_disk_list(&folder, dgraft_stop_listing, NULL) >= 0;
 }
 
 enum dgraft_status dgraft_history_check(struct dgraft_fs *fs, const char *directory,

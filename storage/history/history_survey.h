@@ -69,7 +69,7 @@ struct dgraft_history_spans dgraft_survey_earlier(const struct survey *survey);
 /* Takes the batches of a segment, kept or not, by their headers. Returns whether the log restarts in it. */
 bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence);
 
-/* Reads the next segment of a quick survey, which begins with `oldest`. Returns false if there is none. */
+/* Reads the next segment of a quick survey, which begins with `oldest`. Returns false after the last one. */
 bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t oldest,
                         const struct survey_stops *stops);
 

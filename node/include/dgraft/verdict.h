@@ -3,6 +3,7 @@
 #ifndef DGRAFT_VERDICT_H
 #define DGRAFT_VERDICT_H
 
+#include <dgraft/driver.h>
 #include <dgraft/history.h>
 #include <dgraft/membership.h>
 
@@ -40,16 +41,18 @@ struct dgraft_verdict {
     bool is_file;                    /* then only `summary`, `is_newer` and the findings are set */
     bool is_newer;                   /* a newer version has written a part of it */
     enum dgraft_start_outcome start; /* as far as the files decide it; the program may still refuse its state */
-    struct dgraft_members members;   /* the newest; count 0: there are none yet, or they are lost */
+    struct dgraft_members members;   /* the newest; empty if they are lost, or not known yet */
     struct dgraft_history_report history;
     uint32_t count; /* 0: it is healthy */
     struct dgraft_finding findings[DGRAFT_FINDINGS_MAX];
 };
 
 /* Reads everything at `path`, except for a state that the program stores itself. Never writes, and works while the node
- * runs. Returns as dgraft_inspect; after an error only `summary` and `is_file` are set. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path, struct dgraft_verdict *verdict,
-                                                struct dgraft_why *why);
+ * runs. If you pass an empty `machine`, the snapshot is also loaded into it, and must then have the saved digest.
+ * Returns as dgraft_inspect; after an error only `summary` and `is_file` are set. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path,
+                                                const struct dgraft_state_machine *machine,
+                                                struct dgraft_verdict *verdict, struct dgraft_why *why);
 
 /* Returns whether a verdict has a finding of this kind. */
 bool dgraft_verdict_has(const struct dgraft_verdict *verdict, enum dgraft_finding_kind kind);

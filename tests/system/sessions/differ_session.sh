@@ -73,10 +73,27 @@ until_says '^3 have' compared
 healthy
 ! grep differ out || die "the difference has not ended"
 
+# A value that changes in memory keeps the member's digest, and shows when its saved state is loaded.
+stop 3
+start_odd 3 rots
+expect 0 "$raftctl" put r value
+healthy
+expect 0 "$raftctl" backup unspoiled --servers "$(at 3)"
+expect 0 "$raftctl" inspect unspoiled
+expect 0 "$raftctl" backup spoiled --servers "$(at 3)" --force
+expect 0 "$raftctl" snapshot --servers "$(at 3)"
+until_says '^snapshot-0' ls n3
+for path in spoiled n3; do
+    expect 1 "$raftctl" inspect $path --quiet
+    says out 'loads with another digest'
+done
+expect 1 "$raftctl" verify spoiled n1 --json
+says out 'most complete trusted one is n1'
+
 # A state that is loaded wrongly is found without another member.
 until_says '^snapshot-0' ls n2
 stop 1
-stop 3
+stop KILL 3
 stop 2
 start_odd 2 forgets
 until_says 'the state that node 2 loaded differs from the one that was saved at entry' "$raftctl" status --node 2 --servers "$(at 2)"

@@ -57,6 +57,25 @@ class Lost(Case):
             member.receive()
         self.assertEqual(members[2].sql("INSERT INTO t VALUES (8)", "SELECT x FROM t"), [7, 8])
 
+    def test_a_member_without_state_and_database_file_starts_as_inspect_says(self):
+        Path("m3.dgraft/data").unlink()
+        self.test_a_member_without_the_file_state_starts_as_inspect_says()
+
+    def test_a_damaged_counter_is_not_taken_for_later_commits(self):
+        with open("m3.dgraft/data", "r+b") as file:
+            file.seek(25)
+            file.write(b"\1")
+        self.assertNotIn("commits", run(TOOL, "export", "m3", "plain", "--local"))
+        members = [self.begin_open(n) for n in (1, 2, 3)]
+        for member in members:
+            member.receive()
+        self.assertEqual(members[2].sql("SELECT x FROM t"), [7])
+        self.assertNotIn("lost confirmed writes", members[2].logged())
+
+    def test_a_restore_reports_the_findings_of_inspect(self):
+        Path("m3.dgraft/raft/program.mark").write_text("damaged mark")
+        self.assertIn("`program.mark` is damaged", run(TOOL, "restore", "m3", "new", "--id", "1", "--accept-loss"))
+
     def test_new_members_found_nothing_with_a_lost_one(self):
         for n in 1, 2, 3:
             shutil.rmtree(f"m{n}.dgraft")

@@ -45,6 +45,10 @@ def spoil_program_mark(node):
     flip(node / "program.mark", 5)
 
 
+def misplace_kept_segment(node):
+    shutil.copy(min(node.glob("kept/log-*")), newest(node, "kept/log-*"))
+
+
 def flip_slots(node):
     size = (node / "state").stat().st_size
     flip(node / "state", *range(20, size, size // 4))
@@ -65,6 +69,7 @@ FAULTS = {
     "history in the log is damaged": (lambda node: flip(min(node.glob("log-*")), MIB // 2), {"history"}),
     "a kept header is damaged": (lambda node: flip(min(node.glob("kept/log-*")), 20), {"history"}),
     "a kept segment is missing": (lambda node: newest(node, "kept/log-*").unlink(), {"history"}),
+    "a kept segment has another's name": (misplace_kept_segment, {"history"}),
     "the history is missing": (lambda node: shutil.rmtree(node / "kept"), set()),
     "suspect.mark is damaged": (mark_snapshot_wrong, {"suspect"}),
     "program.mark is damaged": (spoil_program_mark, {"marker"}),
@@ -150,7 +155,7 @@ class Bench(Nodes):
             assert "--listen" in before["text"] and self.starts("--listen", self.at[1]), before
         assert ("start the node" in before["text"]) == ("damage" in found and not before["refused"]), before
         after = self.judge()
-        assert {finding["kind"] for finding in after["findings"]} >= found & LASTING[len(self.at)], after
+        assert found >= {finding["kind"] for finding in after["findings"]} >= found & LASTING[len(self.at)], after
 
     def try_repair(self, *values):
         """Entries that the others have repaired leave no gap in the history."""

@@ -125,8 +125,13 @@ static bool take_pair(struct loading *loading, const uint8_t *bytes)
                                  .value = bytes + loading->key_bytes,
                                  .key_bytes = loading->key_bytes,
                                  .value_bytes = (uint32_t)(loading->part_bytes - loading->key_bytes)};
-    /* No key may occur twice. */
-    return add_pair(loading, &pair) && kv_items_count(loading->kv->items) > before && expect_next(loading);
+    if (!add_pair(loading, &pair) || kv_items_count(loading->kv->items) == before) { /* no key may occur twice */
+        return false;
+    }
+    if (loading->old->only_digests) {
+        (void)kv_items_delete_first(loading->kv->items);
+    }
+    return expect_next(loading);
 }
 
 static bool take(struct loading *loading, const uint8_t *bytes)

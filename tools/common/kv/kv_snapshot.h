@@ -50,6 +50,7 @@ struct kv {
     struct kv_stats stats;          /* except keys and bytes, which `items` counts */
     uint64_t memory_max;            /* for the keys of this store and of one that is read; 0: no limit */
     bool partial;                   /* keys were removed to make room for a snapshot */
+    bool only_digests;              /* a snapshot's pairs are dropped as they are read, and count only for the digest */
     bool freeing;                   /* `freer` was started, and is not joined yet */
     pthread_t freer;                /* frees the keys that a snapshot has replaced */
 };

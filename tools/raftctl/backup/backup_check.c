@@ -2,6 +2,7 @@
 #include "backup_check.h"
 
 #include <dgraft/inspect.h>
+#include <finding_report.h>
 #include <kv_owner.h>
 #include <kv_snapshot.h>
 
@@ -11,6 +12,14 @@ static void note_header(void *context, const char *path, const struct dgraft_sna
     (void)path;
     contents->cluster = header->identity.cluster;
     contents->file_bytes = header->file_bytes;
+}
+
+bool backup_is_suspect(const char *path)
+{
+    static struct dgraft_verdict verdict;
+    struct dgraft_why why;
+    return finding_judge(dgraft_fs_posix(), path, &verdict, &why) == DGRAFT_OK &&
+           dgraft_verdict_has(&verdict, DGRAFT_FINDING_SUSPECT);
 }
 
 bool backup_check(const char *path, struct backup_contents *contents)

@@ -15,4 +15,7 @@ struct backup_contents {
 /* Returns whether the file is a complete backup whose checksums are right. */
 bool backup_check(const char *path, struct backup_contents *contents);
 
+/* Returns whether a restore would refuse the state in an intact file. */
+bool backup_is_suspect(const char *path);
+
 #endif

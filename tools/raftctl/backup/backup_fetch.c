@@ -239,14 +239,16 @@ static bool is_intact(struct fetch *fetch)
 {
     struct backup *backup = fetch->backup;
     struct source *writer = fetch->writer;
-    if (backup_check(cli_part_name(), &backup->contents) && backup->contents.index == writer->index) {
+    const bool is_whole = backup_check(cli_part_name(), &backup->contents) && backup->contents.index == writer->index;
+    if (is_whole && (backup->force || !backup_is_suspect(cli_part_name()))) {
         backup->is_in_doubt = writer->status.is_in_doubt;
         backup->wrong_node = writer->status.is_wrong ? writer->status.node : 0;
         backup->last_copy_of = fetch->last_resort ? writer->status.node : 0;
         return true;
     }
     writer->avoids_disk = !writer->avoids_disk;
-    source_fail(writer, "what it sent is damaged, or was written by a newer version");
+    source_fail(writer, is_whole ? "what it sent holds a wrong state, which a restore would refuse"
+                                 : "what it sent is damaged, or was written by a newer version");
     fetch->writer = NULL;
     fetch->advanced_ns = dgraft_client_clock();
     return false;

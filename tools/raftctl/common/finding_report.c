@@ -6,6 +6,7 @@
 #include <cli_escape.h>
 #include <input_files.h>
 #include <kv_owner.h>
+#include <kv_snapshot.h>
 #include <remedies.h>
 #include <string.h>
 
@@ -41,6 +42,21 @@ bool finding_note_owner(const char *path)
     return true;
 }
 
+/* The store does not load another program's snapshot, which is no finding. */
+enum dgraft_status finding_judge(struct dgraft_fs *fs, const char *path, struct dgraft_verdict *verdict,
+                                 struct dgraft_why *why)
+{
+    struct kv *store = kv_new();
+    if (store == NULL) {
+        return dgraft_judge(fs, path, NULL, verdict, why);
+    }
+    store->only_digests = true;
+    const struct dgraft_state_machine machine = kv_machine(store);
+    const enum dgraft_status status = dgraft_judge(fs, path, &machine, verdict, why);
+    kv_free(store);
+    return status;
+}
+
 json_t *finding_json(const struct dgraft_finding *finding)
 {
     return json_pack("{ss so so}", "kind", dgraft_finding_name(finding->kind), "text", output_text(finding->text),
@@ -53,7 +69,7 @@ void finding_warn(const char *path, enum finding_form form)
     struct dgraft_why unread;
     char name[1024];
     char text[2 * DGRAFT_WHY_BYTES];
-    const uint32_t count = dgraft_judge(input_fs(), path, &verdict, &unread) == DGRAFT_OK ? verdict.count : 0;
+    const uint32_t count = finding_judge(input_fs(), path, &verdict, &unread) == DGRAFT_OK ? verdict.count : 0;
     for (const struct dgraft_finding *finding = verdict.findings; finding < verdict.findings + count; finding++) {
         if (form == FINDINGS_AS_JSON) {
             json_t *object = output_object("finding", path);

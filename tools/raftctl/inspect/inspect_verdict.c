@@ -6,6 +6,7 @@
 #include <cli_escape.h>
 #include <dgraft/program.h>
 #include <dgraft/snapshot_members.h>
+#include <finding_report.h>
 #include <inttypes.h>
 #include <status_line.h>
 #include <string.h>
@@ -37,7 +38,7 @@ void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_ins
     result->status =
         visitor != NULL ? dgraft_inspect(fs, path, visitor, &result->verdict.summary, &result->why) : DGRAFT_OK;
     if (result->status == DGRAFT_OK) {
-        result->status = dgraft_judge(fs, path, &result->verdict, &result->why);
+        result->status = finding_judge(fs, path, &result->verdict, &result->why);
     }
     result->interruption = find_interruption(fs, path, result, &before);
     result->other = result->status == DGRAFT_STATUS_DAMAGED ? inspect_other(fs, path) : NULL;
@@ -68,12 +69,18 @@ bool inspect_readable(const struct inspect_result *result)
     return result->status == DGRAFT_OK && (!result->verdict.is_newer || result->verdict.summary.damages != 0);
 }
 
+/* A member that has been away replaces its stored state, too. */
+static bool is_changing(const struct dgraft_verdict *verdict)
+{
+    return verdict->summary.running && verdict->count == 1 && verdict->findings[0].kind == DGRAFT_FINDING_STATE_LOST;
+}
+
 const char *inspect_verdict_word(const struct inspect_result *result)
 {
     if (!inspect_readable(result)) {
         return "unreadable";
     }
-    return result->verdict.count == 0 ? "healthy" : "damaged";
+    return result->verdict.count == 0 ? "healthy" : is_changing(&result->verdict) ? "changing" : "damaged";
 }
 
 /* Returns a description of a file without entries. */
@@ -124,7 +131,7 @@ static void verdict_findings(const struct dgraft_verdict *verdict, char *text, s
 {
     char escaped[2 * DGRAFT_WHY_BYTES];
     struct line line = {.text = text, .capacity = text_bytes};
-    line_add(&line, "damaged: ");
+    line_add(&line, "%s: ", is_changing(verdict) ? "changing" : "damaged");
     for (uint32_t i = 0; i < verdict->count; i++) {
         const struct dgraft_finding *finding = &verdict->findings[i];
         const bool is_last = i + 1 == verdict->count;

@@ -2,6 +2,7 @@
 #include "verify_replicas.h"
 
 #include <dgraft/program.h>
+#include <finding_report.h>
 #include <inttypes.h>
 #include <remedies.h>
 #include <stdarg.h>
@@ -65,7 +66,7 @@ static enum dgraft_status open_one(struct verify_replica *replica, struct dgraft
 
 static enum dgraft_status judge_files(struct verify_replica *replica, struct dgraft_fs *fs, struct dgraft_why *why)
 {
-    const enum dgraft_status status = dgraft_judge(fs, replica->path, &replica->verdict, why);
+    const enum dgraft_status status = finding_judge(fs, replica->path, &replica->verdict, why);
     replica->backup = replica->verdict.is_file;
     return status != DGRAFT_OK || !replica->verdict.is_newer
                ? status

@@ -56,25 +56,41 @@ static void tell_survivor(struct verify_report *report, const struct verify_repl
         best->path, end_of(best).index, end_of(best).term, other);
 }
 
+/* The members come from the newest file. If that is a backup which knows none of these disks, the cluster may have been
+ * founded again under its old name, and terms say nothing about which data is wanted. */
+static void tell_strangers(struct verify_report *report, const struct verify_replica *backup)
+{
+    verify_tell(report,
+                (struct verify_finding){.kind = VERIFY_SURVIVOR,
+                                        .severity = DGRAFT_SEVERITY_NOTE,
+                                        .of = UINT64_C(1) << (backup - report->replicas)},
+                "compare their times with `raftctl log`, and verify the files of each cluster on their own",
+                "%.200s knows none of these disks, so it may be of another cluster with the same name", backup->path);
+}
+
 void verify_find_survivor(struct verify_report *report)
 {
     const struct verify_replica *fit = NULL;
     const struct verify_replica *latest = NULL;
     verify_set voting = 0;
     bool has_directory = false;
+    bool has_member = false;
     for (unsigned i = 0; i < report->count; i++) {
         const struct verify_replica *replica = &report->replicas[i];
         if (end_of(replica).index == 0) {
             continue;
         }
         has_directory = has_directory || !replica->backup;
+        has_member = has_member || replica->counts;
         const bool votes = !replica->backup && replica->verdict.start != DGRAFT_START_IS_REFUSED &&
                            !dgraft_verdict_has(&replica->verdict, DGRAFT_FINDING_FORGOTTEN);
         voting |= votes ? UINT64_C(1) << i : 0;
         latest = ends_later(replica, latest) ? replica : latest;
         fit = is_fit(replica) && ends_later(replica, fit) ? replica : fit;
     }
-    if (has_directory && !verify_decides(report, voting, 0)) {
+    if (has_directory && !has_member && latest->backup) {
+        tell_strangers(report, latest);
+    } else if (has_directory && !verify_decides(report, voting, 0)) {
         tell_survivor(report, fit, latest);
     }
 }

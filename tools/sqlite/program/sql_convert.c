@@ -257,6 +257,7 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
     char directory[PATH_MAX];
     struct sql_state stored = {.directory = find_member(job->from, directory)};
     const uint32_t in_file = sql_beside_counter(directory, SQL_DATA_NAME);
+    sql_rescue_log_findings(source->path);
     bool done = run_restore(job, source);
     if (source->last_index != 0 || source->last_time_ns != 0 ||
         (!done && (!source->accept_loss || !sql_rescue_is_log_damaged(directory)))) {

@@ -3,7 +3,7 @@
 #include "file_names.h"
 #include "sql_beside.h"
 
-#include <dgraft/inspect.h>
+#include <dgraft/verdict.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <unistd.h>
@@ -51,6 +51,16 @@ bool sql_rescue_is_log_damaged(const char *directory)
                        &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &why);
     return status == DGRAFT_OK ? summary.damages > 0 || summary.refused || summary.segments == 0
                                : status == DGRAFT_STATUS_NOT_FOUND || status == DGRAFT_STATUS_DAMAGED;
+}
+
+void sql_rescue_log_findings(const char *path)
+{
+    static struct dgraft_verdict verdict;
+    struct dgraft_why why;
+    const uint32_t count = dgraft_judge(dgraft_fs_posix(), path, NULL, &verdict, &why) == DGRAFT_OK ? verdict.count : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        sql_log(SQLITE_WARNING, path, verdict.findings[i].text);
+    }
 }
 
 void sql_rescue_warn(const char *directory, uint32_t counter)

@@ -13,4 +13,7 @@ bool sql_rescue_open(struct sql_state *state, bool accepts_suspect);
 /* Names each file in the directory that has commits beyond the change counter `counter`, except the one that a member is writing. */
 void sql_rescue_warn(const char *directory, uint32_t counter);
 
+/* Logs what `raftctl inspect` finds in a replica's directory or a backup. */
+void sql_rescue_log_findings(const char *path);
+
 #endif

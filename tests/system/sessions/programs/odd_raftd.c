@@ -1,7 +1,8 @@
-/* odd_raftd DIRECTORY skips|forgets|old ADDRESS: raftd's store and service with one flaw. It runs until it is killed.
+/* odd_raftd DIRECTORY skips|forgets|rots|old ADDRESS: raftd's store and service with one flaw. It runs until it is killed.
  *
  *   skips    it does not apply DELETE
  *   forgets  it loses the key "a" when it loads a snapshot
+ *   rots     the value of the key "r" changes in its memory
  *   old      it understands only version 1 of the commands */
 #include <dgraft/node.h>
 #include <kv_owner.h>
@@ -23,6 +24,16 @@ static void apply_without_deletes(void *context, const struct dgraft_applied *en
         kv_apply(context, &entries[i], 1);
         kv->items = items;
         kv_items_free(other);
+    }
+}
+
+static void apply_and_rot(void *context, const struct dgraft_applied *entries, size_t count)
+{
+    const uint8_t *value;
+    uint32_t bytes;
+    kv_apply(context, entries, count);
+    if (kv_find(context, (const uint8_t *)"r", 1, &value, &bytes) && bytes > 0) {
+        *(uint8_t *)(uintptr_t)value = '?'; /* NOLINT(performance-no-int-to-ptr): the store lends it read-only */
     }
 }
 
@@ -61,6 +72,8 @@ int main(int argc, char **argv)
         options.machine.apply = apply_without_deletes;
     } else if (strcmp(argv[2], "forgets") == 0) {
         stream.load_take = load_and_forget;
+    } else if (strcmp(argv[2], "rots") == 0) {
+        options.machine.apply = apply_and_rot;
     } else {
         options.machine.version = 1;
     }
