@@ -39,5 +39,7 @@ if(NOT DGRAFT_SANITIZE)
     add_test(NAME sqlite/no_room COMMAND ${DGRAFT_SYSTEM_PYTHON} -B "${CMAKE_CURRENT_SOURCE_DIR}/test_no_room.py" -v)
     set_tests_properties(sqlite/no_room PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
                          ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
+    dgraft_long_tests(60 sqlite/no_room)
+    dgraft_long_tests(30 sqlite/serve sqlite/import sqlite/members sqlite/waits)
     set_tests_properties(sqlite/readme PROPERTIES LABELS unit) # short enough for the usual kinds
 endif()
