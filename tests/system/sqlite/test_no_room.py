@@ -54,7 +54,8 @@ class NoRoom(Case):
 
     def test_an_only_member_reads_after_kills_and_restarts_on_a_full_disk(self):
         member, = self.start(1)
-        member.sql(f"INSERT INTO t {rows(1500, 3000)}")  # a start has to stage these parts again
+        member.sql(f"INSERT INTO t {rows(1500, 3000)}")
+        self.assertTrue(Path(f"{name(1)}.dgraft/checkpoint").exists())
         Path("disk1/same").hardlink_to(data(name(1)))
         for stop in "crash", "crash", "end", "crash", "end":
             self.fill(1)
@@ -68,6 +69,20 @@ class NoRoom(Case):
         self.free(1)
         self.await_write(member)
         self.assertEqual(member.sql("PRAGMA integrity_check", COUNT), [1502])
+
+    def test_an_only_member_reads_after_a_kill_that_follows_large_changes(self):
+        member, = self.start(1)
+        member.sql(f"INSERT INTO t {rows(500, 3000)}")
+        for count, *statements in ((2501, f"INSERT INTO t {rows(2000, 3000)}"),
+                                   (1, "DELETE FROM t WHERE rowid > 1", "VACUUM")):
+            member.sql(*statements)
+            self.fill(1)
+            member.crash()
+            self.fill(1)
+            member = self.worker().open(name(1))
+            self.assertEqual(member.sql(COUNT), [count])
+            self.free(1)
+            until("room", lambda: member.outcome("UPDATE t SET x = x + 1 WHERE rowid = 1") != FULL)
 
     def test_a_database_without_a_checkpoint_is_rebuilt_from_the_reserve(self):
         member, = self.start(1, election_timeout_ms=100)

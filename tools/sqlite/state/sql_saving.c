@@ -11,8 +11,8 @@
  * most, besides one large commit. */
 #define CHECKPOINT_AFTER_BYTES (UINT64_C(64) << 20)
 
-/* Without a checkpoint, a start builds a second file. On a full disk the reserve has room for one of this size. */
-#define FIRST_CHECKPOINT_BYTES (UINT64_C(1) << 20)
+/* On a full disk, the reserve lets a start make the file this much larger. */
+#define START_GROWTH_BYTES (UINT64_C(1) << 20)
 
 struct saving {
     struct sql_machine *machine;
@@ -102,25 +102,35 @@ static void await_thread(struct sql_checkpoints *checkpoints)
     }
 }
 
+/* Returns how much room a start would need for the file. Without a checkpoint it builds a second one. Otherwise it repeats
+ * the commits since then, so a file that has shrunk grows to its earlier size again. */
+static uint64_t start_growth_bytes(const struct sql_machine *machine)
+{
+    const struct sql_checkpoints *checkpoints = &machine->checkpoints;
+    const uint64_t bytes = machine->state.ledger.file_bytes;
+    return checkpoints->has_none ? bytes + checkpoints->log_bytes
+                                 : checkpoints->peak_bytes - sql_min(bytes, checkpoints->peak_bytes);
+}
+
+/* A checkpoint that a start on a full disk would need is written before the commit is answered. */
 void sql_saving_note_batch(struct sql_machine *machine)
 {
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
-    const uint64_t bytes = machine->state.ledger.file_bytes + checkpoints->log_bytes;
-    const bool has_grown =
-        checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES || (checkpoints->has_none && bytes > FIRST_CHECKPOINT_BYTES);
+    const bool is_urgent = checkpoints->is_replaced || start_growth_bytes(machine) > START_GROWTH_BYTES;
     /* Within a large commit, each checkpoint would repeat all its parts. */
-    const bool is_due = checkpoints->is_replaced || (has_grown && machine->state.ledger.staged_bytes == 0);
+    const bool is_due = checkpoints->is_replaced || (machine->state.ledger.staged_bytes == 0 &&
+                                                     (is_urgent || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES));
     struct saving *saving = is_due && is_bookmark(machine->bookmark) ? begin_saving(machine) : NULL;
     if (saving != NULL) {
         await_thread(checkpoints);
         checkpoints->has_thread =
-            !checkpoints->is_replaced && dgraft_thread_create(&checkpoints->thread, NULL, run_checkpoint, saving) == 0;
+            !is_urgent && dgraft_thread_create(&checkpoints->thread, NULL, run_checkpoint, saving) == 0;
         if (!checkpoints->has_thread) {
             (void)run_checkpoint(saving);
         }
         checkpoints->is_replaced = false;
         checkpoints->has_none = machine->state.ledger.version == 0; /* a cleared state has no bookmark */
-        checkpoints->log_bytes = 0;
+        checkpoints->log_bytes = checkpoints->peak_bytes = 0;
     }
     report_failed_sync(machine);
 }
