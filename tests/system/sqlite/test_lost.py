@@ -65,7 +65,8 @@ class Lost(Case):
         with open("m3.dgraft/data", "r+b") as file:
             file.seek(25)
             file.write(b"\1")
-        self.assertNotIn("commits", run(TOOL, "export", "m3", "plain", "--local"))
+        said = run(TOOL, "export", "m3", "plain", "--local")
+        self.assertTrue("damaged header" in said and "commits" not in said, said)
         members = [self.begin_open(n) for n in (1, 2, 3)]
         for member in members:
             member.receive()

@@ -102,7 +102,7 @@ int sql_ahead_protect(const char *path, const char *directory)
 {
     char closed[PATH_MAX];
     errno = 0;
-    const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME).value;
     if (counter == 0 && is_shortage(errno)) {
         return errno;
     }
@@ -112,7 +112,7 @@ int sql_ahead_protect(const char *path, const char *directory)
             (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
         }
         sql_log(SQLITE_WARNING, path,
-                "the log lacks the database file's last commit, so that file is set aside, and a new one is built");
+                "the database file does not end with a commit in the log, so it is set aside, and a new one is built");
         (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     }
     return 0;
@@ -121,11 +121,11 @@ int sql_ahead_protect(const char *path, const char *directory)
 bool sql_ahead_settle(const char *path, const char *directory)
 {
     errno = 0;
-    const uint32_t old_counter = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    const bool is_known = old_counter != 0 || errno == 0 || errno == EIO;
-    const uint32_t lost = old_counter != 0 ? old_counter - sql_beside_counter(directory, SQL_DATA_NAME) : 0;
+    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
+    const bool is_known = old.value != 0 || errno == 0 || errno == EIO;
+    const uint32_t lost = old.value != 0 ? old.value - sql_beside_counter(directory, SQL_DATA_NAME).value : 0;
     struct sql_why why;
-    if (lost == 0 || lost > INT32_MAX) {
+    if (lost == 0 || (lost > INT32_MAX && !old.is_damaged)) {
         return is_known;
     }
     sql_explain(
@@ -134,6 +134,12 @@ bool sql_ahead_settle(const char *path, const char *directory)
         "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check the disk, and take "
         "the missing data from a copy of that file",
         lost, lost == 1 ? "" : "s", directory);
+    if (old.is_damaged) {
+        sql_explain(&why,
+                    "the database file had a damaged header, so it is unknown whether it had commits that the log "
+                    "lacks. It is kept as %s/" SQL_LOST_DATA_NAME ": check the disk",
+                    directory);
+    }
     sql_log(SQLITE_WARNING, path, why.text);
     sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
     (void)sql_directory_sync(directory);

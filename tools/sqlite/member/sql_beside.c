@@ -72,15 +72,17 @@ bool sql_beside_check_new(const char *path, struct sql_why *why)
                     path);
 }
 
-uint32_t sql_beside_counter(const char *directory, const char *name)
+struct sql_counter sql_beside_counter(const char *directory, const char *name)
 {
     char path[PATH_MAX];
     uint8_t header[SQL_HEADER_BYTES];
     const int file = open(sql_directory_path(directory, name, path), O_RDONLY | O_CLOEXEC);
     if (file < 0) {
-        return 0;
+        return (struct sql_counter){.value = 0};
     }
     const bool has_header = read(file, header, sizeof header) == sizeof header;
     (void)close(file);
-    return has_header && sql_header_is_sound(header) ? sql_header_counter(header) : 0;
+    const uint32_t first = has_header ? sql_header_counter(header) : 0;
+    const uint32_t copy = has_header ? sql_header_counter_copy(header) : 0;
+    return (struct sql_counter){first > copy ? first : copy, first != copy};
 }

@@ -24,8 +24,12 @@ bool sql_beside_check_journals(const char *path, struct sql_why *why);
 /* Fails unless a new database can be made at a path that has no file. */
 bool sql_beside_check_new(const char *path, struct sql_why *why);
 
-/* Returns the change counter in the header of a database file in a member's directory, or 0 if the header is
- * missing or damaged. */
-uint32_t sql_beside_counter(const char *directory, const char *name);
+struct sql_counter {
+    uint32_t value;  /* 0: the file has no header */
+    bool is_damaged; /* the header's two copies differ, and `value` is the larger one */
+};
+
+/* Returns the change counter of a database file in a member's directory. */
+struct sql_counter sql_beside_counter(const char *directory, const char *name);
 
 #endif

@@ -28,8 +28,8 @@ void sql_transaction_discard(struct sql_transaction *transaction);
 
 uint32_t sql_header_counter(const uint8_t header[SQL_LINE_BYTES]);
 
-/* Returns whether the counter can be believed. SQLite writes it twice, so damage shows. */
-bool sql_header_is_sound(const uint8_t header[SQL_HEADER_BYTES]);
+/* SQLite writes the counter twice, so damage shows. */
+uint32_t sql_header_counter_copy(const uint8_t header[SQL_HEADER_BYTES]);
 
 /* Gives a header this change counter, and takes it out of WAL mode, in which no member could open the file. */
 void sql_header_rewrite(uint8_t header[SQL_HEADER_BYTES], uint32_t counter);

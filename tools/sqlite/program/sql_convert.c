@@ -256,14 +256,15 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
 {
     char directory[PATH_MAX];
     struct sql_state stored = {.directory = find_member(job->from, directory)};
-    const uint32_t in_file = sql_beside_counter(directory, SQL_DATA_NAME);
+    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    const uint32_t in_file = counter.is_damaged ? 0 : counter.value;
     sql_rescue_log_findings(source->path);
     bool done = run_restore(job, source);
     if (source->last_index != 0 || source->last_time_ns != 0 ||
         (!done && (!source->accept_loss || !sql_rescue_is_log_damaged(directory)))) {
         return done;
     }
-    const uint32_t in_log = done ? sql_beside_counter(job->target.work, SQL_DATA_NAME) : 0;
+    const uint32_t in_log = done ? sql_beside_counter(job->target.work, SQL_DATA_NAME).value : 0;
     const uint64_t logged = done ? job->machine.state.ledger.version : 0;
     if (in_file > in_log && sql_member_is_locked(directory)) {
         return SQL_FAIL(job->why, false,

@@ -118,9 +118,9 @@ bool sql_original_check_wal(const char *path, struct sql_why *why)
     }
     return state == SQL_WAL_READABLE ||
            SQL_FAIL(why, false,
-                    "%.200s is damaged or missing, so SQLite would drop commits. Nothing was changed. Copy all its "
-                    "files now: any program that opens the database, even read-only, drops them without a word. To "
-                    "go on without them, run `sqlite3 DATABASE 'PRAGMA integrity_check'`",
+                    "%.200s is damaged or missing, so SQLite would drop commits. Nothing was changed. Copy the "
+                    "database and its -wal and -shm files now, because opening it, even read-only, silently discards "
+                    "those commits. To import without them, run `sqlite3 DATABASE 'PRAGMA integrity_check'`",
                     name);
 }
 

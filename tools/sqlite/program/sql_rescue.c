@@ -68,12 +68,16 @@ void sql_rescue_warn(const char *directory, uint32_t counter)
     static const char *const names[] = {SQL_DATA_NAME, SQL_OLD_DATA_NAME, SQL_LOST_DATA_NAME};
     struct sql_why why;
     for (size_t i = sql_member_is_locked(directory) ? 1 : 0; i < sizeof names / sizeof *names; i++) {
-        const uint32_t found = sql_beside_counter(directory, names[i]);
-        if (found > counter) {
+        const struct sql_counter found = sql_beside_counter(directory, names[i]);
+        if (found.value > counter && found.is_damaged) {
+            sql_explain(&why, "the file `%s` has a damaged header, so it is unknown whether it has later changes",
+                        names[i]);
+            sql_log(SQLITE_WARNING, directory, why.text);
+        } else if (found.value > counter) {
             sql_explain(&why,
                         "%" PRIu32 " later commits are left out. The file `%s` has them, but may be damaged or hold "
                         "half a transaction: check a copy of it, and `" SQL_PROGRAM " import` that",
-                        found - counter, names[i]);
+                        found.value - counter, names[i]);
             sql_log(SQLITE_WARNING, directory, why.text);
         }
     }
