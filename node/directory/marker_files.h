@@ -119,7 +119,8 @@ enum state_beginning {
     BEGINNING_UNSAVED /* the state may have data from before the first start, which the log lacks */
 };
 
-/* What an only member had to assume about its state, in a directory that does not say how that began. One field is set. */
+/* What an only member had to assume about its state, if its directory does not record whether it began empty.
+ * One field is set. */
 struct assumption {
     dgraft_index missed_at; /* the state was missing, and is taken to have begun empty; the log ended here */
     dgraft_index found_at;  /* the state had its bookmark here, and is taken for the real one */

@@ -13,7 +13,7 @@
 /* An only member has once missed its state, and built a stand-in from the log alone (snapshotter_first.c). The stand-in
  * stamps its bookmarks until there is a snapshot, and always up to where the log ended then. So a bookmark without a stamp
  * belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays.
- * A stand-in of version 0.3.0 has no stamp, and is known only to be newer than the missing state. */
+ * A stand-in of version 0.3.0 has no stamp, and is known only to be no older than the missing state. */
 static enum dgraft_status recall_assumption(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct loss_marks *loss, struct dgraft_why *why)
 {
@@ -31,11 +31,11 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
                               "replaced. If it had no data before its first start, delete that file",
                               base->options.directory);
     }
-    if (is_replaced && index < loss->assumed.found_at && loss->beginning == BEGINNING_UNSAVED) {
+    if (is_replaced && index <= loss->assumed.found_at && loss->beginning == BEGINNING_UNSAVED) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "this state is older than the one that was saved at the upgrade. If that one was built "
-                              "while this one was missing, it lacks any data from before the first start. Keep both. "
-                              "To go on with the saved one, start with an empty state");
+                              "this state is from before the upgrade, and may hold data from before the first start "
+                              "that the snapshot lacks. Keep a copy. To go on from the snapshot, start with an empty "
+                              "state");
     }
     if (loss->assumed.missed_at == 0 || loss->beginning == BEGINNING_UNSAVED) { /* the missing one is back */
         return loss->assumed.missed_at == 0 || !is_stamped || snapshot != 0

@@ -219,17 +219,18 @@ Test(stored_trust, the_real_state_is_refused_and_kept_if_its_stand_in_was_saved_
 {
     struct dgraft_why why;
     const __typeof__(members[1].disk) real = miss_state_with(1000, false);
-    stored_add(1, 2);
+    rig_run(&cluster, 1000);
     stored_kill(1);
-    const __typeof__(members[1].disk) at_upgrade = members[1].disk;
     members[1].may_predate_log = true;
     stored_start(1);
-    stored_add(1, 4);
+    rig_run(&cluster, 1000);
+    const __typeof__(members[1].disk) upgraded = members[1].disk;
+    stored_add(1, 6);
     stored_save(1);
     stored_kill(1);
     members[1].disk = real;
     cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && members[1].disk.count == 1001, "%s", why.text);
-    members[1].disk = at_upgrade;
+    members[1].disk = upgraded;
     stored_start(1);
     rig_run(&cluster, 1000);
     cr_assert_eq(members[1].disk.count, 7);
