@@ -248,6 +248,18 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     return count;
 }
 
+/* Reads a segment, or the last one before it that tells when the span ends. A crash can leave one without a batch. */
+static void skip_to(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence)
+{
+    const struct survey before = *survey;
+    (void)dgraft_survey_read(survey, disk, disk_id, sequence);
+    while (before.sequence != 0 && survey->open.last_wall_ns == before.open.last_wall_ns &&
+           --sequence > before.sequence && !dgraft_history_lacks(disk, sequence)) {
+        *survey = before;
+        (void)dgraft_survey_read(survey, disk, disk_id, sequence);
+    }
+}
+
 bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t oldest,
                         const struct survey_stops *stops)
 {
@@ -261,7 +273,7 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
     if (next <= survey->sequence) {
         return false;
     }
-    (void)dgraft_survey_read(survey, disk, disk_id, next);
+    skip_to(survey, disk, disk_id, next);
     return true;
 }
 

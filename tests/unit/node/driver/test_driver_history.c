@@ -129,6 +129,42 @@ Test(kept_log, stays_before_a_snapshot_that_was_received_until_it_expires)
     cr_assert(status.history.kept_segments == 0 && status.earlier_history.count == 0 && status.history_missing_ns == 0);
 }
 
+static void ignore_end(void *context, enum dgraft_outcome how, dgraft_node_id leader)
+{
+    (void)context, (void)how, (void)leader;
+}
+
+static void ignore_answer(void *context, const struct dgraft_proposal_answer *answer)
+{
+    (void)context, (void)answer;
+}
+
+Test(kept_log, knows_when_a_span_ends_although_its_last_segments_have_no_commits)
+{
+    static uint8_t command[1000];
+    static const struct iovec piece = {command, sizeof command};
+    static struct dgraft_proposal proposals[30];
+    static struct dgraft_transfer transfer = {.target = 1, .ended = ignore_end};
+    MUST(dgraft_driver_transfer(cluster.nodes[rig_lead(&cluster)].driver, &transfer));
+    rig_run(&cluster, 1000);
+    const uint64_t written_ns = cluster.nodes[1].driver->base.wall_ns;
+    write_entries();
+    cluster.cut = dgraft_node_set_of(1);
+    for (size_t i = 0; i < sizeof proposals / sizeof *proposals; i++) {
+        proposals[i] = (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .answered = ignore_answer};
+        MUST(dgraft_driver_propose(cluster.nodes[1].driver, &proposals[i]));
+        rig_run(&cluster, 2);
+    }
+    rig_run(&cluster, 1000);
+    write_entries();
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 2000));
+    write_entries();
+    restart_first();
+    const struct dgraft_history_spans earlier = rig_status(&cluster, 1).earlier_history;
+    cr_assert(earlier.count == 1 && earlier.items[0].last_wall_ns > written_ns);
+}
+
 /* Gives a new disk the log of a restore, and starts it. */
 static void start_restored(dgraft_node_id id)
 {
