@@ -192,6 +192,13 @@ static void conclude_stuck(struct dgraft_driver_status *status, dgraft_time_ns f
     advise(status, TROUBLE_STUCK);
 }
 
+/* The others may have elected another leader while this node hung. */
+static void disclaim_role(struct dgraft_driver_status *status)
+{
+    status->core.role = status->core.role == DGRAFT_ROLE_LEADER ? DGRAFT_ROLE_FOLLOWER : status->core.role;
+    status->core.leader = 0;
+}
+
 static void explain_no_leader(const struct assessor *assessor, struct dgraft_driver_status *status)
 {
     const bool alone = status->members.count == 1 && status->members.items[0].id == status->core.self;
@@ -203,15 +210,15 @@ static void explain_no_leader(const struct assessor *assessor, struct dgraft_dri
         conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member's disk is new, and member %u remembers another one",
                  status->remembered_by);
         advise(status, TROUBLE_WRONG_DISK);
+    } else if (status->members.count > 1 && !is_accepted(status)) {
+        conclude(status, DGRAFT_HEALTH_NO_LEADER,
+                 "no member leads that this one can reach, and it cannot vote until a leader has accepted its disk");
+        advise(status, TROUBLE_WRONG_DISK);
     } else if ((status->unfit & status->core.membership.voters) != 0 && !alone) {
         char nodes[NODES_TEXT_BYTES];
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "no member leads, and %s cannot vote: most voters must be healthy, and reach each other",
                  dgraft_nodes_text(status->unfit & status->core.membership.voters, nodes));
-    } else if (status->members.count > 1 && !is_accepted(status)) {
-        conclude(status, DGRAFT_HEALTH_NO_LEADER,
-                 "no member leads, and this one does not count until a leader has accepted its disk");
-        advise(status, TROUBLE_WRONG_DISK);
     } else if (status->members.count > 1) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "no member leads that this one can reach, and most of the %u members must run and reach each other",
@@ -281,8 +288,8 @@ static void judge_progress(const struct assessor *assessor, struct dgraft_driver
     const dgraft_time_ns called_at_ns = assessor->applier->watchdog.since_ns;
     if (is_unheard(assessor, status) && is_accepted(status)) {
         conclude(status, DGRAFT_HEALTH_UNHEARD,
-                 "the leader, member %u, does not hear this member. Either its disk has been replaced, which `raftctl "
-                 "status` shows, or the path between them is broken",
+                 "the leader, member %u, does not hear this member (or knows it by another disk, which `raftctl "
+                 "status` shows)",
                  status->core.leader);
         advise(status, TROUBLE_CUT_OFF);
     } else if (awaits_snapshot(assessor, &status->core)) {
@@ -353,6 +360,11 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
                      : "");
     } else if (core->leader == 0) {
         explain_no_leader(assessor, status);
+    } else if (!is_in_contact(assessor, status) && !is_recent(assessor, assessor->base->now_ns, status->at_ns)) {
+        conclude(status, DGRAFT_HEALTH_STUCK, "this member's own thread has not run for %llu s",
+                 (unsigned long long)((status->at_ns - assessor->base->now_ns) / NS_PER_S));
+        advise(status, TROUBLE_STUCK);
+        disclaim_role(status);
     } else if (!is_in_contact(assessor, status)) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member has not heard %s lately",
                  core->leader == core->self ? "a majority" : "the leader");
@@ -376,9 +388,7 @@ void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_d
     } else if (status->healthy) {
         conclude_stuck(status, now_ns - status->at_ns);
     }
-    /* The others may have elected another leader by now. */
     if (now_ns > status->at_ns + lately_ns(assessor)) {
-        status->core.role = status->core.role == DGRAFT_ROLE_LEADER ? DGRAFT_ROLE_FOLLOWER : status->core.role;
-        status->core.leader = 0;
+        disclaim_role(status);
     }
 }

@@ -343,6 +343,19 @@ Test(status_verdict, names_who_may_have_the_entries_that_prevent_an_election)
     reset();
 }
 
+Test(status_verdict, a_member_that_is_cut_off_is_not_told_to_wait_for_its_repair)
+{
+    row("h:1", RECOVERS(1, 5, 0));
+    row("h:2", "{\"node\":2,\"role\":\"LEADER\",\"term\":5,\"leader\":2,\"cluster\":\"demo\",\"cluster_id\":\"c1\","
+               "\"members\":[{\"id\":1,\"address\":\"h:1\",\"role\":\"voter\",\"silent\":true},"
+               "{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\"},{\"id\":3,\"address\":\"h:3\",\"role\":\"voter\"}]}");
+    row("h:3", NODE(3, "FOLLOWER", 5, 2));
+    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "firewalls") != NULL &&
+                  strstr(verdict, "by itself") == NULL,
+              "%s", verdict);
+    reset();
+}
+
 Test(status_verdict, one_damaged_member_does_not_explain_why_the_others_elect_nobody)
 {
     row("h:1", REPAIRS("\"have_not\":[],\"damaged\":[],\"compacted\":[],\"waiting\":[2,3]"));

@@ -175,6 +175,17 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
     return false;
 }
 
+/* A node that needs the others for its repair waits in vain if it cannot reach them. */
+static void judge_cut_off(struct status_check *check, const struct status_row *row, const json_t *member)
+{
+    if ((row->recovering || status_repairs(row)) && row->poisoned == NULL && !status_disk_hangs(row) &&
+        status_flag(member, "silent")) {
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNHEARD,
+                                                      .node = row->node,
+                                                      .since_ms = status_since(member, "heard_ms")});
+    }
+}
+
 /* Checks that a node has the same data as the leader. */
 static bool judge_data(struct status_check *check, const struct status_row *row)
 {
@@ -428,6 +439,7 @@ void status_judge_member(struct status_check *check, const json_t *member)
     if (status_cannot_apply(row)) { /* it still votes, and stores if it is needed, so its lag is no second fault */
         (void)status_judge_own_health(check, row);
     } else if (led) {
+        judge_cut_off(check, row, member);
         good = good && judge_following(check, row) && judge_log(check, row, member) && judge_data(check, row) &&
                (status_doubts_own_state(row) || status_row_blames(row, "nothing_committed") ||
                 status_judge_own_health(check, row));

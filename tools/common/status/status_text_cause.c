@@ -83,12 +83,11 @@ static void add_following(struct line *line, const struct status_judgement *judg
 static void add_damaged_election(struct line *line, const struct status_judgement *judged)
 {
     line_add(line, "; no election succeeds while entries are damaged");
+    line_add(line, ": check the network between the nodes");
     if (judged->reachable < judged->members) {
-        line_add(line, ": start node ");
+        line_add(line, ", and start node%s ", judged->members - judged->reachable > 1 ? "s" : "");
         add_silent(line, judged, false);
-        line_add(line, ", which may have them, and replace or remove no member");
-    } else {
-        line_add(line, ": check the network between the nodes");
+        line_add(line, ", which may have them. Do not replace or remove any member");
     }
     line_add(
         line,
@@ -116,7 +115,7 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
         const bool all = cause->amount == cause->other;
         line_add(line, all                  ? "; start node "
                        : cause->amount == 1 ? "; start one of the nodes "
-                                            : "; start more of node ");
+                                            : "; start more of the nodes ");
         add_silent(line, judged, true);
         if (is_sealed_otherwise(judged)) {
             line_add(line, " with the same %s as the others, or without one if they have none",
@@ -186,8 +185,8 @@ static void add_other_cluster(struct line *line, const struct status_judgement *
         return;
     }
     line_add(line,
-             ". During a restore, stop all nodes of the old cluster. If instead that is node %" PRIu64
-             " with a wiped or exchanged disk",
+             ". During a restore, stop all nodes of the old cluster. If that is node %" PRIu64
+             ", and its disk was wiped or exchanged",
              cause->node);
     status_text_remedy(line, judged, cause->node, TROUBLE_WRONG_DISK);
 }

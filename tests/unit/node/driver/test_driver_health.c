@@ -213,6 +213,21 @@ Test(health, a_leader_whose_loop_hangs_claims_no_role)
               status.core.leader == 0);
 }
 
+static dgraft_time_ns ten_seconds_later(void *context)
+{
+    (void)context;
+    return cluster.now_ns + 10000 * RIG_MS;
+}
+
+Test(health, a_leader_whose_thread_does_not_run_claims_no_role)
+{
+    cluster.nodes[leader].driver->base.options.clock = ten_seconds_later;
+    const struct dgraft_driver_status status = rig_status(&cluster, leader);
+    cluster.nodes[leader].driver->base.options.clock = cluster.nodes[leader].options.clock;
+    cr_assert(status.health == DGRAFT_HEALTH_STUCK && status.core.role != DGRAFT_ROLE_LEADER && status.core.leader == 0,
+              "%s", status.unhealthy_why);
+}
+
 Test(health, ends_with_the_membership_and_nobody_is_missed)
 {
     static struct dgraft_change change = {.kind = DGRAFT_CHANGE_REMOVE, .answered = ignore_change};
