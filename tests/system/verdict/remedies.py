@@ -4,10 +4,12 @@ end healthy, with all of its writes. Arguments: RAFTCTL RAFTD FAULTY_HOST_LIBRAR
 
 import concurrent.futures
 import contextlib
+import json
 import os
 import re
 import shlex
 import shutil
+import subprocess
 import sys
 
 from harness import PATIENCE, Nodes, address, fill_disk, member_list, small_disk, until, use_own_mounts
@@ -95,6 +97,28 @@ def majority_is_lost(stage):
         stage.raftctl("restore", f"new{n}", "--from", survivor, "--accept-loss", "--cluster", "again", "--node", n,
                       "--members", member_list(3, stage.port))
         stage.start_node(n, directory=f"new{n}")
+
+
+def cluster_was_founded_again(stage):
+    """No directory is named for a restore while the files may be of two clusters."""
+    stage.ask("status", "--wait")
+    stage.ask("backup", "later")
+    stage.raftctl("format", "other", "--cluster", "demo", "--node", 1, "--members", member_list(3, stage.port))
+    for node in stage.nodes.values():
+        node.stop()
+    for n in 2, 3:
+        stage.raftctl("format", f"other{n}", "--cluster", "demo", "--node", n, "--members", member_list(3, stage.port))
+        stage.start_node(n, directory=f"other{n}")
+    stage.start_node(1, directory="other")
+    stage.ask("put", "key", "other")
+    stage.ask("status", "--wait")
+    for n in stage.at:
+        stage.nodes[n].stop()
+    said = subprocess.run([stage.raftctl_path, "verify", "later", "other", "--json"], cwd=stage.directory, text=True,
+                          stdout=subprocess.PIPE, check=False).stdout
+    assert "no disk in common" in said and json.loads(said.splitlines()[-1])["survivor"] is None, said
+    for n in stage.at:
+        stage.start_node(n)
 
 
 def member_is_cut_off(stage):
@@ -221,7 +245,8 @@ def snapshot_fails(stage):
 
 TROUBLES = [majority_is_lost, directory_is_deleted_while_another_is_down, disk_is_formatted_again, member_is_cut_off,
             member_is_down, majority_is_down, disk_is_full, disk_hangs, sync_fails, entries_are_damaged, state_is_lost,
-            directory_is_deleted, disk_is_exchanged, old_disk_runs_again, member_is_removed, snapshot_fails]
+            directory_is_deleted, disk_is_exchanged, old_disk_runs_again, member_is_removed, snapshot_fails,
+            cluster_was_founded_again]
 
 
 def try_trouble(trouble):

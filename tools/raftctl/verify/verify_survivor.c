@@ -2,6 +2,7 @@
  * highest term, and then the highest index, has every committed entry that any of them has [§3.6.1]. */
 #include "verify_replicas.h"
 
+#include <dgraft/snapshot_members.h>
 #include <inttypes.h>
 #include <remedies.h>
 #include <stdio.h>
@@ -56,16 +57,56 @@ static void tell_survivor(struct verify_report *report, const struct verify_repl
         best->path, end_of(best).index, end_of(best).term, other);
 }
 
-/* The members come from the newest file. If that is a backup which knows none of these disks, the cluster may have been
- * founded again under its old name, and terms say nothing about which data is wanted. */
-static void tell_strangers(struct verify_report *report, const struct verify_replica *backup)
+/* Returns the disk ids that a file's newest members have, and how many. */
+static uint32_t list_disks(const struct verify_report *report, const struct verify_replica *replica,
+                           uint64_t disks[DGRAFT_MEMBERS_MAX])
 {
-    verify_tell(report,
-                (struct verify_finding){.kind = VERIFY_SURVIVOR,
-                                        .severity = DGRAFT_SEVERITY_NOTE,
-                                        .of = UINT64_C(1) << (backup - report->replicas)},
-                "compare their times with `raftctl log`, and verify the files of each cluster on their own",
-                "%.200s knows none of these disks, so it may be of another cluster with the same name", backup->path);
+    struct dgraft_members members = replica->verdict.members;
+    dgraft_index index;
+    uint32_t count = 0;
+    if (replica->backup &&
+        !dgraft_snapshot_members_in(report->fs, replica->path, end_of(replica).index, &members, &index)) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < members.count; i++) {
+        disks[count] = members.items[i].store;
+        count += disks[count] != 0;
+    }
+    return count;
+}
+
+/* A cluster that was founded again under its old name has other disks. Terms then say nothing about which is wanted. */
+static bool are_strangers(const struct verify_report *report, const struct verify_replica *one,
+                          const struct verify_replica *other)
+{
+    uint64_t disks[2][DGRAFT_MEMBERS_MAX];
+    const uint32_t counts[] = {list_disks(report, one, disks[0]), list_disks(report, other, disks[1])};
+    for (uint32_t i = 0; i < counts[0] * counts[1]; i++) {
+        if (disks[0][i % counts[0]] == disks[1][i / counts[0]]) {
+            return false;
+        }
+    }
+    return counts[0] != 0 && counts[1] != 0;
+}
+
+/* Returns whether there is a file whose cluster may not be that of `latest`, and reports it. */
+static bool tell_stranger(struct verify_report *report, const struct verify_replica *latest)
+{
+    for (const struct verify_replica *other = report->replicas; other < report->replicas + report->count; other++) {
+        if (are_strangers(report, latest, other)) {
+            const verify_set both = UINT64_C(1) << (latest - report->replicas) | UINT64_C(1)
+                                                                                     << (other - report->replicas);
+            verify_tell(report,
+                        (struct verify_finding){.kind = VERIFY_SURVIVOR, .severity = DGRAFT_SEVERITY_NOTE, .of = both},
+                        "replace and restore nothing yet. Compare their times with `raftctl log`, and verify only the "
+                        "files of the cluster that you want",
+                        "the members in %.200s and %.200s have no disk in common, so these may be of two clusters with "
+                        "the same name",
+                        latest->path, other->path);
+            return true;
+        }
+    }
+    return false;
 }
 
 void verify_find_survivor(struct verify_report *report)
@@ -74,23 +115,19 @@ void verify_find_survivor(struct verify_report *report)
     const struct verify_replica *latest = NULL;
     verify_set voting = 0;
     bool has_directory = false;
-    bool has_member = false;
     for (unsigned i = 0; i < report->count; i++) {
         const struct verify_replica *replica = &report->replicas[i];
         if (end_of(replica).index == 0) {
             continue;
         }
         has_directory = has_directory || !replica->backup;
-        has_member = has_member || replica->counts;
         const bool votes = !replica->backup && replica->verdict.start != DGRAFT_START_IS_REFUSED &&
                            !dgraft_verdict_has(&replica->verdict, DGRAFT_FINDING_FORGOTTEN);
         voting |= votes ? UINT64_C(1) << i : 0;
         latest = ends_later(replica, latest) ? replica : latest;
         fit = is_fit(replica) && ends_later(replica, fit) ? replica : fit;
     }
-    if (has_directory && !has_member && latest->backup) {
-        tell_strangers(report, latest);
-    } else if (has_directory && !verify_decides(report, voting, 0)) {
+    if (has_directory && !verify_decides(report, voting, 0) && !tell_stranger(report, latest)) {
         tell_survivor(report, fit, latest);
     }
 }
