@@ -177,17 +177,18 @@ static enum dgraft_status check_digest(struct stored *stored, const struct base 
     }
     state->saved_digest = saved.value;
     state->saved_version = dgraft_sessions_version(&stored->sessions);
-    const bool is_accepted = base->suspect.code != DGRAFT_OK && stored->source->accept_suspect;
-    if (machine == NULL || machine->digest == NULL || is_accepted ||
+    if (machine == NULL || machine->digest == NULL ||
         !dgraft_saved_digest_differs(&saved, machine->digest(machine->context, state->saved_version))) {
         return DGRAFT_OK;
     }
-    return dgraft_why_set(
-        why, DGRAFT_STATUS_UNSUPPORTED,
-        "the state that was loaded from %.250s differs from the one that was saved. The program has a "
-        "bug in saving or loading, or its `digest` has changed: see \"When members differ\" in "
-        "docs/operations.md",
-        base->path);
+    const bool is_accepted = stored->source->accept_suspect;
+    (void)dgraft_why_set(is_accepted ? &state->suspect : why, DGRAFT_STATUS_UNSUPPORTED,
+                         "the state that was loaded from %.200s differs from the one that was saved. The member that "
+                         "saved it has faulty memory, the program has a bug in saving or loading, or its `digest` has "
+                         "changed: see \"When members differ\" in "
+                         "docs/operations.md",
+                         base->path);
+    return is_accepted ? DGRAFT_OK : DGRAFT_STATUS_UNSUPPORTED;
 }
 
 /* Returns whether the backup names disks, and the directory's snapshot none of them. */

@@ -127,13 +127,13 @@ static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAF
         append(remedy, "%s", dgraft_words()->replace == NULL ? dgraft_remedy("", ", and an empty state", "") : "");
     } else {
         append(remedy, "check the disk, and start the node%s: %s",
-               verdict->start == DGRAFT_START_NEEDS_ADDRESS
+               verdict->start == DGRAFT_START_NEEDS_ADDRESS && dgraft_words()->replace == NULL
                    ? dgraft_remedy(" with `listen` set to its address", "", " with --listen and its address")
                    : "",
                lacks_data ? "the other members send what it lacks" : "it goes on by itself");
     }
     if (!verdict->is_file && !summary->running && verdict->members.count == 0) {
-        append(remedy, ". If there are no others, ");
+        append(remedy, ". If there are no others, and the start is refused, ");
         advise_rescue(remedy);
     }
 }
@@ -195,8 +195,8 @@ static void judge_promises(struct dgraft_verdict *verdict)
     }
 }
 
-/* Faulty memory can change a state after its digest was computed, and the file's checksum then covers the wrong bytes. The
- * saved digest is set only once the machine has loaded the snapshot. */
+/* Faulty memory can change a state after its digest was computed, and the file's checksum then covers the wrong bytes. A
+ * machine that cannot load the snapshot gives UNSUPPORTED, too, but then `saved_version` stays 0. */
 static bool loads_differently(const struct judging *judging)
 {
     const struct dgraft_stored_source source = {.path = judging->path,
@@ -221,7 +221,7 @@ static void judge_trust(const struct judging *judging)
         struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_SUSPECT, "", remedy);
         append(finding->text, "%s is suspect: %s, so a restore refuses it",
                verdict->is_file ? "this file" : "its snapshot",
-               is_marked ? "it may hold a wrong state" : "it loads with another digest than was saved");
+               is_marked ? "it may hold a wrong state" : "its digest after loading differs from the saved one");
     } else if (!verdict->is_file && (dgraft_suspects_read(judging->fs, judging->path, summary->identity.store,
                                                           &suspects, &cause) == DGRAFT_STATUS_DAMAGED ||
                                      dgraft_suspects_reach(&suspects, summary->snapshot.index))) {

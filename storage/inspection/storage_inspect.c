@@ -476,7 +476,10 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
     if (!names.state && !names.segments) {
         return dgraft_why_set(
             pass->why, DGRAFT_STATUS_DAMAGED,
-            "%.250s is not a node's directory: it has neither `state` nor segments of a log; check the path", path);
+            names.snapshots
+                ? "%.250s has lost its `state` and its log. Keep it: its snapshot file can serve as a backup"
+                : "%.250s is not a node's directory: it has neither `state` nor segments of a log; check the path",
+            path);
     }
     pass->summary->running = is_locked(pass, DGRAFT_LOCK_FILE) || is_locked(pass, DGRAFT_STATE_FILE);
     /* This comes before the snapshot is read. If a running node removes segments in between, it is known that they

@@ -62,7 +62,7 @@ enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_di
     if (seen.grown) {
         (void)dgraft_why_set(
             why, DGRAFT_STATUS_DAMAGED,
-            "%.200s has segments of a node's log, but its `state` is not there: term and vote are lost",
+            "%.200s has a node's log or snapshot, but its `state` is not there: term and vote are lost",
             disk->directory);
         dgraft_why_remedy(why, DGRAFT_WHY_UNCHANGED, DGRAFT_REMEDY_DAMAGE);
         dgraft_why_place(why, disk->directory, 0, 0);

@@ -195,7 +195,13 @@ void dgraft_backups_plan_discard(struct snapshotter *snapshotter)
     dgraft_jobs_plan(snapshotter->jobs, &discard_job, snapshotter);
 }
 
-/* A state machine saves one state at a time, so this waits for a snapshot or another backup from memory. */
+/* A state machine saves one state at a time, so a backup waits for a snapshot or another backup from memory. */
+static bool may_stream(const struct snapshotter *snapshotter, const struct backup *backup)
+{
+    return backup->stage == BACKUP_PREPARING && snapshotter->backups.streamed == NULL &&
+           snapshotter->making.next == MAKE_NONE;
+}
+
 static void prepare_in_memory(struct snapshotter *snapshotter, struct backup *backup)
 {
     struct backups *backups = &snapshotter->backups;
@@ -204,13 +210,17 @@ static void prepare_in_memory(struct snapshotter *snapshotter, struct backup *ba
         dgraft_jobs_idle(snapshotter->jobs)) {
         dgraft_snapshotter_drop_made(snapshotter); /* it would never be finished */
     }
-    if (backups->streamed != NULL || snapshotter->making.next != MAKE_NONE) {
+    if (!may_stream(snapshotter, backup)) {
+        return;
+    }
+    const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
+    if (!may_stream(snapshotter, backup)) { /* requests were served after the call */
         return;
     }
     backups->streamed = backup;
     backup->stage = BACKUP_READY;
     backup->index = snapshotter->applier->applied;
-    const char *failure = dgraft_backup_stream_begin(snapshotter);
+    const char *failure = dgraft_backup_stream_begin(snapshotter, digest);
     backup->asked_at_ns = snapshotter->base->now_ns; /* that may have taken long */
     if (failure != NULL) {
         dgraft_backups_stop_stream(snapshotter, failure);

@@ -94,7 +94,7 @@ void dgraft_snapshotter_adopt(struct snapshotter *snapshotter, enum dgraft_snaps
 /* snapshotter_stream.c */
 
 /* Begins to save the applied state. Returns NULL, or why it cannot. dgraft_backup_stream_end must follow. */
-const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter);
+const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter, struct saved_digest digest);
 /* Returns OK; MISUSE, with `why`; or IO if the state machine fails. */
 enum dgraft_status dgraft_backup_stream_read(struct snapshotter *snapshotter, struct backup_piece *piece,
                                              struct dgraft_why *why);

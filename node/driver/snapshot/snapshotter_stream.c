@@ -41,7 +41,7 @@ static bool save_whole(struct snapshotter *snapshotter)
     return saved && !stream->buffer.failed && !atomic_load(&snapshotter->making.stopped);
 }
 
-const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter)
+const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter, struct saved_digest digest)
 {
     struct backup_stream *stream = &snapshotter->backups.stream;
     struct applier *applier = snapshotter->applier;
@@ -58,8 +58,10 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter)
     stream->snapshot.position = (struct dgraft_position){applier->applied, term != 0 ? term : core.term};
     stream->trust = applier->checkpoints.wrong_from != 0 ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
     stream->hash = XXH3_createState();
+    struct sessions sessions = applier->sessions; /* a view */
+    sessions.saved = digest;
     if (stream->hash == NULL ||
-        !dgraft_snapshot_state_begin(&stream->buffer, members->applied_index, &members->applied, &applier->sessions)) {
+        !dgraft_snapshot_state_begin(&stream->buffer, members->applied_index, &members->applied, &sessions)) {
         return "it is out of memory";
     }
     (void)XXH3_64bits_reset(stream->hash);

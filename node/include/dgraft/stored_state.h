@@ -36,7 +36,7 @@ struct dgraft_stored_source {
     const char *backup;      /* an older backup of the same cluster, which the log in `path` continues; NULL: none */
     dgraft_index last_index; /* the last entry to apply; 0: no limit */
     uint64_t last_time_ns;   /* since 1970: stops before the first entry whose log time is later; 0: no limit */
-    bool accept_suspect;     /* lets restore.h use a state that is `suspect` */
+    bool accept_suspect;     /* accepts a state that is `suspect`, or whose digest differs from the saved one */
 };
 
 /* An entry, with its log time. */

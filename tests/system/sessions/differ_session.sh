@@ -79,13 +79,15 @@ start_odd 3 rots
 expect 0 "$raftctl" put r value
 healthy
 expect 0 "$raftctl" backup unspoiled --servers "$(at 3)"
+says err 'the state of node 3 is wrong'
 expect 0 "$raftctl" inspect unspoiled
 expect 0 "$raftctl" backup spoiled --servers "$(at 3)" --force
+expect 0 "$raftctl" restore rescued --from spoiled --accept-suspect --cluster again --node 1 --members "1=$(at 8)"
 expect 0 "$raftctl" snapshot --servers "$(at 3)"
 until_says '^snapshot-0' ls n3
 for path in spoiled n3; do
     expect 1 "$raftctl" inspect $path --quiet
-    says out 'loads with another digest'
+    says out 'digest after loading differs'
 done
 expect 1 "$raftctl" verify spoiled n1 --json
 says out 'most complete trusted one is n1'

@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <load_progress.h>
+#include <remedy_table.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -83,7 +84,7 @@ static bool is_working(const struct fetch *fetch, const struct source *source, d
 
 static bool is_shunned(const struct fetch *fetch, const struct source *source)
 {
-    return source->status.is_wrong && !fetch->backup->force;
+    return (source->status.is_wrong || source->has_sent_wrong_state) && !fetch->backup->force;
 }
 
 static bool is_usable(const struct fetch *fetch, const struct source *source)
@@ -240,15 +241,20 @@ static bool is_intact(struct fetch *fetch)
     struct backup *backup = fetch->backup;
     struct source *writer = fetch->writer;
     const bool is_whole = backup_check(cli_part_name(), &backup->contents) && backup->contents.index == writer->index;
-    if (is_whole && (backup->force || !backup_is_suspect(cli_part_name()))) {
+    writer->has_sent_wrong_state = is_whole && backup_is_suspect(cli_part_name());
+    if (is_whole && !is_shunned(fetch, writer)) {
         backup->is_in_doubt = writer->status.is_in_doubt;
-        backup->wrong_node = writer->status.is_wrong ? writer->status.node : 0;
+        backup->wrong_node = writer->status.is_wrong || writer->has_sent_wrong_state ? writer->status.node : 0;
         backup->last_copy_of = fetch->last_resort ? writer->status.node : 0;
         return true;
     }
     writer->avoids_disk = !writer->avoids_disk;
-    source_fail(writer, is_whole ? "what it sent holds a wrong state, which a restore would refuse"
-                                 : "what it sent is damaged, or was written by a newer version");
+    source_fail(writer, "what it sent is damaged, or was written by a newer version");
+    if (writer->has_sent_wrong_state) { /* the node itself may not know */
+        erase_progress();
+        (void)fprintf(stderr, "%s: warning: the state of node %" PRIu64 " is wrong: %s\n", backup->program,
+                      writer->status.node, dgraft_remedy_for(TROUBLE_STATE_DIFFERS, CLUSTER_UNKNOWN));
+    }
     fetch->writer = NULL;
     fetch->advanced_ns = dgraft_client_clock();
     return false;

@@ -253,14 +253,13 @@ static uint64_t other_digest(void *state, unsigned version)
     return digest(state, version) + 1;
 }
 
-/* A state that was loaded wrongly is saved with such a digest. */
-Test(replica_restore, accepts_another_digest_only_in_a_suspect_state)
+/* A state that was loaded wrongly, or has changed in memory, is saved with such a digest. */
+Test(replica_restore, accepts_another_digest_only_as_a_suspect_state)
 {
     make_old("rrs");
     options.digest = other_digest;
-    cr_assert_not(try_restore((struct dgraft_replica_source){.path = "old", .accept_suspect = true}));
+    cr_assert_not(try_restore((struct dgraft_replica_source){.path = "old", .accept_loss = true}));
     cr_assert_not_null(strstr(why, "differs"), "%s", why);
-    cr_assert_eq(close(open("old/suspect.mark", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)), 0);
     options.is_empty = NULL;
     cr_assert(try_restore((struct dgraft_replica_source){.path = "old", .accept_suspect = true}), "%s", why);
 }
