@@ -51,17 +51,17 @@ static enum state_beginning find_beginning(const struct snapshotter *snapshotter
     return is_alone(snapshotter, found) && !applier->stored.unconfirmed ? BEGINNING_UNSAVED : BEGINNING_UNKNOWN;
 }
 
-/* Version 0.3.0 did not stamp a stand-in, so a state with a bookmark may be one. */
+/* Version 0.3.0 did not stamp a stand-in, so a state with a bookmark may be one. The other mark is empty, so a full disk
+ * may still take it. */
 static enum dgraft_status write_beginning(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
     const struct base *base = snapshotter->base;
     const struct applier *applier = snapshotter->applier;
     const struct assumption assumed = {.found_at = applier->bookmark.position.index};
-    if (assumed.found_at != 0 &&
-        dgraft_assumption_write(base->options.fs, base->place, applier->disk_id, assumed, why) != DGRAFT_OK) {
-        return why->code;
-    }
-    return dgraft_beginning_mark(base->options.fs, base->place, base->beginning, why);
+    const enum dgraft_status noted =
+        assumed.found_at != 0 ? dgraft_assumption_write(base->options.fs, base->place, applier->disk_id, assumed, why)
+                              : DGRAFT_OK;
+    return dgraft_beginning_mark(base->options.fs, base->place, base->beginning, why) != DGRAFT_OK ? why->code : noted;
 }
 
 /* A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next start
