@@ -149,7 +149,7 @@ groups:
         annotations:
           summary: >-
             Cluster {{ $labels.cluster }}: node {{ $labels.node }} cannot store its state, which is whole. Remedy: make
-            room for its state, and do not delete that; it goes on by itself.
+            room for its state, but do not delete the state; the member resumes by itself.
 
       - alert: DgraftMajorityLacksRoom
         expr: >

@@ -110,7 +110,7 @@ void dgraft_applier_log_replacement(const struct applier *applier, dgraft_index 
         (void)snprintf(other, sizeof other, "the one that was saved at entry %llu", (unsigned long long)index);
     }
     if (applier->base->options.machine.apply_durably != NULL) {
-        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u replaces its stored state by %s, because %s",
+        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u replaces its stored state with %s, because %s",
                         applier->base->identity.node, other, cause);
     }
 }

@@ -84,7 +84,7 @@ void verify_report_differ(struct merge *merge, const struct run *run)
     char what[64];
     (void)verify_names(merge->report, run->of, who, sizeof(who));
     verify_tell(merge->report, finding_of(VERIFY_DIFFER, run), SIDES_TEXT,
-                "%s: %s of the same term, but not the same bytes", stretch(run, what), who);
+                "%s: the copies on %s have the same term, but different bytes", stretch(run, what), who);
 }
 
 void verify_report_committed(struct merge *merge, const struct run *run)
@@ -93,7 +93,7 @@ void verify_report_committed(struct merge *merge, const struct run *run)
     char what[64];
     (void)verify_names(merge->report, run->of, who, sizeof(who));
     verify_tell(merge->report, finding_of(VERIFY_COMMITTED, run), SIDES_TEXT,
-                "%s: %s know it committed, of different terms", stretch(run, what), who);
+                "%s: the committed copies on %s have different terms", stretch(run, what), who);
 }
 
 void verify_report_covered(struct merge *merge, const struct run *run)

@@ -185,7 +185,7 @@ static void judge_one(struct verify_report *report, unsigned number)
         replica->counts = false;
         finding.kind = VERIFY_NON_MEMBER;
         finding.severity = DGRAFT_SEVERITY_NOTE;
-        verify_tell(report, finding, "nothing, when it was removed, or is yet to be added",
+        verify_tell(report, finding, "nothing, if it was removed or has not been added yet",
                     "%.200s: node %u is no member at index %" PRIu64, replica->path, node, report->commit);
     }
 }

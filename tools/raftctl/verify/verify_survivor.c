@@ -13,6 +13,11 @@ static struct dgraft_position end_of(const struct verify_replica *replica)
     return summary->snapshot.index > summary->last.index ? summary->snapshot : summary->last;
 }
 
+static verify_set set_of(const struct verify_report *report, const struct verify_replica *replica)
+{
+    return UINT64_C(1) << (replica - report->replicas);
+}
+
 /* Of two that end alike, a directory is preferred to a backup. */
 static bool ends_later(const struct verify_replica *replica, const struct verify_replica *other)
 {
@@ -49,15 +54,14 @@ static void tell_survivor(struct verify_report *report, const struct verify_repl
     report->survivor = fit;
     verify_tell(
         report,
-        (struct verify_finding){
-            .kind = VERIFY_SURVIVOR, .severity = DGRAFT_SEVERITY_NOTE, .of = UINT64_C(1) << (best - report->replicas)},
+        (struct verify_finding){.kind = VERIFY_SURVIVOR, .severity = DGRAFT_SEVERITY_NOTE, .of = set_of(report, best)},
         remedy, "too few of these can vote to form a majority%s %.200s, up to entry %" PRIu64 " of term %" PRIu64 "%s",
         fit != NULL ? ". The most complete trusted one is"
                     : ", and each is damaged or suspect. The one that goes furthest is",
         best->path, end_of(best).index, end_of(best).term, other);
 }
 
-/* Returns the disk ids that a file's newest members have, and how many. */
+/* Lists the disk ids of a file's newest members, and returns their number. */
 static uint32_t list_disks(const struct verify_report *report, const struct verify_replica *replica,
                            uint64_t disks[DGRAFT_MEMBERS_MAX])
 {
@@ -94,8 +98,7 @@ static bool tell_stranger(struct verify_report *report, const struct verify_repl
 {
     for (const struct verify_replica *other = report->replicas; other < report->replicas + report->count; other++) {
         if (are_strangers(report, latest, other)) {
-            const verify_set both = UINT64_C(1) << (latest - report->replicas) | UINT64_C(1)
-                                                                                     << (other - report->replicas);
+            const verify_set both = set_of(report, latest) | set_of(report, other);
             verify_tell(report,
                         (struct verify_finding){.kind = VERIFY_SURVIVOR, .severity = DGRAFT_SEVERITY_NOTE, .of = both},
                         "replace and restore nothing yet. Compare their times with `raftctl log`, and verify only the "

@@ -44,7 +44,7 @@ static bool keeps_waiting(struct sql_guest *guest, ssize_t result, struct sql_wh
         return true;
     }
     guest->probe_at_ns = sql_now_ns() + guest->wait_ns;
-    return member_runs(guest) || SQL_FAIL(why, false, "the member's process does not answer: continue or end it");
+    return member_runs(guest) || SQL_FAIL(why, false, "the member's process does not answer: resume or kill it");
 }
 
 /* A commit is awaited even from a stopped process: that could go on with it after the guest has read again. */
