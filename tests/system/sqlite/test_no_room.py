@@ -71,9 +71,12 @@ class NoRoom(Case):
         self.assertEqual(member.sql("PRAGMA integrity_check", COUNT), [1502])
 
     def test_an_only_member_reads_after_a_kill_that_follows_large_changes(self):
-        member, = self.start(1)
+        member, = self.start(1, mib=200)
         member.sql(f"INSERT INTO t {rows(500, 3000)}")
         for count, *statements in ((2501, f"INSERT INTO t {rows(2000, 3000)}"),
+                                   (1501, "DELETE FROM t WHERE rowid > 1501", "VACUUM"),
+                                   (4401, "DELETE FROM t WHERE rowid > 1001", "VACUUM",
+                                    f"INSERT INTO t {rows(3400, 3000)}"),
                                    (1, "DELETE FROM t WHERE rowid > 1", "VACUUM")):
             member.sql(*statements)
             self.fill(1)
@@ -196,6 +199,7 @@ class NoRoom(Case):
         until("a save", lambda: saved_bytes() > 10 * MIB, despite=FileNotFoundError)
         member.sql("PRAGMA secure_delete = OFF", "DELETE FROM t", "VACUUM")
         until("a small save", lambda: saved_bytes() < MIB, despite=FileNotFoundError)
+        self.assertLess(data(name(1)).stat().st_blocks * 512, MIB)
 
 
 if __name__ == "__main__":

@@ -100,10 +100,7 @@ size_t sql_apply_command(void *context, const void *bytes, size_t size, void *re
     } else if (apply_new(machine, bytes, size, entry.time_ns, &accepted)) {
         batch->results[batch->count++ % SQL_BATCH_MAX] = (struct sql_result){entry.index, accepted};
         batch->applied = entry.index;
-        struct sql_checkpoints *checkpoints = &machine->checkpoints;
-        const uint64_t file_bytes = machine->state.ledger.file_bytes;
-        checkpoints->log_bytes += size + SQL_ENTRY_BYTES;
-        checkpoints->peak_bytes = file_bytes > checkpoints->peak_bytes ? file_bytes : checkpoints->peak_bytes;
+        machine->checkpoints.log_bytes += size + SQL_ENTRY_BYTES;
     } else {
         batch->handed = batch->bookmarked;
     }

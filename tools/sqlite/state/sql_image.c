@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <utlist.h>
 #include <xxhash.h>
@@ -28,6 +29,7 @@ struct copies {
 struct sql_image {
     int file;
     uint64_t size;
+    uint64_t held; /* bytes that are allocated, if that is more than `size` */
     uint64_t digest;
     pthread_mutex_t lock; /* for the rest, and for the views' copies */
     bool closed;
@@ -46,7 +48,10 @@ struct sql_image *sql_image_open(const char *path, int flags, const char *direct
         free(image);
         return NULL;
     }
+    struct stat found = {.st_blocks = 0};
+    (void)fstat(image->file, &found);
     image->size = (uint64_t)lseek(image->file, 0, SEEK_END);
+    image->held = (uint64_t)found.st_blocks * S_BLKSIZE;
     image->copies.bytes.directory = directory;
     (void)pthread_mutex_init(&image->lock, NULL);
     return image;
@@ -176,6 +181,20 @@ int sql_image_change(struct sql_image *image, const struct sql_change *change)
     return sql_write_at(image->file, offset + begin, has_gaps ? block + begin : change->bytes, end - begin);
 }
 
+/* Sets the file's size, and keeps its space where the file system can. Returns as ftruncate. */
+static int truncate_file(struct sql_image *image, uint64_t size)
+{
+    if (ftruncate(image->file, (off_t)size) != 0) {
+        return -1;
+    }
+    image->held = image->held > image->size ? image->held : image->size;
+    image->size = size;
+    if (image->held > size) {
+        (void)fallocate(image->file, FALLOC_FL_KEEP_SIZE, (off_t)size, (off_t)(image->held - size));
+    }
+    return 0;
+}
+
 int sql_image_allocate(struct sql_image *image, uint64_t size)
 {
     int error = size > image->size ? EINTR : 0;
@@ -183,7 +202,7 @@ int sql_image_allocate(struct sql_image *image, uint64_t size)
         error = posix_fallocate(image->file, (off_t)image->size, (off_t)(size - image->size));
     }
     if (error != 0) {
-        return ftruncate(image->file, (off_t)image->size) == 0 ? error : errno;
+        return truncate_file(image, image->size) == 0 ? error : errno;
     }
     image->size = size > image->size ? size : image->size;
     return 0;
@@ -199,11 +218,20 @@ int sql_image_resize(struct sql_image *image, uint64_t size)
             return error;
         }
     }
-    if (size != image->size && ftruncate(image->file, (off_t)size) != 0) {
-        return errno;
+    return size == image->size || truncate_file(image, size) == 0 ? 0 : errno;
+}
+
+uint64_t sql_image_spare_bytes(const struct sql_image *image)
+{
+    return image->held > image->size ? image->held - image->size : 0;
+}
+
+void sql_image_release(struct sql_image *image)
+{
+    if (sql_image_spare_bytes(image) > 0) {
+        (void)!ftruncate(image->file, (off_t)image->size);
     }
-    image->size = size;
-    return 0;
+    image->held = 0;
 }
 
 bool sql_image_has_views(struct sql_image *image, const struct sql_view *except)

@@ -34,7 +34,12 @@ int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum)
 int sql_image_allocate(struct sql_image *image, uint64_t size);
 
 int sql_image_change(struct sql_image *image, const struct sql_change *change);
+
+/* A start after a crash repeats the commits since the checkpoint, perhaps on a full disk. So a file that shrinks keeps its
+ * space until sql_image_release. */
 int sql_image_resize(struct sql_image *image, uint64_t size);
+uint64_t sql_image_spare_bytes(const struct sql_image *image);
+void sql_image_release(struct sql_image *image);
 
 /* Returns whether any other view than this one is open. */
 bool sql_image_has_views(struct sql_image *image, const struct sql_view *except);

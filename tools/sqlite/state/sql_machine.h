@@ -42,8 +42,7 @@ struct sql_batch {
 
 /* A save, a thread of their own and the end of a batch all write checkpoints, so these are numbered. */
 struct sql_checkpoints {
-    uint64_t log_bytes;  /* since the last one of a batch. Only the replica's functions use the fields up to `lock` */
-    uint64_t peak_bytes; /* the file's largest size since then */
+    uint64_t log_bytes; /* since the last one of a batch. Only the replica's functions use the fields up to `lock` */
     bool has_none;
     bool is_replaced; /* the state, since the last one */
     bool has_thread;

@@ -11,8 +11,12 @@
  * most, besides one large commit. */
 #define CHECKPOINT_AFTER_BYTES (UINT64_C(64) << 20)
 
-/* On a full disk, the reserve lets a start make the file this much larger. */
-#define START_GROWTH_BYTES (UINT64_C(1) << 20)
+/* Without a checkpoint, a start builds a second file. On a full disk the reserve has room for one of this size. */
+#define FIRST_CHECKPOINT_BYTES (UINT64_C(1) << 20)
+
+/* A file may keep this much space that it no longer needs, and this share of its size besides. */
+#define SHRUNK_BYTES (UINT64_C(4) << 20)
+#define SHRUNK_SHARE 16u
 
 struct saving {
     struct sql_machine *machine;
@@ -102,21 +106,27 @@ static void await_thread(struct sql_checkpoints *checkpoints)
     }
 }
 
-/* Returns how much room a start would need for the file. Without a checkpoint it builds a second one. Otherwise it repeats
- * the commits since then, so a file that has shrunk grows to its earlier size again. */
-static uint64_t start_growth_bytes(const struct sql_machine *machine)
+/* Returns whether the file has shrunk enough to be worth a checkpoint. A replay may still need that space. */
+static bool has_shrunk(struct sql_machine *machine)
 {
-    const struct sql_checkpoints *checkpoints = &machine->checkpoints;
-    const uint64_t bytes = machine->state.ledger.file_bytes;
-    return checkpoints->has_none ? bytes + checkpoints->log_bytes
-                                 : checkpoints->peak_bytes - sql_min(bytes, checkpoints->peak_bytes);
+    const uint64_t least = SHRUNK_BYTES + machine->state.ledger.file_bytes / SHRUNK_SHARE;
+    if (machine->state.image == NULL || sql_image_spare_bytes(machine->state.image) <= least) {
+        return false;
+    }
+    (void)pthread_mutex_lock(&machine->lock);
+    const bool unconfirmed = machine->unconfirmed;
+    (void)pthread_mutex_unlock(&machine->lock);
+    return !unconfirmed;
 }
 
-/* A checkpoint that a start on a full disk would need is written before the commit is answered. */
+/* The batch waits for a checkpoint if a start on a full disk needs it, or if it frees space. */
 void sql_saving_note_batch(struct sql_machine *machine)
 {
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
-    const bool is_urgent = checkpoints->is_replaced || start_growth_bytes(machine) > START_GROWTH_BYTES;
+    const uint64_t bytes = machine->state.ledger.file_bytes + checkpoints->log_bytes;
+    const bool frees = has_shrunk(machine);
+    const bool is_urgent =
+        checkpoints->is_replaced || frees || (checkpoints->has_none && bytes > FIRST_CHECKPOINT_BYTES);
     /* Within a large commit, each checkpoint would repeat all its parts. */
     const bool is_due = checkpoints->is_replaced || (machine->state.ledger.staged_bytes == 0 &&
                                                      (is_urgent || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES));
@@ -128,9 +138,12 @@ void sql_saving_note_batch(struct sql_machine *machine)
         if (!checkpoints->has_thread) {
             (void)run_checkpoint(saving);
         }
+        if (frees) {
+            sql_image_release(machine->state.image);
+        }
         checkpoints->is_replaced = false;
         checkpoints->has_none = machine->state.ledger.version == 0; /* a cleared state has no bookmark */
-        checkpoints->log_bytes = checkpoints->peak_bytes = 0;
+        checkpoints->log_bytes = 0;
     }
     report_failed_sync(machine);
 }
