@@ -61,17 +61,19 @@ class Lost(Case):
         Path("m3.dgraft/data").unlink()
         self.test_a_member_without_the_file_state_starts_as_inspect_says()
 
-    def test_a_damaged_counter_is_not_taken_for_later_commits(self):
-        with open("m3.dgraft/data", "r+b") as file:
-            file.seek(25)
-            file.write(b"\1")
-        said = run(TOOL, "export", "m3", "plain", "--local")
-        self.assertTrue("damaged header" in said and "commits" not in said, said)
+    def test_a_damaged_header_is_not_taken_for_later_commits(self):
+        for n, offset, damage in (1, 0, bytes(512)), (2, 0, b"\x55" * 512), (3, 25, b"\1"):
+            with open(f"m{n}.dgraft/data", "r+b") as file:
+                file.seek(offset)
+                file.write(damage)
+            said = run(TOOL, "export", f"m{n}", f"plain{n}", "--local")
+            self.assertTrue("damaged header" in said and "commits" not in said, said)
         members = [self.begin_open(n) for n in (1, 2, 3)]
         for member in members:
             member.receive()
-        self.assertEqual(members[2].sql("SELECT x FROM t"), [7])
-        self.assertNotIn("lost confirmed writes", members[2].logged())
+        for member in members:
+            self.assertEqual(member.sql("SELECT x FROM t"), [7])
+            self.assertNotIn("lost confirmed writes", member.logged())
 
     def test_a_restore_reports_the_findings_of_inspect(self):
         Path("m3.dgraft/raft/program.mark").write_text("damaged mark")

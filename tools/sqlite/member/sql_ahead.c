@@ -98,21 +98,39 @@ static bool is_past_checkpoint(const char *directory)
     return is_past || is_shortage(error);
 }
 
+static void keep_damaged(const char *path, const char *directory, const char *name)
+{
+    struct sql_why why;
+    sql_explain(&why,
+                "the database file has a damaged header, and may hold commits that the log lacks. The file is kept as "
+                "%s/" SQL_LOST_DATA_NAME ": check the disk",
+                directory);
+    sql_log(SQLITE_WARNING, path, why.text);
+    sql_directory_keep_lost(directory, name);
+    (void)sql_directory_sync(directory);
+}
+
 int sql_ahead_protect(const char *path, const char *directory)
 {
     char closed[PATH_MAX];
     errno = 0;
-    const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME).value;
-    if (counter == 0 && is_shortage(errno)) {
+    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    if (counter.value == 0 && is_shortage(errno)) {
         return errno;
     }
-    if (counter != 0 && access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
-        is_past_checkpoint(directory) && lacks_commit(directory, counter)) {
+    if ((counter.value != 0 || counter.is_damaged) &&
+        access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 && is_past_checkpoint(directory) &&
+        lacks_commit(directory, counter.value)) {
+        if (counter.is_damaged) {
+            keep_damaged(path, directory, SQL_DATA_NAME);
+            (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
+            return 0;
+        }
         if (sql_ahead_settle(path, directory)) {
             (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
         }
         sql_log(SQLITE_WARNING, path,
-                "the database file does not end with a commit in the log, so it is set aside, and a new one is built");
+                "the log lacks the database file's last commit, so that file is set aside, and a new one is built");
         (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     }
     return 0;
@@ -125,7 +143,11 @@ bool sql_ahead_settle(const char *path, const char *directory)
     const bool is_known = old.value != 0 || errno == 0 || errno == EIO;
     const uint32_t lost = old.value != 0 ? old.value - sql_beside_counter(directory, SQL_DATA_NAME).value : 0;
     struct sql_why why;
-    if (lost == 0 || (lost > INT32_MAX && !old.is_damaged)) {
+    if (lost != 0 && old.is_damaged) { /* but a header of zeros is usual after a power failure */
+        keep_damaged(path, directory, SQL_OLD_DATA_NAME);
+        return false;
+    }
+    if (lost == 0 || lost > INT32_MAX) {
         return is_known;
     }
     sql_explain(
@@ -134,12 +156,6 @@ bool sql_ahead_settle(const char *path, const char *directory)
         "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check the disk, and take "
         "the missing data from a copy of that file",
         lost, lost == 1 ? "" : "s", directory);
-    if (old.is_damaged) {
-        sql_explain(&why,
-                    "the database file had a damaged header, so it is unknown whether it had commits that the log "
-                    "lacks. It is kept as %s/" SQL_LOST_DATA_NAME ": check the disk",
-                    directory);
-    }
     sql_log(SQLITE_WARNING, path, why.text);
     sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
     (void)sql_directory_sync(directory);

@@ -84,5 +84,6 @@ struct sql_counter sql_beside_counter(const char *directory, const char *name)
     (void)close(file);
     const uint32_t first = has_header ? sql_header_counter(header) : 0;
     const uint32_t copy = has_header ? sql_header_counter_copy(header) : 0;
-    return (struct sql_counter){first > copy ? first : copy, first != copy};
+    return (struct sql_counter){first > copy ? first : copy,
+                                has_header && (first != copy || !sql_header_has_magic(header))};
 }

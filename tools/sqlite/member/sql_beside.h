@@ -25,8 +25,8 @@ bool sql_beside_check_journals(const char *path, struct sql_why *why);
 bool sql_beside_check_new(const char *path, struct sql_why *why);
 
 struct sql_counter {
-    uint32_t value;  /* 0: the file has no header */
-    bool is_damaged; /* the header's two copies differ, and `value` is the larger one */
+    uint32_t value;  /* 0 for a file that is missing or too short */
+    bool is_damaged; /* the header is; `value` is then the larger of its two copies */
 };
 
 /* Returns the change counter of a database file in a member's directory. */

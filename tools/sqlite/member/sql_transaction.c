@@ -29,6 +29,11 @@ uint32_t sql_header_counter(const uint8_t header[SQL_LINE_BYTES])
     return header_field(header, AT_COUNTER);
 }
 
+bool sql_header_has_magic(const uint8_t header[SQL_HEADER_BYTES])
+{
+    return memcmp(header, "SQLite format 3", 16) == 0;
+}
+
 uint32_t sql_header_counter_copy(const uint8_t header[SQL_HEADER_BYTES])
 {
     return header_field(header, AT_VALID_FOR);
@@ -127,7 +132,7 @@ static int finish_file(struct sql_transaction *transaction, uint64_t *file_bytes
     }
     const uint64_t page_bytes = (uint64_t)after[AT_PAGE_BYTES] << 8 | (uint64_t)after[AT_PAGE_BYTES + 1] << 16;
     *file_bytes = page_bytes * header_field(after, AT_PAGE_COUNT);
-    if (*file_bytes == 0 || memcmp(after, "SQLite format 3", 16) != 0) {
+    if (*file_bytes == 0 || !sql_header_has_magic(after)) {
         return SQL_FAIL(why, SQL_NOT_DONE, "not committed: the file's header is invalid or encrypted");
     }
     if (after[AT_WRITE_VERSION] == 2 || after[AT_WRITE_VERSION + 1] == 2) {

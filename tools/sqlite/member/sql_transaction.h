@@ -28,6 +28,8 @@ void sql_transaction_discard(struct sql_transaction *transaction);
 
 uint32_t sql_header_counter(const uint8_t header[SQL_LINE_BYTES]);
 
+bool sql_header_has_magic(const uint8_t header[SQL_HEADER_BYTES]);
+
 /* SQLite writes the counter twice, so damage shows. */
 uint32_t sql_header_counter_copy(const uint8_t header[SQL_HEADER_BYTES]);
 

@@ -69,9 +69,10 @@ void sql_rescue_warn(const char *directory, uint32_t counter)
     struct sql_why why;
     for (size_t i = sql_member_is_locked(directory) ? 1 : 0; i < sizeof names / sizeof *names; i++) {
         const struct sql_counter found = sql_beside_counter(directory, names[i]);
-        if (found.value > counter && found.is_damaged) {
-            sql_explain(&why, "the file `%s` has a damaged header, so it is unknown whether it has later changes",
-                        names[i]);
+        if (found.is_damaged) {
+            sql_explain(
+                &why, "the file `%s` has a damaged header, and may hold changes that the log lacks: check a copy of it",
+                names[i]);
             sql_log(SQLITE_WARNING, directory, why.text);
         } else if (found.value > counter) {
             sql_explain(&why,
