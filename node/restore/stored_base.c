@@ -182,12 +182,12 @@ static enum dgraft_status check_digest(struct stored *stored, const struct base 
         return DGRAFT_OK;
     }
     const bool is_accepted = stored->source->accept_suspect;
-    (void)dgraft_why_set(is_accepted ? &state->suspect : why, DGRAFT_STATUS_UNSUPPORTED,
-                         "the state that was loaded from %.200s differs from the one that was saved. The member that "
-                         "saved it has faulty memory, the program has a bug in saving or loading, or its `digest` has "
-                         "changed: see \"When members differ\" in "
-                         "docs/operations.md",
-                         base->path);
+    (void)dgraft_why_set(
+        is_accepted ? &state->suspect : why, DGRAFT_STATUS_UNSUPPORTED,
+        "the state that was loaded from %.200s differs from the one that was saved. Possible causes "
+        "are faulty memory where it was saved, a bug in saving or loading, and a changed `digest`: see "
+        "\"When members differ\" in docs/operations.md",
+        base->path);
     return is_accepted ? DGRAFT_OK : DGRAFT_STATUS_UNSUPPORTED;
 }
 

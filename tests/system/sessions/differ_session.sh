@@ -89,6 +89,10 @@ for path in spoiled n3; do
     expect 1 "$raftctl" inspect $path --quiet
     says out 'digest after loading differs'
 done
+cp -r n3 logless
+rm logless/log-*
+expect 1 "$raftctl" restore refused --from logless --accept-loss --cluster again --node 1 --members "1=$(at 8)"
+says err 'accept-suspect'
 expect 1 "$raftctl" verify spoiled n1 --json
 says out 'most complete trusted one is n1'
 

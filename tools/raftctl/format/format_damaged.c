@@ -123,6 +123,7 @@ static enum dgraft_status load_directory(const char *directory, const char *inta
             return status;
         }
         *applied = state.applied;
+        out->distrust = state.suspect;
     }
     if (newest.index <= applied->index) {
         newest = *applied;

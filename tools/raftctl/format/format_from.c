@@ -73,7 +73,7 @@ static struct dgraft_why judge_damaged(const char *path, struct dgraft_inspect_s
         summary.suspect = damaged->suspect;
         (void)dgraft_stored_is_suspect(input_fs(), path, &summary, &suspect);
     }
-    return suspect;
+    return suspect.code != DGRAFT_OK ? suspect : damaged->distrust;
 }
 
 /* Loads the old keys once. Damage before an earlier point is not passed over. *again: a running node may have removed or
