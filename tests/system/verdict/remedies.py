@@ -117,6 +117,7 @@ def cluster_was_founded_again(stage):
     said = subprocess.run([stage.raftctl_path, "verify", "later", "other", "--json"], cwd=stage.directory, text=True,
                           stdout=subprocess.PIPE, check=False).stdout
     assert "no disk in common" in said and json.loads(said.splitlines()[-1])["survivor"] is None, said
+    assert "--replace" not in said, said
     for n in stage.at:
         stage.start_node(n)
 

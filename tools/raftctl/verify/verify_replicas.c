@@ -21,7 +21,10 @@ void verify_tell(struct verify_report *report, struct verify_finding finding, co
     report->damages += finding.severity == DGRAFT_SEVERITY_DAMAGE ? 1 : 0;
     report->notes += finding.severity == DGRAFT_SEVERITY_NOTE ? 1 : 0;
     finding.text = text;
-    finding.remedy = remedy;
+    finding.remedy = report->may_be_two_clusters && finding.kind != VERIFY_DAMAGE
+                         ? "replace and restore nothing yet: check which files are of the cluster that you want, with "
+                           "their times in `raftctl log`, and verify only those"
+                         : remedy;
     report->finding(report->context, &finding);
 }
 
@@ -230,6 +233,7 @@ enum verify_result verify_open(struct verify_report *report, struct dgraft_fs *f
 
 void verify_judge(struct verify_report *report)
 {
+    verify_find_strangers(report);
     if (!report->members_known) {
         verify_tell(report, (struct verify_finding){.kind = VERIFY_MEMBERS, .severity = DGRAFT_SEVERITY_NOTE},
                     "name the directories of all nodes",

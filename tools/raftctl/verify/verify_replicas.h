@@ -63,6 +63,7 @@ struct verify_report {
     uint64_t compared;                     /* entries of which two or more copies were compared */
     dgraft_index fork;                     /* the first entry at which two logs differ; 0: none */
     const struct verify_replica *survivor; /* the one to restore; NULL: a majority is here, or none is fit */
+    bool may_be_two_clusters;
     uint32_t backups_not_compared;
     uint32_t damages;
     uint32_t notes;
@@ -86,6 +87,9 @@ void verify_judge(struct verify_report *report);
 
 /* Compares each backup with the other files. verify_judge calls it. */
 void verify_backups(struct verify_report *report);
+
+/* Reports files that may belong to two clusters with the same name. verify_judge calls it first. */
+void verify_find_strangers(struct verify_report *report);
 
 /* Names the one to restore, if these cannot elect a leader. verify_judge calls it. */
 void verify_find_survivor(struct verify_report *report);

@@ -93,23 +93,20 @@ static bool are_strangers(const struct verify_report *report, const struct verif
     return counts[0] != 0 && counts[1] != 0;
 }
 
-/* Returns whether there is a file whose cluster may not be that of `latest`, and reports it. */
-static bool tell_stranger(struct verify_report *report, const struct verify_replica *latest)
+void verify_find_strangers(struct verify_report *report)
 {
-    for (const struct verify_replica *other = report->replicas; other < report->replicas + report->count; other++) {
-        if (are_strangers(report, latest, other)) {
-            const verify_set both = set_of(report, latest) | set_of(report, other);
-            verify_tell(report,
-                        (struct verify_finding){.kind = VERIFY_SURVIVOR, .severity = DGRAFT_SEVERITY_NOTE, .of = both},
-                        "replace and restore nothing yet. Compare their times with `raftctl log`, and verify only the "
-                        "files of the cluster that you want",
-                        "the members in %.200s and %.200s have no disk in common, so these may be of two clusters with "
-                        "the same name",
-                        latest->path, other->path);
-            return true;
+    for (unsigned i = 0; i < report->count * report->count && !report->may_be_two_clusters; i++) {
+        const struct verify_replica *one = &report->replicas[i / report->count];
+        const struct verify_replica *other = &report->replicas[i % report->count];
+        report->may_be_two_clusters = one < other && are_strangers(report, one, other);
+        if (report->may_be_two_clusters) {
+            const verify_set both = set_of(report, one) | set_of(report, other);
+            verify_tell(
+                report, (struct verify_finding){.kind = VERIFY_MEMBERS, .severity = DGRAFT_SEVERITY_NOTE, .of = both},
+                "", "%.200s and %.200s list no disk in common, so they may belong to two clusters with the same name",
+                one->path, other->path);
         }
     }
-    return false;
 }
 
 void verify_find_survivor(struct verify_report *report)
@@ -130,7 +127,7 @@ void verify_find_survivor(struct verify_report *report)
         latest = ends_later(replica, latest) ? replica : latest;
         fit = is_fit(replica) && ends_later(replica, fit) ? replica : fit;
     }
-    if (has_directory && !verify_decides(report, voting, 0) && !tell_stranger(report, latest)) {
+    if (has_directory && !verify_decides(report, voting, 0) && !report->may_be_two_clusters) {
         tell_survivor(report, fit, latest);
     }
 }
