@@ -260,8 +260,9 @@ dgraft_node_id rig_lead(struct rig_cluster *cluster)
         rig_run(cluster, 1);
         for (dgraft_node_id id = 1; id <= cluster->count; id++) {
             if (cluster->nodes[id].driver != NULL && !dgraft_node_set_has(cluster->cut, id)) {
-                const struct dgraft_driver_status status = rig_status(cluster, id);
-                if (status.core.role == DGRAFT_ROLE_LEADER && (status.core.commit == status.core.last.index)) {
+                struct dgraft_core_status core; /* the driver's status depends on a clock, which a test may set ahead */
+                dgraft_core_status(cluster->nodes[id].driver->base.core, &core);
+                if (core.role == DGRAFT_ROLE_LEADER && core.commit == core.last.index) {
                     return id;
                 }
             }
