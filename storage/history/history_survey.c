@@ -248,7 +248,7 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     return count;
 }
 
-/* Reads a segment, or the last one before it that tells when the span ends. A crash can leave one without a batch. */
+/* Reads a segment. If it has no committed batch, as after a crash, it steps back to the last one that has. */
 static void skip_to(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence)
 {
     const struct survey before = *survey;

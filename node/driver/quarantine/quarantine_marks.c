@@ -33,9 +33,8 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
     }
     if (is_replaced && index <= loss->assumed.found_at && loss->beginning == BEGINNING_UNSAVED) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "this state is from before the upgrade, and may hold data from before the first start "
-                              "that the snapshot lacks. Keep a copy. To go on from the snapshot, start with an empty "
-                              "state");
+                              "this state predates the upgrade, and may hold initial data that the snapshot lacks. "
+                              "Keep a copy. To go on from the snapshot, start with an empty state");
     }
     if (loss->assumed.missed_at == 0 || loss->beginning == BEGINNING_UNSAVED) { /* the missing one is back */
         return loss->assumed.missed_at == 0 || !is_stamped || snapshot != 0

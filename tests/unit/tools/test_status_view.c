@@ -338,7 +338,8 @@ Test(status_verdict, names_who_may_have_the_entries_that_prevent_an_election)
     view.rows[0].leader = 0;
     row("h:2", NULL);
     row("h:3", NODE(3, "CANDIDATE", 5, 0));
-    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "start node 2 (h:2), which may have them") != NULL,
+    cr_assert(!judge(verdict, sizeof verdict) &&
+                  strstr(verdict, "start node 2 (h:2), which may have the entries") != NULL,
               "%s", verdict);
     reset();
 }
@@ -349,6 +350,18 @@ Test(status_verdict, a_member_that_is_cut_off_is_not_told_to_wait_for_its_repair
     row("h:2", "{\"node\":2,\"role\":\"LEADER\",\"term\":5,\"leader\":2,\"cluster\":\"demo\",\"cluster_id\":\"c1\","
                "\"members\":[{\"id\":1,\"address\":\"h:1\",\"role\":\"voter\",\"silent\":true},"
                "{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\"},{\"id\":3,\"address\":\"h:3\",\"role\":\"voter\"}]}");
+    row("h:3", NODE(3, "FOLLOWER", 5, 2));
+    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "firewalls") != NULL &&
+                  strstr(verdict, "by itself") == NULL,
+              "%s", verdict);
+    reset();
+}
+
+Test(status_verdict, a_member_that_receives_nothing_is_not_told_to_wait_for_its_repair)
+{
+    row("h:1", "{\"node\":1,\"role\":\"FOLLOWER\",\"term\":5,\"leader\":0,\"recovering\":true,"
+               "\"since\":{\"start_ms\":60000}," MEMBERS "}");
+    row("h:2", NODE(2, "LEADER", 5, 2));
     row("h:3", NODE(3, "FOLLOWER", 5, 2));
     cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "firewalls") != NULL &&
                   strstr(verdict, "by itself") == NULL,

@@ -19,6 +19,9 @@
 #define STATUS_CAUSES_MAX 128u
 #define STATUS_UNKNOWN_MS UINT64_MAX
 
+/* A node that has had no leader for so long is not just waiting for an election. */
+#define STATUS_LONG_ELECTION_MS 10000u
+
 enum status_severity {
     STATUS_FAULT = 1,   /* lasts until somebody acts, or something slow has ended */
     STATUS_PASSING = 2, /* may end in a moment: poll again */

@@ -178,8 +178,13 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
 /* A node that needs the others for its repair waits in vain if it cannot reach them. */
 static void judge_cut_off(struct status_check *check, const struct status_row *row, const json_t *member)
 {
-    if ((row->recovering || status_repairs(row)) && row->poisoned == NULL && !status_disk_hangs(row) &&
-        status_flag(member, "silent")) {
+    if (!(row->recovering || status_repairs(row)) || row->poisoned != NULL || status_disk_hangs(row)) {
+        return;
+    }
+    const uint64_t leaderless_ms = row->leader == 0 ? status_since_leader(row) : 0;
+    if (leaderless_ms >= STATUS_LONG_ELECTION_MS && leaderless_ms != STATUS_UNKNOWN_MS) {
+        (void)judge_following(check, row);
+    } else if (status_flag(member, "silent")) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNHEARD,
                                                       .node = row->node,
                                                       .since_ms = status_since(member, "heard_ms")});

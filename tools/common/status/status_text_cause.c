@@ -6,8 +6,6 @@
 #include <dgraft/why.h>
 #include <inttypes.h>
 
-#define LONG_ELECTION_MS 10000u
-
 /* Adds the members that do not answer: "node 2 (127.0.0.1:7002), 3 (...)". */
 static void add_silent(struct line *line, const struct status_judgement *judged, bool only_voters)
 {
@@ -66,7 +64,7 @@ static void add_following(struct line *line, const struct status_judgement *judg
     } else if (cause->kind == STATUS_CAUSE_FOLLOWS_NOBODY) {
         line_add(line, "; node %" PRIu64 " follows nobody", node);
         line_add_since(line, cause->since_ms);
-        if (cause->since_ms != STATUS_UNKNOWN_MS && cause->since_ms < LONG_ELECTION_MS) {
+        if (cause->since_ms != STATUS_UNKNOWN_MS && cause->since_ms < STATUS_LONG_ELECTION_MS) {
             line_add(line_begin_advice(line), ": look again");
         } else {
             line_add(line, ", although node %" PRIu64 " leads", judged->best->node);
@@ -87,7 +85,7 @@ static void add_damaged_election(struct line *line, const struct status_judgemen
     if (judged->reachable < judged->members) {
         line_add(line, ", and start node%s ", judged->members - judged->reachable > 1 ? "s" : "");
         add_silent(line, judged, false);
-        line_add(line, ", which may have them. Do not replace or remove any member");
+        line_add(line, ", which may have the entries. Do not replace or remove any member");
     }
     line_add(
         line,
@@ -131,11 +129,11 @@ static void add_leaderless(struct line *line, const struct status_judgement *jud
     } else if (cause->kind == STATUS_CAUSE_LEADER_GONE) {
         line_add(line, "; node %" PRIu64 " led and does not answer: the others will elect one of them, look again",
                  cause->node);
-    } else if (judged->lacks_entries && cause->since_ms >= LONG_ELECTION_MS) {
+    } else if (judged->lacks_entries && cause->since_ms >= STATUS_LONG_ELECTION_MS) {
         add_damaged_election(line, judged);
     } else if (cause->kind == STATUS_CAUSE_NO_CANDIDATE) {
         line_add(line, "; nobody stands for election%s", judged->count == 1 ? ": look at what the nodes log" : "");
-    } else if (cause->since_ms == STATUS_UNKNOWN_MS || cause->since_ms < LONG_ELECTION_MS) {
+    } else if (cause->since_ms == STATUS_UNKNOWN_MS || cause->since_ms < STATUS_LONG_ELECTION_MS) {
         line_add(line, "; an election is under way: look again");
     } else {
         line_add(line, "; no election succeeds");
@@ -185,7 +183,7 @@ static void add_other_cluster(struct line *line, const struct status_judgement *
         return;
     }
     line_add(line,
-             ". During a restore, stop all nodes of the old cluster. If that is node %" PRIu64
+             ". During a restore, stop all nodes of the old cluster. If the node at that address is node %" PRIu64
              ", and its disk was wiped or exchanged",
              cause->node);
     status_text_remedy(line, judged, cause->node, TROUBLE_WRONG_DISK);

@@ -38,7 +38,7 @@ void status_text_program(struct line *line, const struct status_judgement *judge
     } else if (cause->kind == STATUS_CAUSE_LOAD_DIFFERS) {
         line_add(line, "; the state that node %" PRIu64 " loaded differs from the one that was saved at entry %" PRIu64,
                  cause->node, cause->amount);
-        line_add(line, ", and the member that saved it may be the wrong one");
+        line_add(line, ", and the fault may lie with the member that saved it");
         status_text_remedy(line, judged, cause->node, TROUBLE_STATE_DIFFERS);
     } else if (cause->kind == STATUS_CAUSE_TIME_AHEAD) {
         line_add(line, "; the log's time is ");

@@ -81,9 +81,9 @@ static void add_headline(struct line *line, const struct status_judgement *judge
 static int rank_of(const struct status_cause *cause)
 {
     static const enum status_cause_kind ranked[] = {
-        STATUS_CAUSE_UNHEARD,      STATUS_CAUSE_NOT_STORED, STATUS_CAUSE_SILENT,        STATUS_CAUSE_TWO_CLUSTERS,
-        STATUS_CAUSE_FOREIGN_DISK, STATUS_CAUSE_REMEMBERED, STATUS_CAUSE_OTHER_CLUSTER, STATUS_CAUSE_EXCHANGED,
-        STATUS_CAUSE_REPLACEABLE,  STATUS_CAUSE_LAST_COPY};
+        STATUS_CAUSE_FOLLOWS_NOBODY, STATUS_CAUSE_UNHEARD,      STATUS_CAUSE_NOT_STORED, STATUS_CAUSE_SILENT,
+        STATUS_CAUSE_TWO_CLUSTERS,   STATUS_CAUSE_FOREIGN_DISK, STATUS_CAUSE_REMEMBERED, STATUS_CAUSE_OTHER_CLUSTER,
+        STATUS_CAUSE_EXCHANGED,      STATUS_CAUSE_REPLACEABLE,  STATUS_CAUSE_LAST_COPY};
     for (size_t i = 0; i < sizeof ranked / sizeof *ranked; i++) {
         if (ranked[i] == cause->kind) {
             return 2 + (int)i;

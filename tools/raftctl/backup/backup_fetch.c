@@ -250,10 +250,10 @@ static bool is_intact(struct fetch *fetch)
     }
     writer->avoids_disk = !writer->avoids_disk;
     source_fail(writer, "what it sent is damaged, or was written by a newer version");
-    if (writer->has_sent_wrong_state) { /* the node itself may not know */
+    if (writer->has_sent_wrong_state && !writer->status.is_wrong) {
         erase_progress();
         (void)fprintf(stderr, "%s: warning: the state of node %" PRIu64 " is wrong: %s\n", backup->program,
-                      writer->status.node, dgraft_remedy_for(TROUBLE_STATE_DIFFERS, CLUSTER_UNKNOWN));
+                      writer->status.node, dgraft_remedy_for(TROUBLE_MEMORY, CLUSTER_UNKNOWN));
     }
     fetch->writer = NULL;
     fetch->advanced_ns = dgraft_client_clock();
