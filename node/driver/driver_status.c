@@ -98,9 +98,6 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->majority_lacks_room = dgraft_assessor_majority_lacks_room(&driver->assessor, status);
     dgraft_driver_report_leaders(driver, status);
     dgraft_assessor_judge_health(&driver->assessor, status);
-    if (driver->log.storage != NULL && driver->base.turns != 0) {
-        dgraft_assessor_judge_turns(&driver->assessor, status, dgraft_driver_wake_at(driver));
-    }
 }
 
 bool dgraft_driver_has_address(const struct dgraft_driver *driver, const struct dgraft_member *member,

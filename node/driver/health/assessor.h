@@ -118,9 +118,6 @@ void dgraft_assessor_note_progress(struct assessor *assessor);
 bool dgraft_assessor_applied_this_term(const struct assessor *assessor);
 /* Adds the judgement to a status that is otherwise complete. */
 void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft_driver_status *status);
-/* Corrects a judged status if the turn that was due at `wake_at_ns` is long overdue. */
-void dgraft_assessor_judge_turns(const struct assessor *assessor, struct dgraft_driver_status *status,
-                                 dgraft_time_ns wake_at_ns);
 /* Returns whether this node leads, or has heard a leader lately. */
 bool dgraft_assessor_hears_leader(const struct assessor *assessor);
 /* As the functions of driver_private.h. */
