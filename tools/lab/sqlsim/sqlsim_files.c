@@ -203,6 +203,9 @@ FAKE(int, ftruncate, int file, off_t size)
 FAKE(int, fallocate, int file, int mode, off_t offset, off_t size)
 {
     take_time(SQLSIM_WRITES, 50000);
+    if ((mode & FALLOC_FL_ZERO_RANGE) != 0) { /* as with tmpfs */
+        return (int)set_errno(-EOPNOTSUPP);
+    }
     const int64_t end = offset + (int64_t)allocate_range(file, (uint64_t)offset, (uint64_t)size);
     if ((mode & FALLOC_FL_KEEP_SIZE) == 0 && end > offset && end > DISK(size, file - FIRST_DESCRIPTOR)) {
         (void)DISK(truncate, file - FIRST_DESCRIPTOR, (uint64_t)end);

@@ -2,6 +2,7 @@
 #include "sql_cluster.h"
 
 #include "sql_ahead.h"
+#include "sql_beside.h"
 #include "sql_process.h"
 
 #include <inttypes.h>
@@ -180,7 +181,12 @@ static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct s
         return await_state(cluster, SQL_FRESHNESS_LOCAL, wait_ms, why);
     }
     const int code = sql_cluster_catch_up(cluster, wait_ms, why);
-    return code == SQLITE_FULL && sql_machine_confirm_by_reading(&cluster->machine) ? SQLITE_OK : code;
+    /* A replay that stops early may leave the file whole at an older version. */
+    const bool is_confirmed =
+        code == SQLITE_FULL &&
+        sql_beside_counter(cluster->machine.directory, SQL_DATA_NAME).value >= cluster->first_counter &&
+        sql_machine_confirm_by_reading(&cluster->machine);
+    return is_confirmed ? SQLITE_OK : code;
 }
 
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,

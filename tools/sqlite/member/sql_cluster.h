@@ -14,6 +14,7 @@ struct sql_cluster {
     struct sql_machine machine; /* first, because the replica passes it to `log` */
     const char *path;           /* of the card */
     unsigned id;
+    uint32_t first_counter; /* in the database file's header at the start */
     struct dgraft_replica *replica;
     atomic_bool closed;            /* is set under the machine's lock */
     atomic_bool has_caught_up;     /* since its start */

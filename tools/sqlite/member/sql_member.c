@@ -339,6 +339,8 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     } else if (sql_fail_io(why, sql_ahead_protect(member->path, member->directory), member->directory) != SQLITE_OK) {
         return false;
     }
+    const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
+    cluster->first_counter = counter.is_damaged ? 0 : counter.value;
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
         open_replica(cluster, options,
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY

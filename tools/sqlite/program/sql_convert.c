@@ -327,8 +327,9 @@ static bool fetch_from_member(struct conversion *job)
 static bool publish_plain(struct conversion *job)
 {
     struct sql_view view;
+    int error = sql_image_resize(job->machine.state.image, job->machine.state.ledger.file_bytes);
     sql_state_open_view(&job->machine.state, &view);
-    int error = sql_view_sync(&view);
+    error = error != 0 ? error : sql_view_sync(&view);
     error = error != 0 ? error : sql_view_check(&view);
     sql_view_close(&view);
     return check_io(job, error, job->target.path) && sql_target_publish_plain(&job->target, job->why);

@@ -8,13 +8,14 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 #include <utlist.h>
 #include <xxhash.h>
 
 /* Every commit makes a few copies, so the memory of this many is kept for the next one. */
 #define KEPT_COPIES 16u
+
+#define ZEROS_BYTES 65536u
 
 /* The old contents of blocks. They are numbered from 1. */
 struct copies {
@@ -29,7 +30,6 @@ struct copies {
 struct sql_image {
     int file;
     uint64_t size;
-    uint64_t held; /* bytes that are allocated, if that is more than `size` */
     uint64_t digest;
     pthread_mutex_t lock; /* for the rest, and for the views' copies */
     bool closed;
@@ -48,10 +48,7 @@ struct sql_image *sql_image_open(const char *path, int flags, const char *direct
         free(image);
         return NULL;
     }
-    struct stat found = {.st_blocks = 0};
-    (void)fstat(image->file, &found);
     image->size = (uint64_t)lseek(image->file, 0, SEEK_END);
-    image->held = (uint64_t)found.st_blocks * S_BLKSIZE;
     image->copies.bytes.directory = directory;
     (void)pthread_mutex_init(&image->lock, NULL);
     return image;
@@ -181,20 +178,6 @@ int sql_image_change(struct sql_image *image, const struct sql_change *change)
     return sql_write_at(image->file, offset + begin, has_gaps ? block + begin : change->bytes, end - begin);
 }
 
-/* Sets the file's size, and keeps its space where the file system can. Returns as ftruncate. */
-static int truncate_file(struct sql_image *image, uint64_t size)
-{
-    if (ftruncate(image->file, (off_t)size) != 0) {
-        return -1;
-    }
-    image->held = image->held > image->size ? image->held : image->size;
-    image->size = size;
-    if (image->held > size) {
-        (void)fallocate(image->file, FALLOC_FL_KEEP_SIZE, (off_t)size, (off_t)(image->held - size));
-    }
-    return 0;
-}
-
 int sql_image_allocate(struct sql_image *image, uint64_t size)
 {
     int error = size > image->size ? EINTR : 0;
@@ -202,14 +185,14 @@ int sql_image_allocate(struct sql_image *image, uint64_t size)
         error = posix_fallocate(image->file, (off_t)image->size, (off_t)(size - image->size));
     }
     if (error != 0) {
-        return truncate_file(image, image->size) == 0 ? error : errno;
+        return ftruncate(image->file, (off_t)image->size) == 0 ? error : errno;
     }
     image->size = size > image->size ? size : image->size;
     return 0;
 }
 
 /* After a crash the file may have this size already, and the checksums still cover a longer one. */
-int sql_image_resize(struct sql_image *image, uint64_t size)
+static int forget_beyond(struct sql_image *image, uint64_t size)
 {
     for (uint32_t block = (uint32_t)(size / SQL_BLOCK_BYTES); sql_map_find(&image->checksums, &block); block++) {
         const uint32_t checksum = block < sql_block_count(size) ? sql_map_get(&image->checksums, block) : 0;
@@ -218,20 +201,46 @@ int sql_image_resize(struct sql_image *image, uint64_t size)
             return error;
         }
     }
-    return size == image->size || truncate_file(image, size) == 0 ? 0 : errno;
+    return 0;
 }
 
-uint64_t sql_image_spare_bytes(const struct sql_image *image)
+int sql_image_resize(struct sql_image *image, uint64_t size)
 {
-    return image->held > image->size ? image->held - image->size : 0;
-}
-
-void sql_image_release(struct sql_image *image)
-{
-    if (sql_image_spare_bytes(image) > 0) {
-        (void)!ftruncate(image->file, (off_t)image->size);
+    const int error = forget_beyond(image, size);
+    if (error != 0 || (size != image->size && ftruncate(image->file, (off_t)size) != 0)) {
+        return error != 0 ? error : errno;
     }
-    image->held = 0;
+    image->size = size;
+    return 0;
+}
+
+static int write_zeros(int file, uint64_t begin, uint64_t end)
+{
+    static const uint8_t zeros[ZEROS_BYTES];
+    if (end - begin > sizeof zeros &&
+        fallocate(file, FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE, (off_t)begin, (off_t)(end - begin)) == 0) {
+        return 0;
+    }
+    int error = 0;
+    for (; error == 0 && begin < end; begin += sizeof zeros) {
+        error = sql_write_at(file, begin, zeros, sql_min(sizeof zeros, end - begin));
+    }
+    return error;
+}
+
+/* A file system that copies on write may have no room for the zeros. */
+int sql_image_shrink(struct sql_image *image, uint64_t size, uint64_t old_size)
+{
+    const uint64_t blocks_end = sql_block_offset(sql_block_count(old_size > size ? old_size : size));
+    const uint64_t end = sql_min(blocks_end, image->size);
+    int error = forget_beyond(image, size);
+    error = error != 0 || end <= size ? error : write_zeros(image->file, size, end);
+    return sql_is_full(error) ? sql_image_resize(image, size) : error;
+}
+
+uint64_t sql_image_size(const struct sql_image *image)
+{
+    return image->size;
 }
 
 bool sql_image_has_views(struct sql_image *image, const struct sql_view *except)

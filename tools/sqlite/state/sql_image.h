@@ -34,12 +34,14 @@ int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum)
 int sql_image_allocate(struct sql_image *image, uint64_t size);
 
 int sql_image_change(struct sql_image *image, const struct sql_change *change);
-
-/* A start after a crash repeats the commits since the checkpoint, perhaps on a full disk. So a file that shrinks keeps its
- * space until sql_image_release. */
 int sql_image_resize(struct sql_image *image, uint64_t size);
-uint64_t sql_image_spare_bytes(const struct sql_image *image);
-void sql_image_release(struct sql_image *image);
+
+/* Sets the bytes from `size` to the end of the last block in use to zero, and keeps their space. A start after a crash repeats the commits since
+ * the checkpoint, perhaps on a full disk, so only a later checkpoint allows cutting the file. */
+int sql_image_shrink(struct sql_image *image, uint64_t size, uint64_t old_size);
+
+/* Returns the file's size, which may exceed the database's. */
+uint64_t sql_image_size(const struct sql_image *image);
 
 /* Returns whether any other view than this one is open. */
 bool sql_image_has_views(struct sql_image *image, const struct sql_view *except);

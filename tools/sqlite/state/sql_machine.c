@@ -288,7 +288,7 @@ void sql_machine_close(struct sql_machine *machine)
     (void)pthread_mutex_lock(&machine->lock);
     const bool is_whole = !machine->unconfirmed && machine->state.ledger.version == machine->newest_version;
     (void)pthread_mutex_unlock(&machine->lock);
-    if (sql_saving_end(machine) && is_whole) {
+    if (sql_saving_end(machine, is_whole) && is_whole) {
         (void)mknod(sql_directory_path(machine->directory, SQL_CLOSED_NAME, path), S_IFREG | 0600, 0);
     }
     sql_room_close(&machine->room);

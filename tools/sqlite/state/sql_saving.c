@@ -91,10 +91,21 @@ static void report_failed_sync(struct sql_machine *machine)
     }
 }
 
+/* Returns whether it is written. With `cuts`, no command may be applied meanwhile: the file is then cut to the database's
+ * size. If that fails, it only stays longer. */
+static bool end_with_checkpoint(struct saving *saving, bool cuts)
+{
+    const bool is_written = try_checkpoint(saving);
+    if (is_written && cuts) {
+        (void)sql_image_resize(saving->frozen.view.image, saving->frozen.ledger.file_bytes);
+    }
+    end_saving(saving);
+    return is_written;
+}
+
 static void *run_checkpoint(void *saving)
 {
-    (void)try_checkpoint(saving);
-    end_saving(saving);
+    (void)end_with_checkpoint(saving, false);
     return NULL;
 }
 
@@ -106,11 +117,12 @@ static void await_thread(struct sql_checkpoints *checkpoints)
     }
 }
 
-/* Returns whether the file has shrunk enough to be worth a checkpoint. A replay may still need that space. */
+/* Returns whether the database has shrunk enough to be worth a checkpoint. A replay may still need that space. */
 static bool has_shrunk(struct sql_machine *machine)
 {
-    const uint64_t least = SHRUNK_BYTES + machine->state.ledger.file_bytes / SHRUNK_SHARE;
-    if (machine->state.image == NULL || sql_image_spare_bytes(machine->state.image) <= least) {
+    const uint64_t bytes = machine->state.ledger.file_bytes;
+    if (machine->state.image == NULL ||
+        sql_image_size(machine->state.image) <= bytes + bytes / SHRUNK_SHARE + SHRUNK_BYTES) {
         return false;
     }
     (void)pthread_mutex_lock(&machine->lock);
@@ -136,10 +148,7 @@ void sql_saving_note_batch(struct sql_machine *machine)
         checkpoints->has_thread =
             !is_urgent && dgraft_thread_create(&checkpoints->thread, NULL, run_checkpoint, saving) == 0;
         if (!checkpoints->has_thread) {
-            (void)run_checkpoint(saving);
-        }
-        if (frees) {
-            sql_image_release(machine->state.image);
+            (void)end_with_checkpoint(saving, frees);
         }
         checkpoints->is_replaced = false;
         checkpoints->has_none = machine->state.ledger.version == 0; /* a cleared state has no bookmark */
@@ -159,7 +168,7 @@ void sql_saving_forget(struct sql_machine *machine)
     checkpoints->is_replaced = true;
 }
 
-bool sql_saving_end(struct sql_machine *machine)
+bool sql_saving_end(struct sql_machine *machine, bool is_whole)
 {
     await_thread(&machine->checkpoints);
     struct saving *saving = begin_saving(machine);
@@ -168,11 +177,7 @@ bool sql_saving_end(struct sql_machine *machine)
     sql_view_close(&machine->before);
     sql_state_clear(&machine->state);
     (void)pthread_mutex_unlock(&machine->lock);
-    const bool is_written = saving != NULL && try_checkpoint(saving);
-    if (saving != NULL) {
-        end_saving(saving);
-    }
-    return is_written;
+    return saving != NULL && end_with_checkpoint(saving, is_whole);
 }
 
 /* Until the member has caught up after a crash, its file may be ahead of the ledger. */

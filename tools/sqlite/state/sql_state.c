@@ -104,7 +104,7 @@ int sql_state_trim(struct sql_state *state, uint64_t old_bytes)
     if (state->ledger.staged_bytes == 0) {
         release_staged(&state->staged);
     }
-    return size < old_bytes || size % SQL_BLOCK_BYTES != 0 ? sql_image_resize(state->image, size) : 0;
+    return size < old_bytes || size % SQL_BLOCK_BYTES != 0 ? sql_image_shrink(state->image, size, old_bytes) : 0;
 }
 
 void sql_state_open_view(const struct sql_state *state, struct sql_view *view)

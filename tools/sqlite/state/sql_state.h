@@ -34,7 +34,7 @@ struct sql_stream {
  * again; after any other, the state must be replaced. *progress grows while staged changes are written. */
 int sql_state_store(struct sql_state *state, const struct sql_command *command, _Atomic uint64_t *progress);
 
-/* Frees what the state no longer needs, once its ledger shows that command. The file had `old_bytes` before it. */
+/* Clears what the state no longer needs, once its ledger shows that command. The file had `old_bytes` before it. */
 int sql_state_trim(struct sql_state *state, uint64_t old_bytes);
 
 void sql_state_open_view(const struct sql_state *state, struct sql_view *view);
