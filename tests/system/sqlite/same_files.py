@@ -3,9 +3,17 @@
 import struct
 
 
+def database_in(path):
+    """Returns as many bytes as the header says. A member's file may go on, but only with zeros."""
+    image = path.read_bytes()
+    size = (image[16] << 8 | image[17] << 16) * struct.unpack_from(">I", image, 28)[0] if image else 0
+    assert size <= len(image) and not image[size:].strip(b"\0"), f"{path} does not end with its last page"
+    return image[:size]
+
+
 def essence(path):
     """Returns the file without its free pages, and without the header's counters and WAL bytes."""
-    image = bytearray(path.read_bytes())
+    image = bytearray(database_in(path))
     if not image:
         return image
     size = image[16] << 8 | image[17] << 16

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import harness
 from harness import DIALOGUE, PATIENCE, Process, address, member_list, run
+from same_files import database_in
 
 HERE = Path(__file__).resolve().parent
 BUILD = Path(os.environ["DGRAFT_BUILD"]).resolve()
@@ -151,4 +152,4 @@ class Case(harness.Case):
     def assert_equal_files(self, members):
         for member in members:
             self.assertEqual(member.sql("PRAGMA integrity_check"), ["ok"])
-        self.assertEqual(len({data(f"m{n}").read_bytes() for n in (1, 2, 3)}), 1)
+        self.assertEqual(len({database_in(data(f"m{n}")) for n in (1, 2, 3)}), 1)

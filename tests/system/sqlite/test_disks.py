@@ -4,6 +4,7 @@ import shutil
 from pathlib import Path
 
 from harness import until
+from same_files import database_in
 from sql_rig import Case, data, rows
 
 
@@ -118,11 +119,11 @@ class Disks(Case):
         for n in range(1, 6):
             member = self.worker().open()
             member.sql(f"INSERT INTO t {rows(600, 3000)}", f"DELETE FROM t WHERE rowid > {100 * n}", "VACUUM")
-            before = data("m1").read_bytes()
+            before = database_in(data("m1"))
             member.crash() if n % 2 else member.end()
             member = self.worker().open(local=1)
             self.assertEqual(member.sql("SELECT count(*) FROM t"), [100 * n])
-            self.assertTrue(data("m1").read_bytes() == before and data("m1").samefile("same"))
+            self.assertTrue(database_in(data("m1")) == before and data("m1").samefile("same"))
             member.end()
 
     def test_lost_and_damaged_files_are_rebuilt(self):

@@ -6,6 +6,7 @@ import unittest
 from pathlib import Path
 
 from harness import fill_disk, run, small_disk, until, use_own_mounts
+from same_files import database_in
 from sql_rig import MEMBERS, RAFTCTL, Case, Failure, data, rows, uri
 
 FULL = "SQLITE_FULL"
@@ -162,7 +163,7 @@ class NoRoom(Case):
         self.free(3)
         self.await_write(third.open(name(3)))
         self.assertEqual(first.sql(COUNT), [4002])
-        self.assertEqual(data(name(3)).read_bytes(), data(name(1)).read_bytes())
+        self.assertEqual(database_in(data(name(3))), database_in(data(name(1))))
         self.assertTrue(data(name(3)).samefile("disk3/same"))
 
     def test_writes_stop_before_the_logs_of_a_majority_run_full(self):
@@ -192,6 +193,15 @@ class NoRoom(Case):
             first = self.worker().open(name(1))
             outcomes.append(first.outcome("UPDATE t SET x = randomblob(100000)"))
         self.assertEqual(outcomes, [FULL] * 8)
+
+    def test_a_member_that_catches_up_through_a_vacuum_frees_the_space(self):
+        first, _, third = self.start(3, mib=200, leaders=1)
+        first.sql(f"INSERT INTO t {rows(3000, 3000)}")
+        self.assertEqual(third.sql(COUNT), [3001])
+        third.crash()
+        first.sql("DELETE FROM t", "VACUUM")
+        self.worker().open(name(3), local=1)
+        until("a short file", lambda: data(name(3)).stat().st_size < MIB)
 
     def test_space_comes_back_after_a_vacuum(self):
         member, = self.start(1, mib=400, save_after_mib=1)

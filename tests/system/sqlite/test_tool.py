@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 from harness import run
+from same_files import database_in
 from sql_rig import HERE, MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, data, rows
 
 
@@ -60,7 +61,7 @@ class Tool(Case):
         time.sleep(0.3)
         first.sql("DELETE FROM t", "INSERT INTO t VALUES (3)")
         run(TOOL, "export", "m3", "running")
-        self.assertEqual(Path("running").read_bytes(), data("m1").read_bytes())
+        self.assertEqual(Path("running").read_bytes(), database_in(data("m1")))
         for member in members:
             member.end()
         log = run(RAFTCTL, "log", "m1.dgraft/raft", "--decoder", f"{TOOL} decode", "--decoder-timeout", "60")

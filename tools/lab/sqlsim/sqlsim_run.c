@@ -107,7 +107,7 @@ static void await_all(bool (*holds)(const struct sqlsim_member *), const char *w
     }
 }
 
-/* Damage in a free page may never be noticed. */
+/* Damage in a free page may never be noticed. A file may go on with zeros after the database's end. */
 static void compare_files(void)
 {
     const uint8_t *first = NULL;
@@ -117,6 +117,9 @@ static void compare_files(void)
         const uint8_t *bytes = sim_disk_peek(member->disk, SQLSIM_DATA, &size);
         if (member->damaged) {
             continue;
+        }
+        while (bytes != NULL && size > 0 && bytes[size - 1] == 0) {
+            size--;
         }
         if (bytes == NULL || (first != NULL && (size != first_size || memcmp(bytes, first, size) != 0))) {
             sqlsim_fail("the file of member %u differs from that of another", member->id);

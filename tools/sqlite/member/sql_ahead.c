@@ -143,7 +143,7 @@ bool sql_ahead_settle(const char *path, const char *directory)
     const bool is_known = old.value != 0 || errno == 0 || errno == EIO;
     const uint32_t lost = old.value != 0 ? old.value - sql_beside_counter(directory, SQL_DATA_NAME).value : 0;
     struct sql_why why;
-    if (lost != 0 && old.is_damaged) { /* but a header of zeros is usual after a power failure */
+    if (lost != 0 && old.is_damaged) { /* `lost` is 0 for a header of zeros, as after a power failure */
         keep_damaged(path, directory, SQL_OLD_DATA_NAME);
         return false;
     }

@@ -26,7 +26,7 @@ bool sql_beside_check_new(const char *path, struct sql_why *why);
 
 struct sql_counter {
     uint32_t value;  /* 0 for a file that is missing or too short */
-    bool is_damaged; /* the header is; `value` is then the larger of its two copies */
+    bool is_damaged; /* the header is damaged; `value` is then the larger of the counter's two copies */
 };
 
 /* Returns the change counter of a database file in a member's directory. */

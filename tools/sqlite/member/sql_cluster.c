@@ -135,6 +135,7 @@ static void note_caught_up(void *state, void *argument)
         cluster->settled_epoch = epoch_of(cluster) + UINT64_C(1);
     }
     (void)pthread_mutex_unlock(&cluster->machine.lock);
+    sql_machine_note_caught_up(&cluster->machine);
 }
 
 int sql_cluster_catch_up(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why)

@@ -90,6 +90,9 @@ bool sql_machine_confirm_by_reading(struct sql_machine *machine);
 /* Takes back what was lent from the reserve and not used, and refills it if there is room. */
 void sql_machine_keep_room(struct sql_machine *machine);
 
+/* Frees the space that a replay has kept. Only the replica's functions may call it. */
+void sql_machine_note_caught_up(struct sql_machine *machine);
+
 /* As `lend` in struct dgraft_storage_reserve. */
 bool sql_machine_lend_room(void *context, uint64_t bytes);
 

@@ -14,7 +14,7 @@
 /* Without a checkpoint, a start builds a second file. On a full disk the reserve has room for one of this size. */
 #define FIRST_CHECKPOINT_BYTES (UINT64_C(1) << 20)
 
-/* A file may keep this much space that it no longer needs, and this share of its size besides. */
+/* A file may be longer than its database by SHRUNK_BYTES + size / SHRUNK_SHARE. */
 #define SHRUNK_BYTES (UINT64_C(4) << 20)
 #define SHRUNK_SHARE 16u
 
@@ -155,6 +155,13 @@ void sql_saving_note_batch(struct sql_machine *machine)
         checkpoints->log_bytes = 0;
     }
     report_failed_sync(machine);
+}
+
+void sql_machine_note_caught_up(struct sql_machine *machine)
+{
+    if (has_shrunk(machine)) {
+        sql_saving_note_batch(machine);
+    }
 }
 
 void sql_saving_forget(struct sql_machine *machine)
