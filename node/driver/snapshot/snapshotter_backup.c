@@ -213,10 +213,7 @@ static void prepare_in_memory(struct snapshotter *snapshotter, struct backup *ba
     if (!may_stream(snapshotter, backup)) {
         return;
     }
-    /* The last copy of a state must not depend on one more function of the program. */
-    const struct saved_digest digest = backup->method >= BACKUP_LAST_COPY && snapshotter->base->health.poisoned
-                                           ? (struct saved_digest){.index = 0}
-                                           : dgraft_applier_digest_to_save(snapshotter->applier);
+    const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     if (!may_stream(snapshotter, backup)) { /* requests were served when `digest` returned */
         return;
     }
