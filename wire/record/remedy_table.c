@@ -39,7 +39,7 @@ static const struct row {
                                      "read its log, and free some space if its disk is full; it tries again by itself"},
     [TROUBLE_STATE_DIFFERS] = {.usual = "see \"When members differ\" in docs/operations.md"},
     [TROUBLE_MEMORY] = {.usual =
-                            "restart it now, before it saves that state, and check its memory. If `raftctl inspect` "
+                            "restart the node now, before it saves that state, and test its RAM. If `raftctl inspect` "
                             "then calls its snapshot suspect, see \"When members differ\" in docs/operations.md"},
     [TROUBLE_TOO_OLD] = {.usual = "start a newer program with the same directory"},
     [TROUBLE_NO_MEMBER] = {.usual = "stop it, or add it to the cluster"},

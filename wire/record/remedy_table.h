@@ -21,7 +21,7 @@ enum trouble {
     TROUBLE_COPY,
     TROUBLE_SNAPSHOT_FAILED,
     TROUBLE_STATE_DIFFERS,
-    TROUBLE_MEMORY, /* its state has changed in memory, and it does not know */
+    TROUBLE_MEMORY, /* its state has changed in memory without its noticing */
     TROUBLE_TOO_OLD,
     TROUBLE_NO_MEMBER,
     TROUBLE_STUCK,

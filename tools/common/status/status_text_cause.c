@@ -184,7 +184,7 @@ static void add_other_cluster(struct line *line, const struct status_judgement *
     }
     line_add(line,
              ". During a restore, stop all nodes of the old cluster. If the node at that address is node %" PRIu64
-             ", and its disk was wiped or exchanged",
+             " and its disk was wiped or exchanged",
              cause->node);
     status_text_remedy(line, judged, cause->node, TROUBLE_WRONG_DISK);
 }

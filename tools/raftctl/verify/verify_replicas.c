@@ -22,8 +22,8 @@ void verify_tell(struct verify_report *report, struct verify_finding finding, co
     report->notes += finding.severity == DGRAFT_SEVERITY_NOTE ? 1 : 0;
     finding.text = text;
     finding.remedy = report->may_be_two_clusters && finding.kind != VERIFY_DAMAGE
-                         ? "replace and restore nothing yet: check which files are of the cluster that you want, with "
-                           "their times in `raftctl log`, and verify only those"
+                         ? "replace and restore nothing yet: use the times in `raftctl log` to find the files of your "
+                           "cluster, and verify only those"
                          : remedy;
     report->finding(report->context, &finding);
 }
