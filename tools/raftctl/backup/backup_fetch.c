@@ -253,7 +253,10 @@ static bool is_intact(struct fetch *fetch)
     if (writer->has_sent_wrong_state && !writer->status.is_wrong) {
         erase_progress();
         (void)fprintf(stderr, "%s: warning: the state of node %" PRIu64 " is wrong: %s\n", backup->program,
-                      writer->status.node, dgraft_remedy_for(TROUBLE_MEMORY, CLUSTER_UNKNOWN));
+                      writer->status.node,
+                      writer->status.files_lost
+                          ? "its files are lost, so keep it running, and save its memory to a new file with --force"
+                          : dgraft_remedy_for(TROUBLE_MEMORY, CLUSTER_UNKNOWN));
     }
     fetch->writer = NULL;
     fetch->advanced_ns = dgraft_client_clock();
