@@ -195,8 +195,8 @@ static void judge_promises(struct dgraft_verdict *verdict)
     }
 }
 
-/* Faulty memory can change a state after its digest was computed, and the file's checksum then covers the wrong bytes. A
- * machine that cannot load the snapshot gives UNSUPPORTED, too, but then `saved_version` stays 0. */
+/* Faulty memory can change a state after its digest was computed, and the file's checksum then covers the wrong bytes.
+ * A machine that cannot load the snapshot gives UNSUPPORTED, too, but then `saved_version` stays 0. */
 static bool loads_differently(const struct judging *judging)
 {
     const struct dgraft_stored_source source = {.path = judging->path,

@@ -11,9 +11,9 @@
 #define WRITE_AGAIN_NS NS_PER_S
 
 /* An only member has once missed its state, and built a stand-in from the log alone (snapshotter_first.c). The stand-in
- * stamps its bookmarks until there is a snapshot, and always up to where the log ended then. So a bookmark without a stamp
- * belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays.
- * A stand-in of version 0.3.0 has no stamp, and is known only to be no older than the missing state. */
+ * stamps its bookmarks until there is a snapshot, and always up to where the log ended then. So a bookmark without a
+ * stamp belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays. A
+ * stand-in of version 0.3.0 has no stamp, and is known only to be no older than the missing state. */
 static enum dgraft_status recall_assumption(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct loss_marks *loss, struct dgraft_why *why)
 {

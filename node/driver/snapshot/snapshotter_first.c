@@ -51,8 +51,8 @@ static enum state_beginning find_beginning(const struct snapshotter *snapshotter
     return is_alone(snapshotter, found) && !applier->stored.unconfirmed ? BEGINNING_UNSAVED : BEGINNING_UNKNOWN;
 }
 
-/* Version 0.3.0 did not stamp a stand-in, so a state with a bookmark may be one. The other mark is empty, so a full disk
- * may still take it. */
+/* Version 0.3.0 did not stamp a stand-in, so a state with a bookmark may be one. The other mark is empty, so a full
+ * disk may still take it. */
 static enum dgraft_status write_beginning(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
     const struct base *base = snapshotter->base;
@@ -64,8 +64,8 @@ static enum dgraft_status write_beginning(const struct snapshotter *snapshotter,
     return dgraft_beginning_mark(base->options.fs, base->place, base->beginning, why) != DGRAFT_OK ? why->code : noted;
 }
 
-/* A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next start
- * assumes data, unless the state is lost by then. */
+/* A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next
+ * start assumes data, unless the state is lost by then. */
 enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                      struct dgraft_why *why)
 {

@@ -168,7 +168,8 @@ static void add_silent_member(struct line *line, const struct status_judgement *
     }
 }
 
-/* Adds a server that answers for another cluster than the watched one. A member that was formatted again does so, too. */
+/* Adds a server that answers for another cluster than the watched one. A member that was formatted again does so,
+ * too. */
 static void add_other_cluster(struct line *line, const struct status_judgement *judged,
                               const struct status_cause *cause)
 {

@@ -76,8 +76,9 @@ static void add_headline(struct line *line, const struct status_judgement *judge
     }
 }
 
-/* Of the remedies for one member, the one with the highest rank is given, or else the first. Stopping a node that has lost
- * its files may destroy the last copy of the data. Rank 0 is about something else than the member, such as a copy of it. */
+/* Of the remedies for one member, the one with the highest rank is given, or else the first. Stopping a node that has
+ * lost its files may destroy the last copy of the data. Rank 0 is about something else than the member, such as a copy
+ * of it. */
 static int rank_of(const struct status_cause *cause)
 {
     static const enum status_cause_kind ranked[] = {

@@ -76,8 +76,8 @@ static struct dgraft_why judge_damaged(const char *path, struct dgraft_inspect_s
     return suspect.code != DGRAFT_OK ? suspect : damaged->distrust;
 }
 
-/* Loads the old keys once. Damage before an earlier point is not passed over. *again: a running node may have removed or
- * renamed files meanwhile. */
+/* Loads the old keys once. Damage before an earlier point is not passed over. *again: a running node may have removed
+ * or renamed files meanwhile. */
 static enum dgraft_status read_once(const struct format_from *what, struct kv **kv, uint64_t *origin, bool last_try,
                                     bool *again, struct format_from_result *result, struct dgraft_why *why)
 {

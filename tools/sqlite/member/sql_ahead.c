@@ -110,29 +110,34 @@ static void keep_damaged(const char *path, const char *directory, const char *na
     (void)sql_directory_sync(directory);
 }
 
-int sql_ahead_protect(const char *path, const char *directory)
+static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
 {
     char closed[PATH_MAX];
+    return (counter->value != 0 || counter->is_damaged) &&
+           access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 && is_past_checkpoint(directory) &&
+           lacks_commit(directory, counter->value);
+}
+
+int sql_ahead_protect(const char *path, const char *directory)
+{
     errno = 0;
     const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
     if (counter.value == 0 && is_shortage(errno)) {
         return errno;
     }
-    if ((counter.value != 0 || counter.is_damaged) &&
-        access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 && is_past_checkpoint(directory) &&
-        lacks_commit(directory, counter.value)) {
-        if (counter.is_damaged) {
-            keep_damaged(path, directory, SQL_DATA_NAME);
-            (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
-            return 0;
-        }
+    if (!may_be_ahead(directory, &counter)) {
+        return 0;
+    }
+    if (counter.is_damaged) {
+        keep_damaged(path, directory, SQL_DATA_NAME);
+    } else {
         if (sql_ahead_settle(path, directory)) {
             (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
         }
         sql_log(SQLITE_WARNING, path,
                 "the log lacks the database file's last commit, so that file is set aside, and a new one is built");
-        (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     }
+    (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     return 0;
 }
 
@@ -143,7 +148,7 @@ bool sql_ahead_settle(const char *path, const char *directory)
     const bool is_known = old.value != 0 || errno == 0 || errno == EIO;
     const uint32_t lost = old.value != 0 ? old.value - sql_beside_counter(directory, SQL_DATA_NAME).value : 0;
     struct sql_why why;
-    if (lost != 0 && old.is_damaged) { /* `lost` is 0 for a header of zeros, as after a power failure */
+    if (lost != 0 && old.is_damaged) { /* a header of zeros, as after a power failure, does not get here */
         keep_damaged(path, directory, SQL_OLD_DATA_NAME);
         return false;
     }

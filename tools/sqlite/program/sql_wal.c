@@ -114,8 +114,8 @@ static struct wal_index read_index(const char *path)
                : (struct wal_index){.checkpointed_frames = 0};
 }
 
-/* A killed writer may leave a commit that it never published, of which later commits overwrite a part. Only the index tells
- * that from damage. */
+/* A killed writer may leave a commit that it never published, of which later commits overwrite a part. Only the index
+ * tells that from damage. */
 static enum sql_wal_state judge_frames(FILE *file, const struct wal_header *header, const struct wal_index *index)
 {
     const struct frame_counts counts = count_frames(file, header);

@@ -228,7 +228,7 @@ static int write_zeros(int file, uint64_t begin, uint64_t end)
     return error;
 }
 
-/* A file system that copies on write may have no room for the zeros. */
+/* A file system that copies on write may have no room for the zeros. The file is then cut instead. */
 int sql_image_shrink(struct sql_image *image, uint64_t size, uint64_t old_size)
 {
     const uint64_t blocks_end = sql_block_offset(sql_block_count(old_size > size ? old_size : size));

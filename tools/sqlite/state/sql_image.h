@@ -34,10 +34,12 @@ int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum)
 int sql_image_allocate(struct sql_image *image, uint64_t size);
 
 int sql_image_change(struct sql_image *image, const struct sql_change *change);
+
+/* Gives the file this size, and frees the space beyond it. */
 int sql_image_resize(struct sql_image *image, uint64_t size);
 
-/* Sets the bytes from `size` to the end of the last block in use to zero, and keeps their space. A start after a crash repeats the commits since
- * the checkpoint, perhaps on a full disk, so only a later checkpoint allows cutting the file. */
+/* Zeroes the bytes from `size` to the end of the block that holds `old_size`, and keeps their space. A start after a
+ * crash repeats the commits since the checkpoint, perhaps on a full disk, so the file is cut only after a later one. */
 int sql_image_shrink(struct sql_image *image, uint64_t size, uint64_t old_size);
 
 /* Returns the file's size, which may exceed the database's. */

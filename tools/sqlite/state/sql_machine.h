@@ -90,7 +90,7 @@ bool sql_machine_confirm_by_reading(struct sql_machine *machine);
 /* Takes back what was lent from the reserve and not used, and refills it if there is room. */
 void sql_machine_keep_room(struct sql_machine *machine);
 
-/* Frees the space that a replay has kept. Only the replica's functions may call it. */
+/* Frees the space that a replay has kept. Call it only from a function that the replica calls. */
 void sql_machine_note_caught_up(struct sql_machine *machine);
 
 /* As `lend` in struct dgraft_storage_reserve. */

@@ -30,7 +30,7 @@ void sql_saving_note_batch(struct sql_machine *machine);
 /* Makes sure that no earlier state gets a checkpoint any more. */
 void sql_saving_forget(struct sql_machine *machine);
 
-/* Frees the state, and returns whether it has got a last checkpoint. A file that `is_whole` is then cut to size. */
+/* Frees the state, and returns whether it has got a last checkpoint. If `is_whole`, the file is then cut to size. */
 bool sql_saving_end(struct sql_machine *machine, bool is_whole);
 
 #endif

@@ -91,8 +91,8 @@ static void report_failed_sync(struct sql_machine *machine)
     }
 }
 
-/* Returns whether it is written. With `cuts`, no command may be applied meanwhile: the file is then cut to the database's
- * size. If that fails, it only stays longer. */
+/* Returns whether the checkpoint was written. With `cuts`, it then cuts the file to the database's size, so no command
+ * may be applied meanwhile. If that fails, the file only stays longer. */
 static bool end_with_checkpoint(struct saving *saving, bool cuts)
 {
     const bool is_written = try_checkpoint(saving);

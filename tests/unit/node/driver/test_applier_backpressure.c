@@ -224,7 +224,8 @@ Test(backpressure, a_long_backlog_shrinks_while_commands_go_on)
     end();
 }
 
-/* The follower has its snapshot when it is needed again, and more uncommitted entries wait than it can apply in time. */
+/* The follower has its snapshot when it is needed again, and more uncommitted entries wait than it can apply in
+ * time. */
 Test(backpressure, a_snapshot_does_not_make_a_slow_follower_quick)
 {
     saves = true;
