@@ -98,12 +98,33 @@ bool dgraft_survey_note_header(struct survey *survey, const struct dgraft_segmen
     return is_missing;
 }
 
+/* Notes a repair that begins inside the gap after a part. A start writes the sound entries of a damaged batch again
+ * before the others have been fetched. */
+static void split_gap(struct survey *survey, uint32_t at, struct dgraft_history_span *next,
+                      const struct dgraft_batch *batch)
+{
+    const struct survey_part island = {.span = {.first = batch->first,
+                                                .first_wall_ns = next->first_wall_ns,
+                                                .last_wall_ns = survey->parts[at].span.last_wall_ns},
+                                       .lost = batch->first + batch->count,
+                                       .damaged = survey->parts[at].damaged};
+    if (island.lost >= next->first) {
+        next->first = batch->first;
+    } else if (survey->count < DGRAFT_HISTORY_SPANS_MAX) {
+        memmove(survey->parts + at + 2, survey->parts + at + 1, (survey->count++ - at - 1) * sizeof island);
+        survey->parts[at + 1] = island;
+    }
+}
+
 /* Joins two spans once the entries between them have been written again. */
 static void note_repair(struct survey *survey, const struct dgraft_batch *batch)
 {
     for (uint32_t i = survey->count; i-- > 0;) {
         struct survey_part *part = &survey->parts[i];
         struct dgraft_history_span *next = i + 1 < survey->count ? &survey->parts[i + 1].span : &survey->open;
+        if (part->lost != 0 && part->lost < batch->first && batch->first < next->first) {
+            split_gap(survey, i, next, batch);
+        }
         if (part->lost == 0 || part->lost - batch->first >= batch->count) {
             continue;
         }
@@ -111,6 +132,7 @@ static void note_repair(struct survey *survey, const struct dgraft_batch *batch)
         if (next->first != 0 && part->lost >= next->first) {
             next->first = part->span.first;
             next->first_wall_ns = part->span.first_wall_ns;
+            next->last = next->last > part->span.last ? next->last : part->span.last;
             remove_part(survey, i);
         }
     }

@@ -171,6 +171,20 @@ class Bench(Nodes):
         summary = self.judge()
         assert not summary["findings"] and not summary["earlier_history"] and summary["history_first"] == 1, summary
 
+    def try_repair_within_a_batch(self):
+        """A member that catches up stores many entries in one batch. A repair writes its sound ones first."""
+        for n in range(4):
+            self.ask("put", "key", f"later {n}.")
+        self.start(1, *OPTIONS)
+        self.ask("status", "--wait")
+        self.ask("put", "key", "last")
+        self.ask("status", "--wait")
+        for node in self.nodes.values():
+            node.stop()
+        shutil.rmtree(self.directory / "intact")
+        shutil.copytree(self.directory / "n1", self.directory / "intact")
+        self.try_repair(b"later 1.", b"later 2.")
+
 
 if __name__ == "__main__":
     for members in 1, 3:
@@ -181,3 +195,4 @@ if __name__ == "__main__":
                 bench.try_fault(fault)
             if members > 1:
                 bench.try_repair(b"value 2.", b"value 3.")
+                bench.try_repair_within_a_batch()
