@@ -219,7 +219,7 @@ static void judge_trust(const struct judging *judging)
     const bool is_marked = dgraft_stored_is_suspect(judging->fs, judging->path, summary, &cause);
     if (is_marked || loads_differently(judging)) {
         struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_SUSPECT, "", remedy);
-        append(finding->text, "%s is suspect: %s, so a restore takes it only with --accept-suspect",
+        append(finding->text, "%s is suspect: %s, so a restore refuses it by default",
                verdict->is_file ? "this file" : "its snapshot",
                is_marked ? "it may hold a wrong state" : "its digest after loading differs from the saved one");
     } else if (!verdict->is_file && (dgraft_suspects_read(judging->fs, judging->path, summary->identity.store,
