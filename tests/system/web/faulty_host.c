@@ -4,8 +4,6 @@
  *   fail   syncs fail
  *   mute   datagrams to the members' ports are lost; clients have higher ones
  *   deaf   so are those from these ports */
-#include "harness.h"
-
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdbool.h>
@@ -29,7 +27,7 @@ static bool has_fault(const char *name)
 int fdatasync(int fildes)
 {
     while (has_fault("hang")) {
-        nap_ms(20);
+        (void)usleep(20000);
     }
     if (has_fault("fail")) {
         errno = EIO;
