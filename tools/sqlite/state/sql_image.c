@@ -15,7 +15,8 @@
 /* Every commit makes a few copies, so the memory of this many is kept for the next one. */
 #define KEPT_COPIES 16u
 
-#define ZEROS_BYTES 65536u
+#define CACHED_BLOCKS 64u
+#define ZEROS_BYTES   65536u
 
 /* The old contents of blocks. They are numbered from 1. */
 struct copies {
@@ -27,10 +28,20 @@ struct copies {
     uint32_t in_use;
 };
 
+/* The blocks that have changed last. A change needs the old bytes, and most commits change the same few blocks. Readers
+ * use the file, so that they find its damage. */
+struct cache {
+    uint32_t blocks[CACHED_BLOCKS]; /* 1 + the block's number; 0: none */
+    uint64_t unwritten_begin;       /* offsets in the file */
+    uint64_t unwritten_end;
+    uint8_t bytes[CACHED_BLOCKS * SQL_BLOCK_BYTES];
+};
+
 struct sql_image {
     int file;
     uint64_t size;
     uint64_t digest;
+    struct cache cache;
     pthread_mutex_t lock; /* for the rest, and for the views' copies */
     bool closed;
     struct sql_map checksums;
@@ -158,24 +169,52 @@ int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum)
     return begin_change(image, block, NULL, checksum);
 }
 
-/* The lines between the changed ones are not checked here: after a crash they may be ahead of the commands. */
-int sql_image_change(struct sql_image *image, const struct sql_change *change)
+int sql_image_flush(struct sql_image *image)
 {
-    uint8_t block[SQL_BLOCK_BYTES];
-    const size_t begin = SQL_LINE_BYTES * (size_t)__builtin_ctzll(change->lines);
-    const size_t end = SQL_BLOCK_BYTES - SQL_LINE_BYTES * (size_t)__builtin_clzll(change->lines);
-    const bool has_gaps = end - begin > SQL_LINE_BYTES * (size_t)__builtin_popcountll(change->lines);
+    struct cache *cache = &image->cache;
+    const uint64_t begin = cache->unwritten_begin;
+    const uint64_t end = cache->unwritten_end;
+    const int error = sql_write_at(image->file, begin, cache->bytes + begin % sizeof cache->bytes, end - begin);
+    image->size = end > image->size ? end : image->size;
+    cache->unwritten_begin = cache->unwritten_end = 0;
+    if (error != 0) {
+        memset(cache->blocks, 0, sizeof cache->blocks);
+    }
+    return error;
+}
+
+/* The lines that do not change are not checked here: after a crash they may be ahead of the commands. */
+int sql_image_add(struct sql_image *image, const struct sql_change *change)
+{
+    struct cache *cache = &image->cache;
+    const uint32_t slot = change->block % CACHED_BLOCKS;
     const uint64_t offset = sql_block_offset(change->block);
-    int error = has_gaps ? sql_block_read(image->file, change->block, block) : 0;
-    if (error != 0 || (error = begin_change(image, change->block, has_gaps ? block : NULL, change->checksum)) != 0) {
+    const bool continues = slot != 0 && cache->unwritten_end == offset;
+    uint8_t *bytes = cache->bytes + sql_block_offset(slot);
+    int error = continues ? 0 : sql_image_flush(image);
+    const bool is_cached = cache->blocks[slot] == change->block + 1;
+    const bool has_old = is_cached || change->lines != UINT64_MAX;
+    cache->blocks[slot] = 0;
+    error = error == 0 && has_old && !is_cached ? sql_block_read(image->file, change->block, bytes) : error;
+    if (error != 0 || (error = begin_change(image, change->block, has_old ? bytes : NULL, change->checksum)) != 0) {
         return error;
     }
     const uint8_t *line = change->bytes;
-    for (uint64_t lines = change->lines; has_gaps && lines != 0; lines &= lines - 1, line += SQL_LINE_BYTES) {
-        memcpy(block + SQL_LINE_BYTES * (size_t)__builtin_ctzll(lines), line, SQL_LINE_BYTES);
+    for (uint64_t lines = change->lines; lines != 0; lines &= lines - 1, line += SQL_LINE_BYTES) {
+        memcpy(bytes + SQL_LINE_BYTES * (size_t)__builtin_ctzll(lines), line, SQL_LINE_BYTES);
     }
-    image->size = offset + end > image->size ? offset + end : image->size;
-    return sql_write_at(image->file, offset + begin, has_gaps ? block + begin : change->bytes, end - begin);
+    cache->blocks[slot] = change->block + 1;
+    if (!continues) {
+        cache->unwritten_begin = offset + SQL_LINE_BYTES * (size_t)__builtin_ctzll(change->lines);
+    }
+    cache->unwritten_end = offset + SQL_BLOCK_BYTES - SQL_LINE_BYTES * (size_t)__builtin_clzll(change->lines);
+    return 0;
+}
+
+int sql_image_change(struct sql_image *image, const struct sql_change *change)
+{
+    const int error = sql_image_add(image, change);
+    return error != 0 ? error : sql_image_flush(image);
 }
 
 int sql_image_allocate(struct sql_image *image, uint64_t size)
@@ -194,6 +233,7 @@ int sql_image_allocate(struct sql_image *image, uint64_t size)
 /* After a crash the file may have this size already, and the checksums still cover a longer one. */
 static int forget_beyond(struct sql_image *image, uint64_t size)
 {
+    memset(image->cache.blocks, 0, sizeof image->cache.blocks);
     for (uint32_t block = (uint32_t)(size / SQL_BLOCK_BYTES); sql_map_find(&image->checksums, &block); block++) {
         const uint32_t checksum = block < sql_block_count(size) ? sql_map_get(&image->checksums, block) : 0;
         const int error = checksum == 0 || size < image->size ? sql_image_expect(image, block, checksum) : 0;

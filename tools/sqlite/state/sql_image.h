@@ -35,6 +35,11 @@ int sql_image_allocate(struct sql_image *image, uint64_t size);
 
 int sql_image_change(struct sql_image *image, const struct sql_change *change);
 
+/* The same in two steps, so that adjacent changes take one write. Call sql_image_flush after the last sql_image_add,
+ * even if that has failed. */
+int sql_image_add(struct sql_image *image, const struct sql_change *change);
+int sql_image_flush(struct sql_image *image);
+
 /* Gives the file this size, and frees the space beyond it. */
 int sql_image_resize(struct sql_image *image, uint64_t size);
 

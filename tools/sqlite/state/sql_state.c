@@ -60,9 +60,10 @@ static int write_changes(struct sql_image *image, const uint8_t *bytes, size_t s
     int error = 0;
     *used = 0;
     for (size_t one; error == 0 && (one = sql_change_decode(bytes + *used, size - *used, &change)) > 0; *used += one) {
-        error = sql_image_change(image, &change);
+        error = sql_image_add(image, &change);
     }
-    return size > 0 && *used == 0 ? EBADMSG : error;
+    const int unwritten = sql_image_flush(image);
+    return size > 0 && *used == 0 ? EBADMSG : error != 0 ? error : unwritten;
 }
 
 static int write_commit(struct sql_state *state, const struct sql_command *command, _Atomic uint64_t *progress)
