@@ -51,7 +51,7 @@ endif()
 target_link_libraries(dgraft_sqlite_preload PRIVATE dgraft_sqlite SQLite::SQLite3 ${CMAKE_DL_LIBS})
 
 add_executable(dgraft-sqlite program/sql_convert.c program/sql_decode.c program/sql_original.c program/sql_program.c
-    program/sql_rescue.c program/sql_serve.c program/sql_target.c program/sql_wal.c)
+    program/sql_rescue.c program/sql_serve.c program/sql_target.c program/sql_wal.c program/sql_wal_check.c)
 target_link_libraries(dgraft-sqlite PRIVATE dgraft_without_bus sql_member SQLite::SQLite3)
 target_include_directories(dgraft-sqlite PRIVATE vfs) # sql_preload.h
 target_link_options(dgraft-sqlite PRIVATE LINKER:--as-needed)

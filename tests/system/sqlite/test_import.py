@@ -62,8 +62,23 @@ class Import(Case):
         Path("m1-wal").write_bytes(whole[:-9000] + bytes(4096) + whole[-4904:])
         self.assertIn("m1-wal is damaged", run(*IMPORT, code=1))
         Path("m1-wal").write_bytes(whole[:-9] + bytes(9))
+        Path("m1.refused").unlink()
         run(*IMPORT)
         self.assertEqual(plain_count("m1.plain"), 49)
+
+    def test_a_refusal_outlasts_an_open_but_not_a_repair(self):
+        run("sqlite3", "m1", ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode = WAL", "CREATE TABLE t(x)",
+            *[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 51)])
+        whole = Path("m1-wal").read_bytes()
+        Path("m1-wal").write_bytes(whole[:100000])
+        self.assertIn("m1-wal is damaged", run(*IMPORT, code=1))
+        for options in ["-readonly"], []:
+            run("sqlite3", *options, "m1", ".tables")
+            for arguments in IMPORT, (TOOL, "import", "m1", "m2"):
+                self.assertIn("m1.refused", run(*arguments, code=1))
+        Path("m1-wal").write_bytes(whole)
+        run(*IMPORT)
+        self.assertEqual(plain_count("m1.plain"), 50)
 
     def test_an_index_of_an_earlier_database_is_ignored(self):
         self.leave_wal()
@@ -79,6 +94,7 @@ class Import(Case):
         Path("m1-wal").write_bytes(Path("m1-wal").read_bytes().replace(b"row 5.", b"row 6.", 1))
         self.assertIn("move that file away", run(*IMPORT, code=1))
         Path("m1-wal").rename("away")
+        Path("m1.refused").unlink()
         run(*IMPORT)
         self.assertEqual(plain_count("m1.plain"), 50)
 

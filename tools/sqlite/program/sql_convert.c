@@ -3,6 +3,7 @@
 #include "sql_rescue.h"
 #include "sql_system.h"
 #include "sql_target.h"
+#include "sql_wal_check.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -200,7 +201,7 @@ static bool import_plain(struct conversion *job)
     if (original == NULL && sql_original_is_in_use(job->from)) {
         sql_log(SQLITE_WARNING, job->from, "another process has it open, and its later commits are not imported");
     }
-    if (original == NULL && !sql_original_check_wal(job->from, job->why)) {
+    if (original == NULL && !sql_wal_check(job->from, job->why)) {
         return false;
     }
     (void)sql_directory_path(job->target.work, "bytes", bytes);

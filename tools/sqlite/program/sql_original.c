@@ -3,7 +3,7 @@
 #include "cli_card.h"
 #include "draft_file.h"
 #include "sql_system.h"
-#include "sql_wal.h"
+#include "sql_wal_check.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,9 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COPY_BYTES      (1u << 30)
-#define WAL_READS       4
-#define AT_READ_VERSION 19
+#define COPY_BYTES (1u << 30)
 
 #define DISTURBED_TEXT                                                                                                 \
     "another process has opened or replaced it meanwhile: stop the programs that use it, and try again"
@@ -87,43 +85,6 @@ static bool take_file(struct sql_original *original, struct sql_why *why)
            SQL_FAIL(why, false, IN_USE_TEXT);
 }
 
-/* Otherwise an index is left from an earlier database. Closing the file gives up this process's locks on it. */
-static bool is_in_wal_mode(const char *path)
-{
-    uint8_t version = 0;
-    const int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (file < 0) {
-        return false;
-    }
-    const bool is_wal = pread(file, &version, 1, AT_READ_VERSION) == 1 && version == 2;
-    (void)close(file);
-    return is_wal;
-}
-
-/* A program that runs may begin its WAL file again while that is read, but damage stays. */
-bool sql_original_check_wal(const char *path, struct sql_why *why)
-{
-    char real[PATH_MAX];
-    char name[PATH_MAX];
-    char index[PATH_MAX];
-    enum sql_wal_state state = realpath(path, real) != NULL ? SQL_WAL_HIDES_COMMITS : SQL_WAL_READABLE;
-    for (int i = 0; state != SQL_WAL_READABLE && i < WAL_READS; i++) {
-        state = sql_wal_judge(sql_beside_name(real, "-wal", name),
-                              is_in_wal_mode(real) ? sql_beside_name(real, "-shm", index) : "");
-    }
-    if (state == SQL_WAL_SPENT) {
-        return SQL_FAIL(
-            why, false,
-            "%.400s is damaged, but the database has all of its commits: move that file away, and try again", name);
-    }
-    return state == SQL_WAL_READABLE ||
-           SQL_FAIL(why, false,
-                    "%.200s is damaged or missing, so SQLite would drop commits. Nothing was changed. Copy the "
-                    "database and its -wal and -shm files now, because opening it, even read-only, silently discards "
-                    "those commits. To import without them, run `sqlite3 DATABASE 'PRAGMA integrity_check'`",
-                    name);
-}
-
 /* A read rolls a hot journal back, and the last connection takes its WAL file in when it closes. */
 static bool recover(const char *path, struct sql_why *why)
 {
@@ -175,7 +136,7 @@ bool sql_original_hold(struct sql_original *original, const char *path, struct s
     *original = (struct sql_original){.path = path, .file = -1};
     const bool is_unused = check_file(path, why) && take_file(original, why);
     close_file(original);
-    if (!is_unused || !sql_original_check_wal(path, why) || !recover(path, why) || !take_file(original, why) ||
+    if (!is_unused || !sql_wal_check(path, why) || !recover(path, why) || !take_file(original, why) ||
         !remove_journals(path, why)) {
         return false;
     }

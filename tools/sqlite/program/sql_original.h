@@ -17,9 +17,6 @@ struct sql_original {
 /* Returns true if another process is known to have the file open. */
 bool sql_original_is_in_use(const char *path);
 
-/* Fails if opening the database would drop commits from a damaged WAL file. */
-bool sql_original_check_wal(const char *path, struct sql_why *why);
-
 /* Takes in a WAL file or a hot journal, and holds the file. `path` is retained. */
 bool sql_original_hold(struct sql_original *original, const char *path, struct sql_why *why);
 

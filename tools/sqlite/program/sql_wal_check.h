@@ -1,0 +1,11 @@
+/* Keeps `import` from losing commits to a damaged WAL file. */
+#ifndef SQL_WAL_CHECK_H
+#define SQL_WAL_CHECK_H
+
+#include "sql_beside.h"
+
+/* Fails if opening the database would drop commits. Any open destroys the evidence for that, even a read-only one. So a
+ * refusal leaves a file beside the database, and is repeated until that is deleted, or the WAL file is repaired. */
+bool sql_wal_check(const char *path, struct sql_why *why);
+
+#endif
