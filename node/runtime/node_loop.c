@@ -27,6 +27,8 @@
 #define LONG_SLEEP_NS   (300 * NS_PER_US)
 #define SHORT_WAITS_MIN 4u
 
+#define LONGEST_SLEEP_NS NS_PER_S
+
 /* Load is steady if no sleep has lasted IDLE_SLEEP_NS for STEADY_NS. Then the stall timer keeps running during a sleep,
  * because the next work moves it before it expires, and each stop and start costs a system call. */
 #define IDLE_SLEEP_NS (4 * NS_PER_MS)
@@ -166,11 +168,7 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
         }
         now = dgraft_loop_now_ns();
     }
-    uint64_t left = until > now ? until - now : 0;
-    if (left > NS_PER_S) {
-        left = NS_PER_S;
-    }
-    struct timespec wait = timespec_of_ns(left);
+    const struct timespec wait = timespec_of_ns(until > now ? until - now : 0);
     if (idle_ended_ns == 0 || now - idle_ended_ns < STEADY_NS) {
         dgraft_stall_timer_stop(&loop->stall);
     }
@@ -262,6 +260,7 @@ static bool fresh_status(struct node_loop *loop, dgraft_time_ns timeout_ns, stru
         return false;
     }
     dgraft_driver_status(loop->driver, status);
+    dgraft_driver_judge_turns(loop->driver, status, loop->turn_due_at_ns);
     (void)pthread_mutex_unlock(&loop->turn);
     return true;
 }
@@ -295,6 +294,7 @@ void dgraft_loop_hurry_keys(struct node_loop *loop)
 static void run_loop(struct node_loop *loop, uint32_t self)
 {
     (void)pthread_mutex_lock(&loop->turn);
+    loop->turn_due_at_ns = 0;
     if (atomic_load(&loop->keys_wait)) {
         dgraft_node_take_keys(loop);
     }
@@ -315,7 +315,10 @@ static void run_loop(struct node_loop *loop, uint32_t self)
     bool files = dgraft_driver_file_work_ready(loop->driver);
     /* From here on a proposal wakes the loop; wake_at notices earlier ones. */
     atomic_store(&loop->asleep, !write);
-    dgraft_time_ns at = write ? 0 : dgraft_driver_wake_at(loop->driver);
+    const dgraft_time_ns wake_at = write ? 0 : dgraft_driver_wake_at(loop->driver);
+    const dgraft_time_ns at = wake_at < now_ns + LONGEST_SLEEP_NS ? wake_at : now_ns + LONGEST_SLEEP_NS;
+    const dgraft_time_ns ended_ns = dgraft_loop_now_ns();
+    loop->turn_due_at_ns = at > ended_ns ? at : ended_ns;
     const dgraft_time_ns busy_until = dgraft_driver_busy_until(loop->driver);
     (void)pthread_mutex_unlock(&loop->turn);
     if (files) {
@@ -465,6 +468,9 @@ void dgraft_loop_stop(struct node_loop *loop)
     ssize_t written = write(loop->wake_fd, &one, sizeof one);
     (void)written;
     end_threads(loop, LOOP_THREADS);
+    (void)pthread_mutex_lock(&loop->turn);
+    loop->turn_due_at_ns = 0;
+    (void)pthread_mutex_unlock(&loop->turn);
     inside = loop; /* waiting requests are answered on the thread that closes */
     dgraft_driver_let_in(loop->driver, &(struct driver_threads){0});
 }

@@ -40,6 +40,7 @@ struct node_loop {
     struct dgraft_transport *udp;     /* the one of them that has UDP sockets, without its seal; for forks.c */
     struct dgraft_log_sink sink;      /* for the transports' reports */
     pthread_mutex_t turn; /* held while the driver is used, never while sleeping or syncing; callbacks may propose */
+    dgraft_time_ns turn_due_at_ns; /* protected by `turn`; 0 during a turn, and while no thread runs the loop */
     int wake_fd;
     enum snapshot_calls snapshot_calls;
 

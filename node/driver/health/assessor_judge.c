@@ -360,11 +360,6 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
                      : "");
     } else if (core->leader == 0) {
         explain_no_leader(assessor, status);
-    } else if (!is_in_contact(assessor, status) && !is_recent(assessor, assessor->base->now_ns, status->at_ns)) {
-        conclude(status, DGRAFT_HEALTH_STUCK, "this member's main loop has not run for %llu s",
-                 (unsigned long long)((status->at_ns - assessor->base->now_ns) / NS_PER_S));
-        advise(status, TROUBLE_STUCK);
-        disclaim_role(status);
     } else if (!is_in_contact(assessor, status)) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member has not heard %s lately",
                  core->leader == core->self ? "a majority" : "the leader");
@@ -374,6 +369,20 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     } else {
         judge_progress(assessor, status);
     }
+}
+
+void dgraft_assessor_judge_turns(const struct assessor *assessor, struct dgraft_driver_status *status,
+                                 dgraft_time_ns due_at_ns)
+{
+    if (due_at_ns == 0 || is_recent(assessor, due_at_ns, status->at_ns)) {
+        return;
+    }
+    if (status->healthy || status->health == DGRAFT_HEALTH_NO_LEADER) {
+        conclude(status, DGRAFT_HEALTH_STUCK, "this member's main loop has not run for %llu s",
+                 (unsigned long long)((status->at_ns - assessor->base->now_ns) / NS_PER_S));
+        advise(status, TROUBLE_STUCK);
+    }
+    disclaim_role(status);
 }
 
 void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_driver_status *status,
