@@ -5,6 +5,7 @@
 #include "replica_top.h"
 
 #include <dgraft/restore.h>
+#include <inttypes.h>
 #include <remedies.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -30,6 +31,21 @@ static bool refuse_bookmark(const struct dgraft_replica *replica, struct dgraft_
     return false;
 }
 
+static enum dgraft_status save_as_directory(const struct dgraft_state_machine *machine, const char *directory,
+                                            uint32_t version, struct dgraft_why *why)
+{
+    const struct dgraft_replica *replica = machine->context;
+    const struct dgraft_replica_options *program = &replica->program;
+    const struct dgraft_restore what = {.directory = directory,
+                                        .cluster = REPLICA_CLUSTER,
+                                        .members = program->members != NULL ? program->members : "1=" REPLICA_NOWHERE,
+                                        .node = replica->id,
+                                        .machine = machine,
+                                        .version = version};
+    const enum dgraft_status status = dgraft_restore(&what, why);
+    return status == DGRAFT_OK ? dgraft_program_claim(dgraft_fs_posix(), directory, program->program, why) : status;
+}
+
 /* Makes the state the first snapshot, with the log after it, so that every later member gets its data. The bookmark
  * spares the state from being loaded again. A state that is known to have data is saved in the program's version, because
  * an older one may have no place for some of it. Returns as dgraft_restore. */
@@ -37,20 +53,15 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
                                            struct dgraft_why *why)
 {
     const struct dgraft_replica_options *program = &replica->program;
-    const struct dgraft_restore what = {.directory = program->directory,
-                                        .cluster = REPLICA_CLUSTER,
-                                        .members = program->members != NULL ? program->members : "1=" REPLICA_NOWHERE,
-                                        .node = replica->id,
-                                        .machine = machine,
-                                        .version = program->is_empty != NULL ? program->version : 0};
     struct dgraft_inspect_summary made;
-    enum dgraft_status status = dgraft_restore(&what, why);
+    enum dgraft_status status =
+        save_as_directory(machine, program->directory, program->is_empty != NULL ? program->version : 0, why);
     if (status == DGRAFT_OK) {
-        status = dgraft_program_claim(dgraft_fs_posix(), what.directory, program->program, why);
+        status = dgraft_beginning_mark(dgraft_fs_posix(), program->directory, BEGINNING_UNSAVED, why);
     }
     if (status == DGRAFT_OK) {
-        status = dgraft_inspect(dgraft_fs_posix(), what.directory, &(struct dgraft_inspect_visitor){.context = NULL},
-                                &made, why);
+        status = dgraft_inspect(dgraft_fs_posix(), program->directory,
+                                &(struct dgraft_inspect_visitor){.context = NULL}, &made, why);
     }
     if (status != DGRAFT_OK) {
         return status;
@@ -94,6 +105,43 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
         return false;
     }
     return dgraft_replica_bootstrap(replica, keys, why);
+}
+
+/* Version 0.3.0 rebuilt an only member's missing state from the log alone, unless the cluster began with a restore. All
+ * later snapshots may come from that stand-in, and nothing tells it from the real state. */
+static bool may_have_saved_stand_in(const struct dgraft_replica *replica, const struct loss_marks *marks)
+{
+    uint64_t origin = 0;
+    if (marks->beginning != BEGINNING_UNKNOWN) {
+        return marks->beginning == BEGINNING_UNSAVED && marks->assumed.found_at != 0;
+    }
+    return replica->list->count <= 1 &&
+           (dgraft_origin_read(dgraft_fs_posix(), replica->program.directory, &origin, NULL) != DGRAFT_OK ||
+            origin == 0);
+}
+
+enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine,
+                                                const struct loss_marks *marks, struct dgraft_why *why)
+{
+    struct dgraft_replica *replica = machine->context;
+    struct dgraft_why cause;
+    char path[PATH_MAX];
+    if (!may_have_saved_stand_in(replica, marks)) {
+        return DGRAFT_OK;
+    }
+    (void)snprintf(path, sizeof path, "%s/outdated-%" PRIu64, replica->program.directory,
+                   machine->bookmark.position.index);
+    if (save_as_directory(machine, path, replica->program.version, &cause) != DGRAFT_OK) {
+        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                              "the state is outdated, and may hold initial data that the snapshot lacks, but copying "
+                              "it has failed (%.250s). Keep a copy, and start with an empty state",
+                              cause.text);
+    }
+    dgraft_replica_log(replica,
+                       "the outdated state is copied to %.250s, in case it had data before its first start that the "
+                       "snapshot lacks. Restore from that copy to get such data back; otherwise delete it",
+                       path);
+    return DGRAFT_OK;
 }
 
 /* Commands could make the state fail, or take the room that its snapshot needs. */

@@ -5,6 +5,7 @@
 
 #include "snapshot_state.h"
 
+struct loss_marks;
 struct snapshot_loader;
 
 /* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
@@ -34,6 +35,10 @@ struct dgraft_machine_extension {
      * lost, and before it is replaced. The second has no effect on a state that is lost. */
     void (*distrust)(void *context);
     void (*trust)(void *context);
+
+    /* Called at a start, before the snapshot replaces an outdated state. An error ends the start. */
+    enum dgraft_status (*protect_outdated)(const struct dgraft_state_machine *machine, const struct loss_marks *marks,
+                                           struct dgraft_why *why);
 
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
 

@@ -31,7 +31,7 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
                               "replaced. If it had no data before its first start, delete that file",
                               base->options.directory);
     }
-    if (is_replaced && index <= loss->assumed.found_at && loss->beginning == BEGINNING_UNSAVED) {
+    if (is_replaced && voided && index <= loss->assumed.found_at && loss->beginning == BEGINNING_UNSAVED) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                               "this state predates the upgrade, and may hold initial data that the snapshot lacks. "
                               "Keep a copy. To go on from the snapshot, start with an empty state");
@@ -77,7 +77,12 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
                         base->options.directory);
     }
     const bool voided = dgraft_loss_voids(&loss, &applier->bookmark);
-    const bool replaceable = found->snapshot.position.index != 0 || base->options.machine.extension->clear != NULL;
+    const struct dgraft_machine_extension *extension = base->options.machine.extension;
+    if (!voided && bookmark != 0 && bookmark < found->snapshot.position.index && extension->protect_outdated != NULL &&
+        extension->protect_outdated(&base->options.machine, &loss, why) != DGRAFT_OK) {
+        return why->code;
+    }
+    const bool replaceable = found->snapshot.position.index != 0 || extension->clear != NULL;
     dgraft_applier_recall_rebuilt(applier, loss.rebuilt);
     base->beginning = loss.beginning;
     if (voided) {
@@ -87,7 +92,7 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
         dgraft_applier_report_loss(applier, "the program reported that before this start");
     } else if (bookmark == 0 && found->damage_count > 0 && replaceable) {
         dgraft_applier_report_loss(applier, "it has no bookmark, and is kept as it is until the log is repaired");
-    } else if (base->options.machine.extension->is_past_bookmark && found->damage_count > 0 && replaceable) {
+    } else if (extension->is_past_bookmark && found->damage_count > 0 && replaceable) {
         dgraft_applier_report_loss(applier,
                                    "it may be newer than its bookmark, and is kept as it is until the log is repaired");
     }

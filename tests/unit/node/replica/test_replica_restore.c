@@ -37,6 +37,7 @@ static struct database {
 static char room[] = "/tmp/dgraft-replica-restore-XXXXXX";
 static char why[DGRAFT_REPLICA_WHY_BYTES];
 static char last_line[DGRAFT_REPLICA_WHY_BYTES];
+static char copy_path[DGRAFT_REPLICA_WHY_BYTES]; /* of an outdated state, as the log names it */
 static struct dgraft_replica_options options;
 static const uint8_t no_bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
 
@@ -114,6 +115,10 @@ static void note_line(void *state, const char *line)
 {
     (void)state;
     (void)snprintf(last_line, sizeof last_line, "%s", line);
+    const char *name = strstr(line, "old/outdated-");
+    if (name != NULL) {
+        (void)snprintf(copy_path, sizeof copy_path, "%.*s", (int)strcspn(name, ","), name);
+    }
 }
 
 static void enter_room(void)
@@ -401,4 +406,78 @@ Test(replica_restore, gives_one_cluster_to_members_with_one_state_and_version)
     options.id = 2; /* its state has no bookmark */
     cr_assert_eq(cluster_from_state("n2", 1), cluster);
     cr_assert_neq(cluster_from_state("upgraded", 2), cluster);
+}
+
+/* Leaves a directory as version 0.3.0 did, with 3 rows in its log, and returns a state that had 1000 before them. */
+static struct data make_unmarked(const char *steps)
+{
+    run_member("r");
+    struct data real = db.stored;
+    real.rows += 1000;
+    run_member(steps);
+    cr_assert_eq(unlink("old/empty.mark"), 0);
+    return real;
+}
+
+static void expect_copied(struct data real)
+{
+    db.now = db.stored = real;
+    run_member("");
+    cr_assert_eq(db.stored.rows, 3);
+    db = (struct database){.batch = 0};
+    options.directory = "new";
+    expect_restored((struct dgraft_replica_source){.path = copy_path}, real.rows);
+}
+
+Test(replica_restore, gets_back_a_state_that_the_snapshot_of_an_older_version_has_replaced)
+{
+    expect_copied(make_unmarked("rrs"));
+}
+
+Test(replica_restore, gets_back_a_state_whose_stand_in_was_saved_at_the_upgrade)
+{
+    const struct data real = make_unmarked("rr");
+    run_member("s");
+    expect_copied(real);
+}
+
+Test(replica_restore, keeps_an_outdated_state_that_cannot_be_copied)
+{
+    const struct data real = make_unmarked("rrs");
+    db = (struct database){.stored = real, .now = real, .save_fails = true};
+    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+    cr_assert(db.touches == 0 && strstr(why, "Keep a copy") != NULL, "%s", why);
+    db.save_fails = false;
+    expect_copied(real);
+}
+
+static void expect_not_copied(void)
+{
+    run_member("r");
+    const struct data outdated = db.stored;
+    run_member("rs");
+    db.now = db.stored = outdated;
+    run_member("");
+    cr_assert(db.stored.rows == outdated.rows + 1 && copy_path[0] == '\0');
+}
+
+Test(replica_restore, has_no_copy_of_a_state_that_began_empty)
+{
+    expect_not_copied();
+}
+
+Test(replica_restore, has_no_copy_of_a_state_that_was_saved_at_its_first_start)
+{
+    db.now.rows = db.stored.rows = 1000;
+    expect_not_copied();
+}
+
+Test(replica_restore, has_no_copy_of_a_restored_state)
+{
+    make_old("rr");
+    cr_assert(try_restore(from_old), "%s", why);
+    cr_assert_eq(rename("old", "older"), 0);
+    cr_assert_eq(rename("new", "old"), 0);
+    options.directory = "old";
+    expect_not_copied();
 }

@@ -215,7 +215,7 @@ static __typeof__(members[1].disk) miss_state(uint64_t count)
     return miss_state_with(count, true);
 }
 
-Test(stored_trust, the_real_state_is_refused_and_kept_if_its_stand_in_was_saved_at_the_upgrade)
+Test(stored_trust, the_real_state_is_refused_and_kept_if_its_stand_in_was_lost_after_the_upgrade)
 {
     struct dgraft_why why;
     const __typeof__(members[1].disk) real = miss_state_with(1000, false);
@@ -227,6 +227,7 @@ Test(stored_trust, the_real_state_is_refused_and_kept_if_its_stand_in_was_saved_
     const __typeof__(members[1].disk) upgraded = members[1].disk;
     stored_add(1, 6);
     stored_save(1);
+    dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
     stored_kill(1);
     members[1].disk = real;
     cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && members[1].disk.count == 1001, "%s", why.text);
