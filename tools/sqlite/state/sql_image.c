@@ -169,6 +169,11 @@ int sql_image_expect(struct sql_image *image, uint32_t block, uint32_t checksum)
     return begin_change(image, block, NULL, checksum);
 }
 
+static void empty_cache(struct cache *cache)
+{
+    memset(cache->blocks, 0, sizeof cache->blocks);
+}
+
 int sql_image_flush(struct sql_image *image)
 {
     struct cache *cache = &image->cache;
@@ -178,7 +183,7 @@ int sql_image_flush(struct sql_image *image)
     image->size = end > image->size ? end : image->size;
     cache->unwritten_begin = cache->unwritten_end = 0;
     if (error != 0) {
-        memset(cache->blocks, 0, sizeof cache->blocks);
+        empty_cache(cache);
     }
     return error;
 }
@@ -233,7 +238,7 @@ int sql_image_allocate(struct sql_image *image, uint64_t size)
 /* After a crash the file may have this size already, and the checksums still cover a longer one. */
 static int forget_beyond(struct sql_image *image, uint64_t size)
 {
-    memset(image->cache.blocks, 0, sizeof image->cache.blocks);
+    empty_cache(&image->cache);
     for (uint32_t block = (uint32_t)(size / SQL_BLOCK_BYTES); sql_map_find(&image->checksums, &block); block++) {
         const uint32_t checksum = block < sql_block_count(size) ? sql_map_get(&image->checksums, block) : 0;
         const int error = checksum == 0 || size < image->size ? sql_image_expect(image, block, checksum) : 0;
