@@ -104,3 +104,18 @@ stop 2
 start_odd 2 forgets
 until_says 'the state that node 2 loaded differs from the one that was saved at entry' "$raftctl" status --node 2 --servers "$(at 2)"
 logs 2 'the state that node 2 loaded differs'
+
+# An only member with a wrong state has lost its files. Its memory is the last copy, and the advice keeps it.
+stop KILL 2
+rm -r n3
+expect 0 "$raftctl" format n3 --cluster alone --node 3 --members "3=$(at 3)"
+start_odd 3 rots
+DGRAFT_SERVERS=$(at 3)
+healthy
+expect 0 "$raftctl" put r value
+delete_in_use n3
+until_says 'last copy' cat n3.err
+until_fails 'keep it running, and save its memory to a new file with --force' "$raftctl" backup last --timeout 2
+expect 0 "$raftctl" backup last --force
+says out '^last: 1 keys'
+expect 0 "$raftctl" restore saved --from last --accept-suspect --cluster again --node 1 --members "1=$(at 8)"

@@ -1,6 +1,7 @@
 """Members on small disks that run full. It needs a mount namespace, so run it as a script."""
 
 import json
+import os
 import re
 import unittest
 from pathlib import Path
@@ -87,6 +88,22 @@ class NoRoom(Case):
             self.assertEqual(member.sql(COUNT), [count])
             self.free(1)
             until("room", lambda: member.outcome("UPDATE t SET x = x + 1 WHERE rowid = 1") != FULL)
+
+    def test_a_local_read_does_not_go_back_if_a_full_disk_stops_the_replay(self):
+        member, = self.start(1, election_timeout_ms=100)
+        member.end()
+        checkpoint = Path(f"{name(1)}.dgraft/checkpoint")
+        early, size = checkpoint.read_bytes(), data(name(1)).stat().st_size
+        member = self.worker().open(name(1))
+        member.sql("UPDATE t SET x = randomblob(4050)", f"UPDATE t SET x = randomblob({6 * MIB})")
+        member.crash()
+        checkpoint.write_bytes(early)  # as after a power failure; the replay makes the file whole at the first update
+        os.truncate(data(name(1)), size)
+        self.fill(1)
+        member = self.worker().open(name(1), local=1)
+        self.assertEqual(member.outcome("SELECT length(x) FROM t"), FULL)
+        self.free(1)
+        until("the last version", lambda: member.outcome("SELECT length(x) FROM t") == [6 * MIB])
 
     def test_a_database_without_a_checkpoint_is_rebuilt_from_the_reserve(self):
         member, = self.start(1, election_timeout_ms=100)

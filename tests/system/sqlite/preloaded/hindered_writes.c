@@ -19,7 +19,7 @@ static bool is_database(int file)
 
 ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
-    const bool is_hindered = offset >= 65536 && is_database(fd);
+    const bool is_hindered = offset + (off_t)n > 65536 && is_database(fd);
     while (is_hindered && access("hold", F_OK) == 0) {
         (void)mkdir("held", 0700);
         (void)usleep(1000);
