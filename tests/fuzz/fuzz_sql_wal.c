@@ -20,11 +20,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char path[SCRATCH_PATH_BYTES];
     char index[SCRATCH_PATH_BYTES];
     const size_t index_bytes = size < INDEX_BYTES ? size : INDEX_BYTES;
-    uint32_t in_half = 0;
-    uint32_t in_all = 0;
-    const enum sql_wal_state half = sql_wal_judge(write_file("wal", data, size / 2, path), "", &in_half);
-    require(sql_wal_judge(write_file("wal", data, size, path), "", &in_all) == half || half == SQL_WAL_READABLE);
-    require(in_half <= in_all);
-    (void)sql_wal_judge(path, write_file("shm", data + size - index_bytes, index_bytes, index), &in_all);
+    const enum sql_wal_state half = sql_wal_judge(write_file("wal", data, size / 2, path), "");
+    require(sql_wal_judge(write_file("wal", data, size, path), "") == half || half == SQL_WAL_READABLE);
+    (void)sql_wal_judge(path, write_file("shm", data + size - index_bytes, index_bytes, index));
     return 0;
 }

@@ -66,19 +66,17 @@ class Import(Case):
         run(*IMPORT)
         self.assertEqual(plain_count("m1.plain"), 49)
 
-    def test_a_refusal_outlasts_an_open_but_not_a_repair(self):
+    def test_a_refusal_outlasts_later_use_of_the_database(self):
         run("sqlite3", "m1", ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode = WAL", "CREATE TABLE t(x)",
             *[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 51)])
-        whole = Path("m1-wal").read_bytes()
-        Path("m1-wal").write_bytes(whole[:100000])
+        os.truncate("m1-wal", 100000)
         self.assertIn("m1-wal is damaged", run(*IMPORT, code=1))
-        for options in ["-readonly"], []:
-            run("sqlite3", *options, "m1", ".tables")
+        for use in ["-readonly", "m1", ".tables"], ["m1", "INSERT INTO t SELECT zeroblob(500000)"]:
+            run("sqlite3", *use)
             for arguments in IMPORT, (TOOL, "import", "m1", "m2"):
-                self.assertIn("m1.refused", run(*arguments, code=1))
-        Path("m1-wal").write_bytes(whole)
+                self.assertRegex(run(*arguments, code=1), "an earlier import .*m1.refused")
+        Path("m1.refused").unlink()
         run(*IMPORT)
-        self.assertEqual(plain_count("m1.plain"), 50)
 
     def test_an_index_of_an_earlier_database_is_ignored(self):
         self.leave_wal()

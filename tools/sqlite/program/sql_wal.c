@@ -3,6 +3,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -115,11 +116,9 @@ static struct wal_index read_index(const char *path)
 
 /* A killed writer may leave a commit that it never published, of which later commits overwrite a part. Only the index
  * tells that from damage. */
-static enum sql_wal_state judge_frames(FILE *file, const struct wal_header *header, const struct wal_index *index,
-                                       uint32_t *readable)
+static enum sql_wal_state judge_frames(FILE *file, const struct wal_header *header, const struct wal_index *index)
 {
     const struct frame_counts counts = count_frames(file, header);
-    *readable = counts.readable;
     const uint32_t committed = index->header.committed_frames;
     const bool is_indexed =
         memcmp(index->header.salt, header->salt, sizeof header->salt) == 0 && committed >= counts.readable;
@@ -130,18 +129,17 @@ static enum sql_wal_state judge_frames(FILE *file, const struct wal_header *head
 }
 
 /* The index is read first, because a running writer adds to the WAL file before it. */
-enum sql_wal_state sql_wal_judge(const char *path, const char *index_path, uint32_t *readable)
+enum sql_wal_state sql_wal_judge(const char *path, const char *index_path)
 {
     struct wal_header header;
     const struct wal_index index = read_index(index_path);
     const bool is_needed = index.header.committed_frames > index.checkpointed_frames;
     FILE *file = fopen(path, "rbe");
-    *readable = 0;
     if (file == NULL) {
         return errno == ENOENT && is_needed ? SQL_WAL_HIDES_COMMITS : SQL_WAL_READABLE;
     }
     const enum sql_wal_state state = fread(&header, sizeof header, 1, file) == 1 && is_intact(&header)
-                                         ? judge_frames(file, &header, &index, readable)
+                                         ? judge_frames(file, &header, &index)
                                      : is_needed || getc(file) != EOF ? SQL_WAL_HIDES_COMMITS
                                                                       : SQL_WAL_READABLE;
     (void)fclose(file);

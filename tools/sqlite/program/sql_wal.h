@@ -3,8 +3,6 @@
 #ifndef SQL_WAL_H
 #define SQL_WAL_H
 
-#include <stdint.h>
-
 enum sql_wal_state {
     SQL_WAL_READABLE, /* or not needed */
     SQL_WAL_HIDES_COMMITS,
@@ -12,8 +10,7 @@ enum sql_wal_state {
 };
 
 /* Judges a WAL file with the help of the `-shm` file at `index_path`. If that is missing or outdated, damage in the very
- * last commit may look like an interrupted write. A file that cannot be opened is left to SQLite. `readable` gets
- * the number of frames that SQLite would take in. */
-enum sql_wal_state sql_wal_judge(const char *path, const char *index_path, uint32_t *readable);
+ * last commit may look like an interrupted write. A file that cannot be opened is left to SQLite. */
+enum sql_wal_state sql_wal_judge(const char *path, const char *index_path);
 
 #endif

@@ -3,13 +3,14 @@
 #include "sql_wal.h"
 
 #include <fcntl.h>
+#include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define WAL_READS       4
 #define AT_READ_VERSION 19
-
-#define REFUSAL_SUFFIX ".refused" /* has the number of frames that were readable, in the machine's byte order */
+#define REFUSAL_SUFFIX  ".refused"
 
 /* Otherwise an index is left from an earlier database. Closing the file gives up this process's locks on it. */
 static bool is_in_wal_mode(const char *path)
@@ -24,25 +25,11 @@ static bool is_in_wal_mode(const char *path)
     return is_wal;
 }
 
-/* Returns whether an earlier import was refused, with at least this many readable frames. */
-static bool was_refused(const char *refusal, uint32_t readable)
+/* Where no mark can be made, the message must do. */
+static void mark_refusal(const char *path)
 {
-    uint32_t then = 0;
-    const int file = open(refusal, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (file < 0) {
-        return access(refusal, F_OK) == 0;
-    }
-    const bool is_repaired = read(file, &then, sizeof then) == sizeof then && readable > then;
-    (void)close(file);
-    return !is_repaired;
-}
-
-/* An earlier note stays. Where none can be written, the message must do. */
-static void note_refusal(const char *refusal, uint32_t readable)
-{
-    const int file = open(refusal, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    const int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     if (file >= 0) {
-        (void)!write(file, &readable, sizeof readable);
         (void)close(file);
     }
 }
@@ -51,38 +38,36 @@ static void note_refusal(const char *refusal, uint32_t readable)
 bool sql_wal_check(const char *path, struct sql_why *why)
 {
     char real[PATH_MAX];
-    char name[PATH_MAX];
+    char wal[PATH_MAX];
     char other[PATH_MAX];
-    uint32_t readable = 0;
     enum sql_wal_state state = SQL_WAL_HIDES_COMMITS;
     if (realpath(path, real) == NULL) {
         return true;
     }
     for (int i = 0; state != SQL_WAL_READABLE && i < WAL_READS; i++) {
-        state = sql_wal_judge(sql_beside_name(real, "-wal", name),
-                              is_in_wal_mode(real) ? sql_beside_name(real, "-shm", other) : "", &readable);
+        state = sql_wal_judge(sql_beside_name(real, "-wal", wal),
+                              is_in_wal_mode(real) ? sql_beside_name(real, "-shm", other) : "");
     }
-    const char *refusal = sql_beside_name(real, REFUSAL_SUFFIX, other);
-    const bool is_repeated = was_refused(refusal, readable);
-    if (!is_repeated) {
-        (void)unlink(refusal);
-    }
+    const char *name = strrchr(real, '/') + 1;
+    const char *mark = sql_beside_name(real, REFUSAL_SUFFIX, other);
     if (state == SQL_WAL_READABLE) {
-        return !is_repeated || SQL_FAIL(why, false,
-                                        "an earlier import found its WAL file damaged, so commits may be missing. To "
-                                        "import it as it is, delete %.300s",
-                                        refusal);
+        return access(mark, F_OK) != 0 ||
+               SQL_FAIL(why, false,
+                        "an earlier import found its WAL file damaged, so commits may be missing. To import it as it "
+                        "is, delete %.600s",
+                        mark);
     }
-    note_refusal(refusal, readable);
+    mark_refusal(mark);
     if (state == SQL_WAL_SPENT) {
         return SQL_FAIL(why, false,
-                        "%.160s is damaged, but the database has all of its commits: move that file away, delete "
-                        "%.160s, and try again",
-                        name, refusal);
+                        "%.200s-wal is damaged, but the database has all of its commits: move that file away, delete "
+                        "%.200s" REFUSAL_SUFFIX ", and try again",
+                        name, name);
     }
     return SQL_FAIL(why, false,
-                    "%.160s is damaged or missing, so SQLite would drop commits. Do not open the database, even "
-                    "read-only: that discards them, and can corrupt it. To go on without them, copy it with its -wal "
-                    "file, run `sqlite3 COPY 'PRAGMA integrity_check'`, and import the copy",
-                    name);
+                    "%.200s-wal is damaged or missing, so SQLite would drop commits. Copy the database and any -wal "
+                    "file now, because opening it, even read-only, discards them. To import without them, run `sqlite3 "
+                    "DATABASE 'PRAGMA integrity_check'`, and delete %.200s" REFUSAL_SUFFIX
+                    ". If that check fails, try the copy without its -wal file",
+                    name, name);
 }

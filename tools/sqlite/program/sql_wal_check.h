@@ -5,7 +5,7 @@
 #include "sql_beside.h"
 
 /* Fails if opening the database would drop commits. Any open destroys the evidence for that, even a read-only one. So a
- * refusal leaves a file beside the database, and is repeated until that is deleted, or the WAL file is repaired. */
+ * refusal leaves an empty file beside the database, and is repeated until the user deletes that. */
 bool sql_wal_check(const char *path, struct sql_why *why);
 
 #endif
