@@ -123,7 +123,7 @@ enum state_beginning {
  * One field is set. */
 struct assumption {
     dgraft_index missed_at; /* the state was missing, and is taken to have begun empty; the log ended here */
-    dgraft_index found_at;  /* the state had its bookmark here, and is taken for the real one */
+    dgraft_index found_at;  /* a state up to here may be the real one or a stand-in of version 0.3.0 */
 };
 
 /* What a directory says about the state that its program stores. */

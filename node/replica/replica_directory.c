@@ -107,39 +107,26 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
     return dgraft_replica_bootstrap(replica, keys, why);
 }
 
-/* Version 0.3.0 rebuilt an only member's missing state from the log alone, unless the cluster began with a restore. All
- * later snapshots may come from that stand-in, and nothing tells it from the real state. */
-static bool may_have_saved_stand_in(const struct dgraft_replica *replica, const struct loss_marks *marks)
-{
-    uint64_t origin = 0;
-    if (marks->beginning != BEGINNING_UNKNOWN) {
-        return marks->beginning == BEGINNING_UNSAVED && marks->assumed.found_at != 0;
-    }
-    return replica->list->count <= 1 &&
-           (dgraft_origin_read(dgraft_fs_posix(), replica->program.directory, &origin, NULL) != DGRAFT_OK ||
-            origin == 0);
-}
-
-enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine,
-                                                const struct loss_marks *marks, struct dgraft_why *why)
+/* `state` is the last file of a whole copy. */
+enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine, struct dgraft_why *why)
 {
     struct dgraft_replica *replica = machine->context;
     struct dgraft_why cause;
     char path[PATH_MAX];
-    if (!may_have_saved_stand_in(replica, marks)) {
-        return DGRAFT_OK;
-    }
+    char last[PATH_MAX + sizeof "/" DGRAFT_STATE_FILE];
     (void)snprintf(path, sizeof path, "%s/outdated-%" PRIu64, replica->program.directory,
                    machine->bookmark.position.index);
-    if (save_as_directory(machine, path, replica->program.version, &cause) != DGRAFT_OK) {
+    (void)snprintf(last, sizeof last, "%s/" DGRAFT_STATE_FILE, path);
+    if (access(last, F_OK) != 0 && save_as_directory(machine, path, replica->program.version, &cause) != DGRAFT_OK) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "the state is outdated, and may hold initial data that the snapshot lacks, but copying "
-                              "it has failed (%.250s). Keep a copy, and start with an empty state",
+                              "this state predates the upgrade, and may hold initial data that the snapshot lacks, but "
+                              "it cannot be copied (%.200s). If it began empty, create " DGRAFT_EMPTY_FILE
+                              " in the directory. Otherwise keep a copy, and start with an empty state",
                               cause.text);
     }
     dgraft_replica_log(replica,
-                       "the outdated state is copied to %.250s, in case it had data before its first start that the "
-                       "snapshot lacks. Restore from that copy to get such data back; otherwise delete it",
+                       "the state predates the upgrade, and may hold initial data that the snapshot lacks, so %.250s "
+                       "has a copy, without later commands. Restore from it if you miss data; otherwise delete it",
                        path);
     return DGRAFT_OK;
 }

@@ -5,7 +5,6 @@
 
 #include "snapshot_state.h"
 
-struct loss_marks;
 struct snapshot_loader;
 
 /* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
@@ -36,14 +35,14 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
-    /* Called at a start, before the snapshot replaces an outdated state. An error ends the start. */
-    enum dgraft_status (*protect_outdated)(const struct dgraft_state_machine *machine, const struct loss_marks *marks,
-                                           struct dgraft_why *why);
+    /* At a start, makes sure that there is a copy of the stored state. */
+    enum dgraft_status (*copy)(const struct dgraft_state_machine *machine, struct dgraft_why *why);
 
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;
+    bool lists_no_other;   /* the program names no other member */
     bool is_past_bookmark; /* at the start, the stored state may have later commands than its bookmark says */
 };
 

@@ -12,8 +12,7 @@
 
 /* An only member has once missed its state, and built a stand-in from the log alone (snapshotter_first.c). The stand-in
  * stamps its bookmarks until there is a snapshot, and always up to where the log ended then. So a bookmark without a
- * stamp belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays. A
- * stand-in of version 0.3.0 has no stamp, and is known only to be no older than the missing state. */
+ * stamp belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays. */
 static enum dgraft_status recall_assumption(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct loss_marks *loss, struct dgraft_why *why)
 {
@@ -30,11 +29,6 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
                               "%.200s/" DGRAFT_ASSUMED_FILE " is damaged, so it is unknown whether this state may be "
                               "replaced. If it had no data before its first start, delete that file",
                               base->options.directory);
-    }
-    if (is_replaced && voided && index <= loss->assumed.found_at && loss->beginning == BEGINNING_UNSAVED) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "this state predates the upgrade, and may hold initial data that the snapshot lacks. "
-                              "Keep a copy. To go on from the snapshot, start with an empty state");
     }
     if (loss->assumed.missed_at == 0 || loss->beginning == BEGINNING_UNSAVED) { /* the missing one is back */
         return loss->assumed.missed_at == 0 || !is_stamped || snapshot != 0
@@ -58,6 +52,32 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
     return dgraft_assumption_revoke(base->options.fs, base->place, why);
 }
 
+/* A stand-in of version 0.3.0 has no stamp, so the snapshots may come from one. The missing state is then no newer than
+ * the log at the upgrade, or at the last start without a snapshot. Such a state is copied before it is replaced, unless
+ * the program has reported it as lost. */
+static enum dgraft_status protect_inherited(const struct quarantine *quarantine, const struct dgraft_found *found,
+                                            const struct loss_marks *loss, struct dgraft_why *why)
+{
+    const struct base *base = quarantine->base;
+    const struct applier *applier = quarantine->applier;
+    const struct dgraft_state_machine *machine = &base->options.machine;
+    const dgraft_index index = applier->bookmark.position.index;
+    const dgraft_index snapshot = found->snapshot.position.index;
+    dgraft_index found_at = loss->assumed.found_at;
+    if (machine->extension->copy == NULL || loss->beginning == BEGINNING_EMPTY) {
+        return DGRAFT_OK;
+    }
+    const bool is_upgrade = found_at == 0 && loss->beginning == BEGINNING_UNKNOWN && machine->extension->lists_no_other;
+    if (snapshot != 0 ? is_upgrade : found_at != 0) {
+        found_at = found->last.index;
+        (void)!dgraft_assumption_write(base->options.fs, base->place, applier->disk_id,
+                                       (struct assumption){.found_at = found_at}, NULL);
+    }
+    const bool is_replaced = index < snapshot || dgraft_loss_voids(loss, &applier->bookmark);
+    return is_replaced && !loss->lost && index != 0 && index <= found_at ? machine->extension->copy(machine, why)
+                                                                         : DGRAFT_OK;
+}
+
 /* A state whose log is damaged may be the best copy of the entries. It is replaced only when they are repaired. */
 static enum dgraft_status recall_loss(struct quarantine *quarantine, const struct dgraft_found *found,
                                       struct dgraft_why *why)
@@ -67,7 +87,8 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     const dgraft_index bookmark = applier->bookmark.position.index;
     struct loss_marks loss;
     if (dgraft_loss_read(base->options.fs, base->place, applier->disk_id, &loss, why) != DGRAFT_OK ||
-        recall_assumption(quarantine, found, &loss, why) != DGRAFT_OK) {
+        recall_assumption(quarantine, found, &loss, why) != DGRAFT_OK ||
+        protect_inherited(quarantine, found, &loss, why) != DGRAFT_OK) {
         return why->code;
     }
     if (loss.damaged) {
@@ -78,10 +99,6 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     }
     const bool voided = dgraft_loss_voids(&loss, &applier->bookmark);
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
-    if (!voided && bookmark != 0 && bookmark < found->snapshot.position.index && extension->protect_outdated != NULL &&
-        extension->protect_outdated(&base->options.machine, &loss, why) != DGRAFT_OK) {
-        return why->code;
-    }
     const bool replaceable = found->snapshot.position.index != 0 || extension->clear != NULL;
     dgraft_applier_recall_rebuilt(applier, loss.rebuilt);
     base->beginning = loss.beginning;

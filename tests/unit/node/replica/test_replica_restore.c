@@ -117,7 +117,7 @@ static void note_line(void *state, const char *line)
     (void)snprintf(last_line, sizeof last_line, "%s", line);
     const char *name = strstr(line, "old/outdated-");
     if (name != NULL) {
-        (void)snprintf(copy_path, sizeof copy_path, "%.*s", (int)strcspn(name, ","), name);
+        (void)snprintf(copy_path, sizeof copy_path, "%.*s", (int)strcspn(name, " "), name);
     }
 }
 
@@ -436,19 +436,62 @@ Test(replica_restore, gets_back_a_state_that_the_snapshot_of_an_older_version_ha
 
 Test(replica_restore, gets_back_a_state_whose_stand_in_was_saved_at_the_upgrade)
 {
-    const struct data real = make_unmarked("rr");
+    (void)make_unmarked("rr");
+    struct data real = db.stored; /* at the stand-in's own bookmark */
+    real.rows += 1000;
     run_member("s");
     expect_copied(real);
 }
 
-Test(replica_restore, keeps_an_outdated_state_that_cannot_be_copied)
+Test(replica_restore, keeps_an_outdated_state_that_cannot_be_copied_unless_it_began_empty)
 {
     const struct data real = make_unmarked("rrs");
     db = (struct database){.stored = real, .now = real, .save_fails = true};
     cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
-    cr_assert(db.touches == 0 && strstr(why, "Keep a copy") != NULL, "%s", why);
-    db.save_fails = false;
+    cr_assert(db.touches == 0 && strstr(why, "create empty.mark") != NULL, "%s", why);
+    cr_assert_eq(close(creat("old/empty.mark", 0600)), 0);
+    run_member("");
+    cr_assert_eq(db.stored.rows, 3);
+}
+
+Test(replica_restore, gets_back_a_state_that_returns_after_the_upgrade_and_a_snapshot_of_an_older_version)
+{
+    const struct data real = make_unmarked("rrs");
+    run_member("s");
     expect_copied(real);
+}
+
+Test(replica_restore, gets_back_a_state_that_went_on_while_the_upgrade_could_not_save)
+{
+    run_member("r");
+    const struct data stand_in = db.stored;
+    cr_assert_eq(unlink("old/empty.mark"), 0);
+    db.now.rows = db.stored.rows = 1001;
+    db.save_fails = true;
+    run_member("rr");
+    const struct data real = db.stored;
+    db = (struct database){.stored = stand_in, .now = stand_in};
+    run_member("s");
+    expect_copied(real);
+}
+
+Test(replica_restore, needs_one_copy_however_often_a_load_fails)
+{
+    const struct data real = make_unmarked("rr");
+    run_member("s");
+    db = (struct database){.stored = real, .now = real, .load_fails = true};
+    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+    db = (struct database){.stored = real, .now = real};
+    expect_copied(real);
+}
+
+Test(replica_restore, has_no_copy_of_a_state_that_was_reported_as_lost)
+{
+    const struct data lost = make_unmarked("rrs");
+    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+    db = (struct database){.stored = lost, .now = lost, .save_fails = true};
+    run_member("");
+    cr_assert_eq(db.stored.rows, 3);
 }
 
 static void expect_not_copied(void)
@@ -469,6 +512,12 @@ Test(replica_restore, has_no_copy_of_a_state_that_began_empty)
 Test(replica_restore, has_no_copy_of_a_state_that_was_saved_at_its_first_start)
 {
     db.now.rows = db.stored.rows = 1000;
+    expect_not_copied();
+}
+
+Test(replica_restore, has_no_copy_of_a_state_from_after_the_upgrade)
+{
+    (void)make_unmarked("rrs");
     expect_not_copied();
 }
 

@@ -195,7 +195,7 @@ Test(stored_trust, a_missing_state_that_was_never_saved_gets_no_stand_in)
 }
 
 /* Starts an only member of version 0.3.0 without its state, which had begun with this count. Returns that state. */
-static __typeof__(members[1].disk) miss_state_with(uint64_t count, bool is_upgraded)
+static __typeof__(members[1].disk) miss_state(uint64_t count)
 {
     stored_open(1);
     members[1].program.is_empty = NULL;
@@ -205,36 +205,9 @@ static __typeof__(members[1].disk) miss_state_with(uint64_t count, bool is_upgra
     stored_kill(1);
     const __typeof__(members[1].disk) real = members[1].disk;
     memset(&members[1].disk, 0, sizeof members[1].disk);
-    members[1].may_predate_log = is_upgraded;
-    stored_start(1);
-    return real;
-}
-
-static __typeof__(members[1].disk) miss_state(uint64_t count)
-{
-    return miss_state_with(count, true);
-}
-
-Test(stored_trust, the_real_state_is_refused_and_kept_if_its_stand_in_was_lost_after_the_upgrade)
-{
-    struct dgraft_why why;
-    const __typeof__(members[1].disk) real = miss_state_with(1000, false);
-    rig_run(&cluster, 1000);
-    stored_kill(1);
     members[1].may_predate_log = true;
     stored_start(1);
-    rig_run(&cluster, 1000);
-    const __typeof__(members[1].disk) upgraded = members[1].disk;
-    stored_add(1, 6);
-    stored_save(1);
-    dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
-    stored_kill(1);
-    members[1].disk = real;
-    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && members[1].disk.count == 1001, "%s", why.text);
-    members[1].disk = upgraded;
-    stored_start(1);
-    rig_run(&cluster, 1000);
-    cr_assert_eq(members[1].disk.count, 7);
+    return real;
 }
 
 Test(stored_trust, a_stand_in_is_not_saved_in_place_of_the_real_state)
