@@ -256,10 +256,10 @@ bool dgraft_driver_misses_leader(const struct dgraft_driver *driver)
     return dgraft_assessor_misses_leader(&driver->assessor);
 }
 
-void dgraft_driver_judge_turns(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
+bool dgraft_driver_judge_turns(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
                                dgraft_time_ns due_at_ns)
 {
-    dgraft_assessor_judge_turns(&driver->assessor, status, due_at_ns);
+    return dgraft_assessor_judge_turns(&driver->assessor, status, due_at_ns);
 }
 
 void dgraft_driver_status_age(const struct dgraft_driver *driver, struct dgraft_driver_status *status,

@@ -42,6 +42,7 @@
  * updated. */
 #define STATUS_TIMEOUT_NS NS_PER_MS
 #define PUBLISH_EVERY_NS  (20 * NS_PER_MS)
+#define OVERDUE_WAKES     20u
 
 /* Values of node_loop.role. */
 #define OWNS(thread)  (2u * (thread))
@@ -251,18 +252,33 @@ static void publish_status(void *context)
     (void)pthread_mutex_unlock(&loop->published_lock);
 }
 
-/* Returns false if the turn under way does not end in time. */
+static void wake_and_pause(struct node_loop *loop)
+{
+    const struct timespec pause = timespec_of_ns(STATUS_TIMEOUT_NS);
+    int cancel_state;
+    dgraft_loop_wake(loop);
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+    (void)nanosleep(&pause, NULL);
+    (void)pthread_setcancelstate(cancel_state, NULL);
+}
+
+/* Returns false if the turn under way does not end in time. A sleep does not count the time in which the process was
+ * stopped or the machine suspended, so an overdue loop is woken before it counts as stuck. */
 static bool fresh_status(struct node_loop *loop, dgraft_time_ns timeout_ns, struct dgraft_driver_status *status)
 {
-    const uint64_t at = dgraft_loop_wall_clock_ns() + timeout_ns;
-    const struct timespec until = timespec_of_ns(at);
-    if (pthread_mutex_timedlock(&loop->turn, &until) != 0) {
-        return false;
+    for (unsigned wakes = 0;; wakes++) {
+        const struct timespec until = timespec_of_ns(dgraft_loop_wall_clock_ns() + timeout_ns);
+        if (pthread_mutex_timedlock(&loop->turn, &until) != 0) {
+            return false;
+        }
+        dgraft_driver_status(loop->driver, status);
+        const bool is_overdue = dgraft_driver_judge_turns(loop->driver, status, loop->turn_due_at_ns);
+        (void)pthread_mutex_unlock(&loop->turn);
+        if (!is_overdue || wakes == OVERDUE_WAKES) {
+            return true;
+        }
+        wake_and_pause(loop);
     }
-    dgraft_driver_status(loop->driver, status);
-    dgraft_driver_judge_turns(loop->driver, status, loop->turn_due_at_ns);
-    (void)pthread_mutex_unlock(&loop->turn);
-    return true;
 }
 
 void dgraft_loop_status(struct node_loop *loop, struct dgraft_driver_status *status)

@@ -123,7 +123,7 @@ bool dgraft_assessor_hears_leader(const struct assessor *assessor);
 /* As the functions of driver_private.h. */
 bool dgraft_assessor_listens_for_leader(const struct assessor *assessor);
 bool dgraft_assessor_misses_leader(const struct assessor *assessor);
-void dgraft_assessor_judge_turns(const struct assessor *assessor, struct dgraft_driver_status *status,
+bool dgraft_assessor_judge_turns(const struct assessor *assessor, struct dgraft_driver_status *status,
                                  dgraft_time_ns due_at_ns);
 void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_driver_status *status,
                                 dgraft_time_ns now_ns);

@@ -371,11 +371,11 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     }
 }
 
-void dgraft_assessor_judge_turns(const struct assessor *assessor, struct dgraft_driver_status *status,
+bool dgraft_assessor_judge_turns(const struct assessor *assessor, struct dgraft_driver_status *status,
                                  dgraft_time_ns due_at_ns)
 {
     if (due_at_ns == 0 || is_recent(assessor, due_at_ns, status->at_ns)) {
-        return;
+        return false;
     }
     if (status->healthy || status->health == DGRAFT_HEALTH_NO_LEADER) {
         conclude(status, DGRAFT_HEALTH_STUCK, "this member's main loop has not run for %llu s",
@@ -383,6 +383,7 @@ void dgraft_assessor_judge_turns(const struct assessor *assessor, struct dgraft_
         advise(status, TROUBLE_STUCK);
     }
     disclaim_role(status);
+    return true;
 }
 
 void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_driver_status *status,

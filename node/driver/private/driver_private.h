@@ -147,8 +147,8 @@ void dgraft_driver_status_age(const struct dgraft_driver *driver, struct dgraft_
 
 /* The following must not run beside a turn: call them in a callback, or with the loop's lock held. */
 
-/* Marks a fresh status as not healthy if the turn that was due at `due_at_ns` is long overdue. 0: none is due. */
-void dgraft_driver_judge_turns(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
+/* Returns true, and corrects a fresh status, if the turn that was due at `due_at_ns` is long overdue. 0: none is due. */
+bool dgraft_driver_judge_turns(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
                                dgraft_time_ns due_at_ns);
 
 /* Returns whether the members have accepted a node as one of them. The newest list is not enough: until it is

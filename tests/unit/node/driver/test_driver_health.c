@@ -224,7 +224,7 @@ Test(health, a_leader_whose_thread_does_not_run_claims_no_role)
     cluster.nodes[leader].driver->base.options.clock = ten_seconds_later;
     struct dgraft_driver_status status = rig_status(&cluster, leader);
     cluster.nodes[leader].driver->base.options.clock = cluster.nodes[leader].options.clock;
-    dgraft_driver_judge_turns(cluster.nodes[leader].driver, &status, cluster.now_ns);
+    cr_assert(dgraft_driver_judge_turns(cluster.nodes[leader].driver, &status, cluster.now_ns));
     cr_assert(status.health == DGRAFT_HEALTH_STUCK && status.core.role != DGRAFT_ROLE_LEADER && status.core.leader == 0,
               "%s", status.unhealthy_why);
 }

@@ -47,6 +47,19 @@ static void await_health(enum dgraft_health health)
     }
 }
 
+/* As after SIGCONT or a suspend. On a busy machine the loop may need several tries to wake in time. */
+static void expect_health_after_oversleeping(void)
+{
+    status.healthy = false;
+    for (int tries = 0; !status.healthy; tries++) {
+        cr_assert_lt(tries, 20, "%s", status.unhealthy_why);
+        (void)pthread_mutex_lock(&node->loop.turn);
+        node->loop.turn_due_at_ns = 1;
+        (void)pthread_mutex_unlock(&node->loop.turn);
+        dgraft_node_status(node, &status);
+    }
+}
+
 Test(node, is_healthy_while_idle_and_claims_no_role_while_its_loop_is_stopped)
 {
     char directory[] = "node-test-XXXXXX";
@@ -65,6 +78,7 @@ Test(node, is_healthy_while_idle_and_claims_no_role_while_its_loop_is_stopped)
         dgraft_node_status(node, &status);
         cr_assert(status.healthy, "%s", status.unhealthy_why);
     }
+    expect_health_after_oversleeping();
 
     cr_assert_eq(dgraft_node_propose(node, &proposal), DGRAFT_OK);
     await_health(DGRAFT_HEALTH_STUCK);
