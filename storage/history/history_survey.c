@@ -22,6 +22,24 @@ static void remove_part(struct survey *survey, uint32_t at)
     memmove(survey->parts + at, survey->parts + at + 1, (--survey->count - at) * sizeof *survey->parts);
 }
 
+/* Makes a span part of the gap before it, so that a repair of both its gaps still joins its neighbours. Returns false if
+ * no span lies between two such gaps. */
+static bool absorb_span(struct survey *survey)
+{
+    for (uint32_t i = 0; i + 2 < survey->count; i++) {
+        struct survey_part *part = &survey->parts[i];
+        const struct survey_part *inner = part + 1;
+        if (part->lost != 0 && part->lost < inner->span.first && inner->span.first <= inner->lost &&
+            inner->lost < inner[1].span.first) {
+            part->present += inner->lost - inner->span.first + inner->present;
+            part->damaged = inner->damaged > part->damaged ? inner->damaged : part->damaged;
+            remove_part(survey, i + 1);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* `lost` is that of the gap after it. */
 static void end_span(struct survey *survey, dgraft_index lost)
 {
@@ -33,7 +51,7 @@ static void end_span(struct survey *survey, dgraft_index lost)
         survey->is_whole = survey->is_whole && survey->count > 0;
         return;
     }
-    if (survey->count == DGRAFT_HISTORY_SPANS_MAX) {
+    if (survey->count == DGRAFT_HISTORY_SPANS_MAX && !absorb_span(survey)) {
         survey->damaged = survey->parts[0].damaged > survey->damaged ? survey->parts[0].damaged : survey->damaged;
         remove_part(survey, 0);
         survey->is_whole = false;
@@ -98,38 +116,23 @@ bool dgraft_survey_note_header(struct survey *survey, const struct dgraft_segmen
     return is_missing;
 }
 
-/* Notes a repair that begins inside the gap after a part. A start writes the sound entries of a damaged batch again
- * before the others have been fetched. */
-static void split_gap(struct survey *survey, uint32_t at, struct dgraft_history_span *next,
-                      const struct dgraft_batch *batch)
-{
-    const struct survey_part island = {.span = {.first = batch->first,
-                                                .first_wall_ns = next->first_wall_ns,
-                                                .last_wall_ns = survey->parts[at].span.last_wall_ns},
-                                       .lost = batch->first + batch->count,
-                                       .damaged = survey->parts[at].damaged};
-    if (island.lost >= next->first) {
-        next->first = batch->first;
-    } else if (survey->count < DGRAFT_HISTORY_SPANS_MAX) {
-        memmove(survey->parts + at + 2, survey->parts + at + 1, (survey->count++ - at - 1) * sizeof island);
-        survey->parts[at + 1] = island;
-    }
-}
-
-/* Joins two spans once the entries between them have been written again. */
+/* Joins two spans once the entries between them have been written again. A repair writes each one once, in any order. */
 static void note_repair(struct survey *survey, const struct dgraft_batch *batch)
 {
+    const dgraft_index batch_end = batch->first + batch->count;
     for (uint32_t i = survey->count; i-- > 0;) {
         struct survey_part *part = &survey->parts[i];
         struct dgraft_history_span *next = i + 1 < survey->count ? &survey->parts[i + 1].span : &survey->open;
-        if (part->lost != 0 && part->lost < batch->first && batch->first < next->first) {
-            split_gap(survey, i, next, batch);
-        }
-        if (part->lost == 0 || part->lost - batch->first >= batch->count) {
+        const dgraft_index gap_end = next->first == 0           ? UINT64_MAX
+                                     : next->first > part->lost ? next->first
+                                                                : part->lost + 1;
+        const dgraft_index begin = batch->first > part->lost ? batch->first : part->lost;
+        const dgraft_index end = batch_end < gap_end ? batch_end : gap_end;
+        if (part->lost == 0 || begin >= end) {
             continue;
         }
-        part->lost = batch->first + batch->count;
-        if (next->first != 0 && part->lost >= next->first) {
+        part->present += end - begin;
+        if (part->present >= gap_end - part->lost) {
             next->first = part->span.first;
             next->first_wall_ns = part->span.first_wall_ns;
             next->last = next->last > part->span.last ? next->last : part->span.last;

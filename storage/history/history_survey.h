@@ -19,7 +19,8 @@ enum { SURVEY_STOPS_MAX = 2 * DGRAFT_HISTORY_SPANS_MAX + 4 };
 /* A span that has ended, and the gap after it. It may have no committed entry, as long as a repair can join it to others. */
 struct survey_part {
     struct dgraft_history_span span;
-    dgraft_index lost; /* the first entry that is still missing; 0: no repair could close the gap */
+    dgraft_index lost; /* the gap's first entry; 0: no repair could close the gap */
+    uint64_t present;  /* how many of the gap's entries are known to be there */
     uint64_t damaged;  /* the segment whose damage has caused it; 0: none is known */
 };
 

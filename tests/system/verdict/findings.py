@@ -172,18 +172,21 @@ class Bench(Nodes):
         assert not summary["findings"] and not summary["earlier_history"] and summary["history_first"] == 1, summary
 
     def try_repair_within_a_batch(self):
-        """A member that catches up stores many entries in one batch. A repair writes its sound ones first."""
-        for n in range(4):
-            self.ask("put", "key", f"later {n}.")
+        """A member that catches up stores many entries in one batch. A repair writes its sound ones first. There are
+        more damaged entries in that batch, and more damaged batches after it, than a history has spans."""
+        values = [f"later {n}." for n in range(24)]
+        for value in values[:12]:
+            self.ask("put", "key", value)
         self.start(1, *OPTIONS)
         self.ask("status", "--wait")
-        self.ask("put", "key", "last")
+        for value in [*values[12:], "last"]:
+            self.ask("put", "key", value)
         self.ask("status", "--wait")
         for node in self.nodes.values():
             node.stop()
         shutil.rmtree(self.directory / "intact")
         shutil.copytree(self.directory / "n1", self.directory / "intact")
-        self.try_repair(b"later 1.", b"later 2.")
+        self.try_repair(*[value.encode() for value in values[1:-1]])
 
 
 if __name__ == "__main__":
