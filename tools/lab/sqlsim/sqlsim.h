@@ -208,6 +208,9 @@ bool sqlsim_note_moment(enum sqlsim_moment moment);
 /* Returns once faults have ended, and all members run. */
 void sqlsim_run_faults(uint64_t duration_ns);
 
+/* Call it before a trouble ends. */
+void sqlsim_note_troubles(void);
+
 /* Returns whether a member has had a trouble since `since_ns`, or so shortly before that it may not have recovered. */
 bool sqlsim_was_troubled(struct sqlsim_member *member, enum sqlsim_trouble trouble, uint64_t since_ns);
 

@@ -30,8 +30,7 @@ static bool outgrows_reserve(const struct sqlsim_member *member)
     return world.large && sqlsim_replica_is_stalled(member);
 }
 
-/* Call it before a trouble ends. */
-static void note_troubles(void)
+void sqlsim_note_troubles(void)
 {
     unsigned present = 0;
     unsigned unlimited = 0;
@@ -60,14 +59,14 @@ static void note_troubles(void)
 
 bool sqlsim_was_troubled(struct sqlsim_member *member, enum sqlsim_trouble trouble, uint64_t since_ns)
 {
-    note_troubles();
+    sqlsim_note_troubles();
     return member->troubled_ns[trouble] + RECOVERY_NS > since_ns;
 }
 
 void sqlsim_start_process(struct sqlsim_member *member)
 {
     static unsigned count;
-    note_troubles();
+    sqlsim_note_troubles();
     member->process = sqlsim_allocate(sizeof *member->process);
     *member->process = (struct sqlsim_process){.id = ++count, .member = member, .clients = (unsigned)draw(1, 4)};
     sqlsim_trace("member %u starts", member->id);
@@ -79,7 +78,7 @@ void sqlsim_start_process(struct sqlsim_member *member)
 static void last_a_while(uint64_t most_ns)
 {
     sqlsim_sleep(draw(0, chance(50) ? most_ns / 10 : most_ns));
-    note_troubles();
+    sqlsim_note_troubles();
 }
 
 bool sqlsim_note_moment(enum sqlsim_moment moment)

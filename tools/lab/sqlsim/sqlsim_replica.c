@@ -318,6 +318,7 @@ FAKE(struct dgraft_replica *, dgraft_open_replica, const struct dgraft_replica_o
     replica->loaded = replica->applied;
     replica->lost = member->must_rebuild || (replica->applied == 0 && error == EEXIST);
     sqlsim_trace("opens with the bookmark %llu", (unsigned long long)replica->applied);
+    sqlsim_note_troubles();
     member->replica = replica;
     sqlsim_log_wake();
     sqlsim_spawn(world.process, "applier", run_applier, replica);
