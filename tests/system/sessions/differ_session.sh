@@ -114,8 +114,12 @@ DGRAFT_SERVERS=$(at 3)
 healthy
 expect 0 "$raftctl" put r value
 delete_in_use n3
-until_says 'last copy' cat n3.err
-until_fails 'keep it running, and save its memory to a new file with --force' "$raftctl" backup last --timeout 2
+for _ in 'before it notices that' 'afterwards'; do
+    "$raftctl" backup last --timeout 2 2>>advice && die 'a wrong state was saved without --force'
+    until_says 'last copy' cat n3.err
+done
+says advice 'keep it running, and save its memory to a new file with --force'
+! grep restart advice || die 'the advice would end the last copy'
 expect 0 "$raftctl" backup last --force
 says out '^last: 1 keys'
 expect 0 "$raftctl" restore saved --from last --accept-suspect --cluster again --node 1 --members "1=$(at 8)"

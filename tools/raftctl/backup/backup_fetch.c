@@ -254,8 +254,8 @@ static bool is_intact(struct fetch *fetch)
         erase_progress();
         (void)fprintf(stderr, "%s: warning: the state of node %" PRIu64 " is wrong: %s\n", backup->program,
                       writer->status.node,
-                      writer->status.files_lost
-                          ? "its files are lost, so keep it running, and save its memory to a new file with --force"
+                      writer->method != BACKUP_FROM_DISK
+                          ? "its files may be lost, so keep it running, and save its memory to a new file with --force"
                           : dgraft_remedy_for(TROUBLE_MEMORY, CLUSTER_UNKNOWN));
     }
     fetch->writer = NULL;
