@@ -5,10 +5,12 @@
 #include "replica_top.h"
 
 #include <dgraft/restore.h>
-#include <inttypes.h>
 #include <remedies.h>
 #include <stdio.h>
 #include <unistd.h>
+
+/* Of outdated states. A start that keeps failing must not fill the disk with them. */
+#define COPIES_MAX 8u
 
 /* `state` is the last file that leaves `partial`. */
 bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica)
@@ -107,26 +109,36 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
     return dgraft_replica_bootstrap(replica, keys, why);
 }
 
-/* `state` is the last file of a whole copy. */
+/* Finds a name without a whole copy, whose last file is `state`. Two states can have the same bookmark, so an earlier
+ * copy does not count for this one. */
+static bool find_name_for_copy(const char *directory, char path[PATH_MAX])
+{
+    for (unsigned number = 1; number <= COPIES_MAX; number++) {
+        (void)snprintf(path, PATH_MAX, "%s/outdated-%u/" DGRAFT_STATE_FILE, directory, number);
+        if (access(path, F_OK) != 0) {
+            (void)snprintf(path, PATH_MAX, "%s/outdated-%u", directory, number);
+            return true;
+        }
+    }
+    return false;
+}
+
 enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine, struct dgraft_why *why)
 {
     struct dgraft_replica *replica = machine->context;
-    struct dgraft_why cause;
+    struct dgraft_why cause = {.text = "there are too many earlier copies, `outdated-*`: move them away"};
     char path[PATH_MAX];
-    char last[PATH_MAX + sizeof "/" DGRAFT_STATE_FILE];
-    (void)snprintf(path, sizeof path, "%s/outdated-%" PRIu64, replica->program.directory,
-                   machine->bookmark.position.index);
-    (void)snprintf(last, sizeof last, "%s/" DGRAFT_STATE_FILE, path);
-    if (access(last, F_OK) != 0 && save_as_directory(machine, path, replica->program.version, &cause) != DGRAFT_OK) {
+    if (!find_name_for_copy(replica->program.directory, path) ||
+        save_as_directory(machine, path, replica->program.version, &cause) != DGRAFT_OK) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "this state predates the upgrade, and may hold initial data that the snapshot lacks, but "
-                              "it cannot be copied (%.200s). If it began empty, create " DGRAFT_EMPTY_FILE
+                              "the state is outdated, and may hold initial data that the snapshot lacks, but it cannot "
+                              "be copied (%.200s). If it began empty, create " DGRAFT_EMPTY_FILE
                               " in the directory. Otherwise keep a copy, and start with an empty state",
                               cause.text);
     }
     dgraft_replica_log(replica,
-                       "the state predates the upgrade, and may hold initial data that the snapshot lacks, so %.250s "
-                       "has a copy, without later commands. Restore from it if you miss data; otherwise delete it",
+                       "the state is outdated, and may hold initial data that the snapshot lacks, so %.250s has a "
+                       "copy, without later commands. Restore from it if you miss data; otherwise delete it",
                        path);
     return DGRAFT_OK;
 }

@@ -16,19 +16,18 @@
 static enum dgraft_status recall_assumption(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct loss_marks *loss, struct dgraft_why *why)
 {
-    const struct base *base = quarantine->base;
+    struct base *base = quarantine->base;
     struct applier *applier = quarantine->applier;
     const dgraft_index index = applier->bookmark.position.index;
     const dgraft_index snapshot = found->snapshot.position.index;
     const dgraft_index stamped_to = snapshot == 0 ? UINT64_MAX : loss->assumed.missed_at;
     const bool is_stamped = index != 0 && applier->bookmark.store != applier->disk_id;
     const bool voided = dgraft_loss_voids(loss, &applier->bookmark);
-    const bool is_replaced = index != 0 && (voided || snapshot > index);
-    if (is_replaced && loss->assumption_damaged) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "%.200s/" DGRAFT_ASSUMED_FILE " is damaged, so it is unknown whether this state may be "
-                              "replaced. If it had no data before its first start, delete that file",
-                              base->options.directory);
+    if (loss->assumption_damaged) {
+        dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                        "%s/" DGRAFT_ASSUMED_FILE " is damaged, so an outdated state is copied before it is replaced. "
+                        "If the state had no data before its first start, delete that file",
+                        base->options.directory);
     }
     if (loss->assumed.missed_at == 0 || loss->beginning == BEGINNING_UNSAVED) { /* the missing one is back */
         return loss->assumed.missed_at == 0 || !is_stamped || snapshot != 0
@@ -63,12 +62,12 @@ static enum dgraft_status protect_inherited(const struct quarantine *quarantine,
     const struct dgraft_state_machine *machine = &base->options.machine;
     const dgraft_index index = applier->bookmark.position.index;
     const dgraft_index snapshot = found->snapshot.position.index;
-    dgraft_index found_at = loss->assumed.found_at;
-    if (machine->extension->copy == NULL || loss->beginning == BEGINNING_EMPTY) {
+    dgraft_index found_at = loss->assumption_damaged ? UINT64_MAX : loss->assumed.found_at;
+    if (machine->extension->copy == NULL || (loss->beginning == BEGINNING_EMPTY && !loss->assumption_damaged)) {
         return DGRAFT_OK;
     }
     const bool is_upgrade = found_at == 0 && loss->beginning == BEGINNING_UNKNOWN && machine->extension->lists_no_other;
-    if (snapshot != 0 ? is_upgrade : found_at != 0) {
+    if (snapshot != 0 ? is_upgrade : loss->assumed.found_at != 0) {
         found_at = found->last.index;
         (void)!dgraft_assumption_write(base->options.fs, base->place, applier->disk_id,
                                        (struct assumption){.found_at = found_at}, NULL);

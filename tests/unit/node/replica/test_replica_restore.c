@@ -475,13 +475,31 @@ Test(replica_restore, gets_back_a_state_that_went_on_while_the_upgrade_could_not
     expect_copied(real);
 }
 
-Test(replica_restore, needs_one_copy_however_often_a_load_fails)
+Test(replica_restore, gets_back_a_state_after_a_load_has_failed)
 {
     const struct data real = make_unmarked("rr");
     run_member("s");
     db = (struct database){.stored = real, .now = real, .load_fails = true};
     cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
     db = (struct database){.stored = real, .now = real};
+    expect_copied(real);
+}
+
+Test(replica_restore, gets_back_a_state_whose_stand_in_was_copied_at_the_same_bookmark)
+{
+    (void)make_unmarked("rr");
+    struct data copied = db.stored;
+    run_member("s");
+    db.now = db.stored = copied;
+    run_member("");
+    copied.rows += 1000;
+    expect_copied(copied);
+}
+
+Test(replica_restore, gets_back_a_state_whose_mark_is_damaged)
+{
+    const struct data real = make_unmarked("rrs");
+    cr_assert(close(creat("old/empty.mark", 0600)) == 0 && close(creat("old/assumed.mark", 0600)) == 0);
     expect_copied(real);
 }
 
