@@ -39,6 +39,12 @@ for file in pipe folder nowhere; do
     says err 'not a regular file'
 done
 [ -p pipe ] && [ -L nowhere ] || die 'a pipe or a link was replaced'
+expect 0 "$raftctl" key new secret
+printf 'SQLite format 3\0' >database
+for file in secret database; do
+    expect 1 "$raftctl" backup --servers "$(at 1)" --timeout 1 $file
+    says err 'which is \(a key file\|an SQLite database\)'
+done
 
 format_three backup
 for n in 1 2 3; do start $n; done

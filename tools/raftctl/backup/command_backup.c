@@ -12,6 +12,7 @@
 #include <cli_escape.h>
 #include <cli_file.h>
 #include <cli_parse.h>
+#include <dgraft/sealing.h>
 #include <draft_file.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -81,6 +82,23 @@ static const char *temporary_directory(void)
     return directory != NULL && directory[0] != '\0' ? directory : "/tmp";
 }
 
+/* Returns what a regular file is if no backup may replace it; otherwise NULL. */
+static const char *irreplaceable_kind(const char *path)
+{
+    static const char database_magic[] = "SQLite format 3";
+    char magic[sizeof database_magic] = "";
+    char why[DGRAFT_WHY_BYTES];
+    struct dgraft_key keys[2];
+    FILE *file = fopen(path, "rbe");
+    if (file != NULL) {
+        (void)!fread(magic, sizeof magic, 1, file);
+        (void)fclose(file);
+    }
+    const bool is_key = dgraft_keys_read(path, &keys[0], &keys[1], why, sizeof why) == DGRAFT_OK;
+    explicit_bzero(keys, sizeof keys);
+    return is_key ? "a key file" : memcmp(magic, database_magic, sizeof magic) == 0 ? "an SQLite database" : NULL;
+}
+
 /* Finds out which file to replace. Returns false after an error message. */
 static bool find_target(struct backup *backup, const char *file)
 {
@@ -102,6 +120,12 @@ static bool find_target(struct backup *backup, const char *file)
                       "%s: cannot replace %s, which is not a regular file; give the name of a new file, or - for "
                       "standard output\n",
                       backup->program, cli_escape_text(file, escaped, sizeof escaped));
+        return false;
+    }
+    const char *kind = irreplaceable_kind(file);
+    if (kind != NULL) {
+        (void)fprintf(stderr, "%s: cannot replace %s, which is %s; give the name of a new file\n", backup->program,
+                      cli_escape_text(file, escaped, sizeof escaped), kind);
         return false;
     }
     return realpath(file, backup->target) != NULL || backup_file_error(backup, "replace", file);
