@@ -34,3 +34,15 @@ class Speed(Case):
                       for _ in range(5)]
             print("|", " | ".join([title, *(f"{statistics.median(rates):,.0f}" for rates in zip(*rounds))]), "|")
         self.assert_equal_files(members)
+
+    def test_scan(self):
+        """Prints the time of a guest's scan of 21 MB, against that of a plain file."""
+        self.alone()
+        guest = self.worker().open()
+        guest("plain = connect('file:plain')")
+        guest.sql("CREATE TABLE t(x)", db="plain")
+        for db in "db", "plain":
+            guest.sql(f"INSERT INTO t {rows(200000, 96)}", db=db)
+        rates = [[guest(MEASURE.format(db=db, statement="SELECT sum(length(x)) FROM t")) for db in ("plain", "db")]
+                 for _ in range(15)]
+        print(f"\na guest's scan takes {statistics.median(plain / db for plain, db in rates):.2f} times as long")

@@ -12,6 +12,13 @@
 
 #define PROBE_MS 500
 
+/* The bytes that the last READ has fetched, as long as they are those of the transaction. */
+struct window {
+    uint64_t offset;
+    uint32_t size;
+    uint8_t bytes[SQL_CALL_BYTES_MAX];
+};
+
 struct sql_guest {
     const char *directory;
     int socket;
@@ -19,6 +26,7 @@ struct sql_guest {
     uint64_t probe_at_ns;
     size_t unsent; /* writes wait in the buffer for the next call of another kind */
     uint8_t buffer[sizeof(struct sql_call) + SQL_CALL_BYTES_MAX];
+    struct window window;
 };
 
 /* Tells a busy member from a stopped process: a running one closes a connection that brings no hello. */
@@ -86,6 +94,7 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
     }
     made->directory = directory;
     made->unsent = 0;
+    made->window.offset = made->window.size = 0;
     made->wait_ns = access.wait_ms * NS_PER_MS;
     sql_socket_limit(made->socket, access.wait_ms);
     if (!sql_socket_send_hello(made->socket, (struct sql_hello){SQL_SOCKET_FORMAT, access.local, access.wait_ms},
@@ -128,8 +137,8 @@ static bool flush_calls(struct sql_guest *guest, struct sql_why *why)
     return true;
 }
 
-int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,
-                   struct sql_why *why)
+static int send_call(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,
+                     struct sql_why *why)
 {
     const size_t taken = call->kind == SQL_CALL_WRITE ? call->size : 0;
     if (guest->unsent + sizeof *call + taken > sizeof guest->buffer && !flush_calls(guest, why)) {
@@ -149,6 +158,42 @@ int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t
         memcpy(bytes, guest->buffer + sizeof(struct sql_answer), call->size);
     }
     return code;
+}
+
+/* Each read that goes on near the window's end doubles it, so a scan needs few round trips, and a lookup gets no more
+ * than it asks for. */
+static int read_ahead(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,
+                      struct sql_why *why)
+{
+    struct window *window = &guest->window;
+    const uint64_t end = window->offset + window->size;
+    if (call->number < window->offset || call->number + call->size > end) {
+        const bool goes_on = call->number >= end && call->number - end <= window->size && call->number < *file_bytes;
+        const uint64_t ahead =
+            goes_on ? sql_min(sql_min(2 * window->size, sizeof window->bytes), *file_bytes - call->number) : 0;
+        const struct sql_call larger = {SQL_CALL_READ, ahead > call->size ? (uint32_t)ahead : call->size, call->number};
+        window->size = 0;
+        const int code = send_call(guest, &larger, window->bytes, file_bytes, why);
+        if (code != SQLITE_OK) {
+            return code;
+        }
+        window->offset = larger.number;
+        window->size = larger.size;
+    }
+    memcpy(bytes, window->bytes + (call->number - window->offset), call->size);
+    return SQLITE_OK;
+}
+
+int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,
+                   struct sql_why *why)
+{
+    struct window *window = &guest->window;
+    if (call->kind == SQL_CALL_READ) {
+        return read_ahead(guest, call, bytes, file_bytes, why);
+    }
+    const bool is_beside = call->number >= window->offset + window->size || call->number + call->size <= window->offset;
+    window->size = call->kind == SQL_CALL_WRITE && is_beside ? window->size : 0;
+    return send_call(guest, call, bytes, file_bytes, why);
 }
 
 void sql_guest_close(struct sql_guest *guest)
