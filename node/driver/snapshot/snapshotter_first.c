@@ -53,11 +53,12 @@ static enum state_beginning find_beginning(const struct snapshotter *snapshotter
 
 /* Version 0.3.0 did not stamp a stand-in, so a state with a bookmark may be one. The other mark is empty, so a full
  * disk may still take it. */
-static enum dgraft_status write_beginning(const struct snapshotter *snapshotter, struct dgraft_why *why)
+static enum dgraft_status write_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found,
+                                          struct dgraft_why *why)
 {
     const struct base *base = snapshotter->base;
     const struct applier *applier = snapshotter->applier;
-    const struct assumption assumed = {.found_at = applier->bookmark.position.index};
+    const struct assumption assumed = {.found_at = applier->bookmark.position.index != 0 ? found->last.index : 0};
     const enum dgraft_status noted =
         assumed.found_at != 0 ? dgraft_assumption_write(base->options.fs, base->place, applier->disk_id, assumed, why)
                               : DGRAFT_OK;
@@ -80,7 +81,7 @@ enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapsho
         return why->code;
     }
     base->beginning = find_beginning(snapshotter, found);
-    if (base->beginning != BEGINNING_UNKNOWN && write_beginning(snapshotter, &unmarked) != DGRAFT_OK) {
+    if (base->beginning != BEGINNING_UNKNOWN && write_beginning(snapshotter, found, &unmarked) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", unmarked.text);
     }
     return DGRAFT_OK;

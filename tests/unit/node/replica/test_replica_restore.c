@@ -461,6 +461,17 @@ Test(replica_restore, gets_back_a_state_that_returns_after_the_upgrade_and_a_sna
     expect_copied(real);
 }
 
+Test(replica_restore, gets_back_a_state_whose_stand_in_was_behind_at_the_upgrade)
+{
+    struct data stand_in = make_unmarked("rr");
+    struct data real = db.stored;
+    stand_in.rows -= 1000;
+    real.rows += 1000;
+    db.now = db.stored = stand_in;
+    run_member("s");
+    expect_copied(real);
+}
+
 Test(replica_restore, gets_back_a_state_that_went_on_while_the_upgrade_could_not_save)
 {
     run_member("r");
