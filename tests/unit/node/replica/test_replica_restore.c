@@ -1,5 +1,6 @@
 /* dgraft_replica_restore with a state on a disk: what it checks first, what a second try finds, and `from_state`. */
 #include "harness.h"
+#include "marker_files.h"
 #include "replica_state.h"
 #include "temp_directory.h"
 
@@ -437,9 +438,13 @@ Test(replica_restore, gets_back_a_state_that_the_snapshot_of_an_older_version_ha
 Test(replica_restore, gets_back_a_state_whose_stand_in_was_saved_at_the_upgrade)
 {
     (void)make_unmarked("rr");
-    struct data real = db.stored; /* at the stand-in's own bookmark */
+    struct data real = db.stored;
+    struct dgraft_bookmark bookmark;
     real.rows += 1000;
     run_member("s");
+    cr_assert(dgraft_replica_bookmark_decode(real.bookmark, &bookmark));
+    const struct assumption at_its_end = {.found_at = bookmark.position.index}; /* as if the log had ended there */
+    cr_assert_eq(dgraft_assumption_write(dgraft_fs_posix(), "old", bookmark.store, at_its_end, NULL), DGRAFT_OK);
     expect_copied(real);
 }
 
