@@ -116,23 +116,32 @@ bool dgraft_survey_note_header(struct survey *survey, const struct dgraft_segmen
     return is_missing;
 }
 
-/* Joins two spans once the entries between them have been written again. A repair writes each one once, in any order. */
+static struct dgraft_history_span *span_after(struct survey *survey, uint32_t at)
+{
+    return at + 1 < survey->count ? &survey->parts[at + 1].span : &survey->open;
+}
+
+/* A repair writes each entry once, in any order. */
 static void note_repair(struct survey *survey, const struct dgraft_batch *batch)
 {
     const dgraft_index batch_end = batch->first + batch->count;
-    for (uint32_t i = survey->count; i-- > 0;) {
+    for (uint32_t i = 0; i < survey->count; i++) {
         struct survey_part *part = &survey->parts[i];
-        struct dgraft_history_span *next = i + 1 < survey->count ? &survey->parts[i + 1].span : &survey->open;
-        const dgraft_index gap_end = next->first == 0           ? UINT64_MAX
-                                     : next->first > part->lost ? next->first
-                                                                : part->lost + 1;
+        const dgraft_index gap_end = span_after(survey, i)->first;
         const dgraft_index begin = batch->first > part->lost ? batch->first : part->lost;
-        const dgraft_index end = batch_end < gap_end ? batch_end : gap_end;
-        if (part->lost == 0 || begin >= end) {
-            continue;
-        }
-        part->present += end - begin;
-        if (part->present >= gap_end - part->lost) {
+        const dgraft_index end = gap_end != 0 && gap_end < batch_end ? gap_end : batch_end;
+        part->present += begin < end ? end - begin : 0;
+        part->precedes_repair = true;
+    }
+}
+
+/* Joins two spans once a repair has left no entry missing between them. The lost batch may have been a repair itself. */
+static void join_repaired(struct survey *survey)
+{
+    for (uint32_t i = survey->count; i-- > 0;) {
+        const struct survey_part *part = &survey->parts[i];
+        struct dgraft_history_span *next = span_after(survey, i);
+        if (part->precedes_repair && part->lost != 0 && next->first != 0 && part->lost + part->present >= next->first) {
             next->first = part->span.first;
             next->first_wall_ns = part->span.first_wall_ns;
             next->last = next->last > part->span.last ? next->last : part->span.last;
@@ -164,6 +173,7 @@ bool dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *
     survey->number = batch->number;
     if (batch->mends) {
         note_repair(survey, batch);
+        join_repaired(survey);
         return is_missing;
     }
     if (batch->restart) {
@@ -179,13 +189,23 @@ bool dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *
     open->last = batch->commit > open->last ? batch->commit : open->last;
     note_time(survey, batch);
     survey->last = batch->keep + batch->count;
+    join_repaired(survey);
     return is_missing;
 }
 
-bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence)
+static bool read_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_batch *batch)
 {
-    struct dgraft_place place = {disk_id, sequence, DGRAFT_BLOCK_BYTES};
-    struct dgraft_window window;
+    const struct dgraft_place place = {scan->store, scan->sequence, offset};
+    int error;
+    const uint8_t *bytes = dgraft_window_view(&scan->window, offset, DGRAFT_BATCH_HEADER_BYTES, &error);
+    return bytes != NULL && dgraft_batch_decode(bytes, &place, batch) == DGRAFT_ACCEPT &&
+           dgraft_scan_fields(batch) == DGRAFT_ACCEPT && batch->length <= scan->window.file_bytes;
+}
+
+bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
+                        bool must_restart)
+{
+    struct dgraft_scan scan = {.store = disk_id, .sequence = sequence};
     struct dgraft_batch batch;
     const uint8_t *bytes;
     int error;
@@ -196,23 +216,25 @@ bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_
     survey->sequence = sequence;
     const int file = dgraft_history_open(disk, sequence);
     const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
-    dgraft_window_init(&window, disk, DGRAFT_BLOCK_BYTES);
-    dgraft_window_switch(&window, file, size > 0 ? (uint64_t)size : 0);
-    if ((bytes = dgraft_window_view(&window, 0, DGRAFT_BLOCK_BYTES, &error)) != NULL) {
+    dgraft_window_init(&scan.window, disk, DGRAFT_BLOCK_BYTES);
+    dgraft_window_switch(&scan.window, file, size > 0 ? (uint64_t)size : 0);
+    if ((bytes = dgraft_window_view(&scan.window, 0, DGRAFT_BLOCK_BYTES, &error)) != NULL) {
         struct dgraft_segment_header header;
         dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
         if (header.refusal == DGRAFT_ACCEPT) {
             (void)dgraft_survey_note_header(survey, &header);
         }
     }
-    while ((bytes = dgraft_window_view(&window, place.offset, DGRAFT_BATCH_HEADER_BYTES, &error)) != NULL &&
-           dgraft_batch_decode(bytes, &place, &batch) == DGRAFT_ACCEPT && dgraft_scan_fields(&batch) == DGRAFT_ACCEPT &&
-           batch.length <= window.file_bytes) {
-        (void)dgraft_survey_note_batch(survey, &batch);
-        restarts = restarts || batch.restart;
-        place.offset += batch.length;
+    for (uint64_t offset = DGRAFT_BLOCK_BYTES; offset != 0;) {
+        if (read_batch(&scan, offset, &batch)) {
+            (void)dgraft_survey_note_batch(survey, &batch);
+            restarts = restarts || batch.restart;
+            offset += batch.length;
+        } else if (restarts || !must_restart || dgraft_scan_later(&scan, offset + 1, survey->number, &offset) != 0) {
+            break;
+        }
     }
-    dgraft_window_free(&window);
+    dgraft_window_free(&scan.window);
     dgraft_disk_close(disk, file);
     return restarts;
 }
@@ -273,15 +295,25 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     return count;
 }
 
+static bool is_marked(struct dgraft_disk *disk, uint64_t sequence)
+{
+    char name[DGRAFT_KEPT_NAME_BYTES];
+    dgraft_gap_name(sequence, name);
+    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
+    dgraft_disk_close(disk, file);
+    return file >= 0;
+}
+
 /* Reads a segment. If it has no committed batch, as after a crash, it steps back to the last one that has. */
-static void skip_to(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence)
+static void skip_to(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
+                    bool must_restart)
 {
     const struct survey before = *survey;
-    (void)dgraft_survey_read(survey, disk, disk_id, sequence);
+    (void)dgraft_survey_read(survey, disk, disk_id, sequence, must_restart);
     while (before.sequence != 0 && survey->open.last_wall_ns == before.open.last_wall_ns &&
            --sequence > before.sequence && !dgraft_history_lacks(disk, sequence)) {
         *survey = before;
-        (void)dgraft_survey_read(survey, disk, disk_id, sequence);
+        (void)dgraft_survey_read(survey, disk, disk_id, sequence, false);
     }
 }
 
@@ -298,7 +330,7 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
     if (next <= survey->sequence) {
         return false;
     }
-    skip_to(survey, disk, disk_id, next);
+    skip_to(survey, disk, disk_id, next, next == stops->restart || is_marked(disk, next));
     return true;
 }
 

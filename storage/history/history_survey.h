@@ -22,6 +22,7 @@ struct survey_part {
     dgraft_index lost; /* the gap's first entry; 0: no repair could close the gap */
     uint64_t present;  /* how many of the gap's entries are known to be there */
     uint64_t damaged;  /* the segment whose damage has caused it; 0: none is known */
+    bool precedes_repair;
 };
 
 /* All zero at the beginning. */
@@ -40,7 +41,8 @@ struct survey {
 
 /* The segments that a quick survey reads besides the oldest, in ascending order. */
 struct survey_stops {
-    uint64_t oldest; /* gaps before this segment were too many to note */
+    uint64_t oldest;  /* gaps before this segment were too many to note */
+    uint64_t restart; /* the segment of the log's newest restart, which has no mark yet; 0: unknown */
     uint32_t count;
     uint64_t items[SURVEY_STOPS_MAX];
 };
@@ -67,8 +69,10 @@ uint64_t dgraft_survey_damaged(const struct survey *survey);
 /* Returns the spans before the open one. */
 struct dgraft_history_spans dgraft_survey_earlier(const struct survey *survey);
 
-/* Takes the batches of a segment, kept or not, by their headers. Returns whether the log restarts in it. */
-bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence);
+/* Takes the batches of a segment, kept or not, by their headers. Returns whether the log restarts in it. They end
+ * at the first bad header, unless it `must_restart` and has not yet: then that header is damaged. */
+bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
+                        bool must_restart);
 
 /* Reads the next segment of a quick survey, which begins with `oldest`. Returns false after the last one. */
 bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t oldest,

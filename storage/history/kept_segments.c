@@ -45,7 +45,8 @@ static int mark_restart(struct dgraft_storage *storage, uint64_t sequence)
 {
     char name[DGRAFT_KEPT_NAME_BYTES];
     if (sequence > storage->dropping.restart ||
-        !dgraft_survey_read(&(struct survey){.sequence = 0}, &storage->disk, storage->identity.store, sequence)) {
+        !dgraft_survey_read(&(struct survey){.sequence = 0}, &storage->disk, storage->identity.store, sequence,
+                            sequence == storage->dropping.restart)) {
         return 0;
     }
     dgraft_gap_name(sequence, name);
@@ -180,6 +181,7 @@ static bool survey_history(struct dgraft_storage *storage, const struct kept_lim
         kept->surveyed_after = storage->snapshot.position.index;
         kept->surveyed_restart = limits->restart;
     }
+    stops.restart = limits->restart;
     if (limits->restart != 0) {
         dgraft_survey_add_stop(&stops, limits->restart - 1);
         dgraft_survey_add_stop(&stops, limits->restart);

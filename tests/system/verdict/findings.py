@@ -164,8 +164,17 @@ class Bench(Nodes):
         shutil.copytree(self.directory / "intact", node)
         log = newest(node, "log-*")
         flip(log, *[log.read_bytes().index(value) for value in values])
-        for n in self.at:
+        self.expect_repair(*self.at)
+
+    def try_repair_of_a_repair(self, value):
+        log = max(path for path in self.directory.glob("n1/log-*") if value in path.read_bytes())
+        flip(log, log.read_bytes().rindex(value))
+        self.expect_repair(1)
+
+    def expect_repair(self, *stopped):
+        for n in stopped:
             self.start(n, *OPTIONS)
+        self.ask("put", "key", "after")
         self.ask("status", "--wait")
         self.nodes[1].stop()
         summary = self.judge()
@@ -198,4 +207,5 @@ if __name__ == "__main__":
                 bench.try_fault(fault)
             if members > 1:
                 bench.try_repair(b"value 2.", b"value 3.")
+                bench.try_repair_of_a_repair(b"value 2.")
                 bench.try_repair_within_a_batch()

@@ -1,7 +1,9 @@
 /* Segments that are kept when the log drops them, and clusters that begin with an inherited log. */
 #include "driver_rig.h"
+#include "file_names.h"
 
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
 static struct rig_cluster cluster;
@@ -127,6 +129,39 @@ Test(kept_log, stays_before_a_snapshot_that_was_received_until_it_expires)
     rig_run(&cluster, 15000);
     const struct dgraft_driver_status status = rig_status(&cluster, 1);
     cr_assert(status.history.kept_segments == 0 && status.earlier_history.count == 0 && status.history_missing_ns == 0);
+}
+
+/* Damages the header of its first batch. */
+static void damage_newest_segment(void)
+{
+    for (uint64_t sequence = 100; sequence > 0; sequence--) {
+        char path[64];
+        uint64_t size = 0;
+        (void)snprintf(path, sizeof path, "node/" DGRAFT_SEGMENT_FORMAT, sequence);
+        uint8_t *bytes = memory_fs_bytes(cluster.nodes[1].disk, path, &size);
+        if (bytes != NULL && size > 4096 && bytes[4096] != 0) {
+            bytes[4096] ^= 1;
+            return;
+        }
+    }
+    cr_assert_fail("no segment has a batch");
+}
+
+Test(kept_log, shows_a_gap_behind_a_damaged_header)
+{
+    rig_commit(&cluster, 1);
+    cluster.cut = dgraft_node_set_of(1);
+    rig_run(&cluster, 1000);
+    damage_newest_segment();
+    write_entries();
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 2000));
+    const dgraft_index received = rig_status(&cluster, 1).core.snapshot.position.index;
+    rig_run(&cluster, 300);
+    cr_assert_eq(history().first, received + 1);
+    write_entries();
+    restart_first();
+    cr_assert_eq(history().first, received + 1);
 }
 
 static void ignore_end(void *context, enum dgraft_outcome how, dgraft_node_id leader)
