@@ -41,7 +41,8 @@ done
 [ -p pipe ] && [ -L nowhere ] || die 'a pipe or a link was replaced'
 expect 0 "$raftctl" key new secret
 printf 'SQLite format 3\0' >database
-for file in secret database; do
+install -m 644 secret public
+for file in secret public database; do
     expect 1 "$raftctl" backup --servers "$(at 1)" --timeout 1 $file
     says err 'which is \(a key file\|an SQLite database\)'
 done

@@ -94,7 +94,8 @@ static const char *irreplaceable_kind(const char *path)
         (void)!fread(magic, sizeof magic, 1, file);
         (void)fclose(file);
     }
-    const bool is_key = dgraft_keys_read(path, &keys[0], &keys[1], why, sizeof why) == DGRAFT_OK;
+    const enum dgraft_status status = dgraft_keys_read(path, &keys[0], &keys[1], why, sizeof why);
+    const bool is_key = status == DGRAFT_OK || status == DGRAFT_STATUS_CONFIG; /* which others can read */
     explicit_bzero(keys, sizeof keys);
     return is_key ? "a key file" : memcmp(magic, database_magic, sizeof magic) == 0 ? "an SQLite database" : NULL;
 }
