@@ -133,7 +133,8 @@ enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machin
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                               "the state is outdated, and may hold initial data that the snapshot lacks, but it cannot "
                               "be copied (%.200s). If it began empty, create " DGRAFT_EMPTY_FILE
-                              " in the directory. Otherwise keep a copy, and start with an empty state",
+                              " in the directory, and delete " DGRAFT_ASSUMED_FILE
+                              ". Otherwise keep a copy, and start with an empty state",
                               cause.text);
     }
     dgraft_replica_log(replica,
