@@ -15,7 +15,9 @@ set_tests_properties(sim/seeds PROPERTIES LABELS searches)
 if(TARGET dgraft_sqlite_sim)
     add_test(NAME sim/sqlite COMMAND dgraft_sqlite_sim --seeds 25)
     add_test(NAME sim/sqlite_twice COMMAND dgraft_sqlite_sim --from 26 --seeds 5 --twice)
-    set_tests_properties(sim/sqlite sim/sqlite_twice PROPERTIES LABELS sim TIMEOUT ${DGRAFT_HANG_SECONDS})
+    add_test(NAME sim/sqlite_futile_checkpoints COMMAND dgraft_sqlite_sim --seed 9202477)
+    set_tests_properties(sim/sqlite sim/sqlite_twice sim/sqlite_futile_checkpoints
+                         PROPERTIES LABELS sim TIMEOUT ${DGRAFT_HANG_SECONDS})
 endif()
 
 dgraft_long_tests(30 sim/seeds)

@@ -131,14 +131,17 @@ static bool has_shrunk(struct sql_machine *machine)
     return !unconfirmed;
 }
 
-/* The batch waits for a checkpoint if a start on a full disk needs it, or if it frees space. */
+/* The batch waits for a checkpoint if a start on a full disk needs it, or if it frees space. After a failure, the latter
+ * is tried again when the disk's free space has changed. */
 void sql_saving_note_batch(struct sql_machine *machine)
 {
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
     const uint64_t bytes = machine->state.ledger.file_bytes + checkpoints->log_bytes;
     const bool frees = has_shrunk(machine);
+    const bool is_futile =
+        frees && checkpoints->failed_with != 0 && checkpoints->failed_with == sql_room_free_bytes(&machine->room) + 1;
     const bool is_urgent =
-        checkpoints->is_replaced || frees || (checkpoints->has_none && bytes > FIRST_CHECKPOINT_BYTES);
+        checkpoints->is_replaced || (frees && !is_futile) || (checkpoints->has_none && bytes > FIRST_CHECKPOINT_BYTES);
     /* Within a large commit, each checkpoint would repeat all its parts. */
     const bool is_due = checkpoints->is_replaced || (machine->state.ledger.staged_bytes == 0 &&
                                                      (is_urgent || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES));
@@ -148,7 +151,8 @@ void sql_saving_note_batch(struct sql_machine *machine)
         checkpoints->has_thread =
             !is_urgent && dgraft_thread_create(&checkpoints->thread, NULL, run_checkpoint, saving) == 0;
         if (!checkpoints->has_thread) {
-            (void)end_with_checkpoint(saving, frees);
+            const bool is_written = end_with_checkpoint(saving, frees);
+            checkpoints->failed_with = frees && !is_written ? sql_room_free_bytes(&machine->room) + 1 : 0;
         }
         checkpoints->is_replaced = false;
         checkpoints->has_none = machine->state.ledger.version == 0; /* a cleared state has no bookmark */
