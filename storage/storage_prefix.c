@@ -86,7 +86,7 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
     close_dropped(&storage->reader.window, &storage->reader.sequence, kept);
     close_dropped(&storage->scrub.window, &storage->scrub.sequence, kept);
     dropping->end = kept;
-    dropping->restart = log->restart_sequence;
+    dropping->breaks = log->breaks;
     dropping->count = (size_t)(kept - dropping->next);
     dropping->segments = true;
 }

@@ -59,11 +59,11 @@ struct dgraft_dropping {
     uint64_t snapshot_bytes;         /* its size */
     int file; /* that snapshot, without a name, while it is being shortened; valid if file_bytes > 0 */
     uint64_t file_bytes;
-    uint64_t next;    /* the oldest segment whose file still exists */
-    uint64_t end;     /* the first segment to keep */
-    uint64_t restart; /* the newest segment in which the log restarts; 0: none */
-    size_t count;     /* how many segments there were to remove at first */
-    bool segments;    /* there are segments to remove */
+    uint64_t next; /* the oldest segment whose file still exists */
+    uint64_t end;  /* the first segment to keep */
+    struct log_breaks breaks;
+    size_t count;  /* how many segments there were to remove at first */
+    bool segments; /* there are segments to remove */
     _Atomic uint64_t dropped;
     _Atomic uint64_t reused;
 };

@@ -68,6 +68,7 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
 {
     struct reach reach = {.summary = summary};
     const uint64_t disk_id = summary->identity.store;
+    const enum survey_depth depth = summary->mended > 0 ? SURVEY_CONTENTS : SURVEY_HEADERS;
     if (!list_segments(&reach, fs, directory)) {
         return (struct dgraft_history){.first = 0};
     }
@@ -75,7 +76,7 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
     }
     uint64_t sequence = reach.survey.sequence < reach.log_begin ? reach.log_begin : reach.survey.sequence + 1;
     for (; sequence < reach.log_end; sequence = next_segment(&reach, sequence)) {
-        (void)dgraft_survey_read(&reach.survey, &reach.disk, disk_id, sequence, false);
+        dgraft_survey_read(&reach.survey, &reach.disk, disk_id, sequence, depth);
     }
     return finish_survey(&reach);
 }
@@ -173,7 +174,7 @@ enum dgraft_status dgraft_history_check(struct dgraft_fs *fs, const char *direct
         if (reach.checks_log || (at <= reach.log_begin && reach.kept_segments > 0)) {
             status = check_segment(&reach, at, why);
         } else { /* the inspection has checked it */
-            (void)dgraft_survey_read(&reach.survey, &reach.disk, summary->identity.store, at, false);
+            dgraft_survey_read(&reach.survey, &reach.disk, summary->identity.store, at, SURVEY_HEADERS);
         }
     }
     report->unbroken = finish_survey(&reach);

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define READ_AHEAD_BYTES (256u * 1024)
+
 /* Entry 1 is only the first list of members. */
 static bool is_useful(const struct dgraft_history_span *span)
 {
@@ -202,67 +204,90 @@ static bool read_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_
            dgraft_scan_fields(batch) == DGRAFT_ACCEPT && batch->length <= scan->window.file_bytes;
 }
 
-bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
-                        bool must_restart)
+static bool is_intact(struct dgraft_scan *scan, uint64_t offset)
+{
+    struct dgraft_scanned scanned;
+    return dgraft_scan_batch(scan, offset, &scanned, NULL) == 0 && scanned.look == DGRAFT_LOOK_GOOD;
+}
+
+static void read_header(struct survey *survey, struct dgraft_scan *scan, enum survey_depth depth)
+{
+    struct dgraft_segment_header header = {.refusal = DGRAFT_REFUSAL_SHORT};
+    int error;
+    const uint8_t *bytes = dgraft_window_view(&scan->window, 0, DGRAFT_BLOCK_BYTES, &error);
+    if (bytes != NULL) {
+        dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
+    }
+    if (header.refusal == DGRAFT_ACCEPT) {
+        (void)dgraft_survey_note_header(survey, &header);
+    } else if (depth == SURVEY_CONTENTS) {
+        dgraft_survey_end_span(survey);
+    }
+}
+
+void dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
+                        enum survey_depth depth)
 {
     struct dgraft_scan scan = {.store = disk_id, .sequence = sequence};
     struct dgraft_batch batch;
-    const uint8_t *bytes;
-    int error;
-    bool restarts = false;
     if (sequence != survey->sequence + 1 && !dgraft_history_lacks(disk, sequence - 1)) {
         survey->number = 0; /* the segments between were skipped */
     }
     survey->sequence = sequence;
     const int file = dgraft_history_open(disk, sequence);
     const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
-    dgraft_window_init(&scan.window, disk, DGRAFT_BLOCK_BYTES);
+    dgraft_window_init(&scan.window, disk, depth == SURVEY_CONTENTS ? READ_AHEAD_BYTES : DGRAFT_BLOCK_BYTES);
     dgraft_window_switch(&scan.window, file, size > 0 ? (uint64_t)size : 0);
-    if ((bytes = dgraft_window_view(&scan.window, 0, DGRAFT_BLOCK_BYTES, &error)) != NULL) {
-        struct dgraft_segment_header header;
-        dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
-        if (header.refusal == DGRAFT_ACCEPT) {
-            (void)dgraft_survey_note_header(survey, &header);
-        }
-    }
+    read_header(survey, &scan, depth);
     for (uint64_t offset = DGRAFT_BLOCK_BYTES; offset != 0;) {
-        if (read_batch(&scan, offset, &batch)) {
+        if (read_batch(&scan, offset, &batch) && (depth == SURVEY_HEADERS || is_intact(&scan, offset))) {
             (void)dgraft_survey_note_batch(survey, &batch);
-            restarts = restarts || batch.restart;
             offset += batch.length;
-        } else if (restarts || !must_restart || dgraft_scan_later(&scan, offset + 1, survey->number, &offset) != 0) {
+        } else if (depth == SURVEY_HEADERS || dgraft_scan_later(&scan, offset + 8, survey->number, &offset) != 0) {
             break;
         }
     }
     dgraft_window_free(&scan.window);
     dgraft_disk_close(disk, file);
-    return restarts;
 }
 
-void dgraft_survey_add_stop(struct survey_stops *stops, uint64_t sequence)
+static void add_stop(struct survey_stops *stops, uint64_t sequence, enum survey_depth depth)
 {
     uint32_t at = 0;
-    while (at < stops->count && stops->items[at] < sequence) {
+    while (at < stops->count && stops->items[at].sequence < sequence) {
         at++;
     }
-    if (sequence <= stops->oldest || (at < stops->count && stops->items[at] == sequence)) {
-        return;
+    if (at < stops->count && stops->items[at].sequence == sequence) {
+        stops->items[at].depth = depth == SURVEY_CONTENTS ? depth : stops->items[at].depth;
+    } else if (sequence >= stops->oldest) {
+        memmove(stops->items + at + 1, stops->items + at, (stops->count++ - at) * sizeof *stops->items);
+        stops->items[at] = (struct survey_stop){sequence, depth};
     }
-    memmove(stops->items + at + 1, stops->items + at, (stops->count++ - at) * sizeof sequence);
-    stops->items[at] = sequence;
-    if (stops->count == SURVEY_STOPS_MAX) {
-        stops->oldest = stops->items[0];
-        memmove(stops->items, stops->items + 1, --stops->count * sizeof sequence);
+    if (stops->count == LOG_BREAKS_MAX) {
+        memmove(stops->items, stops->items + 1, --stops->count * sizeof *stops->items);
+        stops->oldest = stops->items[0].sequence;
     }
 }
 
-/* The restart may be a segment's first batch. */
+/* The break may be a segment's first batch. */
+void dgraft_survey_add_break(struct survey_stops *stops, uint64_t sequence)
+{
+    add_stop(stops, sequence - 1, SURVEY_HEADERS);
+    add_stop(stops, sequence, SURVEY_CONTENTS);
+}
+
+/* Only the next segment shows whether the last batches are missing. */
+void dgraft_survey_add_mark(struct survey_stops *stops, uint64_t sequence)
+{
+    dgraft_survey_add_break(stops, sequence);
+    add_stop(stops, sequence + 1, SURVEY_HEADERS);
+}
+
 static int stop_at_mark(void *stops, const char *name)
 {
     const uint64_t sequence = dgraft_gap_sequence(name);
     if (sequence != 0) {
-        dgraft_survey_add_stop(stops, sequence - 1);
-        dgraft_survey_add_stop(stops, sequence);
+        dgraft_survey_add_mark(stops, sequence);
     }
     return 0;
 }
@@ -284,8 +309,8 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     }
     for (size_t i = listed; result == 0 && i-- > 0 && sequences[i] >= *oldest;) {
         if (sequences[i] < later - 1) {
-            dgraft_survey_add_stop(stops, sequences[i]);
-            dgraft_survey_add_stop(stops, later);
+            add_stop(stops, sequences[i], SURVEY_HEADERS);
+            add_stop(stops, later, SURVEY_HEADERS);
         }
         count += sequences[i] < later;
         later = sequences[i] < later ? sequences[i] : later;
@@ -295,25 +320,26 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     return count;
 }
 
-static bool is_marked(struct dgraft_disk *disk, uint64_t sequence)
+static enum survey_depth depth_at(const struct survey_stops *stops, uint64_t sequence)
 {
-    char name[DGRAFT_KEPT_NAME_BYTES];
-    dgraft_gap_name(sequence, name);
-    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
-    dgraft_disk_close(disk, file);
-    return file >= 0;
+    for (uint32_t i = 0; i < stops->count; i++) {
+        if (stops->items[i].sequence == sequence) {
+            return stops->items[i].depth;
+        }
+    }
+    return SURVEY_HEADERS;
 }
 
 /* Reads a segment. If it has no committed batch, as after a crash, it steps back to the last one that has. */
 static void skip_to(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
-                    bool must_restart)
+                    enum survey_depth depth)
 {
     const struct survey before = *survey;
-    (void)dgraft_survey_read(survey, disk, disk_id, sequence, must_restart);
+    dgraft_survey_read(survey, disk, disk_id, sequence, depth);
     while (before.sequence != 0 && survey->open.last_wall_ns == before.open.last_wall_ns &&
            --sequence > before.sequence && !dgraft_history_lacks(disk, sequence)) {
         *survey = before;
-        (void)dgraft_survey_read(survey, disk, disk_id, sequence, false);
+        dgraft_survey_read(survey, disk, disk_id, sequence, SURVEY_HEADERS);
     }
 }
 
@@ -322,7 +348,7 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
 {
     uint64_t next = oldest > stops->oldest ? oldest : stops->oldest;
     for (uint32_t i = 0; i < stops->count && next <= survey->sequence; i++) {
-        next = stops->items[i];
+        next = stops->items[i].sequence;
     }
     if (survey->sequence != 0 && survey->open.first == 0 && !dgraft_history_lacks(disk, survey->sequence + 1)) {
         next = survey->sequence + 1; /* that one had no batch */
@@ -330,7 +356,7 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
     if (next <= survey->sequence) {
         return false;
     }
-    skip_to(survey, disk, disk_id, next, next == stops->restart || is_marked(disk, next));
+    skip_to(survey, disk, disk_id, next, depth_at(stops, next));
     return true;
 }
 

@@ -3,18 +3,18 @@
  * A span ends where the log restarts after a snapshot that it did not lead to, and where batches are missing. It may end
  * in a deposed leader's entries, so only those up to its own commit index count.
  *
- * A restart may be anywhere in a segment, and a node cannot read all kept segments at each start. So an empty file marks
- * each kept segment that has one, and a quick survey reads only the segments beside a gap. */
+ * A node cannot read all kept segments at each start. So an empty file marks each one that has a break (log_breaks.h). A
+ * quick survey checks these, and reads only the headers of the oldest segment and of the neighbours of each break. */
 #ifndef DGRAFT_STORAGE_HISTORY_SURVEY_H
 #define DGRAFT_STORAGE_HISTORY_SURVEY_H
 
-#include <dgraft/storage.h>
+#include "log_breaks.h"
 
 struct dgraft_disk;
 struct dgraft_batch;
 struct dgraft_segment_header;
 
-enum { SURVEY_STOPS_MAX = 2 * DGRAFT_HISTORY_SPANS_MAX + 4 };
+enum survey_depth { SURVEY_HEADERS, SURVEY_CONTENTS };
 
 /* A span that has ended, and the gap after it. It may have no committed entry, as long as a repair can join it to others. */
 struct survey_part {
@@ -41,13 +41,17 @@ struct survey {
 
 /* The segments that a quick survey reads besides the oldest, in ascending order. */
 struct survey_stops {
-    uint64_t oldest;  /* gaps before this segment were too many to note */
-    uint64_t restart; /* the segment of the log's newest restart, which has no mark yet; 0: unknown */
+    uint64_t oldest; /* gaps before this segment were too many to note */
     uint32_t count;
-    uint64_t items[SURVEY_STOPS_MAX];
+    struct survey_stop {
+        uint64_t sequence;
+        enum survey_depth depth;
+    } items[LOG_BREAKS_MAX];
 };
 
-void dgraft_survey_add_stop(struct survey_stops *stops, uint64_t sequence);
+/* These add the stops for a break in a segment of the log, and in a kept one. */
+void dgraft_survey_add_break(struct survey_stops *stops, uint64_t sequence);
+void dgraft_survey_add_mark(struct survey_stops *stops, uint64_t sequence);
 
 /* Lists the kept segments from `oldest` up to `end`, with which the log begins. Returns their number, or a negative errno.
  * *oldest becomes the first of them, or `end`. */
@@ -69,10 +73,9 @@ uint64_t dgraft_survey_damaged(const struct survey *survey);
 /* Returns the spans before the open one. */
 struct dgraft_history_spans dgraft_survey_earlier(const struct survey *survey);
 
-/* Takes the batches of a segment, kept or not, by their headers. Returns whether the log restarts in it. They end
- * at the first bad header, unless it `must_restart` and has not yet: then that header is damaged. */
-bool dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
-                        bool must_restart);
+/* Takes the batches of a segment, kept or not. With SURVEY_HEADERS, they end at the first bad header. */
+void dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
+                        enum survey_depth depth);
 
 /* Reads the next segment of a quick survey, which begins with `oldest`. Returns false after the last one. */
 bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t oldest,

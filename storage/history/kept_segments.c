@@ -40,27 +40,29 @@ static void make_folder(struct dgraft_storage *storage)
     }
 }
 
-/* Only the log's segments up to its newest restart can have one. Returns 0 or a negative errno. */
-static int mark_restart(struct dgraft_storage *storage, uint64_t sequence)
+/* Returns 0 or a negative errno. */
+static int mark_break(struct dgraft_storage *storage, uint64_t sequence)
 {
+    const struct log_breaks *breaks = &storage->dropping.breaks;
     char name[DGRAFT_KEPT_NAME_BYTES];
-    if (sequence > storage->dropping.restart ||
-        !dgraft_survey_read(&(struct survey){.sequence = 0}, &storage->disk, storage->identity.store, sequence,
-                            sequence == storage->dropping.restart)) {
+    uint32_t at = 0;
+    while (at < breaks->count && breaks->segments[at] != sequence) {
+        at++;
+    }
+    if (at == breaks->count) {
         return 0;
     }
     dgraft_gap_name(sequence, name);
     const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_CREATE);
     dgraft_disk_close(&storage->disk, file);
-    dgraft_survey_add_stop(&storage->kept.stops, sequence - 1);
-    dgraft_survey_add_stop(&storage->kept.stops, sequence);
+    dgraft_survey_add_mark(&storage->kept.stops, sequence);
     storage->kept.surveyed_from = 0;
     return file >= 0 || file == -EEXIST ? 0 : file;
 }
 
-uint64_t dgraft_kept_restart(const struct dgraft_storage *storage)
+const struct log_breaks *dgraft_kept_breaks(const struct dgraft_storage *storage)
 {
-    return storage->log.restart_sequence;
+    return &storage->log.breaks;
 }
 
 bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence)
@@ -80,7 +82,7 @@ bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence)
     dgraft_history_folder(&storage->disk, path, &folder);
     dgraft_segment_name(sequence, from);
     dgraft_kept_name(sequence, to);
-    int result = mark_restart(storage, sequence);
+    int result = mark_break(storage, sequence);
     result = result < 0 ? result : dgraft_disk_rename(&storage->disk, from, to);
     if (result < 0) {
         kept->listed = false;
@@ -175,16 +177,14 @@ static bool survey_history(struct dgraft_storage *storage, const struct kept_lim
     const uint64_t oldest = kept->count > 0 ? kept->oldest : storage->dropping.next;
     struct survey_stops stops = kept->stops;
     if (oldest != kept->surveyed_from || storage->snapshot.position.index != kept->surveyed_after ||
-        limits->restart != kept->surveyed_restart) {
+        limits->breaks.noted != kept->surveyed_breaks) {
         kept->survey = (struct survey){.sequence = 0};
         kept->surveyed_from = oldest;
         kept->surveyed_after = storage->snapshot.position.index;
-        kept->surveyed_restart = limits->restart;
+        kept->surveyed_breaks = limits->breaks.noted;
     }
-    stops.restart = limits->restart;
-    if (limits->restart != 0) {
-        dgraft_survey_add_stop(&stops, limits->restart - 1);
-        dgraft_survey_add_stop(&stops, limits->restart);
+    for (uint32_t i = 0; i < limits->breaks.count; i++) {
+        dgraft_survey_add_break(&stops, limits->breaks.segments[i]);
     }
     if (dgraft_survey_step(&kept->survey, &storage->disk, storage->identity.store, oldest, &stops)) {
         return true;

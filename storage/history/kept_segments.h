@@ -7,8 +7,8 @@
 
 struct kept_limits {
     uint64_t wall_ns;
-    uint64_t reserve_bytes; /* must stay free for the log and its snapshots */
-    uint64_t restart;       /* from dgraft_kept_restart */
+    uint64_t reserve_bytes;   /* must stay free for the log and its snapshots */
+    struct log_breaks breaks; /* from dgraft_kept_breaks */
 };
 
 /* Why history was given up before its time. */
@@ -32,15 +32,14 @@ struct kept_segments {
     uint64_t stamped;      /* the next one that gets its time */
     uint64_t oldest_at_ns; /* when the oldest was dropped; 0: not read yet */
     struct survey survey;
-    uint64_t surveyed_from; /* the oldest segment, the snapshot and the restart when that began */
+    uint64_t surveyed_from; /* the oldest segment, the snapshot and the breaks when that began */
     uint64_t surveyed_after;
-    uint64_t surveyed_restart;
+    uint64_t surveyed_breaks;
     enum kept_loss loss;
 };
 
-/* Returns the segment in which the log began again after a snapshot that it did not lead to; 0: none. Only for the
- * owner. */
-uint64_t dgraft_kept_restart(const struct dgraft_storage *storage);
+/* Only for the owner. */
+const struct log_breaks *dgraft_kept_breaks(const struct dgraft_storage *storage);
 
 /* Moves a segment into the folder. Returns false if it is not kept. The caller syncs the node's directory. */
 bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence);

@@ -305,10 +305,27 @@ static void note_batch(struct dgraft_log_index *log, const struct dgraft_batch *
     log->newest = *batch;
 }
 
+void dgraft_log_index_note_break(struct dgraft_log_index *log, uint64_t sequence)
+{
+    struct log_breaks *breaks = &log->breaks;
+    breaks->noted++;
+    if (breaks->count > 0 && sequence <= breaks->segments[breaks->count - 1]) {
+        return;
+    }
+    if (breaks->count == LOG_BREAKS_MAX) {
+        memmove(breaks->segments, breaks->segments + 1, --breaks->count * sizeof sequence);
+    }
+    breaks->segments[breaks->count++] = sequence;
+}
+
 void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     const struct dgraft_batch *batch = &plan->batch;
     assert(batch->keep <= log->last.index || batch->restart || log->open);
+    if (batch->mends || batch->restart || log->breaks.follows_damage) {
+        dgraft_log_index_note_break(log, plan->sequence);
+        log->breaks.follows_damage = false;
+    }
     if (batch->mends) {
         if (log->open) { /* only the entries that repaired others are left of a log whose beginning was removed */
             dgraft_log_index_begin(log, (struct dgraft_position){batch->first - 1, 0});
@@ -320,7 +337,6 @@ void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_pl
     }
     if (batch->restart) {
         dgraft_log_index_begin(log, batch->floor);
-        log->restart_sequence = plan->sequence;
     } else if (log->open) {
         dgraft_log_index_begin(log, (struct dgraft_position){batch->keep, 0});
     } else if (batch->keep < log->last.index) {

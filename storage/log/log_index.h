@@ -7,6 +7,7 @@
 #define DGRAFT_LOG_INDEX_H
 
 #include "holes.h"
+#include "log_breaks.h"
 
 #include <dgraft/inspect.h>
 
@@ -41,7 +42,7 @@ struct dgraft_log_index {
     dgraft_index commit; /* the newest known commit index */
     uint64_t bytes;      /* of batches in force, counted from an arbitrary beginning */
     struct dgraft_batch newest;
-    uint64_t restart_sequence; /* the segment of the newest batch that restarted the log; 0: none */
+    struct log_breaks breaks;
 };
 
 struct dgraft_plan {
@@ -63,6 +64,8 @@ struct dgraft_batch_run {
     uint64_t bytes;      /* of all of them */
     dgraft_index commit; /* the highest in any of them */
 };
+
+void dgraft_log_index_note_break(struct dgraft_log_index *log, uint64_t sequence);
 
 /* Returns false if there is no memory. */
 DGRAFT_MUST_USE bool dgraft_log_index_init(struct dgraft_log_index *log, uint32_t runs_max);

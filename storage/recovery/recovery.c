@@ -365,7 +365,7 @@ static enum dgraft_status index_last_batch(struct dgraft_pass *pass)
     if (plan.batch.restart && plan.batch.floor.index > held.index) { /* its snapshot is damaged, or missing */
         dgraft_log_index_begin(&out->log, held);
         dgraft_log_index_lose(&out->log, plan.batch.floor);
-        out->log.restart_sequence = plan.sequence;
+        dgraft_log_index_note_break(&out->log, plan.sequence);
         plan.batch.restart = false;
     }
     dgraft_log_index_apply(&out->log, &plan);
@@ -505,6 +505,15 @@ static enum dgraft_status take_run(struct dgraft_pass *pass, uint64_t limit, uin
     return status;
 }
 
+/* Ends the batches before damage in the segment that is being read. */
+static enum dgraft_status begin_damage(struct dgraft_pass *pass)
+{
+    const enum dgraft_status status = index_last_batch(pass);
+    dgraft_log_index_note_break(&pass->out->log, pass->scan.sequence);
+    pass->out->log.breaks.follows_damage = true;
+    return status;
+}
+
 /* Skips damage, if a later header can say what the log was then. *offset is 0 if that header is in a later segment. */
 static enum dgraft_status pass_over(struct dgraft_pass *pass, const struct dgraft_judgement *judgement,
                                     uint64_t *offset, uint64_t *number)
@@ -514,7 +523,7 @@ static enum dgraft_status pass_over(struct dgraft_pass *pass, const struct dgraf
         return refuse(pass, judgement, *offset, index);
     }
     dgraft_pass_note(pass, *offset, index, judged(pass, judgement));
-    const enum dgraft_status status = index_last_batch(pass);
+    const enum dgraft_status status = begin_damage(pass);
     return status == DGRAFT_OK ? dgraft_gap_pass(pass, offset, number) : status;
 }
 
@@ -592,7 +601,7 @@ static enum dgraft_status lose_segments(struct dgraft_pass *pass, const struct d
     }
     pass->gap.open = true;
     pass->gap.lost = true;
-    return index_last_batch(pass);
+    return begin_damage(pass);
 }
 
 /* Ends a log whose last batches are damaged. */
@@ -603,7 +612,7 @@ static enum dgraft_status end_log(struct dgraft_pass *pass)
     enum dgraft_status status = DGRAFT_OK;
     if (pass->end_lost && !pass->gap.open) {
         pass->gap = (struct dgraft_gap){.open = true, .lost = true};
-        status = index_last_batch(pass);
+        status = begin_damage(pass);
     }
     if (status == DGRAFT_OK && pass->gap.open && known && pass->number <= out->slot.batch) {
         status = dgraft_gap_end(pass);

@@ -71,13 +71,16 @@ bool dgraft_compactor_plan_history(struct compactor *compactor, uint64_t log_byt
     struct compactor_history *history = &compactor->history;
     struct dgraft_storage *storage = compactor->log->storage;
     const dgraft_time_ns pause_ns = history->durable != compactor->log->durable ? LOOK_BUSY_NS : LOOK_IDLE_NS;
+    if (history->known.sequence != 0 && history->limits.breaks.noted != dgraft_kept_breaks(storage)->noted) {
+        history->is_stale = true;
+    }
     if (!history->is_stale && (history->kept_segments == 0 || base->now_ns < history->looked_at_ns + pause_ns)) {
         return false;
     }
     const uint64_t snapshot_bytes = dgraft_storage_snapshot(storage).size;
     history->limits = (struct kept_limits){.wall_ns = base->wall_ns,
                                            .reserve_bytes = RESERVE_TIMES * (snapshot_bytes + log_bytes),
-                                           .restart = dgraft_kept_restart(storage)};
+                                           .breaks = *dgraft_kept_breaks(storage)};
     history->looked_at_ns = base->now_ns;
     history->durable = compactor->log->durable;
     dgraft_jobs_plan(compactor->jobs, &history_job, compactor);

@@ -131,16 +131,19 @@ Test(kept_log, stays_before_a_snapshot_that_was_received_until_it_expires)
     cr_assert(status.history.kept_segments == 0 && status.earlier_history.count == 0 && status.history_missing_ns == 0);
 }
 
-/* Damages the header of its first batch. */
-static void damage_newest_segment(void)
+/* Damages a byte in the first batch of the newest segment but `later`. */
+static void damage_segment(unsigned later, size_t offset)
 {
     for (uint64_t sequence = 100; sequence > 0; sequence--) {
         char path[64];
         uint64_t size = 0;
         (void)snprintf(path, sizeof path, "node/" DGRAFT_SEGMENT_FORMAT, sequence);
         uint8_t *bytes = memory_fs_bytes(cluster.nodes[1].disk, path, &size);
-        if (bytes != NULL && size > 4096 && bytes[4096] != 0) {
-            bytes[4096] ^= 1;
+        if (bytes != NULL && size > 4096 && bytes[4096] != 0 && later-- == 0) {
+            bytes[4096 + offset] ^= 1;
+            if (cluster.nodes[1].driver == NULL) { /* so that it outlasts a power failure */
+                memory_fs_put(cluster.nodes[1].disk, "node", path, bytes, size);
+            }
             return;
         }
     }
@@ -152,7 +155,7 @@ Test(kept_log, shows_a_gap_behind_a_damaged_header)
     rig_commit(&cluster, 1);
     cluster.cut = dgraft_node_set_of(1);
     rig_run(&cluster, 1000);
-    damage_newest_segment();
+    damage_segment(0, 0);
     write_entries();
     cluster.cut = 0;
     cr_assert(rig_settled(&cluster, 2000));
@@ -162,6 +165,45 @@ Test(kept_log, shows_a_gap_behind_a_damaged_header)
     write_entries();
     restart_first();
     cr_assert_eq(history().first, received + 1);
+}
+
+static void expect_history_from(dgraft_index first, dgraft_index last)
+{
+    for (int round = 0; round < 2; round++) { /* first in the log, then kept */
+        rig_run(&cluster, 300);
+        cr_assert(history().first >= first && history().first <= last, "%d", (int)history().first);
+        restart_first();
+        cr_assert(history().first >= first && history().first <= last, "%d", (int)history().first);
+        write_entries();
+    }
+}
+
+/* The others have dropped the entry, but node 1 needs no snapshot from them: its own has it. */
+Test(kept_log, shows_a_gap_for_a_damaged_entry_that_a_snapshot_has)
+{
+    while (rig_status(&cluster, 1).core.snapshot.position.index != rig_status(&cluster, 1).core.last.index) {
+        rig_commit(&cluster, 1);
+        rig_run(&cluster, 100);
+    }
+    const dgraft_index last = rig_status(&cluster, 1).core.last.index;
+    rig_kill(&cluster, 1, NULL, NULL);
+    damage_segment(0, 600);
+    MUST(rig_start(&cluster, 1, &why));
+    rig_commit(&cluster, 1);
+    expect_history_from(last - 6, last + 1);
+}
+
+Test(kept_log, has_no_gap_for_an_entry_that_was_repaired)
+{
+    while (rig_status(&cluster, 1).core.snapshot.position.index + 9 != rig_status(&cluster, 1).core.last.index) {
+        rig_commit(&cluster, 1);
+        rig_run(&cluster, 100);
+    }
+    rig_kill(&cluster, 1, NULL, NULL);
+    damage_segment(2, 600);
+    MUST(rig_start(&cluster, 1, &why));
+    cr_assert_eq(rig_status(&cluster, 1).core.damage_count, 1);
+    expect_history_from(1, 1);
 }
 
 static void ignore_end(void *context, enum dgraft_outcome how, dgraft_node_id leader)

@@ -1,0 +1,18 @@
+/* Where a log tells the survey of its history (history_survey.h) to look. */
+#ifndef DGRAFT_STORAGE_LOG_BREAKS_H
+#define DGRAFT_STORAGE_LOG_BREAKS_H
+
+#include <dgraft/storage.h>
+
+enum { LOG_BREAKS_MAX = 4 * DGRAFT_HISTORY_SPANS_MAX + 4 };
+
+/* The newest segments in which a gap in the log's history may begin, end or be closed: those with a restart, with damage,
+ * with the first batch after damage, or with a repair. */
+struct log_breaks {
+    uint64_t noted;      /* changes whenever another break is noted */
+    bool follows_damage; /* the next batch */
+    uint32_t count;
+    uint64_t segments[LOG_BREAKS_MAX]; /* ascending */
+};
+
+#endif
