@@ -358,20 +358,16 @@ static void make_further(struct snapshotter *snapshotter)
     making->next = making->made.size > 0 ? MAKE_WRITE : MAKE_SEAL;
 }
 
-/* Returns the index up to which the log before an entry takes more space than it may; 0: it does not. A snapshot that
- * was made to free space keeps none of it. */
+/* Returns the index up to which the log before an entry takes more space than it may; 0: it does not. */
 static dgraft_index tail_begins(const struct snapshotter *snapshotter, dgraft_index last)
 {
-    if (dgraft_retry_keeps_no_tail(snapshotter)) {
-        return last;
-    }
+    const uint64_t tail_bytes = dgraft_retry_tail_bytes(snapshotter);
     const uint64_t behind = dgraft_storage_bytes_after(snapshotter->log->storage, last);
     dgraft_index from = dgraft_first_tail_begins(snapshotter);
-    dgraft_index to = snapshotter->base->options.snapshot_tail_bytes != 0 ? last : 0;
+    dgraft_index to = tail_bytes != 0 ? last : 0;
     while (from < to) { /* finds the first entry after which little enough follows */
         const dgraft_index middle = from + (to - from) / 2;
-        if (dgraft_storage_bytes_after(snapshotter->log->storage, middle) - behind >
-            snapshotter->base->options.snapshot_tail_bytes) {
+        if (dgraft_storage_bytes_after(snapshotter->log->storage, middle) - behind > tail_bytes) {
             from = middle + 1;
         } else {
             to = middle;

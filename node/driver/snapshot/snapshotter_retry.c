@@ -16,6 +16,9 @@
 
 #define LOOK_EVERY_NS NS_PER_S /* at the free space */
 
+/* On a disk that is short, the log before a snapshot takes at most one part in so many of a segment. */
+#define SHORT_TAIL_SHARE 8u
+
 /* A state has shrunk much if it is so many times smaller, and its snapshot has at least so many bytes. */
 #define SHRUNK_TIMES     4u
 #define SHRUNK_BYTES_MIN (UINT64_C(1) << 20)
@@ -186,13 +189,17 @@ bool dgraft_retry_frees_space(struct snapshotter *snapshotter)
     return !snapshotter->retry.owed && log_nears_disk_end(snapshotter, expected_bytes(snapshotter));
 }
 
-/* A snapshot that was due for another reason may itself have left the disk short. */
-bool dgraft_retry_keeps_no_tail(const struct snapshotter *snapshotter)
+/* A snapshot that was due for another reason may itself have left the disk short. Some tail must stay even then, because
+ * disks fill together: a member that has only missed an election may have no room for a snapshot. */
+uint64_t dgraft_retry_tail_bytes(const struct snapshotter *snapshotter)
 {
     const struct base *base = snapshotter->base;
-    return snapshotter->retry.is_short ||
-           (base->options.fs->ops->free_bytes != NULL &&
-            dgraft_storage_free_bytes(snapshotter->log->storage) < 2 * dgraft_base_segment_bytes(base));
+    const uint64_t wanted = base->options.snapshot_tail_bytes;
+    const uint64_t segment = dgraft_base_segment_bytes(base);
+    const bool is_short =
+        snapshotter->retry.is_short || (base->options.fs->ops->free_bytes != NULL &&
+                                        dgraft_storage_free_bytes(snapshotter->log->storage) < 2 * segment);
+    return is_short && (wanted == 0 || wanted > segment / SHORT_TAIL_SHARE) ? segment / SHORT_TAIL_SHARE : wanted;
 }
 
 dgraft_time_ns dgraft_retry_wake_at(const struct snapshotter *snapshotter)

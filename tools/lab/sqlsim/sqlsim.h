@@ -27,6 +27,7 @@
 
 #define SQLSIM_MEMBERS_MAX   3u
 #define SQLSIM_SEGMENT_BYTES (UINT64_C(8) << 20)
+#define SQLSIM_ENTRY_BYTES   128u /* that a real log needs for a command, besides its own */
 #define SQLSIM_NEVER         UINT64_MAX
 #define SQLSIM_CARD          "/app.db"
 #define SQLSIM_DATA          SQLSIM_CARD ".dgraft/data"

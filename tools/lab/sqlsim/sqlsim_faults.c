@@ -305,7 +305,7 @@ void sqlsim_run_faults(uint64_t duration_ns)
     const unsigned fill_percent = chance(35) ? 50 : 0;
     const unsigned damage_percent = chance(15) ? 50 : 0;
     const unsigned handover_percent = chance(25) ? 60 : 0;
-    world.entry_bytes = fill_percent > 0 && chance(50) ? 131072 : 128; /* so that logs fill up, too */
+    world.entry_bytes = fill_percent > 0 && chance(50) ? 131072 : SQLSIM_ENTRY_BYTES; /* so that logs fill up, too */
     faults_end_ns = world.now_ns + duration_ns;
     start_striker(fill_all_disks, world.members, fill_percent == 0 ? 30 : 0);
     EACH_MEMBER (member) {

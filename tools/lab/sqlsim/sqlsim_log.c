@@ -168,6 +168,18 @@ static void elect_leader(struct sqlsim_member *source)
     }
 }
 
+/* A log keeps at least an eighth of a segment before its snapshot. The model sends snapshots sooner, to try them often, but
+ * not to a member that has no room for one. */
+static bool needs_snapshot(struct sqlsim_member *member, const struct sqlsim_member *source)
+{
+    uint64_t missed_bytes = 0;
+    for (uint64_t index = member->stored + 1; index <= source->snapshot.index; index++) {
+        missed_bytes += entries[index].size + SQLSIM_ENTRY_BYTES;
+    }
+    return member->stored + world.save_every / 4 < source->snapshot.index &&
+           (missed_bytes > SQLSIM_SEGMENT_BYTES / 8 || sqlsim_free_bytes(member) >= source->snapshot.size);
+}
+
 static void copy_entries(struct sqlsim_member *member, const struct sqlsim_member *source)
 {
     uint64_t *next_ns = &next_receipt_ns[member->id - 1];
@@ -175,7 +187,7 @@ static void copy_entries(struct sqlsim_member *member, const struct sqlsim_membe
         return;
     }
     *next_ns = world.now_ns + draw(0, world.delay_ns);
-    if (member->stored + world.save_every / 4 < source->snapshot.index) {
+    if (needs_snapshot(member, source)) {
         if (sqlsim_free_bytes(member) >= source->snapshot.size) {
             sqlsim_trace("member %u gets the snapshot at %llu", member->id, (unsigned long long)source->snapshot.index);
             sqlsim_log_compact(member, source->snapshot);

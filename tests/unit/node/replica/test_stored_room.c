@@ -369,7 +369,15 @@ Test(stored_room, a_state_on_a_disk_leaves_the_prepared_segment_to_the_log)
     cr_assert(save_on_full_disk() == 1 && !rig_status(&cluster, 1).lacks_room, "%s", members[1].log);
 }
 
-Test(stored_room, a_snapshot_that_is_to_free_space_keeps_no_log_before_it)
+/* A member that has only missed an election needs no snapshot, for which it may have no room. */
+static void expect_short_tail(void)
+{
+    const struct dgraft_core_status core = rig_status(&cluster, 1).core;
+    const uint64_t tail = core.snapshot.position.index - core.compacted.index;
+    cr_assert(tail >= 2 && tail < 40, "%llu", (unsigned long long)tail);
+}
+
+Test(stored_room, a_snapshot_that_is_to_free_space_keeps_little_log_before_it)
 {
     stored_open(1);
     cluster.nodes[1].options.core.compact_tail = cluster.nodes[1].options.core.compact_slow_max = 100000;
@@ -379,19 +387,19 @@ Test(stored_room, a_snapshot_that_is_to_free_space_keeps_no_log_before_it)
     }
     const struct dgraft_driver_status status = rig_status(&cluster, 1);
     cr_assert(status.snapshots.made == 1 && !status.lacks_room, "%s", members[1].log);
-    cr_assert_eq(status.core.compacted.index, status.core.snapshot.position.index);
+    expect_short_tail();
 }
 
-Test(stored_room, a_snapshot_that_leaves_little_room_keeps_no_log_before_it)
+Test(stored_room, a_snapshot_that_leaves_little_room_keeps_little_log_before_it)
 {
     stored_open(1);
     cluster.nodes[1].options.core.compact_tail = cluster.nodes[1].options.core.compact_slow_max = 100000;
     stored_start(1);
-    stored_add(1, 10);
+    stored_add(1, 60);
     leave_room(16000);
     stored_save(1);
-    const struct dgraft_driver_status status = rig_status(&cluster, 1);
-    cr_assert(!status.lacks_room && status.core.compacted.index == status.core.snapshot.position.index);
+    cr_assert_not(rig_status(&cluster, 1).lacks_room);
+    expect_short_tail();
 }
 
 Test(stored_room, a_member_that_is_killed_with_a_full_log_starts_and_saves)
