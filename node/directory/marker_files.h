@@ -119,8 +119,7 @@ enum state_beginning {
     BEGINNING_UNSAVED /* the state may have data from before the first start, which the log lacks */
 };
 
-/* What an only member had to assume about its state, if its directory does not record whether it began empty.
- * One field is set. */
+/* What an only member had to assume about its state, if its directory does not record whether it began empty. */
 struct assumption {
     dgraft_index missed_at; /* the state was missing, and is taken to have begun empty; the log ended here */
     dgraft_index found_at;  /* a state up to here may be the real one or a stand-in of version 0.3.0 */

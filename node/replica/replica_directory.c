@@ -123,6 +123,15 @@ static bool find_name_for_copy(const char *directory, char path[PATH_MAX])
     return false;
 }
 
+bool dgraft_replica_is_alone(const struct dgraft_state_machine *machine)
+{
+    const struct dgraft_replica *replica = machine->context;
+    struct dgraft_members members = {.count = 0};
+    struct dgraft_why unread;
+    (void)!dgraft_stored_members(dgraft_fs_posix(), replica->program.directory, &members, &unread);
+    return members.count != 0 ? members.count == 1 : replica->list->count <= 1;
+}
+
 enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine, struct dgraft_why *why)
 {
     struct dgraft_replica *replica = machine->context;

@@ -35,14 +35,14 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
-    /* At a start, makes sure that there is a copy of the stored state. */
+    /* For a start, both or none: whether the directory is an only member's, and a way to copy the stored state. */
+    bool (*is_alone)(const struct dgraft_state_machine *machine);
     enum dgraft_status (*copy)(const struct dgraft_state_machine *machine, struct dgraft_why *why);
 
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;
-    bool lists_no_other;   /* the program names no other member */
     bool is_past_bookmark; /* at the start, the stored state may have later commands than its bookmark says */
 };
 

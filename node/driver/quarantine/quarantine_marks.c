@@ -23,7 +23,9 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
     const dgraft_index stamped_to = snapshot == 0 ? UINT64_MAX : loss->assumed.missed_at;
     const bool is_stamped = index != 0 && applier->bookmark.store != applier->disk_id;
     const bool voided = dgraft_loss_voids(loss, &applier->bookmark);
+    base->assumed = loss->assumed;
     if (loss->assumption_damaged) {
+        base->assumed.found_at = UINT64_MAX;
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
                         "%s/" DGRAFT_ASSUMED_FILE " is damaged, so an outdated state is copied before it is replaced. "
                         "If the state had no data before its first start, delete that file",
@@ -51,30 +53,25 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
     return dgraft_assumption_revoke(base->options.fs, base->place, why);
 }
 
-/* A stand-in of version 0.3.0 has no stamp, so the snapshots may come from one. The missing state is then no newer than
- * the log at the upgrade, or at the last start without a snapshot. Such a state is copied before it is replaced, unless
- * the program has reported it as lost. */
+/* A stand-in of version 0.3.0 has no stamp, so the snapshots may come from one, and a reported loss may have been its
+ * loss. So an only member's state is copied before it is replaced, unless it is newer than `found_at`
+ * (snapshotter_first.c). */
 static enum dgraft_status protect_inherited(const struct quarantine *quarantine, const struct dgraft_found *found,
                                             const struct loss_marks *loss, struct dgraft_why *why)
 {
-    const struct base *base = quarantine->base;
-    const struct applier *applier = quarantine->applier;
-    const struct dgraft_state_machine *machine = &base->options.machine;
-    const dgraft_index index = applier->bookmark.position.index;
+    const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
+    const struct dgraft_bookmark *bookmark = &quarantine->applier->bookmark;
+    const dgraft_index index = bookmark->position.index;
     const dgraft_index snapshot = found->snapshot.position.index;
-    dgraft_index found_at = loss->assumption_damaged ? UINT64_MAX : loss->assumed.found_at;
-    if (machine->extension->copy == NULL || (loss->beginning == BEGINNING_EMPTY && !loss->assumption_damaged)) {
+    const dgraft_index found_at = quarantine->base->assumed.found_at;
+    const bool is_replaced = index < snapshot || (dgraft_loss_voids(loss, bookmark) &&
+                                                  (snapshot != 0 || loss->beginning != BEGINNING_UNSAVED));
+    if (machine->extension->copy == NULL || index == 0 || !is_replaced) {
         return DGRAFT_OK;
     }
-    const bool is_upgrade = found_at == 0 && loss->beginning == BEGINNING_UNKNOWN && machine->extension->lists_no_other;
-    if (snapshot != 0 ? is_upgrade : loss->assumed.found_at != 0) {
-        found_at = found->last.index;
-        (void)!dgraft_assumption_write(base->options.fs, base->place, applier->disk_id,
-                                       (struct assumption){.found_at = found_at}, NULL);
-    }
-    const bool is_replaced = index < snapshot || dgraft_loss_voids(loss, &applier->bookmark);
-    return is_replaced && !loss->lost && index != 0 && index <= found_at ? machine->extension->copy(machine, why)
-                                                                         : DGRAFT_OK;
+    const bool may_be_inherited =
+        found_at != 0 ? index <= found_at : loss->beginning != BEGINNING_EMPTY && machine->extension->is_alone(machine);
+    return may_be_inherited ? machine->extension->copy(machine, why) : DGRAFT_OK;
 }
 
 /* A state whose log is damaged may be the best copy of the entries. It is replaced only when they are repaired. */

@@ -24,7 +24,19 @@ static bool is_built_from_log(const struct snapshotter *snapshotter, const struc
            (applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found));
 }
 
-/* A state that was there, and is known to be lost, cannot come back. */
+/* Version 0.3.0 did not stamp a stand-in, so any state that this version finds may be one. The real state can go on until
+ * this version finds a snapshot, or rebuilds the state, so it is no newer than the log is then. If the mark cannot be
+ * written, every state may be the real one. */
+static void note_found(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+{
+    struct base *base = snapshotter->base;
+    if (base->assumed.found_at == 0 && base->beginning != BEGINNING_EMPTY && is_alone(snapshotter, found)) {
+        base->assumed.found_at = found->last.index;
+        (void)!dgraft_assumption_write(base->options.fs, base->place, snapshotter->applier->disk_id, base->assumed,
+                                       NULL);
+    }
+}
+
 static enum dgraft_status note_assumption(const struct snapshotter *snapshotter, const struct dgraft_found *found,
                                           struct dgraft_why *why)
 {
@@ -34,11 +46,12 @@ static enum dgraft_status note_assumption(const struct snapshotter *snapshotter,
                     "the state is built from the log alone, and so counts as having begun empty. If the real one is "
                     "only missing, and had data before its first start, stop this member and put it back");
     if (base->options.machine.bookmark.position.index != 0) {
+        note_found(snapshotter, found);
         return DGRAFT_OK;
     }
     applier->stored.assumed_to = UINT64_MAX;
-    return dgraft_assumption_write(base->options.fs, base->place, applier->disk_id,
-                                   (struct assumption){.missed_at = found->last.index}, why);
+    base->assumed.missed_at = found->last.index;
+    return dgraft_assumption_write(base->options.fs, base->place, applier->disk_id, base->assumed, why);
 }
 
 static enum state_beginning find_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found)
@@ -51,20 +64,6 @@ static enum state_beginning find_beginning(const struct snapshotter *snapshotter
     return is_alone(snapshotter, found) && !applier->stored.unconfirmed ? BEGINNING_UNSAVED : BEGINNING_UNKNOWN;
 }
 
-/* Version 0.3.0 did not stamp a stand-in, so a state with a bookmark may be one. The other mark is empty, so a full
- * disk may still take it. */
-static enum dgraft_status write_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found,
-                                          struct dgraft_why *why)
-{
-    const struct base *base = snapshotter->base;
-    const struct applier *applier = snapshotter->applier;
-    const struct assumption assumed = {.found_at = applier->bookmark.position.index != 0 ? found->last.index : 0};
-    const enum dgraft_status noted =
-        assumed.found_at != 0 ? dgraft_assumption_write(base->options.fs, base->place, applier->disk_id, assumed, why)
-                              : DGRAFT_OK;
-    return dgraft_beginning_mark(base->options.fs, base->place, base->beginning, why) != DGRAFT_OK ? why->code : noted;
-}
-
 /* A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next
  * start assumes data, unless the state is lost by then. */
 enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found,
@@ -73,15 +72,22 @@ enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapsho
     struct base *base = snapshotter->base;
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
     struct dgraft_why unmarked;
-    if (base->turns != 0 || extension == NULL || !extension->may_predate_log || found->snapshot.position.index != 0 ||
-        base->beginning != BEGINNING_UNKNOWN || snapshotter->applier->state_lost) {
+    if (base->turns != 0 || extension == NULL || !extension->may_predate_log) {
+        return DGRAFT_OK;
+    }
+    if (found->snapshot.position.index != 0) {
+        note_found(snapshotter, found);
+        return DGRAFT_OK;
+    }
+    if (base->beginning != BEGINNING_UNKNOWN || snapshotter->applier->state_lost) {
         return DGRAFT_OK;
     }
     if (is_built_from_log(snapshotter, found) && note_assumption(snapshotter, found, why) != DGRAFT_OK) {
         return why->code;
     }
     base->beginning = find_beginning(snapshotter, found);
-    if (base->beginning != BEGINNING_UNKNOWN && write_beginning(snapshotter, found, &unmarked) != DGRAFT_OK) {
+    if (base->beginning != BEGINNING_UNKNOWN &&
+        dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &unmarked) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", unmarked.text);
     }
     return DGRAFT_OK;

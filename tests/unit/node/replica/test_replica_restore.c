@@ -486,6 +486,7 @@ Test(replica_restore, gets_back_a_state_that_went_on_while_the_upgrade_could_not
     db.save_fails = true;
     run_member("rr");
     const struct data real = db.stored;
+    cr_assert_neq(access("old/assumed.mark", F_OK), 0, "version 0.3.0 may go on with it, and would not raise the mark");
     db = (struct database){.stored = stand_in, .now = stand_in};
     run_member("s");
     expect_copied(real);
@@ -519,13 +520,32 @@ Test(replica_restore, gets_back_a_state_whose_mark_is_damaged)
     expect_copied(real);
 }
 
-Test(replica_restore, has_no_copy_of_a_state_that_was_reported_as_lost)
+Test(replica_restore, gets_back_a_state_whose_stand_in_was_reported_as_lost)
 {
-    const struct data lost = make_unmarked("rrs");
-    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
-    db = (struct database){.stored = lost, .now = lost, .save_fails = true};
+    const struct data real = make_unmarked("rrs");
     run_member("");
-    cr_assert_eq(db.stored.rows, 3);
+    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+    expect_copied(real);
+}
+
+Test(replica_restore, gets_back_a_state_whose_stand_in_was_lost_and_rebuilt_from_the_log)
+{
+    const struct data real = make_unmarked("rr");
+    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+    run_member("");
+    expect_copied(real);
+}
+
+Test(replica_restore, refuses_a_ninth_copy)
+{
+    const struct data real = make_unmarked("rrs");
+    for (int i = 0; i < 8; i++) {
+        db.now = db.stored = real;
+        run_member("");
+    }
+    db.now = db.stored = real;
+    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+    cr_assert(db.stored.rows == real.rows && strstr(why, "too many") != NULL, "%s", why);
 }
 
 static void expect_not_copied(void)
