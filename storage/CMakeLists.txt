@@ -4,7 +4,7 @@ dgraft_component(storage INCLUDE include
     storage_scrub.c storage_usage.c storage_why.c storage_write.c
     log/batch_run.c log/direct_io.c log/disk_format.c log/full_io.c log/holes.c log/log_index.c log/log_index_repair.c log/segment_pool.c log/segment_scan.c
     log/segment_writer.c
-    recovery/recovery.c recovery/recovery_gap.c recovery/recovery_state.c recovery/recovery_table.c
+    recovery/recovery.c recovery/recovery_gap.c recovery/recovery_run.c recovery/recovery_state.c recovery/recovery_table.c
     recovery/stateless.c
     snapshots/snapshot_file.c backup/backup_file.c names/file_names.c names/node_files.c
     history/history_reach.c history/history_survey.c history/history_view.c history/kept_segments.c

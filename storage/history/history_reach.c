@@ -54,13 +54,26 @@ static struct dgraft_history finish_survey(struct reach *reach)
 /* A file may have any number in its name, so this does not count up to the newest. */
 static uint64_t next_segment(struct reach *reach, uint64_t sequence)
 {
-    uint64_t oldest = sequence + 1;
-    if (sequence + 1 < reach->log_begin && dgraft_history_lacks(&reach->disk, sequence + 1)) {
-        const int64_t kept = dgraft_survey_list(&reach->disk, &oldest, reach->log_begin, &reach->stops);
-        return kept > 0 ? oldest : reach->log_begin;
+    uint64_t next = sequence + 1;
+    if (!dgraft_history_lacks(&reach->disk, next)) {
+        return next;
     }
-    return sequence + 1 < reach->log_begin || !dgraft_history_lacks(&reach->disk, sequence + 1) ? sequence + 1
-                                                                                                : reach->log_end;
+    if (next < reach->log_begin) {
+        return dgraft_survey_list(&reach->disk, &next, reach->log_begin, &reach->stops) > 0 ? next : reach->log_begin;
+    }
+    uint64_t *sequences = NULL;
+    size_t count = 0;
+    next = reach->log_end;
+    for (bool listed = dgraft_recover_list(&reach->disk, &sequences, &count) == 0; listed && count > 0; count--) {
+        next = sequences[count - 1] > sequence ? sequences[count - 1] : next;
+    }
+    free(sequences);
+    return next;
+}
+
+static enum survey_depth depth_for(const struct dgraft_inspect_summary *summary)
+{
+    return summary->mended > 0 ? SURVEY_CONTENTS : SURVEY_HEADERS;
 }
 
 struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *directory,
@@ -68,7 +81,6 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
 {
     struct reach reach = {.summary = summary};
     const uint64_t disk_id = summary->identity.store;
-    const enum survey_depth depth = summary->mended > 0 ? SURVEY_CONTENTS : SURVEY_HEADERS;
     if (!list_segments(&reach, fs, directory)) {
         return (struct dgraft_history){.first = 0};
     }
@@ -76,7 +88,7 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
     }
     uint64_t sequence = reach.survey.sequence < reach.log_begin ? reach.log_begin : reach.survey.sequence + 1;
     for (; sequence < reach.log_end; sequence = next_segment(&reach, sequence)) {
-        dgraft_survey_read(&reach.survey, &reach.disk, disk_id, sequence, depth);
+        dgraft_survey_read(&reach.survey, &reach.disk, disk_id, sequence, depth_for(summary));
     }
     return finish_survey(&reach);
 }
@@ -92,7 +104,7 @@ static void check_header(void *context, const char *path, const struct dgraft_se
 {
     struct reach *reach = context;
     (void)path;
-    if (header->refusal != DGRAFT_ACCEPT && reach->checks_log && reach->survey.sequence >= reach->log_begin) {
+    if (header->refusal != DGRAFT_ACCEPT && reach->checks_log && reach->survey.sequence + 1 == reach->log_end) {
         return; /* it is only prepared, or the inspection would have found damage */
     }
     reach->is_foreign =
@@ -174,7 +186,7 @@ enum dgraft_status dgraft_history_check(struct dgraft_fs *fs, const char *direct
         if (reach.checks_log || (at <= reach.log_begin && reach.kept_segments > 0)) {
             status = check_segment(&reach, at, why);
         } else { /* the inspection has checked it */
-            dgraft_survey_read(&reach.survey, &reach.disk, summary->identity.store, at, SURVEY_HEADERS);
+            dgraft_survey_read(&reach.survey, &reach.disk, summary->identity.store, at, depth_for(summary));
         }
     }
     report->unbroken = finish_survey(&reach);

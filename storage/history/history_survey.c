@@ -210,9 +210,11 @@ static bool is_intact(struct dgraft_scan *scan, uint64_t offset)
     return dgraft_scan_batch(scan, offset, &scanned, NULL) == 0 && scanned.look == DGRAFT_LOOK_GOOD;
 }
 
-static void read_header(struct survey *survey, struct dgraft_scan *scan, enum survey_depth depth)
+/* Returns false if it is bad. The segment is then lost, unless it is only prepared. */
+static bool read_header(struct survey *survey, struct dgraft_scan *scan, enum survey_depth depth)
 {
     struct dgraft_segment_header header = {.refusal = DGRAFT_REFUSAL_SHORT};
+    struct dgraft_batch batch;
     int error;
     const uint8_t *bytes = dgraft_window_view(&scan->window, 0, DGRAFT_BLOCK_BYTES, &error);
     if (bytes != NULL) {
@@ -220,9 +222,11 @@ static void read_header(struct survey *survey, struct dgraft_scan *scan, enum su
     }
     if (header.refusal == DGRAFT_ACCEPT) {
         (void)dgraft_survey_note_header(survey, &header);
-    } else if (depth == SURVEY_CONTENTS) {
+    } else if ((depth == SURVEY_CONTENTS && !dgraft_history_lacks(scan->window.disk, scan->sequence + 1)) ||
+               read_batch(scan, DGRAFT_BLOCK_BYTES, &batch)) {
         dgraft_survey_end_span(survey);
     }
+    return header.refusal == DGRAFT_ACCEPT;
 }
 
 void dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
@@ -238,8 +242,7 @@ void dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_
     const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
     dgraft_window_init(&scan.window, disk, depth == SURVEY_CONTENTS ? READ_AHEAD_BYTES : DGRAFT_BLOCK_BYTES);
     dgraft_window_switch(&scan.window, file, size > 0 ? (uint64_t)size : 0);
-    read_header(survey, &scan, depth);
-    for (uint64_t offset = DGRAFT_BLOCK_BYTES; offset != 0;) {
+    for (uint64_t offset = read_header(survey, &scan, depth) ? DGRAFT_BLOCK_BYTES : 0; offset != 0;) {
         if (read_batch(&scan, offset, &batch) && (depth == SURVEY_HEADERS || is_intact(&scan, offset))) {
             (void)dgraft_survey_note_batch(survey, &batch);
             offset += batch.length;

@@ -89,6 +89,8 @@ int dgraft_history_list_after(struct dgraft_disk *disk, dgraft_index after, uint
     int result = append_sequences(&folder, sequences, count);
     result = result != 0 ? result : append_sequences(disk, sequences, count);
     if (result != 0 || *count == 0) {
+        free(*sequences);
+        *sequences = NULL;
         return result;
     }
     uint64_t *all = *sequences;
@@ -97,11 +99,7 @@ int dgraft_history_list_after(struct dgraft_disk *disk, dgraft_index after, uint
         first--;
     }
     first -= first > 0 && all[first - 1] + 1 == all[first] && !begins_by(disk, all[first], after);
-    size_t end = first + 1;
-    while (end < *count && all[end] == all[end - 1] + 1) {
-        end++;
-    }
-    *count = end - first;
+    *count -= first;
     memmove(all, all + first, *count * sizeof *all);
     return 0;
 }

@@ -14,8 +14,7 @@ bool dgraft_history_lacks(struct dgraft_disk *disk, uint64_t sequence);
 void dgraft_history_folder(const struct dgraft_disk *disk, char path[DGRAFT_DISK_PATH_BYTES],
                            struct dgraft_disk *folder);
 
-/* Lists consecutive segments from the one that has entry `after`. The caller frees *sequences, also after a failure.
- * Returns 0 or a negative errno. */
+/* Lists the segments from the one that has entry `after` on. The caller frees *sequences. Returns 0 or a negative errno. */
 int dgraft_history_list_after(struct dgraft_disk *disk, dgraft_index after, uint64_t **sequences, size_t *count);
 
 #endif

@@ -47,9 +47,6 @@ struct dgraft_inspect_pass {
     bool mends;             /* a batch replaced damaged entries */
     bool newer;             /* a newer version wrote a part of it: entries that seem to be missing may be there */
     struct dgraft_inspect_start start;
-    bool is_span; /* only the entries after `after` are wanted, up to the next gap */
-    dgraft_index after;
-    bool span_has_ended;
 };
 
 /* Remedies for findings, besides DGRAFT_REMEDY_DAMAGE. */
@@ -86,11 +83,6 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_first(struct dgraft_inspect_pa
 /* Visits a segment with its header, batches and records, and reports what is wrong with them. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_segment(struct dgraft_inspect_pass *pass,
                                                           const struct dgraft_inspect_segment *segment);
-
-/* Fills `map` as dgraft_history_walk_open says. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_span(struct dgraft_fs *fs, const char *directory,
-                                                       const struct dgraft_identity *identity, dgraft_index after,
-                                                       struct dgraft_map *map, struct dgraft_why *why);
 
 /* Inspects a directory or file, and fills `map`, which must be empty and may be NULL. With a map, the path must be a
  * directory. */

@@ -408,17 +408,6 @@ static int tell_bad(struct dgraft_inspect_pass *pass, const char *path, uint64_t
     return error;
 }
 
-/* A span needs nothing up to `after`, so it may begin again after damage there. */
-static void skip_earlier_damage(struct dgraft_inspect_pass *pass, const struct dgraft_batch *batch)
-{
-    if (pass->is_span && pass->broken && !batch->mends && batch->keep <= pass->after) {
-        const uint32_t runs_max = pass->log.runs_max;
-        dgraft_log_index_free(&pass->log);
-        pass->broken = !dgraft_log_index_init(&pass->log, runs_max);
-        pass->log.open = true;
-    }
-}
-
 static int show_batches(struct dgraft_inspect_pass *pass, const char *path,
                         const struct dgraft_inspect_segment *segment)
 {
@@ -430,11 +419,6 @@ static int show_batches(struct dgraft_inspect_pass *pass, const char *path,
         int error = look(pass, offset, number, &scanned);
         if (error != 0) {
             return error;
-        }
-        if (pass->is_span && scanned.look == DGRAFT_LOOK_GOOD && scanned.batch.restart &&
-            scanned.batch.keep > pass->after) {
-            pass->span_has_ended = true;
-            return 0;
         }
         const bool fenced = number > segment->limit;
         const bool there = scanned.look != DGRAFT_LOOK_NOTHING;
@@ -454,7 +438,6 @@ static int show_batches(struct dgraft_inspect_pass *pass, const char *path,
             return 0;
         }
         if (scanned.look == DGRAFT_LOOK_GOOD) {
-            skip_earlier_damage(pass, &scanned.batch);
             take(pass, &scanned.batch);
             offset += scanned.batch.length;
             number++;

@@ -113,8 +113,16 @@ enum dgraft_status dgraft_history_walk_open(struct dgraft_history_view *view, co
     if ((*walk = new_walk(&view->fs, directory, why)) == NULL) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
-    return begin_walk(walk, dgraft_inspect_span(&view->fs, directory, identity, after, &(*walk)->map, why),
-                      identity->store);
+    struct dgraft_recovery span;
+    const struct dgraft_log_index *log = &span.log;
+    enum dgraft_status status = dgraft_recover_span(&(*walk)->disk, identity, after, &span, why);
+    if (status == DGRAFT_OK &&
+        !dgraft_map_fill(&(*walk)->map, log, log->commit < log->last.index ? log->commit : log->last.index,
+                         log->base.index, span.salvage, span.salvage_count)) {
+        status = dgraft_why_errno(why, &(*walk)->disk, "read", "", -ENOMEM);
+    }
+    dgraft_recovery_free(&span);
+    return begin_walk(walk, status, identity->store);
 }
 
 /* Opens a segment's file to keep it. Returns false if it is gone. If another error prevents this, the walk tries again

@@ -1,6 +1,5 @@
 /* Inspects a directory, or one of its files: the slots of `state`, snapshots, segments (inspect_segment.c), and then
  * what a start would do with them (inspect_start.h). */
-#include "history_view.h"
 #include "inspect_pass.h"
 #include "recovery.h"
 #include "segment_pool.h"
@@ -253,8 +252,7 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
         return dgraft_why_errno(pass->why, &pass->disk, "read", "", -ENOMEM);
     }
     enum dgraft_status status = read_headers(pass, segments, sequences, count);
-    for (size_t i = 0; i < count && status == DGRAFT_OK && !(pass->is_span && (pass->span_has_ended || pass->broken));
-         i++) {
+    for (size_t i = 0; i < count && status == DGRAFT_OK; i++) {
         const bool dropped = i == 0 && (pass->summary->snapshot.index != 0 || pass->log.open); /* it may begin later */
         const uint64_t expected = i > 0 ? sequences[i - 1] + 1 : dropped ? sequences[0] : 1;
         pass->log.open = pass->log.open || (dropped && sequences[0] != 1);
@@ -269,7 +267,7 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
         tell_void(pass, &segments[i]);
         status = dgraft_inspect_segment(pass, &segments[i]);
     }
-    if (status == DGRAFT_OK && !pass->is_span && has_hole(pass) && !is_repaired(pass)) {
+    if (status == DGRAFT_OK && has_hole(pass) && !is_repaired(pass)) {
         char path[DGRAFT_DISK_PATH_BYTES];
         dgraft_disk_path(&pass->disk, segments[0].name, path);
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE,
@@ -530,25 +528,6 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
     return status;
 }
 
-/* No start reads these segments, so recovery counts as having refused them. */
-static enum dgraft_status inspect_span(struct dgraft_inspect_pass *pass)
-{
-    uint64_t *sequences;
-    size_t count;
-    const int error = dgraft_history_list_after(&pass->disk, pass->after, &sequences, &count);
-    pass->start = (struct dgraft_inspect_start){.asked = true, .status = DGRAFT_STATUS_DAMAGED};
-    pass->log.open = count > 0 && sequences[0] != 1;
-    enum dgraft_status status = error != 0 ? dgraft_why_errno(pass->why, &pass->disk, "list", "", error)
-                                           : inspect_segments(pass, sequences, count);
-    free(sequences);
-    pass->start.asked = false;
-    const dgraft_index last = pass->log.commit < pass->log.last.index ? pass->log.commit : pass->log.last.index;
-    if (status == DGRAFT_OK && !dgraft_map_fill(pass->map, &pass->log, last, pass->log.base.index, NULL, 0)) {
-        status = dgraft_why_errno(pass->why, &pass->disk, "read", "", -ENOMEM);
-    }
-    return status;
-}
-
 static const char *last_part(const char *path)
 {
     const char *slash = strrchr(path, '/');
@@ -712,7 +691,7 @@ static enum dgraft_status run_pass(struct dgraft_inspect_pass *pass, struct dgra
     const int listed = fs->ops->list(fs, path, stop, NULL);
     enum dgraft_status status;
     if (listed >= 0) {
-        status = pass->is_span ? inspect_span(pass) : inspect_directory(pass);
+        status = inspect_directory(pass);
     } else if (listed == -ENOTDIR) {
         status = inspect_file(pass, path);
     } else {
@@ -748,18 +727,4 @@ enum dgraft_status dgraft_inspect_bulk(struct dgraft_fs *fs, const char *path,
     struct dgraft_inspect_pass pass = {.visitor = visitor, .records = records, .summary = summary, .why = why};
     memset(summary, 0, sizeof *summary);
     return run_pass(&pass, fs, path);
-}
-
-enum dgraft_status dgraft_inspect_span(struct dgraft_fs *fs, const char *directory,
-                                       const struct dgraft_identity *identity, dgraft_index after,
-                                       struct dgraft_map *map, struct dgraft_why *why)
-{
-    struct dgraft_inspect_summary summary = {.identity = *identity, .has_identity = true};
-    struct dgraft_inspect_pass pass = {.visitor = &(struct dgraft_inspect_visitor){.context = NULL},
-                                       .summary = &summary,
-                                       .why = why,
-                                       .map = map,
-                                       .is_span = true,
-                                       .after = after};
-    return run_pass(&pass, fs, directory);
 }

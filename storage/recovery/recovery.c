@@ -1,5 +1,6 @@
 /* Reads a directory's files in order, and decides by the table which of their contents to use (recovery.h). Damage in
  * the log is handled in recovery_gap.c. */
+#include "history_view.h"
 #include "recovery_pass.h"
 
 #include "batch_run.h"
@@ -9,8 +10,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { WINDOW_BYTES = 262144, WHOLE_BATCH_BYTES = 8 << 20 };
 
 /* The facts that the table was given, and its verdict. */
 struct dgraft_judgement {
@@ -177,12 +176,13 @@ static enum dgraft_status read_header(struct dgraft_pass *pass, size_t at, uint6
     return dgraft_why_newer(pass->why, path, 0);
 }
 
-static enum dgraft_status read_headers(struct dgraft_pass *pass)
+enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass)
 {
     struct dgraft_recovery *out = pass->out;
     uint64_t *sequences;
     size_t count;
-    const int error = dgraft_recover_list(pass->disk, &sequences, &count);
+    const int error = pass->is_span ? dgraft_history_list_after(pass->disk, pass->after, &sequences, &count)
+                                    : dgraft_recover_list(pass->disk, &sequences, &count);
     if (error != 0) {
         return dgraft_why_errno(pass->why, pass->disk, "list", "", error);
     }
@@ -206,9 +206,13 @@ static enum dgraft_status read_headers(struct dgraft_pass *pass)
     uint64_t older = 0;
     for (size_t i = 0; i < out->segment_count && status == DGRAFT_OK; i++) {
         status = read_header(pass, i, older);
+        if (pass->is_span && status != DGRAFT_OK && status != DGRAFT_STATUS_NO_MEMORY) {
+            out->segments[i].use = DGRAFT_USE_LOST;
+            status = DGRAFT_OK;
+        }
         older = out->segments[i].header.first_batch > older ? out->segments[i].header.first_batch : older;
     }
-    pass->scan.window.read_ahead = WINDOW_BYTES;
+    pass->scan.window.read_ahead = RECOVERY_WINDOW_BYTES;
     return status;
 }
 
@@ -276,7 +280,7 @@ static bool lose_end(struct dgraft_pass *pass, const struct dgraft_segment *segm
 
 /* Finds the newest segment with a complete batch. Later ones are void: they have a header, but a crash came before
  * their first batch was complete, so the header's statements about earlier segments are not in force. */
-static enum dgraft_status find_top(struct dgraft_pass *pass, size_t *top)
+enum dgraft_status dgraft_pass_find_top(struct dgraft_pass *pass, size_t *top)
 {
     struct dgraft_recovery *out = pass->out;
     for (size_t i = out->segment_count; i-- > 0;) {
@@ -348,7 +352,7 @@ static enum dgraft_status find_top(struct dgraft_pass *pass, size_t *top)
 }
 
 /* Adds the batch that was read last to the index, because a later one shows that it is durable. */
-static enum dgraft_status index_last_batch(struct dgraft_pass *pass)
+enum dgraft_status dgraft_pass_index_last(struct dgraft_pass *pass)
 {
     struct dgraft_recovery *out = pass->out;
     if (!pass->has_last) {
@@ -382,7 +386,7 @@ static int walk_to(struct dgraft_pass *pass, const struct dgraft_extent *extent,
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     memset(&found, 0, sizeof found);
     dgraft_segment_name(extent->sequence, name);
-    dgraft_window_init(&scan.window, pass->disk, WINDOW_BYTES);
+    dgraft_window_init(&scan.window, pass->disk, RECOVERY_WINDOW_BYTES);
     int error = dgraft_scan_open(&scan, name, extent->sequence);
     while (error == 0 && *term == 0) {
         struct dgraft_scanned scanned;
@@ -442,7 +446,7 @@ static enum dgraft_status accept(struct dgraft_pass *pass, size_t at)
 {
     struct dgraft_recovery *out = pass->out;
     struct dgraft_batch *batch = &pass->scanned.batch;
-    enum dgraft_status status = index_last_batch(pass);
+    enum dgraft_status status = dgraft_pass_index_last(pass);
     if (status == DGRAFT_OK) {
         status = resolve_keep(pass, pass->plan);
     }
@@ -467,7 +471,7 @@ static enum dgraft_status accept(struct dgraft_pass *pass, size_t at)
 static enum dgraft_status take_batch(struct dgraft_pass *pass, size_t at, uint64_t *number)
 {
     struct dgraft_batch *batch = &pass->scanned.batch;
-    enum dgraft_status status = index_last_batch(pass);
+    enum dgraft_status status = dgraft_pass_index_last(pass);
     if (status == DGRAFT_OK && pass->gap.open) {
         status = dgraft_gap_close(pass, batch, number);
     }
@@ -494,7 +498,7 @@ static enum dgraft_status take_run(struct dgraft_pass *pass, uint64_t limit, uin
     if (end == 0 || pass->gap.open || !dgraft_scan_run(&pass->scan, pass->last, end, limit, &run)) {
         return DGRAFT_OK;
     }
-    const enum dgraft_status status = index_last_batch(pass);
+    const enum dgraft_status status = dgraft_pass_index_last(pass);
     if (status == DGRAFT_OK) {
         dgraft_log_index_extend(log, &run);
         pass->number = run.newest.number;
@@ -508,7 +512,7 @@ static enum dgraft_status take_run(struct dgraft_pass *pass, uint64_t limit, uin
 /* Ends the batches before damage in the segment that is being read. */
 static enum dgraft_status begin_damage(struct dgraft_pass *pass)
 {
-    const enum dgraft_status status = index_last_batch(pass);
+    const enum dgraft_status status = dgraft_pass_index_last(pass);
     dgraft_log_index_note_break(&pass->out->log, pass->scan.sequence);
     pass->out->log.breaks.follows_damage = true;
     return status;
@@ -560,6 +564,10 @@ static enum dgraft_status read_batches(struct dgraft_pass *pass, size_t at, uint
         }
         if (error != 0) {
             return dgraft_pass_failed(pass, pass->scan.sequence, error);
+        }
+        if (pass->is_span && pass->scanned.look != DGRAFT_LOOK_NOTHING && pass->scanned.header_good &&
+            pass->scanned.batch.restart && pass->scanned.batch.keep > pass->after) {
+            return DGRAFT_STATUS_GONE;
         }
         const bool behind_limit = pass->gap.lost && pass->scanned.header_good && pass->scanned.batch.number > limit;
         if (pass->scanned.look == DGRAFT_LOOK_GOOD && !behind_limit) {
@@ -628,7 +636,7 @@ static enum dgraft_status end_log(struct dgraft_pass *pass)
 
 /* Reads the segments in force, from the first one on. Each later header gives the limit for the segments before it: the
  * batch after which it continues. */
-static enum dgraft_status read_log(struct dgraft_pass *pass, size_t top)
+enum dgraft_status dgraft_pass_read_log(struct dgraft_pass *pass, size_t top)
 {
     struct dgraft_recovery *out = pass->out;
     uint64_t *limits = calloc(top + 1, sizeof *limits);
@@ -655,6 +663,10 @@ static enum dgraft_status read_log(struct dgraft_pass *pass, size_t top)
     out->log.open = dropped;
     for (size_t i = 0; i <= top && status == DGRAFT_OK; i++) {
         struct dgraft_segment *segment = &out->segments[i];
+        if (segment->use == DGRAFT_USE_LOST) {
+            pass->scan.sequence = segment->sequence;
+            status = begin_damage(pass);
+        }
         if (segment->use != DGRAFT_USE_FORCE) {
             continue;
         }
@@ -686,98 +698,5 @@ static enum dgraft_status read_log(struct dgraft_pass *pass, size_t top)
         }
     }
     free(limits);
-    return status == DGRAFT_OK ? end_log(pass) : status;
-}
-
-/* The last batch is treated as durable only if it marks the floor, because then nothing depends on it. */
-static enum dgraft_status finish(struct dgraft_pass *pass)
-{
-    struct dgraft_recovery *out = pass->out;
-    const struct dgraft_batch *batch = &pass->last->batch;
-    out->maybe_unsynced = batch->count > 0 || batch->restart || batch->keep < out->log.last.index;
-    if (!out->maybe_unsynced) {
-        const enum dgraft_status status = index_last_batch(pass);
-        if (status != DGRAFT_OK) {
-            return status;
-        }
-    }
-    const struct dgraft_position last = out->maybe_unsynced && !batch->mends ? pass->last->last : out->log.last;
-    const bool whole_log =
-        out->maybe_unsynced && (batch->restart || out->log.open || batch->keep < out->log.base.index);
-    const dgraft_index base = whole_log ? batch->keep : out->log.base.index;
-    const struct dgraft_snapshot *snapshot = &out->snapshot.snapshot;
-    if (base > snapshot->position.index) {
-        return dgraft_pass_damaged(
-            pass, out->segments[0].sequence, 0, snapshot->position.index + 1,
-            "the log begins later than the newest snapshot ends: entries between them are missing");
-    }
-    if (last.index > base && last.index > snapshot->position.index && last.term == 0) {
-        return dgraft_pass_damaged(pass, pass->scan.sequence, batch->offset, last.index,
-                                   "the log was truncated after a damaged entry, whose term is lost");
-    }
-    const dgraft_term term = last.term > snapshot->position.term ? last.term : snapshot->position.term;
-    dgraft_decide_term(&out->slot, out->saves, out->term, term, &out->choice);
-    return DGRAFT_OK;
-}
-
-enum dgraft_status dgraft_recover(struct dgraft_disk *disk, const struct dgraft_storage_options *options,
-                                  enum dgraft_scan_records records, struct dgraft_recovery *out, struct dgraft_why *why)
-{
-    struct dgraft_pass pass;
-    size_t top = 0;
-    memset(out, 0, sizeof *out);
-    memset(&pass, 0, sizeof pass);
-    out->successor = options->successor;
-    pass.disk = disk;
-    pass.out = out;
-    pass.why = why;
-    pass.scan.records = records;
-    pass.scan.whole_bytes = WHOLE_BATCH_BYTES;
-    pass.plan = &pass.plans[0];
-    pass.last = &pass.plans[1];
-    dgraft_window_init(&pass.scan.window, disk, WINDOW_BYTES);
-    enum dgraft_status status = DGRAFT_OK;
-    if (!dgraft_log_index_init(&out->log, options->runs_max)) {
-        status = dgraft_why_errno(why, disk, "read", "", -ENOMEM);
-    }
-    if (status == DGRAFT_OK) {
-        status = dgraft_pass_state(&pass);
-        pass.scan.store = out->identity.store;
-    }
-    if (status == DGRAFT_OK) {
-        struct dgraft_why found = {.text = ""};
-        status = dgraft_recover_snapshot(disk, &out->identity, options->unchecked_to, &out->snapshot,
-                                         &out->damaged_snapshot, &found);
-        if (status != DGRAFT_OK && why != NULL) {
-            *why = found;
-        } else if (out->damaged_snapshot.index != 0) {
-            out->damage = found;
-        }
-    }
-    if (status == DGRAFT_OK) {
-        status = read_headers(&pass);
-    }
-    if (status == DGRAFT_OK) {
-        status = find_top(&pass, &top);
-    }
-    if (status == DGRAFT_OK) {
-        status = read_log(&pass, top);
-    }
-    if (status == DGRAFT_OK) {
-        status = finish(&pass);
-    }
-    dgraft_plan_free(pass.plan);
-    out->last = *pass.last;
-    dgraft_window_free(&pass.scan.window);
-    return status;
-}
-
-void dgraft_recovery_free(struct dgraft_recovery *recovery)
-{
-    dgraft_log_index_free(&recovery->log);
-    dgraft_plan_free(&recovery->last);
-    free(recovery->segments);
-    free(recovery->salvage);
-    recovery->segments = NULL;
-    recovery->salvage = NULL;
+    return status == DGRAFT_OK && !pass->is_span ? end_log(pass) : status;
 }

@@ -73,6 +73,13 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_recover(struct dgraft_disk *disk,
                                                   const struct dgraft_storage_options *options,
                                                   enum dgraft_scan_records records, struct dgraft_recovery *out,
                                                   struct dgraft_why *why);
+
+/* Reads segments, kept or not, by the same rules: from the one with entry `after` until the log restarts later than that.
+ * Only `log` and `salvage` are set, and only committed entries count. `disk` must be a view of the history (history.h).
+ * Returns OK, IO, NO_MEMORY. The caller must free `out` in any case. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_recover_span(struct dgraft_disk *disk, const struct dgraft_identity *identity,
+                                                       dgraft_index after, struct dgraft_recovery *out,
+                                                       struct dgraft_why *why);
 void dgraft_recovery_free(struct dgraft_recovery *recovery);
 
 /* Reads the state file's four slots. Returns OK, NOT_FOUND, IO, READ_ONLY. */

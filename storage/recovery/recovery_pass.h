@@ -4,6 +4,8 @@
 
 #include "recovery.h"
 
+enum { RECOVERY_WINDOW_BYTES = 262144 };
+
 /* Batches that cannot be read, until a later header that can be read says what the log was then. */
 struct dgraft_gap {
     bool open;
@@ -27,7 +29,17 @@ struct dgraft_pass {
     uint32_t chain;
     uint64_t required; /* batches up to this number are known to have been synced */
     bool end_lost;     /* the newest segment cannot be read, or not to its end: its contents are unknown */
+    bool is_span;      /* this is dgraft_recover_span */
+    dgraft_index after;
 };
+
+/* The steps, in this order. `top` is the newest segment with a complete batch. A span ends with GONE at its restart. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass);
+DGRAFT_MUST_USE enum dgraft_status dgraft_pass_find_top(struct dgraft_pass *pass, size_t *top);
+DGRAFT_MUST_USE enum dgraft_status dgraft_pass_read_log(struct dgraft_pass *pass, size_t top);
+
+/* Adds the batch that was read last to the index. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_pass_index_last(struct dgraft_pass *pass);
 
 /* Describes damage and its place in pass->why, and returns DAMAGED. */
 enum dgraft_status dgraft_pass_damaged(struct dgraft_pass *pass, uint64_t sequence, uint64_t offset, dgraft_index index,

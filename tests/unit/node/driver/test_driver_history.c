@@ -3,6 +3,7 @@
 #include "file_names.h"
 
 #include <criterion/criterion.h>
+#include <dgraft/history.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -131,7 +132,9 @@ Test(kept_log, stays_before_a_snapshot_that_was_received_until_it_expires)
     cr_assert(status.history.kept_segments == 0 && status.earlier_history.count == 0 && status.history_missing_ns == 0);
 }
 
-/* Damages a byte in the first batch of the newest segment but `later`. */
+enum { IN_SEGMENT_HEADER = 20, IN_BATCH_HEADER = 4096, IN_ENTRY = 4696 };
+
+/* Damages a byte of the newest segment but `later`. */
 static void damage_segment(unsigned later, size_t offset)
 {
     for (uint64_t sequence = 100; sequence > 0; sequence--) {
@@ -140,7 +143,7 @@ static void damage_segment(unsigned later, size_t offset)
         (void)snprintf(path, sizeof path, "node/" DGRAFT_SEGMENT_FORMAT, sequence);
         uint8_t *bytes = memory_fs_bytes(cluster.nodes[1].disk, path, &size);
         if (bytes != NULL && size > 4096 && bytes[4096] != 0 && later-- == 0) {
-            bytes[4096 + offset] ^= 1;
+            bytes[offset] ^= 1;
             if (cluster.nodes[1].driver == NULL) { /* so that it outlasts a power failure */
                 memory_fs_put(cluster.nodes[1].disk, "node", path, bytes, size);
             }
@@ -155,7 +158,7 @@ Test(kept_log, shows_a_gap_behind_a_damaged_header)
     rig_commit(&cluster, 1);
     cluster.cut = dgraft_node_set_of(1);
     rig_run(&cluster, 1000);
-    damage_segment(0, 0);
+    damage_segment(0, IN_BATCH_HEADER);
     write_entries();
     cluster.cut = 0;
     cr_assert(rig_settled(&cluster, 2000));
@@ -187,23 +190,59 @@ Test(kept_log, shows_a_gap_for_a_damaged_entry_that_a_snapshot_has)
     }
     const dgraft_index last = rig_status(&cluster, 1).core.last.index;
     rig_kill(&cluster, 1, NULL, NULL);
-    damage_segment(0, 600);
+    damage_segment(0, IN_ENTRY);
     MUST(rig_start(&cluster, 1, &why));
     rig_commit(&cluster, 1);
     expect_history_from(last - 6, last + 1);
 }
 
-Test(kept_log, has_no_gap_for_an_entry_that_was_repaired)
+static void restart_damaged(unsigned later, size_t offset)
 {
     while (rig_status(&cluster, 1).core.snapshot.position.index + 9 != rig_status(&cluster, 1).core.last.index) {
         rig_commit(&cluster, 1);
         rig_run(&cluster, 100);
     }
     rig_kill(&cluster, 1, NULL, NULL);
-    damage_segment(2, 600);
+    damage_segment(later, offset);
     MUST(rig_start(&cluster, 1, &why));
     cr_assert_eq(rig_status(&cluster, 1).core.damage_count, 1);
+}
+
+Test(kept_log, has_no_gap_for_an_entry_that_was_repaired)
+{
+    restart_damaged(2, IN_ENTRY);
     expect_history_from(1, 1);
+}
+
+Test(kept_log, shows_a_gap_for_a_lost_first_segment_that_begins_before_the_snapshot)
+{
+    restart_damaged(3, IN_SEGMENT_HEADER);
+    const dgraft_index snapshot = rig_status(&cluster, 1).core.snapshot.position.index;
+    expect_history_from(snapshot - 3, snapshot + 4);
+}
+
+Test(kept_log, can_be_read_past_a_repaired_entry_before_a_gap)
+{
+    struct dgraft_history_view view;
+    struct dgraft_walk *walk;
+    struct dgraft_walk_step step;
+    restart_damaged(2, IN_ENTRY);
+    write_entries();
+    cluster.cut = dgraft_node_set_of(1);
+    rig_run(&cluster, 1000);
+    write_entries();
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 2000));
+    write_entries();
+    const struct dgraft_history_spans earlier = rig_status(&cluster, 1).earlier_history;
+    cr_assert(earlier.count == 1 && earlier.items[0].first == 1);
+    (void)dgraft_history_fs(&view, memory_fs_seam(cluster.nodes[1].disk), 0);
+    MUST(dgraft_history_walk_open(&view, "node", &cluster.nodes[1].driver->base.identity, 0, &walk, &why));
+    for (dgraft_index index = 1; index <= earlier.items[0].last; index++) {
+        MUST(dgraft_walk_next(walk, &step, &why));
+        cr_assert(step.what == DGRAFT_WALKED_ENTRY && step.first == index, "%d", (int)index);
+    }
+    dgraft_walk_close(walk);
 }
 
 static void ignore_end(void *context, enum dgraft_outcome how, dgraft_node_id leader)
