@@ -34,13 +34,13 @@ static bool refuse_bookmark(const struct dgraft_replica *replica, struct dgraft_
 }
 
 static enum dgraft_status save_as_directory(const struct dgraft_state_machine *machine, const char *directory,
-                                            uint32_t version, struct dgraft_why *why)
+                                            const char *members, uint32_t version, struct dgraft_why *why)
 {
     const struct dgraft_replica *replica = machine->context;
     const struct dgraft_replica_options *program = &replica->program;
     const struct dgraft_restore what = {.directory = directory,
                                         .cluster = REPLICA_CLUSTER,
-                                        .members = program->members != NULL ? program->members : "1=" REPLICA_NOWHERE,
+                                        .members = members,
                                         .node = replica->id,
                                         .machine = machine,
                                         .version = version};
@@ -56,8 +56,9 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
 {
     const struct dgraft_replica_options *program = &replica->program;
     struct dgraft_inspect_summary made;
-    enum dgraft_status status =
-        save_as_directory(machine, program->directory, program->is_empty != NULL ? program->version : 0, why);
+    enum dgraft_status status = save_as_directory(machine, program->directory,
+                                                  program->members != NULL ? program->members : "1=" REPLICA_NOWHERE,
+                                                  program->is_empty != NULL ? program->version : 0, why);
     if (status == DGRAFT_OK) {
         status = dgraft_beginning_mark(dgraft_fs_posix(), program->directory, BEGINNING_UNSAVED, why);
     }
@@ -132,22 +133,30 @@ bool dgraft_replica_is_alone(const struct dgraft_state_machine *machine)
     return members.count != 0 ? members.count == 1 : replica->list->count <= 1;
 }
 
-enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine, struct dgraft_why *why)
+/* If a loss was reported, and the state cannot be saved, then this state is the lost one. */
+enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine,
+                                                const struct loss_marks *marks, struct dgraft_why *why)
 {
     struct dgraft_replica *replica = machine->context;
     struct dgraft_why cause = {.text = "there are too many earlier copies, `outdated-*`: move them away"};
     char path[PATH_MAX];
+    char alone[sizeof "4294967295=" REPLICA_NOWHERE];
+    (void)snprintf(alone, sizeof alone, "%u=" REPLICA_NOWHERE, replica->id);
     if (!find_name_for_copy(replica->program.directory, path) ||
-        save_as_directory(machine, path, replica->program.version, &cause) != DGRAFT_OK) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "the state is outdated, and may hold initial data that the snapshot lacks, but it cannot "
-                              "be copied (%.200s). If it began empty, create " DGRAFT_EMPTY_FILE
-                              " in the directory, and delete " DGRAFT_ASSUMED_FILE
-                              ". Otherwise keep a copy, and start with an empty state",
-                              cause.text);
+        save_as_directory(machine, path, alone, replica->program.version, &cause) != DGRAFT_OK) {
+        if (atomic_exchange(&replica->lost, false) || (marks->lost && cause.code == DGRAFT_STATUS_UNSUPPORTED)) {
+            dgraft_replica_log(replica,
+                               "the state was reported as lost, and cannot be saved, so no copy of it is kept");
+            return DGRAFT_OK;
+        }
+        return dgraft_why_set(
+            why, DGRAFT_STATUS_FOREIGN,
+            "the state is outdated, and may hold data that the log and the snapshot lack, but it cannot "
+            "be copied (%.200s). Move it away, and start with an empty state",
+            cause.text);
     }
     dgraft_replica_log(replica,
-                       "the state is outdated, and may hold initial data that the snapshot lacks, so %.250s has a "
+                       "the state is outdated, and may hold data that the log and the snapshot lack, so %.250s has a "
                        "copy, without later commands. Restore from it if you miss data; otherwise delete it",
                        path);
     return DGRAFT_OK;

@@ -5,6 +5,8 @@
 
 #include "snapshot_state.h"
 
+struct loss_marks;
+
 struct snapshot_loader;
 
 /* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
@@ -37,7 +39,8 @@ struct dgraft_machine_extension {
 
     /* For a start, both or none: whether the directory is an only member's, and a way to copy the stored state. */
     bool (*is_alone)(const struct dgraft_state_machine *machine);
-    enum dgraft_status (*copy)(const struct dgraft_state_machine *machine, struct dgraft_why *why);
+    enum dgraft_status (*copy)(const struct dgraft_state_machine *machine, const struct loss_marks *marks,
+                               struct dgraft_why *why);
 
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
 

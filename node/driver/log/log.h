@@ -169,6 +169,8 @@ enum dgraft_status dgraft_log_read(const struct log *log, dgraft_index first, dg
 /* Reads the header of a record: `record` gets no payload. */
 enum dgraft_status dgraft_log_read_header(const struct log *log, dgraft_index index, struct dgraft_record *record,
                                           struct dgraft_why *why);
+/* Returns whether the log that a start has found may have a command. */
+bool dgraft_log_has_command(const struct log *log, const struct dgraft_found *found);
 /* Reads a MEMBERSHIP entry. Returns TOO_NEW if a newer version wrote it, and DAMAGED if it is another kind of entry. */
 enum dgraft_status dgraft_log_read_members(const struct log *log, dgraft_index index, struct dgraft_members *members,
                                            struct dgraft_why *why);

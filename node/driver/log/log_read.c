@@ -89,3 +89,17 @@ dgraft_term dgraft_log_term_at(const struct log *log, dgraft_index index)
     const struct log_cache_slot *slot = dgraft_log_cache_at(&log->cache, index);
     return slot != NULL ? slot->entry.term : dgraft_storage_term_at(log->storage, index);
 }
+
+/* An entry that cannot be read may be a command. */
+bool dgraft_log_has_command(const struct log *log, const struct dgraft_found *found)
+{
+    struct dgraft_record record = {.entry.kind = DGRAFT_ENTRY_NOOP};
+    struct dgraft_why why;
+    for (dgraft_index index = 1; index <= found->last.index; index++) {
+        if (dgraft_log_read_header(log, index, &record, &why) != DGRAFT_OK ||
+            record.entry.kind == DGRAFT_ENTRY_COMMAND) {
+            return true;
+        }
+    }
+    return false;
+}

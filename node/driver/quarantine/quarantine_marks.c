@@ -53,27 +53,6 @@ static enum dgraft_status recall_assumption(struct quarantine *quarantine, const
     return dgraft_assumption_revoke(base->options.fs, base->place, why);
 }
 
-/* A stand-in of version 0.3.0 has no stamp, so the snapshots may come from one, and a reported loss may have been its
- * loss. So an only member's state is copied before it is replaced, unless it is newer than `found_at`
- * (snapshotter_first.c). */
-static enum dgraft_status protect_inherited(const struct quarantine *quarantine, const struct dgraft_found *found,
-                                            const struct loss_marks *loss, struct dgraft_why *why)
-{
-    const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
-    const struct dgraft_bookmark *bookmark = &quarantine->applier->bookmark;
-    const dgraft_index index = bookmark->position.index;
-    const dgraft_index snapshot = found->snapshot.position.index;
-    const dgraft_index found_at = quarantine->base->assumed.found_at;
-    const bool is_replaced = index < snapshot || (dgraft_loss_voids(loss, bookmark) &&
-                                                  (snapshot != 0 || loss->beginning != BEGINNING_UNSAVED));
-    if (machine->extension->copy == NULL || index == 0 || !is_replaced) {
-        return DGRAFT_OK;
-    }
-    const bool may_be_inherited =
-        found_at != 0 ? index <= found_at : loss->beginning != BEGINNING_EMPTY && machine->extension->is_alone(machine);
-    return may_be_inherited ? machine->extension->copy(machine, why) : DGRAFT_OK;
-}
-
 /* A state whose log is damaged may be the best copy of the entries. It is replaced only when they are repaired. */
 static enum dgraft_status recall_loss(struct quarantine *quarantine, const struct dgraft_found *found,
                                       struct dgraft_why *why)
@@ -84,7 +63,7 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     struct loss_marks loss;
     if (dgraft_loss_read(base->options.fs, base->place, applier->disk_id, &loss, why) != DGRAFT_OK ||
         recall_assumption(quarantine, found, &loss, why) != DGRAFT_OK ||
-        protect_inherited(quarantine, found, &loss, why) != DGRAFT_OK) {
+        dgraft_quarantine_protect(quarantine, found, &loss, why) != DGRAFT_OK) {
         return why->code;
     }
     if (loss.damaged) {

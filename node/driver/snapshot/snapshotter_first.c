@@ -21,7 +21,7 @@ static bool is_built_from_log(const struct snapshotter *snapshotter, const struc
 {
     const struct applier *applier = snapshotter->applier;
     return applier->bookmark.position.index == 0 && is_alone(snapshotter, found) &&
-           (applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found));
+           (applier->stored.unconfirmed || dgraft_log_has_command(snapshotter->log, found));
 }
 
 /* Version 0.3.0 did not stamp a stand-in, so any state that this version finds may be one. The real state can go on until
@@ -30,7 +30,8 @@ static bool is_built_from_log(const struct snapshotter *snapshotter, const struc
 static void note_found(const struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     struct base *base = snapshotter->base;
-    if (base->assumed.found_at == 0 && base->beginning != BEGINNING_EMPTY && is_alone(snapshotter, found)) {
+    if (base->assumed.found_at == 0 && base->beginning != BEGINNING_EMPTY &&
+        snapshotter->peers->admission.origin == 0 && is_alone(snapshotter, found)) {
         base->assumed.found_at = found->last.index;
         (void)!dgraft_assumption_write(base->options.fs, base->place, snapshotter->applier->disk_id, base->assumed,
                                        NULL);

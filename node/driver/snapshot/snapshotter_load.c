@@ -127,20 +127,6 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
     return status;
 }
 
-/* An entry that cannot be read may be a command. */
-bool dgraft_snapshotter_has_command(const struct snapshotter *snapshotter, const struct dgraft_found *found)
-{
-    struct dgraft_record record = {.entry.kind = DGRAFT_ENTRY_NOOP};
-    struct dgraft_why why;
-    for (dgraft_index index = 1; index <= found->last.index; index++) {
-        if (dgraft_log_read_header(snapshotter->log, index, &record, &why) != DGRAFT_OK ||
-            record.entry.kind == DGRAFT_ENTRY_COMMAND) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Decides about a stored state without a bookmark, which no snapshot replaces. It may hold a part of the log's commands.
  * If there are none, its data was there before the first start, and nothing could rebuild it. A state that is
  * not cleared must be empty. */
@@ -155,7 +141,7 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
     }
     const bool is_partial = machine->bookmark.position.index == 0 && machine->bookmark.position.term != 0; /* restore */
     const bool may_have_commands =
-        is_partial || applier->stored.unconfirmed || dgraft_snapshotter_has_command(snapshotter, found);
+        is_partial || applier->stored.unconfirmed || dgraft_log_has_command(snapshotter->log, found);
     /* An earlier start that has led has stored a bookmark, so this may be another state. */
     if (snapshotter->base->beginning == BEGINNING_UNSAVED && (may_have_commands || found->last.index > 1)) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);

@@ -162,7 +162,6 @@ dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter);
 
 /* snapshotter_load.c */
 
-bool dgraft_snapshotter_has_command(const struct snapshotter *snapshotter, const struct dgraft_found *found);
 /* Gives up what the state machine is still saving, because its state is about to be replaced. */
 void dgraft_snapshotter_end_saves(struct snapshotter *snapshotter);
 /* Returns the source that reads the newest snapshot. */

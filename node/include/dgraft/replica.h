@@ -243,8 +243,8 @@ struct dgraft_replica_options {
     bool no_early_election;
     unsigned char reserved[3]; /* 0 */
 
-    /* Returns whether a state on a disk is as before the first command. It is asked at a start without a `bookmark`, if
-     * the member has neither a command nor a saved state yet. Data that is there then comes from before dgraft. An only
+    /* Returns whether a state on a disk is as before the first command. It is asked at a start without a `bookmark`. If
+     * the member has neither a command nor a saved state yet, data that is there comes from before dgraft. An only
      * member with `save` makes it the first saved state of its new cluster, which begins with its `version`. Any other
      * member is refused: give each the data with `from_state`. NULL: an only member with `save` saves its state
      * at the first start, or as soon as it can, in version 1. In all other cases the state must be empty: a rebuild erases

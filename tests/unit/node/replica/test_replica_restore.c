@@ -453,7 +453,7 @@ Test(replica_restore, keeps_an_outdated_state_that_cannot_be_copied_unless_it_be
     const struct data real = make_unmarked("rrs");
     db = (struct database){.stored = real, .now = real, .save_fails = true};
     cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
-    cr_assert(db.touches == 0 && strstr(why, "create empty.mark") != NULL, "%s", why);
+    cr_assert(db.touches == 0 && strstr(why, "start with an empty state") != NULL, "%s", why);
     cr_assert_eq(close(creat("old/empty.mark", 0600)), 0);
     run_member("");
     cr_assert_eq(db.stored.rows, 3);
@@ -534,6 +534,27 @@ Test(replica_restore, gets_back_a_state_whose_stand_in_was_lost_and_rebuilt_from
     cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
     run_member("");
     expect_copied(real);
+}
+
+Test(replica_restore, has_no_copy_of_a_lost_state_that_cannot_be_saved)
+{
+    const struct data lost = make_unmarked("rrs");
+    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+    db = (struct database){.stored = lost, .now = lost, .save_fails = true};
+    run_member("");
+    cr_assert_eq(db.stored.rows, 3);
+}
+
+Test(replica_restore, gets_back_a_state_that_has_no_bookmark_yet)
+{
+    (void)make_unmarked("rr");
+    expect_copied((struct data){.rows = 1000});
+}
+
+Test(replica_restore, gets_back_a_state_without_a_bookmark_that_a_snapshot_replaces)
+{
+    run_member("rrrs");
+    expect_copied((struct data){.rows = 1000});
 }
 
 Test(replica_restore, refuses_a_ninth_copy)
