@@ -87,6 +87,7 @@ struct dgraft_core *dgraft_core_init(void *memory, const struct dgraft_config *c
     core->resend_at_ns = DGRAFT_CORE_NEVER;
     core->heartbeat_due_ns = DGRAFT_CORE_NEVER;
     core->notify_due_ns = DGRAFT_CORE_NEVER;
+    core->ask_all_ns = DGRAFT_CORE_NEVER;
     core->quorum_check_ns = DGRAFT_CORE_NEVER;
     return core;
 }

@@ -116,8 +116,9 @@ struct peer {
     dgraft_index pending_last;
     struct dgraft_position looked_up; /* of the last LOOKUP; term 0: not answered yet */
     uint64_t acked_round;
-    uint64_t recover_round;       /* refusals that repeat an older round answer appends sent before next was lowered */
-    dgraft_index recover_next;    /* the value to which next was lowered */
+    dgraft_time_ns trip_ns;    /* how long it took to answer that round; 0: unknown, or it owes an answer for reads */
+    uint64_t recover_round;    /* refusals that repeat an older round answer appends sent before next was lowered */
+    dgraft_index recover_next; /* the value to which next was lowered */
     dgraft_time_ns recover_at_ns; /* when that was */
     bool added;                   /* added or reset during this leadership */
     bool caught_up;               /* a learner whose last round of catching up took less than an election timeout */
@@ -265,9 +266,12 @@ struct dgraft_core {
     dgraft_index term_start; /* index of its NOOP */
     uint64_t round;          /* the newest round sent */
     dgraft_time_ns heartbeat_due_ns;
-    dgraft_time_ns notify_due_ns; /* when to tell idle followers the commit index; NEVER: they know it */
-    dgraft_time_ns committed_ns;  /* when it last committed */
-    bool commands_are_rare;       /* the newest command came too late to carry the last commit index */
+    dgraft_time_ns notify_due_ns;      /* when to tell idle followers the commit index; NEVER: they know it */
+    dgraft_time_ns notify_wait_ns;     /* from the next commit to that; 0: the usual time */
+    dgraft_time_ns committed_ns;       /* when it last committed */
+    dgraft_time_ns steady_until_ns;    /* a heartbeat interval after the newest command */
+    dgraft_time_ns forwarded_until_ns; /* an election timeout after the newest one from a follower */
+    dgraft_time_ns ask_all_ns; /* when to stop waiting for the few peers that were asked for reads; NEVER: none were */
     dgraft_time_ns quorum_check_ns;
     uint64_t bytes_proposed;
     uint64_t bytes_committed;
@@ -326,10 +330,11 @@ struct step {
     bool consider_reads;
     bool consider_sends;
     bool consider_compact;
-    bool broadcast;     /* begin a new round of heartbeats */
-    bool probes;        /* send probes to the peers with probe_due */
-    bool notify;        /* tell the commit index to followers that have all entries */
-    bool write_entries; /* the WRITE appends entries: made, count, skip, keep and entry_term describe them */
+    bool broadcast;        /* begin a new round of heartbeats */
+    dgraft_node_set asked; /* or begin one with only these peers */
+    bool probes;           /* send probes to the peers with probe_due */
+    bool notify;           /* tell the commit index to followers that have all entries */
+    bool write_entries;    /* the WRITE appends entries: made, count, skip, keep and entry_term describe them */
     enum dgraft_entry_kind made;
     bool drop_reads;     /* leadership was lost */
     bool change_unknown; /* leadership was lost during a change */

@@ -33,7 +33,8 @@ void dgraft_core_timers(struct step *step)
         if (core->now_ns >= core->quorum_check_ns) {
             check_quorum(step);
         }
-        if (core->role == DGRAFT_ROLE_LEADER && core->now_ns >= core->heartbeat_due_ns) {
+        if (core->role == DGRAFT_ROLE_LEADER &&
+            core->now_ns >= dgraft_core_min(core->heartbeat_due_ns, core->ask_all_ns)) {
             step->broadcast = true;
         }
         if (core->now_ns >= core->notify_due_ns) {

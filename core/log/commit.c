@@ -3,22 +3,30 @@
 
 /* Followers learn the new commit index from the next append. Without one, the leader sends the index after this
  * fraction of the heartbeat interval. A client that continues at once then causes no extra message and no extra
- * replies. If commands are rare, waiting would only cost a wake-up: the index is then sent as soon as time has moved
- * on, so that the host answers its client first. */
+ * replies. */
 #define NOTIFY_PART 32u
 
 void dgraft_core_notify_commit(struct dgraft_core *core)
 {
+    const dgraft_time_ns wait_ns =
+        core->notify_wait_ns != 0 ? core->notify_wait_ns : core->config.heartbeat_interval_ns / NOTIFY_PART;
     if (core->peer_count > 0 && core->notify_due_ns == DGRAFT_CORE_NEVER) {
-        const dgraft_time_ns wait_ns = core->commands_are_rare ? 1 : core->config.heartbeat_interval_ns / NOTIFY_PART;
         core->notify_due_ns = dgraft_core_after(core, wait_ns);
     }
 }
 
+/* While commands follow each other within a heartbeat interval, the next one or the heartbeat is soon enough. That does
+ * not hold if followers send commands: one of them may be waiting for this commit, as for the release of a lock. If
+ * commands are rare, waiting would only cost a wake-up: the index is then sent as soon as time has moved on, so that the
+ * host answers its client first. */
 void dgraft_core_note_command(struct dgraft_core *core)
 {
-    core->commands_are_rare = core->commit == core->last.index &&
-                              core->now_ns - core->committed_ns > core->config.heartbeat_interval_ns / NOTIFY_PART;
+    const dgraft_time_ns interval_ns = core->config.heartbeat_interval_ns;
+    const bool is_rare =
+        core->commit == core->last.index && core->now_ns - core->committed_ns > interval_ns / NOTIFY_PART;
+    const bool is_steady = core->now_ns < core->steady_until_ns && core->now_ns >= core->forwarded_until_ns;
+    core->notify_wait_ns = is_steady ? DGRAFT_CORE_NEVER : is_rare ? 1 : 0;
+    core->steady_until_ns = dgraft_core_after(core, interval_ns);
 }
 
 /* An entry is committed when a majority has it on disk and it is of this leader's own term. Older entries are committed

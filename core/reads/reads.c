@@ -5,6 +5,9 @@
  * (follower_reads.c). */
 #include "parts.h"
 
+/* An answer may be late by this fraction of the heartbeat interval before the other peers are asked. */
+#define SLACK_PART 32u
+
 static struct waiting_read *read_at(struct dgraft_core *core, uint32_t nth)
 {
     uint32_t at = core->reads_head + nth;
@@ -106,6 +109,41 @@ static uint64_t oldest_round(struct dgraft_core *core)
     return oldest;
 }
 
+/* A peer with entries in flight may be waiting for its disk. */
+static struct peer *find_fastest(struct dgraft_core *core, dgraft_node_set among)
+{
+    struct peer *fastest = NULL;
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        struct peer *peer = &core->peers[i];
+        if (dgraft_node_set_has(among, peer->id) && peer->trip_ns != 0 && peer->match == core->last.index &&
+            (fastest == NULL || peer->trip_ns < fastest->trip_ns)) {
+            fastest = peer;
+        }
+    }
+    return fastest;
+}
+
+/* Begins a round with the fastest voters that make a quorum. All peers are asked if these do not answer in twice their
+ * usual time, or if there are too few of them. */
+static void ask_quorum(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+    const dgraft_node_set self = dgraft_node_set_of(core->config.self);
+    dgraft_node_set asked = 0;
+    dgraft_time_ns trip_ns = 0;
+    while (!dgraft_core_decides(core, self | asked)) {
+        struct peer *peer = find_fastest(core, dgraft_core_voters(core) & ~asked);
+        if (peer == NULL) {
+            step->broadcast = true;
+            return;
+        }
+        asked |= dgraft_node_set_of(peer->id);
+        trip_ns = dgraft_core_min(peer->trip_ns, core->config.heartbeat_interval_ns);
+    }
+    step->asked = asked;
+    core->ask_all_ns = dgraft_core_after(core, 2 * trip_ns + core->config.heartbeat_interval_ns / SLACK_PART);
+}
+
 /* Answers the reads whose round a quorum has answered. Begins the next round if reads are left and none of their rounds
  * has begun. */
 void dgraft_core_reads_progress(struct step *step)
@@ -117,7 +155,11 @@ void dgraft_core_reads_progress(struct step *step)
         remote_answer(step, confirmed);
     }
     const uint64_t oldest = oldest_round(core);
-    if (oldest == DGRAFT_CORE_NOT_ASKED || oldest <= core->round) {
+    if (oldest <= core->round) {
+        return;
+    }
+    core->ask_all_ns = DGRAFT_CORE_NEVER;
+    if (oldest == DGRAFT_CORE_NOT_ASKED) {
         return;
     }
     if (dgraft_core_decides(core, dgraft_node_set_of(core->config.self))) {
@@ -125,7 +167,7 @@ void dgraft_core_reads_progress(struct step *step)
         dgraft_core_reads_progress(step);
         return;
     }
-    step->broadcast = true;
+    ask_quorum(step);
 }
 
 /* Refuses all waiting reads, because leadership is lost, or the leader that they were meant for. */

@@ -28,6 +28,11 @@ static void accept(struct step *step, uint32_t count, uint64_t bytes)
         .first = {.index = core->last.index + 1, .term = core->term},
         .count = count,
     };
+    const dgraft_node_id origin = step->event->u.propose.origin;
+    if (dgraft_node_id_valid(origin) && core->slot_of[origin] != 0) {
+        core->peers[core->slot_of[origin] - 1u].awaited = core->last.index + count;
+        core->forwarded_until_ns = dgraft_core_after(core, core->config.election_timeout_ns);
+    }
     dgraft_core_note_command(core);
     step->write_entries = true;
     step->keep = core->last.index;
@@ -44,10 +49,6 @@ static void accept(struct step *step, uint32_t count, uint64_t bytes)
     }
     dgraft_core_bytes_add(core, core->last.index, bytes);
     step->consider_sends = true;
-    const dgraft_node_id origin = step->event->u.propose.origin;
-    if (dgraft_node_id_valid(origin) && core->slot_of[origin] != 0) {
-        core->peers[core->slot_of[origin] - 1u].awaited = core->last.index;
-    }
 }
 
 enum dgraft_status dgraft_core_propose(struct step *step)

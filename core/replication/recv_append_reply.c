@@ -22,7 +22,9 @@ bool dgraft_core_answer_counts(struct step *step, struct peer *peer, const struc
         core->members_due = true;
     }
     if (round > peer->acked_round) {
+        const bool is_timed = core->round - round < DGRAFT_CORE_ROUNDS;
         peer->acked_round = round;
+        peer->trip_ns = is_timed ? core->now_ns - core->round_sent_ns[round % DGRAFT_CORE_ROUNDS] + 1 : 0;
         step->consider_reads = true;
         dgraft_core_heartbeat_postpone(core);
     }

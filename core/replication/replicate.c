@@ -105,6 +105,7 @@ static void heartbeats_send(struct step *step)
     dgraft_core_round_begin(core);
     core->heartbeat_due_ns =
         core->peer_count == 0 ? DGRAFT_CORE_NEVER : dgraft_core_after(core, core->config.heartbeat_interval_ns);
+    core->ask_all_ns = DGRAFT_CORE_NEVER;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         struct peer *peer = &core->peers[i];
         peer->blocked = false;
@@ -113,6 +114,19 @@ static void heartbeats_send(struct step *step)
         all |= dgraft_node_set_of(peer->id);
     }
     empties_emit(step, all, prev);
+}
+
+/* Begins a round for reads with peers that have all entries. It does not put off the heartbeat that the others expect. */
+static void round_ask(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+    struct dgraft_position prev[DGRAFT_MEMBERS_MAX];
+    dgraft_core_round_begin(core);
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        prev[i] = core->last;
+        core->peers[i].trip_ns = dgraft_node_set_has(step->asked, core->peers[i].id) ? 0 : core->peers[i].trip_ns;
+    }
+    empties_emit(step, step->asked, prev);
 }
 
 /* Returns whether a peer holds entries that it has forwarded, and does not know yet that they are committed. */
@@ -226,10 +240,14 @@ static void entries_send(struct step *step)
 /* Sends what the leader has to send after this step. */
 void dgraft_core_replicate(struct step *step)
 {
+    const bool notifies = step->probes || step->notify || step->consider_commit || step->consider_awaited;
+    step->broadcast = step->broadcast || (notifies && step->asked != 0); /* so that no peer gets two empty appends */
     if (step->broadcast) {
         heartbeats_send(step);
-    } else if (step->probes || step->notify || step->consider_commit || step->consider_awaited) {
+    } else if (notifies) {
         notifications_send(step);
+    } else if (step->asked != 0) {
+        round_ask(step);
     }
     if (step->broadcast || step->consider_sends) {
         round_begin_by_entries(step);

@@ -99,7 +99,7 @@ Test(section_6_4, a_read_is_confirmed_by_a_majority_that_was_asked_after_it_came
     open_leader(&rig, 5, 0);
     const uint64_t before = rig_status(&rig).round;
     read_id(&rig, 5);
-    cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 0)->receivers, 0x1eu);
+    cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 0)->receivers, 0x06u);
     for (dgraft_node_id id = 2; id <= 5; id++) {
         rig_receive(&rig, rig_ack(id, 3, 1, before)); /* answers to what was sent before */
         cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 0u);

@@ -67,16 +67,85 @@ Test(light_load, the_heartbeat_is_on_time_if_a_member_does_not_answer_the_append
     cr_assert(beats_after(4));
 }
 
-Test(light_load, a_notice_waits_only_for_frequent_commands_and_the_next_cancels_it)
+Test(light_load, a_notice_follows_only_a_command_that_comes_after_a_pause)
 {
     open_leader();
     commit_with_node_2();
     cr_assert_eq(rig.actions->wake_at_ns, rig.now + 1);
+    cr_assert_not(beats_after(2));
     commit_with_node_2();
-    const dgraft_time_ns notice_ns = rig.actions->wake_at_ns;
-    cr_assert_eq(notice_ns, rig.now + rig.config.heartbeat_interval_ns / 32);
-    rig_propose(&rig, 1, 8);
-    cr_assert_gt(rig.actions->wake_at_ns, notice_ns);
+    cr_assert_gt(rig.actions->wake_at_ns, rig.now + rig.config.heartbeat_interval_ns / 2);
+    cr_assert(beats_after(8));
+    cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2)->message.u.append.commit, rig_status(&rig).last.index);
+    cr_assert_not(beats_after(3));
+    commit_with_node_2();
+    cr_assert_eq(rig.actions->wake_at_ns, rig.now + 1);
+}
+
+Test(light_load, a_notice_follows_each_command_for_a_while_after_a_follower_has_sent_one)
+{
+    open_leader();
+    rig_step(&rig, (struct dgraft_event){.kind = DGRAFT_EVENT_PROPOSE,
+                                         .u.propose = {.id = 1,
+                                                       .count = 1,
+                                                       .entries = &(struct dgraft_entry){.kind = DGRAFT_ENTRY_COMMAND},
+                                                       .kind = DGRAFT_ENTRY_COMMAND,
+                                                       .origin = 3}});
+    commit_with_node_2();
+    for (int i = 0; i < 30; i++) {
+        (void)beats_after(2);
+        acknowledge(3);
+        commit_with_node_2();
+        cr_assert_eq(rig.actions->wake_at_ns == rig.now + 1, i < 24, "%d", i);
+    }
+}
+
+/* Returns whom a read asks. */
+static dgraft_node_set begin_read(void)
+{
+    rig_step(&rig, (struct dgraft_event){.kind = DGRAFT_EVENT_READ, .u.read.id = 1});
+    return rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 0)->receivers;
+}
+
+static void open_with_faster_node_3(void)
+{
+    open_leader();
+    cr_assert(beats_after(10));
+    acknowledge(3);
+    rig_wake_at(&rig, rig.now + 1000);
+    acknowledge(2);
+}
+
+Test(light_load, reads_ask_the_fastest_voter_and_do_not_put_off_the_heartbeat)
+{
+    open_with_faster_node_3();
+    for (int i = 0; i < 9; i++) {
+        cr_assert_not(beats_after(1));
+        cr_assert_eq(begin_read(), dgraft_node_set_of(3));
+        acknowledge(3);
+        cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 1u);
+    }
+    cr_assert(beats_after(1));
+    cr_assert_not_null(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2));
+}
+
+Test(light_load, a_read_soon_asks_the_others_and_the_next_passes_over_the_silent_voter)
+{
+    open_with_faster_node_3();
+    cr_assert_eq(begin_read(), dgraft_node_set_of(3));
+    cr_assert_lt(rig.actions->wake_at_ns, rig.now + rig.config.heartbeat_interval_ns / 16);
+    rig_wake_at(&rig, rig.actions->wake_at_ns);
+    cr_assert_not_null(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2));
+    acknowledge(2);
+    cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 1u);
+    cr_assert_eq(begin_read(), dgraft_node_set_of(2));
+}
+
+Test(light_load, a_read_passes_over_a_voter_that_is_storing_entries)
+{
+    open_with_faster_node_3();
+    commit_with_node_2();
+    cr_assert_eq(begin_read(), dgraft_node_set_of(2));
 }
 
 static bool is_answered(uint64_t round, dgraft_index commit)

@@ -213,8 +213,8 @@ Test(reads, share_a_round_and_are_bounded)
     cr_assert_eq(outcome->id, 3u);
     rig_receive(&rig, rig_ack(2, 3, 1, round));
     cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 1u);
-    cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 3)->message.u.append.round, round + 1);
-    rig_receive(&rig, rig_ack(3, 3, 1, round + 1));
+    cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2)->message.u.append.round, round + 1);
+    rig_receive(&rig, rig_ack(2, 3, 1, round + 1));
     cr_assert_eq(rig_action(&rig, DGRAFT_ACTION_READ_READY, 0)->u.read_ready.id, 2u);
     rig_close(&rig);
 }
