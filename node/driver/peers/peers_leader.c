@@ -61,6 +61,13 @@ dgraft_time_ns dgraft_peers_trip_ns(const struct peers *peers, dgraft_node_id id
     return trip_ns != 0 ? trip_ns : moment_ns(peers);
 }
 
+/* Returns the round trip to the leader, and a quarter more because it varies. */
+static dgraft_time_ns slow_trip_ns(const struct peers *peers)
+{
+    const dgraft_time_ns quarter_ns = dgraft_peers_trip_ns(peers, peers->watch.leader) / 4;
+    return 5 * quarter_ns;
+}
+
 /* The leader has just proved to be alive. */
 static void count_false_reports(struct peers *peers)
 {
@@ -166,6 +173,7 @@ void dgraft_peers_probe_ahead(struct peers *peers)
     watch->asked_at_ns = peers->base->now_ns;
     if (watch->follows && watch->probes == 0 && paused && watch->false_reports == 0) {
         send_probe(peers);
+        watch->due_ns = earlier(watch->due_ns, peers->base->now_ns + slow_trip_ns(peers));
     }
 }
 
@@ -196,13 +204,6 @@ static dgraft_time_ns refusal_counts_at(const struct peers *peers)
 dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers)
 {
     return earlier(next_probe_at(peers), refusal_counts_at(peers));
-}
-
-/* Returns the round trip to the leader, and a quarter more because it varies. */
-static dgraft_time_ns slow_trip_ns(const struct peers *peers)
-{
-    const dgraft_time_ns quarter_ns = dgraft_peers_trip_ns(peers, peers->watch.leader) / 4;
-    return 5 * quarter_ns;
 }
 
 /* A refused datagram must have reached the leader's host after the leader sent its last message. The two have then

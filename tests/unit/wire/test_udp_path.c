@@ -172,6 +172,23 @@ static void pass_rounds(struct dgraft_transport *transport, struct bare *bare, i
     }
 }
 
+Test(udp_path, large_probes_are_rare_unless_large_datagrams_are_sent)
+{
+    static const uint8_t large[ALWAYS + 1];
+    uint8_t sink[16];
+    struct dgraft_transport *transport = open_any();
+    struct bare bare = bare_open();
+    cr_assert_eq(transport->ops->peer_add(transport, 2, bare.text), DGRAFT_OK);
+    pass_rounds(transport, &bare, 22, LARGEST);
+    cr_assert_eq(bare.large_count, 3);
+    cr_assert_eq(send_bytes(transport, dgraft_node_set_of(2), large, sizeof large, 0), DGRAFT_OK);
+    cr_assert_eq(recv(bare.socket, sink, sizeof sink, 0), (ssize_t)sizeof sink);
+    pass_rounds(transport, &bare, 4, 100);
+    cr_assert_eq(transport->peer_bytes_max, ALWAYS);
+    close(bare.socket);
+    transport->ops->close(transport);
+}
+
 Test(udp_path, what_loses_large_datagrams_silently_is_noticed_and_silence_says_nothing)
 {
     struct dgraft_transport *transport = open_any();

@@ -49,6 +49,52 @@ Test(udp_port, is_open_or_closed)
     tells_open_from_closed("[::1]:0", &key);
 }
 
+/* Returns an end whose peer has been heard, and has then closed its port. A report about a plain datagram leads to a probe. */
+static struct dgraft_transport *open_with_closed_peer(struct dgraft_address *peer)
+{
+    struct dgraft_transport *one = open_end("127.0.0.1:0", NULL);
+    struct dgraft_transport *two = open_end("127.0.0.1:0", NULL);
+    add_peer(one, 2, two);
+    one->ops->flush(one);
+    cr_assert(one->ops->peer_address(one, 2, peer));
+    one->ops->peer_heard(one, 2, peer);
+    two->ops->close(two);
+    cr_assert_eq(send_bytes(one, dgraft_node_set_of(2), "lost", 4, 0), DGRAFT_OK);
+    while (dgraft_udp_of(one)->closed == 0) {
+        receive_something(one);
+    }
+    return one;
+}
+
+static bool sends_to_peer(struct dgraft_transport *transport)
+{
+    const struct dgraft_transport_stats before = stats_of(transport);
+    cr_assert_eq(send_bytes(transport, dgraft_node_set_of(2), "next", 4, 0), DGRAFT_OK);
+    return stats_of(transport).sent_datagrams > before.sent_datagrams;
+}
+
+Test(udp_port, that_is_closed_gets_nothing_for_two_seconds)
+{
+    struct dgraft_address peer;
+    struct dgraft_transport *one = open_with_closed_peer(&peer);
+    for (int round = 0; round < 4; round++) {
+        cr_assert_not(sends_to_peer(one));
+        clock_advance_ms(UDP_CLOCK, ROUND_MS);
+        one->ops->flush(one);
+    }
+    cr_assert(sends_to_peer(one));
+    one->ops->close(one);
+}
+
+Test(udp_port, that_was_closed_is_used_as_soon_as_its_peer_is_heard)
+{
+    struct dgraft_address peer;
+    struct dgraft_transport *one = open_with_closed_peer(&peer);
+    one->ops->peer_heard(one, 2, &peer);
+    cr_assert(sends_to_peer(one));
+    one->ops->close(one);
+}
+
 Test(udp_port, is_only_suspect_if_the_report_does_not_quote_the_current_probe)
 {
     char text[80];

@@ -14,6 +14,7 @@ static void forget(struct dgraft_udp *udp, dgraft_node_id id)
 {
     const dgraft_node_set others = ~dgraft_node_set_of(id);
     udp->stats.unreachable &= others;
+    udp->closed &= others;
     udp->group.hears &= others;
     udp->group.answered &= others;
 }
@@ -68,7 +69,11 @@ void dgraft_udp_names_take(struct dgraft_udp *udp)
 void dgraft_udp_peer_heard(struct dgraft_transport *transport, dgraft_node_id id, const struct dgraft_address *source)
 {
     struct dgraft_udp *udp = dgraft_udp_of(transport);
-    if (udp->names == NULL || !dgraft_node_id_valid(id)) {
+    if (!dgraft_node_id_valid(id)) {
+        return;
+    }
+    udp->closed &= ~dgraft_node_set_of(id);
+    if (udp->names == NULL) {
         return;
     }
     if (dgraft_address_equal(&udp->peers[id - 1], source)) {

@@ -60,7 +60,8 @@ struct dgraft_udp_outbox {
     uint8_t *arena; /* copies of bytes that were borrowed for a call */
     size_t arena_bytes;
     size_t arena_used;
-    bool was_full; /* the socket has refused a message for lack of buffer space */
+    bool was_full;   /* the socket has refused a message for lack of buffer space */
+    bool sent_large; /* in this round of probes, a datagram of more than the size that always arrives */
 };
 
 /* The memory for received messages. It exists until the transport is closed and all references are released. */
@@ -98,6 +99,9 @@ struct dgraft_udp_path {
     size_t bytes;    /* the largest datagram that arrives in one piece */
     size_t asked;    /* size of the large probe in the last round; 0: none */
     unsigned misses; /* rounds in a row in which only the small probe was answered */
+    unsigned rested; /* rounds in a row without a large probe, because the last one was answered */
+    unsigned pause;  /* rounds for which its port still counts as closed */
+    bool doubted;    /* it was sent another probe in this round, because its port may be closed */
     bool small_came;
     bool large_came;
     dgraft_time_ns trip_ns;       /* round trip time, without single delays; 0: unknown */
@@ -158,13 +162,14 @@ struct dgraft_udp {
     bool errors_wait;                                /* a system call reported an error of an earlier datagram */
     struct dgraft_address peers[DGRAFT_NODE_ID_MAX]; /* id is at [id - 1]; size 0: none */
     struct dgraft_udp_names *names;                  /* NULL: all peers have numeric addresses */
-    dgraft_node_set named_heard;                     /* peers heard from their addresses in this round, if there are
+    dgraft_node_set closed;      /* peers that are sent nothing, because their port is closed (udp_path.c) */
+    dgraft_node_set named_heard; /* peers heard from their addresses in this round, if there are
                                                         names */
-    dgraft_node_id self;                             /* 0: unknown */
-    bool serves;                                     /* it listens, so it may be a peer */
-    char *listen_name;                               /* HOST:PORT, if HOST is a name; otherwise NULL */
-    unsigned listen_rounds;                          /* rounds since the address of the socket was checked */
-    unsigned listen_misses;                          /* checks in a row in which the host did not have it */
+    dgraft_node_id self;         /* 0: unknown */
+    bool serves;                 /* it listens, so it may be a peer */
+    char *listen_name;           /* HOST:PORT, if HOST is a name; otherwise NULL */
+    unsigned listen_rounds;      /* rounds since the address of the socket was checked */
+    unsigned listen_misses;      /* checks in a row in which the host did not have it */
     void (*report)(void *context, const char *text); /* as in struct dgraft_udp_options */
     void *report_context;
     bool follows_paths; /* no size was configured: the paths determine it */
@@ -279,6 +284,8 @@ bool dgraft_udp_marker_make(const struct dgraft_udp *udp, uint8_t marker[UDP_PRO
 dgraft_time_ns dgraft_udp_peer_trip_ns(const struct dgraft_transport *transport, dgraft_node_id id);
 /* Returns whether these bytes, of which there may be any number, repeat the token of the probe of this peer's port. */
 bool dgraft_udp_port_probe_quoted(const struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size);
+/* Handles a report that a peer's port is closed, which quotes these bytes. */
+void dgraft_udp_path_refused(struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size);
 /* Returns the time within which enough peers answer to form a majority with this node; 0: unknown. */
 dgraft_time_ns dgraft_udp_majority_trip(const struct dgraft_udp *udp);
 /* Handles a probe or the answer to one. Returns false if the datagram is neither. */

@@ -5,7 +5,7 @@
  * sent two probes that must not be fragmented: a small one and one of the route's size. A peer normally answers each of
  * them before the next round.
  *
- *   - A size that was answered is used.
+ *   - A size that was answered is used. While no large datagrams are sent, it is checked only every five seconds.
  *   - If a peer answers only small probes, its path loses larger ones, and it is sent datagrams of the size that always
  *     arrives.
  *   - If a peer answers none, it is away, which says nothing about its path. It is then sent only small probes: the
@@ -14,6 +14,9 @@
  * The small probes also show whether a peer is heard at all, and whether it answers at the address in use, if its name
  * has several (udp_names.h). So they are sent even if a size is configured. A small probe with a token of its own shows
  * whether a peer's port is closed (udp_errors.c).
+ *
+ * A peer whose port is closed is sent nothing for two seconds, or until it is heard. Its host reports only one datagram a
+ * second, so each further one would use up a report that the next crash needs.
  *
  *   offset  width  field of a probe, which is filled up with zeros, and of its answer, which is not (little-endian)
  *        0      4  magic "dgpp"; of an answer "dgpa"
@@ -39,6 +42,8 @@
 #define MARKED_BYTES    24u
 #define ROUND_NS        (500 * NS_PER_MS)
 #define MISSES_MAX      3u
+#define PAUSE_ROUNDS    4u
+#define RESTS_MAX       9u
 #define FOUR_HEAD_BYTES 28u /* headers of IPv4 and UDP */
 #define SIX_HEAD_BYTES  48u /* headers of IPv6 and UDP */
 #define ROUTE_BYTES_MIN 512u
@@ -193,6 +198,36 @@ bool dgraft_udp_port_probe_quoted(const struct dgraft_udp *udp, dgraft_node_id i
     return id != 0 && id == udp->port_probe.id && size >= 16 && dgraft_get_u64(bytes + 8) == udp->port_probe.token;
 }
 
+/* A report without a token may be forged, so it only causes a probe. A peer that was never heard may be about to join, and
+ * then waits to be called. */
+void dgraft_udp_path_refused(struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size)
+{
+    struct dgraft_udp_path *path = &udp->paths[id - 1];
+    const uint64_t token = size >= 16 ? dgraft_get_u64(bytes + 8) : 0;
+    uint8_t datagram[UDP_PROBE_BYTES];
+    if (!udp->serves || path->source.size == 0 || udp->path_tokens[0] == 0 || dgraft_node_set_has(udp->closed, id)) {
+        return;
+    }
+    if (token == udp->path_tokens[0] || dgraft_udp_port_probe_quoted(udp, id, bytes, size)) {
+        udp->closed |= dgraft_node_set_of(id);
+        path->pause = PAUSE_ROUNDS;
+    } else if (!path->doubted) {
+        path->doubted = true;
+        send_probe(udp, id, udp->path_tokens[0], datagram, sizeof datagram);
+    }
+}
+
+/* Returns whether a peer is sent nothing in this round. */
+static bool continue_pause(struct dgraft_udp *udp, dgraft_node_id id)
+{
+    struct dgraft_udp_path *path = &udp->paths[id - 1];
+    path->doubted = false;
+    if (dgraft_node_set_has(udp->closed, id) && --path->pause == 0) {
+        udp->closed &= ~dgraft_node_set_of(id);
+    }
+    return dgraft_node_set_has(udp->closed, id);
+}
+
 /* Evaluates the answers of the last round. Returns whether there were any. */
 static bool conclude(struct dgraft_udp_path *path)
 {
@@ -206,6 +241,14 @@ static bool conclude(struct dgraft_udp_path *path)
     path->small_came = false;
     path->large_came = false;
     return answered;
+}
+
+/* Returns whether the small probe is enough for this round. The large one, and asking for the route, are most of an idle
+ * node's work. */
+static bool may_rest(const struct dgraft_udp *udp, const struct dgraft_udp_path *path)
+{
+    const bool is_confirmed = path->large_came || path->rested > 0 || !udp->follows_paths;
+    return path->small_came && is_confirmed && !udp->out.sent_large && path->rested < RESTS_MAX;
 }
 
 /* Sends a probe to the group. Peers that answer receive its datagrams; the others are sent them directly, at least
@@ -242,9 +285,20 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
         if (udp->peers[id - 1].size == 0 || !udp->serves) {
             continue;
         }
+        const bool rests = may_rest(udp, path);
         const bool here = conclude(path);
-        const size_t route = route_bytes(udp, &udp->peers[id - 1]);
         answered |= here ? dgraft_node_set_of(id) : 0;
+        path->rested = rests ? path->rested + 1 : 0;
+        if (continue_pause(udp, id)) {
+            path->asked = path->rested = 0;
+            continue;
+        }
+        if (rests) {
+            path->asked = 0;
+            probe(udp, id, UDP_PROBE_BYTES);
+            continue;
+        }
+        const size_t route = route_bytes(udp, &udp->peers[id - 1]);
         path->asked = here && udp->follows_paths ? route : 0;
         if (route != 0) {
             path->bytes = route < path->bytes ? route : path->bytes;
@@ -259,6 +313,7 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
     }
     dgraft_udp_names_judge(udp->names, answered | udp->named_heard, 0);
     udp->named_heard = 0;
+    udp->out.sent_large = false;
     dgraft_udp_listen_check(udp);
     dgraft_udp_cutting_set(udp, DGRAFT_UDP_CUT_ANYWHERE);
     if (udp->group.descriptor >= 0) {

@@ -67,7 +67,7 @@ static void receivers_of(struct dgraft_udp *udp, const struct dgraft_outgoing *o
     if (outgoing->to == 0) {
         receivers_add(udp, list, &outgoing->address);
     }
-    for (dgraft_node_set left = outgoing->to & ~at_once; left != 0; left &= left - 1) {
+    for (dgraft_node_set left = outgoing->to & ~at_once & ~udp->closed; left != 0; left &= left - 1) {
         receivers_add(udp, list, &udp->peers[dgraft_node_set_first(left) - 1]);
     }
 }
@@ -349,6 +349,7 @@ static void queue(struct dgraft_udp *udp, struct dgraft_pieces *pieces, size_t s
         hand_over_all(udp);
     }
     const bool joined = joins(udp, size, list);
+    out->sent_large = out->sent_large || size > UDP_DATAGRAM_BYTES_DEFAULT;
     const unsigned first =
         joined ? (unsigned)(out->messages[out->count - 1].msg_hdr.msg_iov - out->vectors) : out->vector_count;
     if (copies && size > 0) {

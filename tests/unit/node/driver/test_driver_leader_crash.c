@@ -153,6 +153,18 @@ Test(leader_crash, a_probe_goes_ahead_of_the_first_command_after_a_pause_and_of_
     }
 }
 
+Test(leader_crash, a_probe_ahead_that_the_dying_leader_still_receives_is_soon_repeated)
+{
+    start();
+    while (cluster.nodes[first].driver->peers.watch.round_at_ns + RIG_MS < cluster.now_ns) {
+        rig_run(&cluster, 1);
+    }
+    rig_kill(&cluster, leader, NULL, NULL);
+    ports[first].lost = 1;
+    dgraft_peers_probe_ahead(&cluster.nodes[first].driver->peers);
+    cr_assert(replaced_within(20));
+}
+
 Test(leader_crash, a_refused_datagram_causes_a_probe_but_no_pre_vote)
 {
     start();
