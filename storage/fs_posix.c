@@ -212,6 +212,12 @@ static int posix_set_access(struct dgraft_fs *fs, int file, enum dgraft_fs_acces
         flags < 0 ? flags : fcntl(file, F_SETFL, access == DGRAFT_FS_DIRECT ? flags | O_DIRECT : flags & ~O_DIRECT));
 }
 
+static int posix_allocate(struct dgraft_fs *fs, int file, uint64_t size)
+{
+    (void)fs;
+    return or_errno(fallocate(file, 0, 0, (off_t)size));
+}
+
 /* Asks only for the link count. fstat also reads the timestamps. From Linux 6.13 on, the next write to this file then
  * records a fine-grained one, and so do writes to other files. Without a journal, their syncs must write the inode. */
 static int posix_deleted(struct dgraft_fs *fs, int file)
@@ -376,6 +382,7 @@ static const struct dgraft_fs_ops posix_ops = {
     .free_bytes = posix_free_bytes,
     .set_access = posix_set_access,
     .describe = posix_describe,
+    .allocate = posix_allocate,
 };
 
 struct dgraft_fs *dgraft_fs_posix(void)

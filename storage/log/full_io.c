@@ -183,12 +183,24 @@ bool dgraft_disk_unshared(struct dgraft_disk *disk, int file)
 
 /* A program may copy the system's functions and replace those that transfer bytes. A replacement may copy or split the
  * buffer, which breaks the alignment. */
+static bool has_system_files(const struct dgraft_fs_ops *ops)
+{
+    const struct dgraft_fs_ops *system = dgraft_fs_posix()->ops;
+    return ops->pread == system->pread && ops->pwritev == system->pwritev && ops->open == system->open;
+}
+
+int dgraft_disk_allocate(struct dgraft_disk *disk, int file, uint64_t size)
+{
+    const struct dgraft_fs_ops *ops = disk->fs->ops;
+    const bool can =
+        ops->allocate != NULL && (ops->allocate != dgraft_fs_posix()->ops->allocate || has_system_files(ops));
+    return can && ops->allocate(disk->fs, file, size) == 0 ? 0 : dgraft_disk_zero(disk, file, 0, size);
+}
+
 int dgraft_disk_set_access(struct dgraft_disk *disk, int file, enum dgraft_fs_access access)
 {
     const struct dgraft_fs_ops *ops = disk->fs->ops;
-    const struct dgraft_fs_ops *system = dgraft_fs_posix()->ops;
-    const bool same = ops->pread == system->pread && ops->pwritev == system->pwritev && ops->open == system->open;
-    if (ops->set_access == NULL || (ops->set_access == system->set_access && !same)) {
+    if (ops->set_access == NULL || (ops->set_access == dgraft_fs_posix()->ops->set_access && !has_system_files(ops))) {
         return -EOPNOTSUPP;
     }
     return ops->set_access(disk->fs, file, access);

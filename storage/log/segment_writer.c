@@ -84,7 +84,8 @@ bool dgraft_writer_save(struct dgraft_writer *writer, const struct dgraft_state_
     return result < 0 ? fail_sync(writer, "sync", DGRAFT_STATE_FILE, result) : true;
 }
 
-/* Makes a segment of zeros whose name is durable. Returns the file or a negative errno; *syncing: a sync failed. */
+/* Makes a segment of zeros whose name is durable. Under heavy load they are not written, because that would take half of the
+ * disk's bandwidth. Returns the file or a negative errno; *syncing: a sync failed. */
 static int make_segment(struct dgraft_writer *writer, const char *name, uint64_t bytes, bool *syncing)
 {
     int file = dgraft_disk_open(writer->disk, name, DGRAFT_FS_CREATE);
@@ -94,7 +95,8 @@ static int make_segment(struct dgraft_writer *writer, const char *name, uint64_t
         result = file < 0 ? file : dgraft_disk_truncate(writer->disk, file, 0);
     }
     if (result >= 0) {
-        result = dgraft_disk_zero(writer->disk, file, 0, bytes);
+        result = atomic_load(&writer->is_heavy) ? dgraft_disk_allocate(writer->disk, file, bytes)
+                                                : dgraft_disk_zero(writer->disk, file, 0, bytes);
     }
     *syncing = result >= 0;
     if (result >= 0) {
@@ -329,6 +331,7 @@ static void choose_access(struct dgraft_writer *writer, const struct dgraft_batc
     } else {
         dgraft_direct_end(&writer->direct, writer->disk);
     }
+    atomic_store(&writer->is_heavy, dgraft_direct_active(&writer->direct));
 }
 
 /* Begins the next segment. Its header becomes durable before the first batch is written. So if a header cannot be read
@@ -459,7 +462,9 @@ bool dgraft_writer_append(struct dgraft_writer *writer, struct dgraft_batch *bat
     writer->next_number = batch->number + 1;
     writer->chain = batch->checksum;
     writer->offset += batch->length;
-    pace_draft(writer, batch);
+    if (!dgraft_direct_active(&writer->direct)) {
+        pace_draft(writer, batch);
+    }
     return true;
 }
 

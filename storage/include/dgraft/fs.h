@@ -83,6 +83,9 @@ struct dgraft_fs_ops {
     /* As lstat. If it is set, any thread that asks for metrics calls it, `list` and `free_bytes`. NULL: the metrics say
      * nothing about disk space and the age of snapshots. */
     int (*describe)(struct dgraft_fs *fs, const char *path, struct dgraft_fs_stat *facts);
+    /* Extends an empty file to `size` zeros, and reserves their space without writing them. NULL, or a failure: they are
+     * written. As with `set_access`, the system's function is not used beside another `open`, `pread` or `pwritev`. */
+    int (*allocate)(struct dgraft_fs *fs, int file, uint64_t size);
 };
 
 /* Returns the operating system's files: one static object without state, which must not be freed. */

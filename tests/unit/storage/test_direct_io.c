@@ -187,6 +187,31 @@ Test(direct_writes, begin_with_a_segment_under_heavy_load_and_end_when_the_log_i
     end();
 }
 
+static unsigned allocations;
+
+static int allocate(struct dgraft_fs *fs, int file, uint64_t size)
+{
+    return allocations++ == 0 ? -EOPNOTSUPP : device.plain->truncate(fs, file, size);
+}
+
+Test(direct_writes, go_to_segments_that_are_only_allocated_or_else_filled)
+{
+    make(DGRAFT_FS_DIRECT_BYTES);
+    device.ops.allocate = allocate;
+    (void)append(100);
+    cr_assert_eq(allocations, 0);
+    for (const uint64_t begun = segments(); segments() < begun + 3;) {
+        (void)append(SEGMENT_BYTES / 8);
+    }
+    cr_assert_eq(allocations, 2);
+    dgraft_storage_abandon(device.storage);
+    open_storage();
+    struct dgraft_found found;
+    dgraft_storage_found(device.storage, &found);
+    cr_assert(found.last.index == device.log.last && found.damage_count == 0);
+    end();
+}
+
 Test(direct_writes, pause_while_the_log_is_being_read)
 {
     make(DGRAFT_FS_DIRECT_BYTES);

@@ -681,6 +681,14 @@ static int fs_set_access(struct dgraft_fs *fs, int file, enum dgraft_fs_access a
     return 0;
 }
 
+static int fs_allocate(struct dgraft_fs *fs, int file, uint64_t size)
+{
+    struct sim_disk *disk = disk_of(fs);
+    const int result = size <= disk->free_bytes ? fs_truncate(fs, file, size) : -ENOSPC;
+    disk->free_bytes -= result == 0 && disk->free_bytes != UINT64_MAX ? size : 0;
+    return result;
+}
+
 static const struct dgraft_fs_ops operations = {
     .open = fs_open,
     .close = fs_close,
@@ -697,6 +705,7 @@ static const struct dgraft_fs_ops operations = {
     .list = fs_list,
     .unshared = fs_unshared,
     .set_access = fs_set_access,
+    .allocate = fs_allocate,
 };
 
 struct sim_disk *sim_disk_open(uint64_t seed, struct sim_counts *counts)
