@@ -24,7 +24,7 @@ enum bench_calls {
     BENCH_CALLS_ASYNC = 1,   /* each command is submitted again from its callback */
     BENCH_CALLS_THREADS = 2, /* each thread submits a command and waits for it, again and again */
     BENCH_CALLS_READS = 3,   /* each linearizable read is started again from its callback */
-    BENCH_CALLS_STEADY = 4   /* one thread submits BENCH_STEADY_PER_S commands a second without waiting for them */
+    BENCH_CALLS_STEADY = 4   /* one thread submits commands at a fixed rate, without waiting for them */
 };
 
 #define BENCH_STEADY_PER_S 1000u
@@ -62,6 +62,7 @@ struct bench_sample {
 struct bench_settings {
     uint32_t nodes;
     uint32_t datagram_bytes;
+    uint32_t steady_per_s;
     uint64_t measure_ns;
     uint64_t warm_ns;
     bool record;        /* the nodes write a flight record */

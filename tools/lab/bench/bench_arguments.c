@@ -26,6 +26,8 @@
 #define ENTRIES_QUICK     100000u
 #define DATAGRAM_CARRIED  64000u /* fits into a datagram, even if that is sealed */
 
+#define RATE_MOST 100000u
+
 enum option_key {
     OPTION_ROUNDS = 'r',
     OPTION_SECONDS = 's',
@@ -52,6 +54,7 @@ enum option_key {
     OPTION_RECORD,
     OPTION_SEALED,
     OPTION_SCRUB,
+    OPTION_RATE,
     OPTION_JSON,
     OPTION_QUICK
 };
@@ -87,6 +90,7 @@ static const struct argp_option options[] = {
     {"plot", OPTION_PLOT, "FILE", 0, "With --sustained: plot each second in an SVG file", 0},
     {"batch", OPTION_BATCH, "LIST", 0, "With --storage: how many commands to write and sync at once (1,16,256)", 0},
     {"entries", OPTION_ENTRIES, "N", 0, "With --storage: entries in the logs to open (1000000; 0: open none)", 0},
+    {"rate", OPTION_RATE, "N", 0, "With --replica: commands a second of the load steady (1 to 100000; 1000)", 0},
     {"record", OPTION_RECORD, NULL, 0, "Nodes, or cores, also write flight records", 0},
     {"sealed", OPTION_SEALED, NULL, 0, "Nodes have a key and encrypt their datagrams", 0},
     {"scrub", OPTION_SCRUB, NULL, 0, "Nodes search for damage in the background, as raftd does", 0},
@@ -291,6 +295,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->datagram_bytes =
             cli_value_amount(state, "--datagram-bytes", argument, CLI_BYTES, DATAGRAM_LEAST, DATAGRAM_MOST);
         return 0;
+    case OPTION_RATE:
+        arguments->rate = cli_value_number(state, "--rate", argument, 1, RATE_MOST);
+        return 0;
     case OPTION_NODES:
         arguments->nodes = cli_value_number(state, "--nodes", argument, BENCH_NODES, BENCH_NODES_MAX);
         return 0;
@@ -355,6 +362,7 @@ const struct argp command_bench_argp = {
 
 void bench_arguments_parse(int argc, char **argv, struct bench_arguments *out)
 {
-    *out = (struct bench_arguments){.node = true, .nodes = BENCH_NODES, .load = -1, .entries = UINT64_MAX};
+    *out = (struct bench_arguments){
+        .node = true, .nodes = BENCH_NODES, .rate = BENCH_STEADY_PER_S, .load = -1, .entries = UINT64_MAX};
     cli_parse(&command_bench_argp, argc, argv, out);
 }

@@ -17,6 +17,7 @@ struct bench_arguments {
     struct bench_list batches;
     uint64_t entries;
     uint64_t nodes;
+    uint64_t rate; /* of the steady load */
     uint64_t rounds;
     double seconds;
     uint64_t datagram_bytes;

@@ -413,6 +413,7 @@ int command_bench(int argc, char **argv)
     bench_arguments_parse(argc, argv, &arguments);
     uint64_t measure_ns = (uint64_t)(arguments.seconds * 1e9);
     struct bench_settings settings = {.nodes = (uint32_t)arguments.nodes,
+                                      .steady_per_s = (uint32_t)arguments.rate,
                                       .datagram_bytes = (uint32_t)arguments.datagram_bytes,
                                       .measure_ns = measure_ns,
                                       .warm_ns = measure_ns / 4 + NS_PER_S / 10,

@@ -28,7 +28,8 @@ struct bench_order {
     bool each_second;       /* report every second of it */
     bool alone;             /* the result leaves out earlier loads, as a replica's always does */
     enum bench_calls calls; /* for a replica */
-    uint32_t leader;        /* for a replica: the id of the member that led at the start */
+    uint32_t steady_per_s;
+    uint32_t leader; /* for a replica: the id of the member that led at the start */
 };
 
 /* A message from a child. */

@@ -30,6 +30,7 @@ static bool fail_over(struct bench_cluster *cluster, enum bench_fault fault, uin
                                 .point = cluster->point,
                                 .measure_ns = load_ns,
                                 .calls = BENCH_CALLS_STEADY,
+                                .steady_per_s = BENCH_STEADY_PER_S,
                                 .leader = (uint32_t)cluster->leader + 1};
     if (!bench_cluster_ask(cluster, caller, &order, &sample, why)) {
         return false;

@@ -167,7 +167,7 @@ static void run_async(struct caller *callers, uint32_t count, struct bench_histo
         caller->busy = true;
         start_call(caller);
         if (steady) {
-            due_ns += NS_PER_S / BENCH_STEADY_PER_S;
+            due_ns += NS_PER_S / member.order.steady_per_s;
             bench_sleep_until(due_ns);
         }
     }

@@ -44,6 +44,7 @@ static bool run_load(const struct bench_cluster *cluster, const struct bench_loa
                                       .measure_ns = cluster->settings->measure_ns,
                                       .alone = true,
                                       .calls = load->calls,
+                                      .steady_per_s = cluster->settings->steady_per_s,
                                       .leader = (uint32_t)cluster->leader + 1};
     const int process = (cluster->leader + (load->at_follower ? 1 : 0)) % (int)cluster->settings->nodes;
     const uint64_t begun_ns = bench_now_ns();
