@@ -33,7 +33,7 @@ dgraft_component(wire INCLUDE include SOURCES
     transport/address.c transport/ipv4_text.c transport/memory.c transport/pieces.c transport/seal_peers.c
     transport/sealed.c ${DGRAFT_BUS_SOURCES}
     transport/udp/udp.c transport/udp/udp_errors.c transport/udp/udp_group.c transport/udp/udp_lookup.c
-    transport/udp/udp_names.c transport/udp/udp_path.c transport/udp/udp_receive.c transport/udp/udp_send.c
+    transport/udp/udp_names.c transport/udp/udp_path.c transport/udp/udp_pause.c transport/udp/udp_receive.c transport/udp/udp_send.c
     transport/udp/udp_socket.c transport/udp/udp_watch.c
     SEES core record LINKS PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_SODIUM ${DGRAFT_LIBCRYPTO_LINKS} ${DGRAFT_BUS_LINKS})
 if(DGRAFT_LIBCRYPTO)

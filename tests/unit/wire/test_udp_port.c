@@ -49,50 +49,88 @@ Test(udp_port, is_open_or_closed)
     tells_open_from_closed("[::1]:0", &key);
 }
 
-/* Returns an end whose peer has been heard, and has then closed its port. A report about a plain datagram leads to a probe. */
-static struct dgraft_transport *open_with_closed_peer(struct dgraft_address *peer)
+static struct dgraft_transport *ends[4];
+
+static bool sends_to_peer(dgraft_node_id id)
 {
-    struct dgraft_transport *one = open_end("127.0.0.1:0", NULL);
-    struct dgraft_transport *two = open_end("127.0.0.1:0", NULL);
-    add_peer(one, 2, two);
-    one->ops->flush(one);
-    cr_assert(one->ops->peer_address(one, 2, peer));
-    one->ops->peer_heard(one, 2, peer);
-    two->ops->close(two);
-    cr_assert_eq(send_bytes(one, dgraft_node_set_of(2), "lost", 4, 0), DGRAFT_OK);
-    while (dgraft_udp_of(one)->closed == 0) {
-        receive_something(one);
+    const uint64_t before = stats_of(ends[1]).sent_datagrams;
+    cr_assert_eq(send_bytes(ends[1], dgraft_node_set_of(id), "next", 4, 0), DGRAFT_OK);
+    return stats_of(ends[1]).sent_datagrams > before;
+}
+
+static void hear_peer(dgraft_node_id id)
+{
+    struct dgraft_address address;
+    cr_assert(ends[1]->ops->peer_address(ends[1], id, &address));
+    ends[1]->ops->peer_heard(ends[1], id, &address);
+}
+
+static void open_three(void)
+{
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        ends[id] = open_end("127.0.0.1:0", NULL);
     }
-    return one;
-}
-
-static bool sends_to_peer(struct dgraft_transport *transport)
-{
-    const struct dgraft_transport_stats before = stats_of(transport);
-    cr_assert_eq(send_bytes(transport, dgraft_node_set_of(2), "next", 4, 0), DGRAFT_OK);
-    return stats_of(transport).sent_datagrams > before.sent_datagrams;
-}
-
-Test(udp_port, that_is_closed_gets_nothing_for_two_seconds)
-{
-    struct dgraft_address peer;
-    struct dgraft_transport *one = open_with_closed_peer(&peer);
-    for (int round = 0; round < 4; round++) {
-        cr_assert_not(sends_to_peer(one));
-        clock_advance_ms(UDP_CLOCK, ROUND_MS);
-        one->ops->flush(one);
+    for (dgraft_node_id id = 2; id <= 3; id++) {
+        add_peer(ends[1], id, ends[id]);
+        hear_peer(id);
     }
-    cr_assert(sends_to_peer(one));
-    one->ops->close(one);
+    ends[1]->ops->flush(ends[1]);
 }
 
-Test(udp_port, that_was_closed_is_used_as_soon_as_its_peer_is_heard)
+static void await_closed(dgraft_node_id id)
 {
-    struct dgraft_address peer;
-    struct dgraft_transport *one = open_with_closed_peer(&peer);
-    one->ops->peer_heard(one, 2, &peer);
-    cr_assert(sends_to_peer(one));
-    one->ops->close(one);
+    while (!dgraft_node_set_has(dgraft_udp_of(ends[1])->closed, id)) {
+        receive_something(ends[1]);
+    }
+}
+
+/* The report about a plain datagram leads to a probe. */
+static void close_peer(dgraft_node_id id)
+{
+    (void)ends[1]->ops->port_watch(ends[1], 0, 0);
+    ends[id]->ops->close(ends[id]);
+    cr_assert(sends_to_peer(id));
+    await_closed(id);
+}
+
+Test(udp_port, that_stays_closed_gets_nothing_for_up_to_four_rounds)
+{
+    static const int pauses[] = {1, 2, 4, 4};
+    open_three();
+    close_peer(2);
+    for (size_t i = 0; i < sizeof pauses / sizeof *pauses; i++) {
+        for (int round = 0; round < pauses[i]; round++) {
+            cr_assert_not(sends_to_peer(2));
+            clock_advance_ms(UDP_CLOCK, ROUND_MS);
+            ends[1]->ops->flush(ends[1]);
+        }
+        cr_assert(sends_to_peer(2));
+        await_closed(2);
+    }
+    hear_peer(2);
+    cr_assert(sends_to_peer(2));
+    ends[1]->ops->close(ends[1]);
+    ends[3]->ops->close(ends[3]);
+}
+
+Test(udp_port, that_is_closed_is_used_if_most_others_are_closed_too)
+{
+    open_three();
+    close_peer(2);
+    close_peer(3);
+    cr_assert(sends_to_peer(2) && sends_to_peer(3));
+    ends[1]->ops->close(ends[1]);
+}
+
+Test(udp_port, that_is_closed_is_used_if_reports_are_ignored)
+{
+    open_three();
+    ends[2]->ops->close(ends[2]);
+    ends[1]->ops->port_probe(ends[1], 2);
+    cr_assert_eq(next_report(ends[1]), DGRAFT_PORT_CLOSED);
+    cr_assert(sends_to_peer(2));
+    ends[1]->ops->close(ends[1]);
+    ends[3]->ops->close(ends[3]);
 }
 
 Test(udp_port, is_only_suspect_if_the_report_does_not_quote_the_current_probe)

@@ -14,7 +14,7 @@ static void forget(struct dgraft_udp *udp, dgraft_node_id id)
 {
     const dgraft_node_set others = ~dgraft_node_set_of(id);
     udp->stats.unreachable &= others;
-    udp->closed &= others;
+    dgraft_udp_pause_end(udp, id);
     udp->group.hears &= others;
     udp->group.answered &= others;
 }
@@ -72,7 +72,7 @@ void dgraft_udp_peer_heard(struct dgraft_transport *transport, dgraft_node_id id
     if (!dgraft_node_id_valid(id)) {
         return;
     }
-    udp->closed &= ~dgraft_node_set_of(id);
+    dgraft_udp_pause_end(udp, id);
     if (udp->names == NULL) {
         return;
     }

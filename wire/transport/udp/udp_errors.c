@@ -34,7 +34,7 @@ static void note_refusal(struct dgraft_udp *udp, dgraft_node_id id, const uint8_
     struct dgraft_udp_port_probe *port = &udp->port_probe;
     port->refused |= dgraft_node_set_of(id);
     dgraft_udp_watch_refused(udp, id, quoted, size);
-    dgraft_udp_path_refused(udp, id, quoted, size);
+    dgraft_udp_pause_begin(udp, id, quoted, size);
     if (port->report != DGRAFT_PORT_OPEN && dgraft_udp_port_probe_quoted(udp, id, quoted, size)) {
         port->report = DGRAFT_PORT_CLOSED;
     }
@@ -98,7 +98,7 @@ void dgraft_udp_heard(struct dgraft_udp *udp, const struct dgraft_address *sourc
         const dgraft_node_id id = dgraft_node_set_first(left);
         if (dgraft_address_equal(&udp->peers[id - 1], source)) {
             udp->stats.unreachable &= ~dgraft_node_set_of(id);
-            udp->closed &= ~dgraft_node_set_of(id);
+            dgraft_udp_pause_end(udp, id);
         }
     }
 }

@@ -101,6 +101,7 @@ struct dgraft_udp_path {
     unsigned misses; /* rounds in a row in which only the small probe was answered */
     unsigned rested; /* rounds in a row without a large probe, because the last one was answered */
     unsigned pause;  /* rounds for which its port still counts as closed */
+    unsigned pauses; /* since it was last heard */
     bool doubted;    /* it was sent another probe in this round, because its port may be closed */
     bool small_came;
     bool large_came;
@@ -142,6 +143,7 @@ struct dgraft_udp_token {
 /* The newest datagrams to the peer of port_watch. Times are the caller's. */
 struct dgraft_udp_watch {
     dgraft_node_id id; /* 0: none */
+    bool is_wanted;    /* the transport's user acts on reports of closed ports */
     dgraft_time_ns now_ns;
     dgraft_time_ns refused_ns;
     unsigned markers;                             /* queued since the last flush */
@@ -162,14 +164,14 @@ struct dgraft_udp {
     bool errors_wait;                                /* a system call reported an error of an earlier datagram */
     struct dgraft_address peers[DGRAFT_NODE_ID_MAX]; /* id is at [id - 1]; size 0: none */
     struct dgraft_udp_names *names;                  /* NULL: all peers have numeric addresses */
-    dgraft_node_set closed;      /* peers that are sent nothing, because their port is closed (udp_path.c) */
-    dgraft_node_set named_heard; /* peers heard from their addresses in this round, if there are
+    dgraft_node_set closed;                          /* peers whose port counts as closed (udp_pause.c) */
+    dgraft_node_set named_heard;                     /* peers heard from their addresses in this round, if there are
                                                         names */
-    dgraft_node_id self;         /* 0: unknown */
-    bool serves;                 /* it listens, so it may be a peer */
-    char *listen_name;           /* HOST:PORT, if HOST is a name; otherwise NULL */
-    unsigned listen_rounds;      /* rounds since the address of the socket was checked */
-    unsigned listen_misses;      /* checks in a row in which the host did not have it */
+    dgraft_node_id self;                             /* 0: unknown */
+    bool serves;                                     /* it listens, so it may be a peer */
+    char *listen_name;                               /* HOST:PORT, if HOST is a name; otherwise NULL */
+    unsigned listen_rounds;                          /* rounds since the address of the socket was checked */
+    unsigned listen_misses;                          /* checks in a row in which the host did not have it */
     void (*report)(void *context, const char *text); /* as in struct dgraft_udp_options */
     void *report_context;
     bool follows_paths; /* no size was configured: the paths determine it */
@@ -284,12 +286,19 @@ bool dgraft_udp_marker_make(const struct dgraft_udp *udp, uint8_t marker[UDP_PRO
 dgraft_time_ns dgraft_udp_peer_trip_ns(const struct dgraft_transport *transport, dgraft_node_id id);
 /* Returns whether these bytes, of which there may be any number, repeat the token of the probe of this peer's port. */
 bool dgraft_udp_port_probe_quoted(const struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size);
-/* Handles a report that a peer's port is closed, which quotes these bytes. */
-void dgraft_udp_path_refused(struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size);
+/* Sends a peer the small probe of this round. */
+void dgraft_udp_path_probe(struct dgraft_udp *udp, dgraft_node_id id);
 /* Returns the time within which enough peers answer to form a majority with this node; 0: unknown. */
 dgraft_time_ns dgraft_udp_majority_trip(const struct dgraft_udp *udp);
 /* Handles a probe or the answer to one. Returns false if the datagram is neither. */
 bool dgraft_udp_path_take(struct dgraft_udp *udp, const struct dgraft_datagram *datagram, bool to_group);
+
+/* udp_pause.c: handles a report that a peer's port is closed, which quotes these bytes; a peer was heard, or has another
+ * address; a round of probes begins; returns the peers that are sent nothing. */
+void dgraft_udp_pause_begin(struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size);
+void dgraft_udp_pause_end(struct dgraft_udp *udp, dgraft_node_id id);
+void dgraft_udp_pause_count_round(struct dgraft_udp *udp, dgraft_node_id id);
+dgraft_node_set dgraft_udp_paused(const struct dgraft_udp *udp);
 
 /* Writes the source address of a message. Returns false if no answer can reach it. */
 bool dgraft_udp_source(const struct sockaddr_in6 *source, socklen_t size, struct dgraft_address *out);

@@ -15,9 +15,6 @@
  * has several (udp_names.h). So they are sent even if a size is configured. A small probe with a token of its own shows
  * whether a peer's port is closed (udp_errors.c).
  *
- * A peer whose port is closed is sent nothing for two seconds, or until it is heard. Its host reports only one datagram a
- * second, so each further one would use up a report that the next crash needs.
- *
  *   offset  width  field of a probe, which is filled up with zeros, and of its answer, which is not (little-endian)
  *        0      4  magic "dgpp"; of an answer "dgpa"
  *        4      4  length of the probe's datagram in bytes
@@ -42,7 +39,6 @@
 #define MARKED_BYTES    24u
 #define ROUND_NS        (500 * NS_PER_MS)
 #define MISSES_MAX      3u
-#define PAUSE_ROUNDS    4u
 #define RESTS_MAX       9u
 #define FOUR_HEAD_BYTES 28u /* headers of IPv4 and UDP */
 #define SIX_HEAD_BYTES  48u /* headers of IPv6 and UDP */
@@ -198,34 +194,10 @@ bool dgraft_udp_port_probe_quoted(const struct dgraft_udp *udp, dgraft_node_id i
     return id != 0 && id == udp->port_probe.id && size >= 16 && dgraft_get_u64(bytes + 8) == udp->port_probe.token;
 }
 
-/* A report without a token may be forged, so it only causes a probe. A peer that was never heard may be about to join, and
- * then waits to be called. */
-void dgraft_udp_path_refused(struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *bytes, size_t size)
+void dgraft_udp_path_probe(struct dgraft_udp *udp, dgraft_node_id id)
 {
-    struct dgraft_udp_path *path = &udp->paths[id - 1];
-    const uint64_t token = size >= 16 ? dgraft_get_u64(bytes + 8) : 0;
     uint8_t datagram[UDP_PROBE_BYTES];
-    if (!udp->serves || path->source.size == 0 || udp->path_tokens[0] == 0 || dgraft_node_set_has(udp->closed, id)) {
-        return;
-    }
-    if (token == udp->path_tokens[0] || dgraft_udp_port_probe_quoted(udp, id, bytes, size)) {
-        udp->closed |= dgraft_node_set_of(id);
-        path->pause = PAUSE_ROUNDS;
-    } else if (!path->doubted) {
-        path->doubted = true;
-        send_probe(udp, id, udp->path_tokens[0], datagram, sizeof datagram);
-    }
-}
-
-/* Returns whether a peer is sent nothing in this round. */
-static bool continue_pause(struct dgraft_udp *udp, dgraft_node_id id)
-{
-    struct dgraft_udp_path *path = &udp->paths[id - 1];
-    path->doubted = false;
-    if (dgraft_node_set_has(udp->closed, id) && --path->pause == 0) {
-        udp->closed &= ~dgraft_node_set_of(id);
-    }
-    return dgraft_node_set_has(udp->closed, id);
+    send_probe(udp, id, udp->path_tokens[0], datagram, sizeof datagram);
 }
 
 /* Evaluates the answers of the last round. Returns whether there were any. */
@@ -289,7 +261,8 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
         const bool here = conclude(path);
         answered |= here ? dgraft_node_set_of(id) : 0;
         path->rested = rests ? path->rested + 1 : 0;
-        if (continue_pause(udp, id)) {
+        dgraft_udp_pause_count_round(udp, id);
+        if (dgraft_node_set_has(dgraft_udp_paused(udp), id)) {
             path->asked = path->rested = 0;
             continue;
         }

@@ -67,7 +67,7 @@ static void receivers_of(struct dgraft_udp *udp, const struct dgraft_outgoing *o
     if (outgoing->to == 0) {
         receivers_add(udp, list, &outgoing->address);
     }
-    for (dgraft_node_set left = outgoing->to & ~at_once & ~udp->closed; left != 0; left &= left - 1) {
+    for (dgraft_node_set left = outgoing->to & ~at_once & ~dgraft_udp_paused(udp); left != 0; left &= left - 1) {
         receivers_add(udp, list, &udp->peers[dgraft_node_set_first(left) - 1]);
     }
 }

@@ -86,6 +86,7 @@ dgraft_time_ns dgraft_udp_port_watch(struct dgraft_transport *transport, dgraft_
     watch->sent_count = id == watch->id ? watch->sent_count : 0;
     watch->id = dgraft_node_id_valid(id) ? id : 0;
     watch->now_ns = now_ns;
+    watch->is_wanted = true;
     watch->refused_ns = 0;
     return refused_ns;
 }
