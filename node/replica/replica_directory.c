@@ -133,7 +133,18 @@ bool dgraft_replica_is_alone(const struct dgraft_state_machine *machine)
     return members.count != 0 ? members.count == 1 : replica->list->count <= 1;
 }
 
-/* If a loss was reported, and the state cannot be saved, then this state is the lost one. */
+/* Returns whether a state may be replaced although its copy has failed. If a loss was reported, and `save` has failed, then
+ * this state is the lost one. Without a bookmark and `is_empty`, it is most likely empty. */
+static bool needs_no_copy(struct dgraft_replica *replica, const struct dgraft_state_machine *machine,
+                          const struct loss_marks *marks, enum dgraft_status failure)
+{
+    uint64_t progress;
+    const bool is_unreadable =
+        !machine->extension->puts_off(replica, &progress) && failure == DGRAFT_STATUS_UNSUPPORTED;
+    return atomic_exchange(&replica->lost, false) || (marks->lost && is_unreadable) ||
+           (machine->bookmark.position.index == 0 && replica->program.is_empty == NULL);
+}
+
 enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine,
                                                 const struct loss_marks *marks, struct dgraft_why *why)
 {
@@ -144,9 +155,9 @@ enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machin
     (void)snprintf(alone, sizeof alone, "%u=" REPLICA_NOWHERE, replica->id);
     if (!find_name_for_copy(replica->program.directory, path) ||
         save_as_directory(machine, path, alone, replica->program.version, &cause) != DGRAFT_OK) {
-        if (atomic_exchange(&replica->lost, false) || (marks->lost && cause.code == DGRAFT_STATUS_UNSUPPORTED)) {
-            dgraft_replica_log(replica,
-                               "the state was reported as lost, and cannot be saved, so no copy of it is kept");
+        if (needs_no_copy(replica, machine, marks, cause.code)) {
+            dgraft_replica_log(replica, "the state is lost or has no bookmark, and is replaced without a copy: %.250s",
+                               cause.text);
             return DGRAFT_OK;
         }
         return dgraft_why_set(

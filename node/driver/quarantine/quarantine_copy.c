@@ -16,11 +16,11 @@ static bool replaces_data(const struct quarantine *quarantine, const struct dgra
     if (bookmark->position.index != 0) {
         return bookmark->position.index < found->snapshot.position.index || dgraft_loss_voids(loss, bookmark);
     }
-    const bool is_cleared =
-        !has_snapshot && machine->extension->clear != NULL && dgraft_log_has_command(quarantine->log, found);
+    const bool is_cleared = !has_snapshot && machine->extension->clear != NULL &&
+                            (loss->lost || dgraft_log_has_command(quarantine->log, found));
     return machine->extension->is_empty != NULL
                ? (has_snapshot || is_cleared) && !machine->extension->is_empty(machine->context)
-               : is_cleared && loss->beginning == BEGINNING_UNKNOWN;
+               : is_cleared && machine->extension->may_predate_log && loss->beginning == BEGINNING_UNKNOWN;
 }
 
 /* A stand-in of version 0.3.0 has no stamp, so the snapshots may come from one, and a reported loss may have been its
@@ -29,7 +29,7 @@ static bool replaces_data(const struct quarantine *quarantine, const struct dgra
 static bool may_be_inherited(const struct quarantine *quarantine, const struct loss_marks *loss)
 {
     const dgraft_index found_at = quarantine->base->assumed.found_at;
-    return quarantine->peers->admission.origin == 0 &&
+    return quarantine->base->options.machine.extension->may_predate_log && quarantine->peers->admission.origin == 0 &&
            (found_at != 0 ? quarantine->applier->bookmark.position.index <= found_at
                           : loss->beginning != BEGINNING_EMPTY);
 }

@@ -31,6 +31,7 @@ static struct database {
     unsigned touches;    /* calls that may change it */
     uint64_t failing_at; /* `apply` fails when it reaches so many rows; 0: never */
     bool save_fails;
+    bool saves_later;
     bool load_fails;
     bool commit_fails;
 } db;
@@ -80,7 +81,10 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
     (void)state;
     CHECK(db.batch == 0, "a batch is open");
     dgraft_replica_write(writer, &db.now, dgraft_replica_save_version(writer) >= 2 ? 16 : 8);
-    return !db.save_fails;
+    if (db.saves_later) {
+        dgraft_replica_save_later(0);
+    }
+    return !db.save_fails && !db.saves_later;
 }
 
 static bool clear(void *state)
@@ -555,6 +559,39 @@ Test(replica_restore, gets_back_a_state_without_a_bookmark_that_a_snapshot_repla
 {
     run_member("rrrs");
     expect_copied((struct data){.rows = 1000});
+}
+
+static void expect_kept(void)
+{
+    const uint64_t rows = db.stored.rows;
+    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+    cr_assert(db.stored.rows == rows && strstr(why, "cannot be copied") != NULL, "%s", why);
+}
+
+Test(replica_restore, keeps_a_state_whose_copy_is_put_off_after_a_reported_loss)
+{
+    const struct data real = make_unmarked("rrs");
+    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+    db = (struct database){.stored = real, .now = real, .saves_later = true};
+    expect_kept();
+}
+
+Test(replica_restore, keeps_data_without_a_bookmark_if_the_program_has_no_save)
+{
+    options.save = NULL;
+    options.load = NULL;
+    run_member("rrr");
+    db = (struct database){.stored.rows = 1000, .now.rows = 1000};
+    expect_kept();
+}
+
+Test(replica_restore, rebuilds_a_missing_state_that_cannot_be_saved_before_it_runs)
+{
+    (void)make_unmarked("rr");
+    options.is_empty = NULL;
+    db = (struct database){.save_fails = true};
+    run_member("");
+    cr_assert_eq(db.stored.rows, 3);
 }
 
 Test(replica_restore, refuses_a_ninth_copy)
