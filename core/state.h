@@ -309,6 +309,7 @@ struct dgraft_core {
 
     bool reluctant;
     bool disk_full;
+    bool keeps_no_tail;
     bool disk_alarm; /* as last reported by a notice */
     struct step_down step_down;
     uint64_t ignored;

@@ -17,9 +17,9 @@ static bool flags_valid(const struct dgraft_core *core)
            flag(&core->grant_due) && flag(&core->ack_due) && flag(&core->refuse_due) && flag(&core->members_due) &&
            flag(&core->change_pending) && flag(&core->campaign_by_transfer) && flag(&core->read_asked) &&
            flag(&core->snapshot_ack_due) && flag(&core->transfer.asked) && flag(&core->lease_void) &&
-           flag(&core->reluctant) && flag(&core->disk_full) && flag(&core->disk_alarm) && flag(&core->repairing) &&
-           flag(&core->reopen_due) && flag(&core->reopen_asked) && flag(&core->repair_writing) &&
-           flag(&core->campaign_early);
+           flag(&core->reluctant) && flag(&core->disk_full) && flag(&core->keeps_no_tail) && flag(&core->disk_alarm) &&
+           flag(&core->repairing) && flag(&core->reopen_due) && flag(&core->reopen_asked) &&
+           flag(&core->repair_writing) && flag(&core->campaign_early);
 }
 
 static bool rings_valid(const struct dgraft_core *core)

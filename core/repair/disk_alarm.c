@@ -32,6 +32,7 @@ void dgraft_core_disk(struct step *step)
     struct dgraft_core *core = step->core;
     const bool changes = core->disk_full != step->event->u.disk.full;
     core->disk_full = step->event->u.disk.full;
+    core->keeps_no_tail = core->disk_full && !step->event->u.disk.keeps_tail;
     step->consider_compact = step->consider_compact || core->disk_full;
     if (changes && core->role == DGRAFT_ROLE_FOLLOWER) {
         dgraft_core_election_extend(core);

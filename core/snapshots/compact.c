@@ -56,7 +56,7 @@ static dgraft_index spared(const struct dgraft_core *core)
 static dgraft_index too_heavy(const struct dgraft_core *core)
 {
     const dgraft_index last = core->snapshot.position.index;
-    return core->disk_full ? last : dgraft_core_min(core->tail_begins, last);
+    return core->keeps_no_tail ? last : dgraft_core_min(core->tail_begins, last);
 }
 
 void dgraft_core_compact(struct step *step)

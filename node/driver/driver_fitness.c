@@ -31,6 +31,9 @@ void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
     }
     if (dgraft_assessor_disk_event(&driver->assessor, &event)) {
         dgraft_driver_step(driver, &event);
+        if (driver->base.health.reported_full && dgraft_snapshotter_tail_event(&driver->snapshotter, &event)) {
+            dgraft_driver_step(driver, &event);
+        }
     }
     dgraft_assessor_watch_room(&driver->assessor);
     dgraft_applier_watch_loss(&driver->applier);

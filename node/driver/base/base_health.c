@@ -69,7 +69,8 @@ struct dgraft_event dgraft_health_damage_event(struct base *base, const struct d
 struct dgraft_event dgraft_health_disk_event(struct base *base)
 {
     base->health.reported_full = !base->health.reported_full;
-    return (struct dgraft_event){.kind = DGRAFT_EVENT_DISK, .u.disk.full = base->health.reported_full};
+    return (struct dgraft_event){.kind = DGRAFT_EVENT_DISK,
+                                 .u.disk = {.full = base->health.reported_full, .keeps_tail = true}};
 }
 
 struct dgraft_event dgraft_health_reluctance_event(struct base *base)

@@ -287,6 +287,8 @@ bool dgraft_first_is_missing(const struct snapshotter *snapshotter);
 DGRAFT_MUST_USE enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter,
                                                                      const struct dgraft_found *found,
                                                                      struct dgraft_why *why);
+/* Returns whether an event must shorten the log before the snapshot, because the disk has less room now. */
+bool dgraft_snapshotter_tail_event(const struct snapshotter *snapshotter, struct dgraft_event *event);
 /* Returns whether an event must follow START, so that the core does not replicate the log from entry 1. */
 bool dgraft_snapshotter_first_event(const struct snapshotter *snapshotter, const struct dgraft_found *found,
                                     struct dgraft_event *event);

@@ -376,6 +376,17 @@ static dgraft_index tail_begins(const struct snapshotter *snapshotter, dgraft_in
     return from;
 }
 
+bool dgraft_snapshotter_tail_event(const struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    struct dgraft_core_status core;
+    dgraft_core_status(snapshotter->base->core, &core);
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_SNAPSHOT};
+    event->u.snapshot.snapshot = core.snapshot;
+    event->u.snapshot.tail_begins = tail_begins(snapshotter, core.snapshot.position.index);
+    return core.snapshot.position.index != 0 && event->u.snapshot.tail_begins > core.compacted.index &&
+           core.snapshot.position.index <= core.applied && core.damage_count == 0;
+}
+
 /* Makes the event that reports a durable snapshot of this node. */
 static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
 {

@@ -196,9 +196,9 @@ uint64_t dgraft_retry_tail_bytes(const struct snapshotter *snapshotter)
     const struct base *base = snapshotter->base;
     const uint64_t wanted = base->options.snapshot_tail_bytes;
     const uint64_t segment = dgraft_base_segment_bytes(base);
-    const bool is_short =
-        snapshotter->retry.is_short || (base->options.fs->ops->free_bytes != NULL &&
-                                        dgraft_storage_free_bytes(snapshotter->log->storage) < 2 * segment);
+    const bool is_short = snapshotter->retry.is_short || base->health.reported_full ||
+                          (base->options.fs->ops->free_bytes != NULL &&
+                           dgraft_storage_free_bytes(snapshotter->log->storage) < 2 * segment);
     return is_short && (wanted == 0 || wanted > segment / SHORT_TAIL_SHARE) ? segment / SHORT_TAIL_SHARE : wanted;
 }
 

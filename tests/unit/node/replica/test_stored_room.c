@@ -402,6 +402,21 @@ Test(stored_room, a_snapshot_that_leaves_little_room_keeps_little_log_before_it)
     expect_short_tail();
 }
 
+Test(stored_room, a_disk_that_fills_up_later_keeps_little_log_before_the_snapshot)
+{
+    struct stored_call call;
+    stored_open(1);
+    cluster.nodes[1].options.core.compact_tail = cluster.nodes[1].options.core.compact_slow_max = 100000;
+    stored_start(1);
+    stored_add(1, 60);
+    stored_save(1);
+    leave_room(0);
+    members[1].is_full = true;
+    stored_submit(&call, 1, NULL, 500);
+    cr_assert_eq(stored_await(&call, 600), DGRAFT_REPLICA_UNKNOWN);
+    expect_short_tail();
+}
+
 Test(stored_room, a_member_that_is_killed_with_a_full_log_starts_and_saves)
 {
     stored_open(1);
