@@ -34,13 +34,13 @@ static bool may_be_inherited(const struct quarantine *quarantine, const struct l
                           : loss->beginning != BEGINNING_EMPTY);
 }
 
-/* An only member that has never voted has not run, and has just got its state from a restore. Otherwise only a load that
- * was cut short explains data without a bookmark. */
+/* Nothing says where data without a bookmark comes from, unless the member has never voted: then it has not run yet, and has
+ * just been restored. */
 enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine, const struct dgraft_found *found,
                                              const struct loss_marks *loss, struct dgraft_why *why)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
-    const bool is_unknown = quarantine->applier->bookmark.position.index == 0 && !loss->lost;
+    const bool is_unknown = quarantine->applier->bookmark.position.index == 0;
     const bool copies = machine->extension->copy != NULL && found->vote != 0 &&
                         (is_unknown || may_be_inherited(quarantine, loss)) && replaces_data(quarantine, found, loss) &&
                         (quarantine->base->assumed.found_at != 0 || machine->extension->is_alone(machine));
