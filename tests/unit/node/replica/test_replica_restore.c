@@ -427,7 +427,7 @@ static struct data make_unmarked(const char *steps)
 static void expect_copied(struct data real)
 {
     db.now = db.stored = real;
-    run_member("");
+    run_member("t"); /* so that the log is applied */
     cr_assert_eq(db.stored.rows, 3);
     db = (struct database){.batch = 0};
     options.directory = "new";
@@ -545,7 +545,7 @@ Test(replica_restore, has_no_copy_of_a_lost_state_that_cannot_be_saved)
     const struct data lost = make_unmarked("rrs");
     cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
     db = (struct database){.stored = lost, .now = lost, .save_fails = true};
-    run_member("");
+    run_member("t");
     cr_assert_eq(db.stored.rows, 3);
 }
 
@@ -590,7 +590,7 @@ Test(replica_restore, rebuilds_a_missing_state_that_cannot_be_saved_before_it_ru
     (void)make_unmarked("rr");
     options.is_empty = NULL;
     db = (struct database){.save_fails = true};
-    run_member("");
+    run_member("t");
     cr_assert_eq(db.stored.rows, 3);
 }
 
