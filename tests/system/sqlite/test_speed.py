@@ -1,9 +1,11 @@
 """Prints the transactions a second of members, a guest and plain SQLite: medians of five rounds, in turns."""
 
+import os
+import re
 import statistics
 
-from harness import until
-from sql_rig import Case, rows
+from harness import run, until
+from sql_rig import HERE, PRELOAD, Case, rows, uri
 
 LOADS = {"insert": "INSERT INTO t VALUES (randomblob(100))", "read": "SELECT x FROM t WHERE rowid = 1",
          "1,000 rows": f"INSERT INTO t {rows(1000, 100)}"}
@@ -15,6 +17,11 @@ MEASURE = """
         {db}.execute({statement!r}).fetchall()
         count += 1
     count / (time.monotonic() - begun)"""
+
+
+def time_speedtest1(name):
+    output = run("./speedtest1", "--size", "25", name, env={**os.environ, "LD_PRELOAD": str(PRELOAD)})
+    return float(re.search(r"TOTAL\.+ +([\d.]+)s", output)[1])
 
 
 class Speed(Case):
@@ -46,3 +53,17 @@ class Speed(Case):
         rates = [[guest(MEASURE.format(db=db, statement="SELECT sum(length(x)) FROM t")) for db in ("plain", "db")]
                  for _ in range(15)]
         print(f"\na guest's scan takes {statistics.median(plain / db for plain, db in rates):.2f} times as long")
+
+    def test_speedtest1(self):
+        """Prints the time of SQLite's own benchmark as a guest of three members, against that on a plain file."""
+        run(HERE / "../../support/fetch_sqlite")
+        run("cc", "-O2", "-w", "src/test/speedtest1.c", "-o", "speedtest1", "-lsqlite3")
+        leader = self.cluster(leaders=1)[0]
+        until("member 1 to lead", lambda: leader.status()["leader"] == 1)
+        rounds = []
+        for _ in range(3):
+            rounds.append((time_speedtest1(uri(guest=1)), time_speedtest1("plain")))
+            for table in leader.sql("SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite%'"):
+                leader.sql(f"DROP TABLE {table}")
+        guest, plain = (statistics.median(side) for side in zip(*rounds))
+        print(f"\nspeedtest1 as a guest takes {guest:.1f} s: {guest / plain:.2f} times as long")
