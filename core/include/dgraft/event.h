@@ -112,8 +112,8 @@ struct dgraft_event_transfer {
  * a node with enough space. It still follows and votes. A failed write poisons it in any case. */
 struct dgraft_event_disk {
     bool full;
-    bool
-        keeps_tail; /* the host limits the log before the snapshot by `tail_begins`; false: a full disk keeps none of it */
+    /* The host limits the log before the snapshot by `tail_begins`. false: a full disk keeps none of it. */
+    bool keeps_tail;
 };
 
 /* A reluctant node avoids leading in the same way, for a reason that only its host knows, such as a wrong state. */
