@@ -11,7 +11,7 @@ endmacro()
 node_folder(metrics metrics_record.c metrics_text.c)
 node_folder(protocol admin_payload.c)
 node_folder(state file_read.c file_write.c machine_stream.c sessions.c sessions_encode.c snapshot_loader.c
-    snapshot_members.c snapshot_state.c)
+    snapshot_members.c snapshot_state.c whole_snapshot.c)
 node_folder(flight flight_codec.c flight_describe.c flight_fields.c flight_fingerprint.c flight_format.c flight_image.c
     flight_open.c flight_reader.c flight_recorder.c flight_replay.c flight_values.c flight_write.c)
 node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c quick_start.c session_cache.c)

@@ -212,8 +212,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     struct dgraft_driver_status status;
     replica->extension.may_predate_log = replica->program.commit != NULL && replica->program.save != NULL &&
                                          replica->extras.past != REPLICA_PAST_BEGAN_EMPTY;
-    replica->extension.is_alone = dgraft_replica_is_alone;
-    replica->extension.copy = replica->extras.past != REPLICA_PAST_BEGAN_EMPTY ? dgraft_replica_copy_outdated : NULL;
+    replica->extension.copies_state = replica->extras.past != REPLICA_PAST_BEGAN_EMPTY;
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }

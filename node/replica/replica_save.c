@@ -13,19 +13,31 @@ struct dgraft_replica_reader {
     size_t size;
 };
 
+/* Only the thread that opens the replica may read `cancel_start`, and only until then. */
+static bool is_cancelled(struct dgraft_replica *replica)
+{
+    return atomic_load(&replica->opener) == (uintptr_t)pthread_self() && replica->program.cancel_start != NULL &&
+           __atomic_load_n(replica->program.cancel_start, __ATOMIC_RELAXED) != 0;
+}
+
+/* A cancelled start puts its save off, so that the state is not taken for unreadable. */
 bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
 {
     struct dgraft_replica *replica = context;
     const struct dgraft_replica_options *program = &replica->program;
     struct dgraft_replica_writer writer = {.to = to};
-    replica->puts_off = false;
-    if (atomic_load(&replica->lost)) {
+    replica->puts_off = is_cancelled(replica);
+    if (replica->puts_off || atomic_load(&replica->lost)) {
         return false;
     }
     dgraft_replica_enter(replica, "save");
     void *view = program->freeze != NULL ? program->freeze(program->state) : program->state;
     const bool saved = (view != NULL || program->freeze == NULL) && program->save(view, &writer);
     dgraft_replica_return(replica);
+    if (is_cancelled(replica)) {
+        replica->puts_off = true;
+        return false;
+    }
     return saved && !atomic_load(&replica->lost);
 }
 
@@ -36,6 +48,9 @@ void dgraft_replica_write(struct dgraft_replica_writer *writer, const void *byte
 
 bool dgraft_replica_save_is_wanted(const struct dgraft_replica_writer *writer)
 {
+    if (dgraft_replica_running() != NULL && is_cancelled(dgraft_replica_running())) {
+        return false;
+    }
     return writer->to->pass_on != NULL ? dgraft_snapshot_write(writer->to, "", 0) : !writer->to->failed;
 }
 
@@ -84,13 +99,6 @@ bool dgraft_replica_call_load(void *context, const uint8_t *bytes, size_t size)
 static bool call_load_from(void *context, struct snapshot_loader *loader)
 {
     return call_load(&(struct dgraft_replica_reader){.replica = context, .loader = loader});
-}
-
-/* Only the thread that opens the replica may read `cancel_start`, and only until then. */
-static bool is_cancelled(struct dgraft_replica *replica)
-{
-    return atomic_load(&replica->opener) == (uintptr_t)pthread_self() && replica->program.cancel_start != NULL &&
-           __atomic_load_n(replica->program.cancel_start, __ATOMIC_RELAXED) != 0;
 }
 
 size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size)

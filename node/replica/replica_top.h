@@ -14,11 +14,6 @@ bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica);
  * `keys` are as for dgraft_replica_bootstrap. */
 bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
                                    const struct dgraft_key *keys, struct dgraft_why *why);
-/* The machine's `is_alone`. It reads the whole log. */
-bool dgraft_replica_is_alone(const struct dgraft_state_machine *machine);
-/* The machine's `copy`. It saves the state as a member's directory, inside the real one. */
-enum dgraft_status dgraft_replica_copy_outdated(const struct dgraft_state_machine *machine,
-                                                const struct loss_marks *marks, struct dgraft_why *why);
 /* Waits, for a limited time, until an only member that may have data from before its log has tried to save it. */
 void dgraft_replica_await_first_save(struct dgraft_replica *replica);
 /* Completes the sentence of a start that has failed with this status. */

@@ -5,8 +5,6 @@
 
 #include "snapshot_state.h"
 
-struct loss_marks;
-
 struct snapshot_loader;
 
 /* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
@@ -37,15 +35,11 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
-    /* For a start, both or none: whether the directory is an only member's, and a way to copy the stored state. */
-    bool (*is_alone)(const struct dgraft_state_machine *machine);
-    enum dgraft_status (*copy)(const struct dgraft_state_machine *machine, const struct loss_marks *marks,
-                               struct dgraft_why *why);
-
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;
+    bool copies_state;     /* before a start replaces one that may have data of its own (quarantine_copy.c) */
     bool is_past_bookmark; /* at the start, the stored state may have later commands than its bookmark says */
 };
 

@@ -62,15 +62,34 @@ enum snapshot_trust dgraft_backup_file_trust(struct dgraft_storage *storage)
     return header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
 }
 
+static int rewrite_header(struct dgraft_disk *disk, const char *name, const struct dgraft_identity *identity,
+                          const struct dgraft_snapshot *snapshot, enum snapshot_trust trust)
+{
+    uint8_t block[DGRAFT_BLOCK_BYTES];
+    dgraft_backup_file_header(identity, snapshot, trust, block);
+    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_WRITE);
+    int result = file < 0 ? file : dgraft_disk_write(disk, file, &(struct iovec){block, sizeof block}, 1, 0);
+    result = result < 0 ? result : dgraft_disk_sync(disk, file);
+    dgraft_disk_close(disk, file);
+    return result;
+}
+
+enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const char *name, struct dgraft_why *why)
+{
+    const struct dgraft_draft *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN];
+    struct dgraft_identity stranger = storage->identity;
+    stranger.cluster = ~stranger.cluster | 1;
+    int result = rewrite_header(&storage->disk, draft->name, &stranger, &draft->header.snapshot, SNAPSHOT_TRUSTED);
+    result = result < 0 ? result : dgraft_disk_rename(&storage->disk, draft->name, name);
+    dgraft_draft_end(storage, DGRAFT_SNAPSHOT_OWN, result < 0);
+    result = result < 0 ? result : dgraft_disk_sync_directory(&storage->disk);
+    return result < 0 ? dgraft_why_running(why, &storage->disk, "write", name, result) : DGRAFT_OK;
+}
+
 static enum dgraft_status write_mark(struct dgraft_storage *storage, const char *name,
                                      const struct dgraft_snapshot *snapshot, struct dgraft_why *why)
 {
-    uint8_t block[DGRAFT_BLOCK_BYTES];
-    dgraft_backup_file_header(&storage->identity, snapshot, SNAPSHOT_SUSPECT, block);
-    const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_WRITE);
-    int result = file < 0 ? file : dgraft_disk_write(&storage->disk, file, &(struct iovec){block, sizeof block}, 1, 0);
-    result = result < 0 ? result : dgraft_disk_sync(&storage->disk, file);
-    dgraft_disk_close(&storage->disk, file);
+    const int result = rewrite_header(&storage->disk, name, &storage->identity, snapshot, SNAPSHOT_SUSPECT);
     return result < 0 ? dgraft_why_running(why, &storage->disk, "write", name, result) : DGRAFT_OK;
 }
 

@@ -12,6 +12,11 @@ int dgraft_backup_file_open(struct dgraft_storage *storage);
 int dgraft_backup_file_open_draft(struct dgraft_storage *storage);
 void dgraft_backup_file_discard(struct dgraft_storage *storage);
 
+/* Keeps that draft durably under a name of its own. It gets another cluster id, so that no restore continues it with
+ * this log. Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const char *name,
+                                                           struct dgraft_why *why);
+
 /* Closes such a file, on the thread that drops files. If that would free its space, dgraft_storage_drop does it in
  * steps. */
 void dgraft_backup_file_close(struct dgraft_storage *storage, int file);

@@ -124,7 +124,7 @@ static bool matches_metadata(const char *name, bool (*matches)(const char *, con
 
 bool dgraft_name_is_metadata(const char *name)
 {
-    return matches_metadata(name, equals);
+    return matches_metadata(name, equals) || has_prefix(name, DGRAFT_REPLACED_PREFIX);
 }
 
 bool dgraft_name_resembles_segment(const char *name)
@@ -147,5 +147,5 @@ bool dgraft_name_is_reserved(const char *name)
 {
     return dgraft_name_is_restored(name) || has_prefix(name, "snapshot") || has_prefix(name, DGRAFT_STATE_FILE) ||
            has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_RESTORE_FOLDER) ||
-           matches_metadata(name, has_prefix);
+           has_prefix(name, DGRAFT_REPLACED_PREFIX) || matches_metadata(name, has_prefix);
 }

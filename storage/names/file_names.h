@@ -30,6 +30,7 @@
 #define DGRAFT_EXTRAS_DRAFT       "extras.mark.new"
 #define DGRAFT_SUSPECT_FILE       "suspect.mark"
 #define DGRAFT_SUSPECT_DRAFT      "suspect.mark.new"
+#define DGRAFT_REPLACED_PREFIX    "replaced-"   /* backups of states that a start has replaced */
 #define DGRAFT_ASIDE_FIRST_FILE   "aside.first" /* snapshots that a node with a wrong state has set aside */
 #define DGRAFT_ASIDE_LAST_FILE    "aside.last"
 #define DGRAFT_ASSUMED_FILE       "assumed.mark"
@@ -67,7 +68,7 @@ uint64_t dgraft_spare_number(const char *name);
 
 bool dgraft_spare_name_is_old(const char *name);
 bool dgraft_name_is_segment(const char *name);  /* of any sequence, even 0 */
-bool dgraft_name_is_metadata(const char *name); /* a marker file, `moved`, their drafts, `aside.*`, `kept` */
+bool dgraft_name_is_metadata(const char *name); /* a marker file, `moved`, their drafts, copies, `kept` */
 
 /* These compare only how a name begins, so they also accept a copy with a suffix. */
 bool dgraft_name_resembles_segment(const char *name);

@@ -96,6 +96,8 @@ void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index r
 
 /* quarantine_copy.c */
 
+/* Returns whether commands may have changed a state that has no bookmark. */
+bool dgraft_quarantine_may_have_commands(const struct quarantine *quarantine, const struct dgraft_found *found);
 /* Returns OK, or why the state cannot be copied, so that the start must be refused. */
 enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine, const struct dgraft_found *found,
                                              const struct loss_marks *loss, struct dgraft_why *why);

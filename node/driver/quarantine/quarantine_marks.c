@@ -62,8 +62,7 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     const dgraft_index bookmark = applier->bookmark.position.index;
     struct loss_marks loss;
     if (dgraft_loss_read(base->options.fs, base->place, applier->disk_id, &loss, why) != DGRAFT_OK ||
-        recall_assumption(quarantine, found, &loss, why) != DGRAFT_OK ||
-        dgraft_quarantine_protect(quarantine, found, &loss, why) != DGRAFT_OK) {
+        recall_assumption(quarantine, found, &loss, why) != DGRAFT_OK) {
         return why->code;
     }
     if (loss.damaged) {
@@ -79,6 +78,9 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     base->beginning = loss.beginning;
     if (voided) {
         dgraft_applier_void_bookmark(applier, found->last.index);
+    }
+    if (dgraft_quarantine_protect(quarantine, found, &loss, why) != DGRAFT_OK) {
+        return why->code;
     }
     if (voided && bookmark != 0 && (found->damage_count > 0 || !replaceable)) {
         dgraft_applier_report_loss(applier, "the program reported that before this start");

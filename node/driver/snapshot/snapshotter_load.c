@@ -140,8 +140,7 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
         return DGRAFT_OK;
     }
     const bool is_partial = machine->bookmark.position.index == 0 && machine->bookmark.position.term != 0; /* restore */
-    const bool may_have_commands =
-        is_partial || applier->stored.unconfirmed || dgraft_log_has_command(snapshotter->log, found);
+    const bool may_have_commands = dgraft_quarantine_may_have_commands(snapshotter->quarantine, found);
     /* An earlier start that has led has stored a bookmark, so this may be another state. */
     if (snapshotter->base->beginning == BEGINNING_UNSAVED && (may_have_commands || found->last.index > 1)) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);

@@ -310,6 +310,7 @@ static void commands_share_commits_and_go_on_during_a_save(void)
     program->options.cancel_start = &(const int){1};
     CHECK(!try_restart(program) && program->loads == 0, "it loads although it was cancelled");
     program->options.cancel_start = NULL;
+    program->saves_for_ever = false; /* the start copies a state without a bookmark */
     CHECK(count_at(restart(program)) == 3015 && program->applies == 5 && program->loads == 1, "%u", program->applies);
     stop(program);
 

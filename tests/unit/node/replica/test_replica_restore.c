@@ -8,6 +8,7 @@
 #include <dgraft/replica.h>
 #include <dgraft/stored_state.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -39,7 +40,7 @@ static struct database {
 static char room[] = "/tmp/dgraft-replica-restore-XXXXXX";
 static char why[DGRAFT_REPLICA_WHY_BYTES];
 static char last_line[DGRAFT_REPLICA_WHY_BYTES];
-static char copy_path[DGRAFT_REPLICA_WHY_BYTES]; /* of an outdated state, as the log names it */
+static char copy_path[DGRAFT_REPLICA_WHY_BYTES]; /* of a replaced state, as the log names it */
 static struct dgraft_replica_options options;
 static const uint8_t no_bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
 
@@ -120,7 +121,7 @@ static void note_line(void *state, const char *line)
 {
     (void)state;
     (void)snprintf(last_line, sizeof last_line, "%s", line);
-    const char *name = strstr(line, "old/outdated-");
+    const char *name = strstr(line, "old/replaced-");
     if (name != NULL) {
         (void)snprintf(copy_path, sizeof copy_path, "%.*s", (int)strcspn(name, " "), name);
     }
@@ -594,16 +595,54 @@ Test(replica_restore, rebuilds_a_missing_state_that_cannot_be_saved_before_it_ru
     cr_assert_eq(db.stored.rows, 3);
 }
 
-Test(replica_restore, refuses_a_ninth_copy)
+Test(replica_restore, gets_back_a_state_that_was_missing_at_the_first_start_of_a_program_without_is_empty)
 {
-    const struct data real = make_unmarked("rrs");
-    for (int i = 0; i < 8; i++) {
-        db.now = db.stored = real;
-        run_member("");
+    options.is_empty = NULL;
+    run_member("rrr");
+    expect_copied((struct data){.rows = 1000});
+}
+
+Test(replica_restore, keeps_one_copy_of_a_state_that_is_missing_at_every_start)
+{
+    glob_t copies;
+    options.is_empty = NULL;
+    for (int i = 0; i < 12; i++) {
+        db = (struct database){.batch = 0};
+        run_member("r");
     }
-    db.now = db.stored = real;
-    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
-    cr_assert(db.stored.rows == real.rows && strstr(why, "too many") != NULL, "%s", why);
+    cr_assert_eq(db.stored.rows, 12);
+    cr_assert(glob("old/replaced-*", 0, NULL, &copies) == 0 && copies.gl_pathc == 1);
+    globfree(&copies);
+}
+
+Test(replica_restore, makes_three_copies_at_most)
+{
+    glob_t copies;
+    options.is_empty = NULL;
+    options.bookmark = NULL;
+    for (int i = 0; i < 6; i++) {
+        run_member("r");
+    }
+    cr_assert(glob("old/replaced-*", 0, NULL, &copies) == 0 && copies.gl_pathc == 3);
+    globfree(&copies);
+    options.is_empty = is_empty;
+    expect_kept();
+}
+
+Test(replica_restore, keeps_a_state_whose_copy_is_cancelled)
+{
+    options.is_empty = NULL;
+    run_member("r");
+    db = (struct database){.stored.rows = 1000, .now.rows = 1000};
+    options.cancel_start = &(const int){1};
+    expect_kept();
+}
+
+Test(replica_restore, does_not_continue_a_copy_with_the_log)
+{
+    db.now = db.stored = make_unmarked("rrs");
+    make_old("t");
+    expect_untouched((struct dgraft_replica_source){.path = "old", .backup = copy_path, .last_index = 5}, "replaced-");
 }
 
 static void expect_not_copied(void)

@@ -170,6 +170,30 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     return recovers(world);
 }
 
+/* I-ERASE: a database that the cluster has never seen takes the place of a state. The first starts with it meet a full
+ * disk or a power failure. */
+static bool keeps_foreign_data(struct sim_stored_world *world)
+{
+    struct sim_stored_member *member = &world->members[1];
+    if (member->status.core.snapshot.size == 0 || world->errors > 0 ||
+        (world->plan.members > 1 && (!world->plan.has_is_empty || member->doubted))) {
+        return true;
+    }
+    sim_stored_crash(member, SIM_CRASH_PROCESS);
+    member->versions[0] = (struct sim_stored_state){.damage = SIM_STORED_FOREIGN};
+    member->newest = 0;
+    member->disk_bytes = sim_stored_measure(member) + sim_random_below(world->random, 10000);
+    sim_stored_start(member);
+    sim_stored_crash(member, SIM_CRASH_POWER);
+    sim_stored_end_faults(world);
+    member->disk->crash_in = sim_random_between(world->random, 1, 40);
+    sim_stored_start(member);
+    sim_stored_crash(member, SIM_CRASH_POWER);
+    sim_stored_end_faults(world);
+    return recovers(world) &&
+           (sim_stored_has_copy(member) || sim_stored_fail(member, "I-ERASE", "has no backup of the foreign data"));
+}
+
 /* I-ERASE: the marks of a member that has recovered make no start replace its state. */
 static bool keeps_states(struct sim_stored_world *world)
 {
@@ -183,7 +207,7 @@ static bool keeps_states(struct sim_stored_world *world)
         member->doubted = member->process->state.misloaded_in != 0 || sim_stored_is_lost(member);
         sim_stored_crash(member, SIM_CRASH_PROCESS);
     }
-    return recovers(world);
+    return recovers(world) && keeps_foreign_data(world);
 }
 
 /* I-ERASE: the state of an only member is the last copy of the entries that its log has lost. */

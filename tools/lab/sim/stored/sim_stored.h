@@ -19,7 +19,8 @@
  *   I-LOCAL    A local read is done unless the state is lost, with or without room.
  *   I-BATCH    A batch ends with `commit` or `roll_back`, before its turn ends and before anything else sees the state.
  *   I-ERASE    `load` and `clear` take commands from a state only if it is not trusted, and the log has them undamaged.
- *              They never take an only member's data from before its first start.
+ *              They never take an only member's data from before its first start, and take unknown data only
+ *              after a backup of it.
  *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
@@ -32,10 +33,11 @@
 #include "replica_top.h"
 #include "sim_run.h"
 
-#define SIM_STORED_DIRECTORY    "data"
-#define SIM_STORED_MEMBERS_MAX  3u
-#define SIM_STORED_VERSIONS_MAX 32u /* commits that the program may leave unsynced */
-#define SIM_STORED_CALLS_MAX    4096u
+#define SIM_STORED_DIRECTORY     "data"
+#define SIM_STORED_MEMBERS_MAX   3u
+#define SIM_STORED_VERSIONS_MAX  32u            /* commits that the program may leave unsynced */
+#define SIM_STORED_FOREIGN_BYTES "foreign data" /* how a copy of such a state ends */
+#define SIM_STORED_CALLS_MAX     4096u
 
 /* The state, as `save` writes it after its padding. */
 struct sim_stored_data {
@@ -81,6 +83,7 @@ struct sim_stored_process {
     enum sim_stored_batch batch;
     uint32_t losses;      /* reported by this process */
     uint64_t seen;        /* commands that a local read must see */
+    bool copy_put_off;    /* by `save`, during the start */
     bool took_suspect;    /* `load` has, in this turn */
     uint64_t saved_error; /* in its last save, if it knew of it; otherwise 0 */
     uint64_t knows_ns;    /* since when it has known of its error, and has had room for a mark; 0: it has not */
@@ -243,6 +246,8 @@ void sim_stored_call(struct sim_stored_world *world);
 /* sim_stored_check.c */
 /* Checks the command that `apply` has just counted. */
 void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number);
+/* Returns whether the disk has a backup of a foreign state. */
+bool sim_stored_has_copy(const struct sim_stored_member *member);
 /* Before `load` or `clear` replaces the state by this one. */
 void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data);
 /* Take the member's status, and check it. */

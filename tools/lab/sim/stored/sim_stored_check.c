@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define SNAPSHOT_PREFIX SIM_STORED_DIRECTORY "/snapshot-"
+#define REPLACED_PREFIX SIM_STORED_DIRECTORY "/" DGRAFT_REPLACED_PREFIX
 
 /* A member with room has written its marks this long after it was outvoted. A failed write is repeated after 1 s. */
 #define MARKED_NS (1500 * NS_PER_MS)
@@ -42,6 +43,22 @@ static dgraft_index index_at(const struct sim_stored_world *world, uint64_t coun
     return count == 0 ? 0 : world->calls[world->order[count]].index;
 }
 
+bool sim_stored_has_copy(const struct sim_stored_member *member)
+{
+    const struct sim_disk *disk = member->disk;
+    const size_t size = sizeof SIM_STORED_FOREIGN_BYTES;
+    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+        if (name->now < 0 || strncmp(name->path, REPLACED_PREFIX, sizeof REPLACED_PREFIX - 1) != 0) {
+            continue;
+        }
+        const struct sim_inode *file = &disk->inodes[name->now];
+        if (file->now_size > size && memcmp(file->now + file->now_size - size, SIM_STORED_FOREIGN_BYTES, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data)
 {
     const struct sim_stored_process *process = member->process;
@@ -51,7 +68,8 @@ void sim_stored_check_replacing(struct sim_stored_member *member, const struct s
         sim_stored_fail(member, "I-BATCH", "replaces it within a batch");
     } else if (member->world->plan.has_earlier_data && data->earlier == 0) {
         sim_stored_fail(member, "I-ERASE", "erases its data from before the first start");
-    } else if (process->state.damage == SIM_STORED_FOREIGN || (count < before && !member->doubted)) {
+    } else if ((process->state.damage == SIM_STORED_FOREIGN && !sim_stored_has_copy(member)) ||
+               (count < before && !member->doubted)) {
         sim_stored_fail(member, "I-ERASE", "erases it, although it is whole");
     } else if (index_at(member->world, count) < member->damaged && member->damaged <= index_at(member->world, before) &&
                sim_stored_log_is_damaged(member)) {

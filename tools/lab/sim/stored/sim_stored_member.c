@@ -139,7 +139,7 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
                                             .snapshot_every = world->plan.snapshot_every,
                                             .fragment_seed = sim_random_next(world->random) | 1,
                                             .forward = true};
-    replica->extension.may_predate_log = true;
+    replica->extension.may_predate_log = replica->extension.copies_state = true;
     dgraft_config_defaults(&options.core, member->id);
     options.core.seed = sim_random_next(world->random);
     options.core.members_max = SIM_NODES_MAX;
@@ -219,7 +219,9 @@ static void settle_unsaved_state(struct sim_stored_member *member)
 static void explain_refusal(struct sim_stored_member *member, enum dgraft_status status, const struct dgraft_why *why)
 {
     sim_trace_line(&member->world->run->trace, member->id, "stored: does not open: %s", why->text);
-    if (status == DGRAFT_STATUS_FOREIGN && member->process->state.damage == SIM_STORED_FOREIGN) {
+    if (status == DGRAFT_STATUS_FOREIGN && member->process->copy_put_off) {
+        sim_stored_note(member, SIM_COUNT_STORED_SAVE_PUT_OFF);
+    } else if (status == DGRAFT_STATUS_FOREIGN && member->process->state.damage == SIM_STORED_FOREIGN) {
         sim_stored_note(member, SIM_COUNT_STORED_NOT_EMPTY);
         empty_state(member);
     } else if (status == DGRAFT_STATUS_FOREIGN && strstr(why->text, DGRAFT_UNSAVED_FILE) != NULL &&
@@ -253,8 +255,10 @@ void sim_stored_start(struct sim_stored_member *member)
     if (member->process->state.data.count > world->skipped) {
         world->skipped = member->process->state.data.count;
     }
-    member->disk->crash_in =
-        world->faulty && sim_random_chance(world->random, 100000) ? sim_random_between(world->random, 1, 30) : 0;
+    if (world->faulty) {
+        member->disk->crash_in =
+            sim_random_chance(world->random, 100000) ? sim_random_between(world->random, 1, 30) : 0;
+    }
     (void)sim_stored_measure(member);
     sim_trace_line(&world->run->trace, member->id, "stored: starts with %llu commands",
                    (unsigned long long)member->process->state.data.count);

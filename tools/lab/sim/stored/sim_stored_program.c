@@ -168,11 +168,28 @@ static void commit(void *state, const void *bookmark)
     crash_perhaps(member);
 }
 
+/* A start may copy any state that it replaces. */
+static bool save_copy(struct sim_stored_member *member, struct dgraft_replica_writer *writer)
+{
+    struct sim_stored_process *process = member->process;
+    crash_perhaps(member);
+    process->copy_put_off = happens(member, member->world->plan.late_saves);
+    if (process->copy_put_off) {
+        dgraft_replica_save_later(0);
+    } else if (process->state.damage == SIM_STORED_FOREIGN) {
+        dgraft_replica_write(writer, SIM_STORED_FOREIGN_BYTES, sizeof SIM_STORED_FOREIGN_BYTES);
+    }
+    return !process->copy_put_off;
+}
+
 static bool save(void *state, struct dgraft_replica_writer *writer)
 {
     static const uint8_t padding[PADDING_MAX];
     struct sim_stored_member *member = state;
     struct sim_stored_data data = member->process->state.data;
+    if (member->process->driver == NULL) {
+        return save_copy(member, writer);
+    }
     if (!sim_stored_use_state(member, "save")) {
         return false;
     }

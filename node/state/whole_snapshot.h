@@ -1,0 +1,14 @@
+/* Saves a state in one call, while no node runs. */
+#ifndef DGRAFT_NODE_WHOLE_SNAPSHOT_H
+#define DGRAFT_NODE_WHOLE_SNAPSHOT_H
+
+#include "machine_stream.h"
+
+/* Writes and checks the storage's own draft at the position in *snapshot, and sets the size and digest there. Returns OK;
+ * UNSUPPORTED: the machine has not saved its state; or the storage's error. */
+DGRAFT_MUST_USE enum dgraft_status
+dgraft_whole_snapshot_draft(struct dgraft_storage *storage, const struct dgraft_state_machine *machine,
+                            const struct dgraft_members *members, const struct sessions *sessions,
+                            struct dgraft_snapshot *snapshot, struct dgraft_why *why);
+
+#endif
