@@ -74,12 +74,13 @@ static int rewrite_header(struct dgraft_disk *disk, const char *name, const stru
     return result;
 }
 
-enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const char *name, struct dgraft_why *why)
+enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const char *name, uint64_t cluster,
+                                           enum snapshot_trust trust, struct dgraft_why *why)
 {
     const struct dgraft_draft *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN];
     struct dgraft_identity stranger = storage->identity;
-    stranger.cluster = ~stranger.cluster | 1;
-    int result = rewrite_header(&storage->disk, draft->name, &stranger, &draft->header.snapshot, SNAPSHOT_TRUSTED);
+    stranger.cluster = cluster;
+    int result = rewrite_header(&storage->disk, draft->name, &stranger, &draft->header.snapshot, trust);
     result = result < 0 ? result : dgraft_disk_rename(&storage->disk, draft->name, name);
     dgraft_draft_end(storage, DGRAFT_SNAPSHOT_OWN, result < 0);
     result = result < 0 ? result : dgraft_disk_sync_directory(&storage->disk);

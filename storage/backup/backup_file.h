@@ -12,11 +12,6 @@ int dgraft_backup_file_open(struct dgraft_storage *storage);
 int dgraft_backup_file_open_draft(struct dgraft_storage *storage);
 void dgraft_backup_file_discard(struct dgraft_storage *storage);
 
-/* Keeps that draft durably under a name of its own. It gets another cluster id, so that no restore continues it with
- * this log. Returns OK, FULL or IO. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const char *name,
-                                                           struct dgraft_why *why);
-
 /* Closes such a file, on the thread that drops files. If that would free its space, dgraft_storage_drop does it in
  * steps. */
 void dgraft_backup_file_close(struct dgraft_storage *storage, int file);
@@ -36,6 +31,11 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_mark(struct dgraft_storage
 /* The same for a complete draft, before it is published. */
 DGRAFT_MUST_USE enum dgraft_status
 dgraft_backup_file_mark_draft(struct dgraft_storage *storage, enum dgraft_snapshot_draft which, struct dgraft_why *why);
+
+/* Keeps this node's checked draft durably, under a name and a cluster id of its own. Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const char *name,
+                                                           uint64_t cluster, enum snapshot_trust trust,
+                                                           struct dgraft_why *why);
 
 /* Writes the 4,096 bytes with which the file of this snapshot begins. */
 void dgraft_backup_file_header(const struct dgraft_identity *identity, const struct dgraft_snapshot *snapshot,

@@ -1,15 +1,8 @@
-/* Makes a backup of a stored state before a start replaces it, if the state may have data that is in no snapshot and no
- * log. The backup is named by its digest, so repeated starts with one state leave one file. */
+/* Decides whether a start must make a backup of a stored state before it replaces that, because the state may have data
+ * that is in no snapshot and no log. */
 #include "only_voter.h"
 #include "quarantine.h"
-#include "whole_snapshot.h"
-
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
-
-/* A program that never passes a bookmark would get another copy at each start. */
-#define COPIES_MAX 3u
+#include "state_backup.h"
 
 bool dgraft_quarantine_may_have_commands(const struct quarantine *quarantine, const struct dgraft_found *found)
 {
@@ -60,52 +53,12 @@ static bool may_be_foreign(const struct quarantine *quarantine, const struct dgr
                            const struct loss_marks *loss)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
-    if (quarantine->peers->admission.origin != 0 && found->vote == 0 &&
-        found->last.index == found->snapshot.position.index) {
-        return false; /* a restore has just left it */
-    }
-    if (machine->extension->is_empty == NULL) {
-        return dgraft_machine_saves(machine) && has_been_alone(quarantine->base);
-    }
-    return !machine->extension->is_empty(machine->context) && (!loss->lost || has_been_alone(quarantine->base));
-}
-
-static int count_copy(void *count, const char *name)
-{
-    *(unsigned *)count += strncmp(name, DGRAFT_REPLACED_PREFIX, sizeof DGRAFT_REPLACED_PREFIX - 1) == 0;
-    return 0;
-}
-
-/* Returns as dgraft_whole_snapshot_draft, or BUSY if there are too many copies. */
-static enum dgraft_status copy_state(const struct quarantine *quarantine, struct dgraft_why *why)
-{
-    struct base *base = quarantine->base;
-    struct dgraft_storage *storage = quarantine->log->storage;
-    const struct dgraft_state_machine *machine = &base->options.machine;
-    const struct dgraft_members alone = {
-        .count = 1, .items = {{.id = base->identity.node, .roles = DGRAFT_MEMBER_VOTER, .address = "127.0.0.1:1"}}};
-    const struct sessions none = {.upgraded_to = machine->version > 1 ? machine->version : 0};
-    struct dgraft_snapshot snapshot = {.position = {1, 1}};
-    char name[sizeof DGRAFT_REPLACED_PREFIX + 16];
-    unsigned copies = 0;
-    if (base->options.fs->ops->list(base->options.fs, base->place, count_copy, &copies) == 0 && copies >= COPIES_MAX) {
-        return dgraft_why_set(why, DGRAFT_STATUS_BUSY,
-                              "there are too many files `" DGRAFT_REPLACED_PREFIX "*` in its directory");
-    }
-    if (dgraft_whole_snapshot_draft(storage, machine, &alone, &none, &snapshot, why) != DGRAFT_OK) {
-        dgraft_backup_file_discard(storage);
-        return why->code;
-    }
-    (void)snprintf(name, sizeof name, DGRAFT_REPLACED_PREFIX "%016" PRIx64, snapshot.digest);
-    if (dgraft_backup_file_keep(storage, name, why) != DGRAFT_OK) {
-        return why->code;
-    }
-    dgraft_base_log(
-        base, DGRAFT_LOG_WARNING,
-        "the state may hold data that the log and the snapshot lack, so %.250s/%s is a backup of it. Restore "
-        "from that if you miss data; otherwise delete it",
-        base->options.directory, name);
-    return DGRAFT_OK;
+    const bool has_data =
+        machine->extension->is_empty == NULL
+            ? dgraft_machine_saves(machine) && has_been_alone(quarantine->base)
+            : !machine->extension->is_empty(machine->context) && (!loss->lost || has_been_alone(quarantine->base));
+    const bool follows_restore = found->last.index == found->snapshot.position.index && !loss->lost;
+    return has_data && !(follows_restore && dgraft_state_equals_snapshot(machine, quarantine->log->storage));
 }
 
 /* Returns whether a start may go on after the copy has failed. A damaged state cannot be saved. A program without
@@ -118,7 +71,7 @@ static bool may_skip_copy(const struct dgraft_state_machine *machine, const stru
     struct dgraft_why cause;
     uint64_t progress;
     if (failure != DGRAFT_STATUS_UNSUPPORTED) {
-        return failure == DGRAFT_STATUS_BUSY && has_agreed;
+        return failure == DGRAFT_STATUS_BUSY && (has_agreed || loss->lost);
     }
     return !machine->extension->puts_off(machine->context, &progress) &&
            (has_agreed || loss->lost || machine->extension->is_lost(machine->context, &cause));
@@ -128,11 +81,12 @@ enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine
                                              const struct loss_marks *loss, struct dgraft_why *why)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
+    const enum snapshot_trust trust = dgraft_loss_voids(loss, &machine->bookmark) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
     struct dgraft_why cause;
     if (!machine->extension->copies_state || !is_replaced(quarantine, found) ||
         !(machine->bookmark.position.index != 0 ? may_be_inherited(quarantine)
                                                 : may_be_foreign(quarantine, found, loss)) ||
-        copy_state(quarantine, &cause) == DGRAFT_OK) {
+        dgraft_state_back_up(quarantine->base, quarantine->log->storage, trust, &cause) == DGRAFT_OK) {
         return DGRAFT_OK;
     }
     if (may_skip_copy(machine, loss, cause.code)) {

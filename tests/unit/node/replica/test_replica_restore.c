@@ -432,7 +432,11 @@ static void expect_copied(struct data real)
     cr_assert_eq(db.stored.rows, 3);
     db = (struct database){.batch = 0};
     options.directory = "new";
-    expect_restored((struct dgraft_replica_source){.path = copy_path}, real.rows);
+    const bool is_suspect = strstr(copy_path, ".suspect") != NULL;
+    if (is_suspect) {
+        expect_untouched((struct dgraft_replica_source){.path = copy_path}, "is suspect");
+    }
+    expect_restored((struct dgraft_replica_source){.path = copy_path, .accept_suspect = is_suspect}, real.rows);
 }
 
 Test(replica_restore, gets_back_a_state_that_the_snapshot_of_an_older_version_has_replaced)
@@ -636,6 +640,45 @@ Test(replica_restore, keeps_a_state_whose_copy_is_cancelled)
     db = (struct database){.stored.rows = 1000, .now.rows = 1000};
     options.cancel_start = &(const int){1};
     expect_kept();
+}
+
+static void expect_copy_only_of_a_changed_state(void)
+{
+    db.now.rows = db.stored.rows = 3;
+    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true}), "%s", why);
+    run_member("t");
+    cr_assert(copy_path[0] == '\0' && rename("old", "older") == 0);
+    db = (struct database){.stored.rows = 3, .now.rows = 3};
+    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true}), "%s", why);
+    expect_copied((struct data){.rows = 1000});
+}
+
+Test(replica_restore, gets_back_a_state_whose_digest_has_changed_since_its_restore)
+{
+    expect_copy_only_of_a_changed_state();
+}
+
+Test(replica_restore, gets_back_a_state_whose_bytes_have_changed_since_its_restore)
+{
+    options.digest = NULL;
+    expect_copy_only_of_a_changed_state();
+}
+
+static uint64_t cluster_from_copy(const char *directory, uint64_t rows)
+{
+    db = (struct database){.stored.rows = rows, .now.rows = rows};
+    options.directory = "old";
+    make_old("t");
+    options.directory = directory;
+    cr_assert(try_restore((struct dgraft_replica_source){.path = copy_path}), "%s", why);
+    return read_directory(directory).summary.identity.cluster;
+}
+
+Test(replica_restore, gives_different_clusters_to_different_copies)
+{
+    run_member("r");
+    const uint64_t cluster = cluster_from_copy("n1", 100);
+    cr_assert_neq(cluster_from_copy("n2", 200), cluster);
 }
 
 Test(replica_restore, does_not_continue_a_copy_with_the_log)

@@ -1,0 +1,170 @@
+/* Hashes a stored state, and copies it unless the directory has it already (state_backup.h). */
+#include "state_backup.h"
+
+#include "file_names.h"
+#include "snapshot_loader.h"
+#include "whole_snapshot.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+/* A program that never passes a bookmark would get another backup at each start. So there are at most this many of each
+ * trust, and a second large one must leave room for several snapshots. */
+#define BACKUPS_MAX 3u
+#define FREE_TIMES  4u
+
+#define SUSPECT_SUFFIX ".suspect"
+
+struct state_sum {
+    XXH3_state_t *hasher;
+    uint64_t bytes;
+    uint64_t hash;
+};
+
+struct earlier_backups {
+    const char *wanted;
+    bool has_wanted;
+    unsigned count; /* of those with the same trust as the wanted one, like `bytes` */
+    uint64_t bytes;
+};
+
+static bool begin_sum(struct state_sum *sum)
+{
+    *sum = (struct state_sum){.hasher = XXH3_createState()};
+    return sum->hasher != NULL && XXH3_64bits_reset(sum->hasher) == XXH_OK;
+}
+
+static bool add_to_sum(void *context, const uint8_t *bytes, size_t size)
+{
+    struct state_sum *sum = context;
+    sum->bytes += size;
+    return size == 0 || XXH3_64bits_update(sum->hasher, bytes, size) == XXH_OK;
+}
+
+static void end_sum(struct state_sum *sum)
+{
+    sum->hash = XXH3_64bits_digest(sum->hasher);
+    (void)XXH3_freeState(sum->hasher);
+}
+
+static enum dgraft_status sum_state(const struct dgraft_state_machine *machine, uint32_t version, struct state_sum *sum,
+                                    struct dgraft_why *why)
+{
+    struct dgraft_snapshot_writer writer = {.pass_on = add_to_sum, .context = sum, .version = version};
+    if (!begin_sum(sum)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
+    }
+    const bool saved = machine->snapshot != NULL && machine->snapshot(machine->context, &writer);
+    end_sum(sum);
+    return saved ? DGRAFT_OK
+                 : dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
+                                  "`save` is missing, has failed, or was put off or cancelled");
+}
+
+static bool read_snapshot(void *storage, uint64_t offset, uint8_t *bytes, size_t size)
+{
+    size_t got;
+    return dgraft_storage_snapshot_read(storage, offset, bytes, size, &got, NULL) == DGRAFT_OK;
+}
+
+static bool has_saved_bytes(struct dgraft_storage *storage, uint64_t offset, const struct state_sum *state)
+{
+    uint8_t bytes[16384];
+    size_t got = 0;
+    struct state_sum sum;
+    if (!begin_sum(&sum)) {
+        return false;
+    }
+    while (dgraft_storage_snapshot_read(storage, offset + sum.bytes, bytes, sizeof bytes, &got, NULL) == DGRAFT_OK &&
+           got > 0) {
+        (void)add_to_sum(&sum, bytes, got);
+    }
+    end_sum(&sum);
+    return sum.hash == state->hash;
+}
+
+bool dgraft_state_equals_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage)
+{
+    const struct dgraft_snapshot snapshot = dgraft_storage_snapshot(storage);
+    struct snapshot_loader loader;
+    struct state_sum sum;
+    bool is_equal = dgraft_loader_begin(&loader, NULL, &snapshot);
+    loader.source = (struct loader_source){read_snapshot, storage};
+    is_equal = is_equal && dgraft_loader_take_all(&loader) == LOADER_DONE;
+    const struct sessions *sessions = &loader.state.sessions;
+    const uint32_t version = dgraft_sessions_version(sessions);
+    if (is_equal && machine->digest != NULL && dgraft_saved_digest_covers(&sessions->saved, snapshot.position.index)) {
+        is_equal = machine->digest(machine->context, version) == sessions->saved.value;
+    } else if (is_equal) {
+        is_equal = sum_state(machine, version, &sum, NULL) == DGRAFT_OK &&
+                   has_saved_bytes(storage, loader.state.front_bytes, &sum);
+    }
+    dgraft_loader_end(&loader);
+    return is_equal;
+}
+
+static int note_backup(void *context, const char *name)
+{
+    struct earlier_backups *earlier = context;
+    const size_t prefix = sizeof DGRAFT_REPLACED_PREFIX - 1;
+    if (strncmp(name, DGRAFT_REPLACED_PREFIX, prefix) != 0) {
+        return 0;
+    }
+    earlier->has_wanted = earlier->has_wanted || strcmp(name, earlier->wanted) == 0;
+    if ((strstr(name, SUSPECT_SUFFIX) != NULL) == (strstr(earlier->wanted, SUSPECT_SUFFIX) != NULL)) {
+        earlier->count++;
+        earlier->bytes += strtoull(name + prefix, NULL, 10);
+    }
+    return 0;
+}
+
+static enum dgraft_status write_draft(const struct base *base, struct dgraft_storage *storage, struct dgraft_why *why)
+{
+    const struct dgraft_state_machine *machine = &base->options.machine;
+    const struct dgraft_members alone = {
+        .count = 1, .items = {{.id = base->identity.node, .roles = DGRAFT_MEMBER_VOTER, .address = "127.0.0.1:1"}}};
+    const struct sessions none = {.upgraded_to = machine->version > 1 ? machine->version : 0};
+    struct dgraft_snapshot snapshot = {.position = {1, 1}};
+    const enum dgraft_status status = dgraft_whole_snapshot_draft(storage, machine, &alone, &none, &snapshot, why);
+    if (status != DGRAFT_OK) {
+        dgraft_backup_file_discard(storage);
+    }
+    return status;
+}
+
+/* The hash serves as the backup's cluster id. So no log continues it, and members that are restored from different ones
+ * refuse each other. */
+enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage, enum snapshot_trust trust,
+                                        struct dgraft_why *why)
+{
+    struct dgraft_fs *fs = base->options.fs;
+    struct state_sum sum;
+    char name[64];
+    struct earlier_backups earlier = {.wanted = name};
+    if (sum_state(&base->options.machine, dgraft_machine_version(&base->options.machine), &sum, why) != DGRAFT_OK) {
+        return why->code;
+    }
+    (void)snprintf(name, sizeof name, DGRAFT_REPLACED_PREFIX "%" PRIu64 "-%016" PRIx64 "%s", sum.bytes, sum.hash,
+                   trust == SNAPSHOT_SUSPECT ? SUSPECT_SUFFIX : "");
+    (void)fs->ops->list(fs, base->place, note_backup, &earlier);
+    if (!earlier.has_wanted || fs->ops->sync_directory(fs, base->place) != 0) { /* a kill may have preceded its sync */
+        if (earlier.count >= BACKUPS_MAX ||
+            (earlier.bytes > sum.bytes / 2 && dgraft_storage_free_bytes(storage) / FREE_TIMES < sum.bytes)) {
+            return dgraft_why_set(why, DGRAFT_STATUS_BUSY,
+                                  "the files `" DGRAFT_REPLACED_PREFIX "*` in its directory leave no room for another");
+        }
+        if (write_draft(base, storage, why) != DGRAFT_OK ||
+            dgraft_backup_file_keep(storage, name, sum.hash | 1, trust, why) != DGRAFT_OK) {
+            return why->code;
+        }
+    }
+    dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                    "the state may hold data that the log and the snapshot lack, so %.250s/%s is a backup of it. %s",
+                    base->options.directory, name,
+                    trust == SNAPSHOT_SUSPECT ? "It may be damaged or half loaded: delete it unless you miss data"
+                                              : "Restore from that if you miss data; otherwise delete it");
+    return DGRAFT_OK;
+}

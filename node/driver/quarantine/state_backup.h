@@ -1,0 +1,17 @@
+/* Backups of stored states that a start replaces. Each is named by the size and hash of what `save` writes, so repeated
+ * starts with one state leave one file. */
+#ifndef DGRAFT_NODE_STATE_BACKUP_H
+#define DGRAFT_NODE_STATE_BACKUP_H
+
+#include "backup_file.h"
+#include "base.h"
+
+/* Returns whether the state is known to be that of the newest snapshot: by its digest, or else by its saved bytes. */
+bool dgraft_state_equals_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage);
+
+/* Makes sure that the directory has a backup of the state, and logs its name. Returns OK; UNSUPPORTED: the machine has not
+ * saved it; BUSY: earlier backups take its place; or the storage's error. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage,
+                                                        enum snapshot_trust trust, struct dgraft_why *why);
+
+#endif
