@@ -71,7 +71,7 @@ static bool may_skip_copy(const struct dgraft_state_machine *machine, const stru
     struct dgraft_why cause;
     uint64_t progress;
     if (failure != DGRAFT_STATUS_UNSUPPORTED) {
-        return failure == DGRAFT_STATUS_BUSY && (has_agreed || loss->lost);
+        return failure == DGRAFT_STATUS_BUSY && has_agreed;
     }
     return !machine->extension->puts_off(machine->context, &progress) &&
            (has_agreed || loss->lost || machine->extension->is_lost(machine->context, &cause));
@@ -81,7 +81,9 @@ enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine
                                              const struct loss_marks *loss, struct dgraft_why *why)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
-    const enum snapshot_trust trust = dgraft_loss_voids(loss, &machine->bookmark) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
+    const enum snapshot_trust trust = dgraft_loss_voids(loss, &machine->bookmark) || quarantine->suspects.first != 0
+                                          ? SNAPSHOT_SUSPECT
+                                          : SNAPSHOT_TRUSTED;
     struct dgraft_why cause;
     if (!machine->extension->copies_state || !is_replaced(quarantine, found) ||
         !(machine->bookmark.position.index != 0 ? may_be_inherited(quarantine)

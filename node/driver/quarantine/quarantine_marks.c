@@ -127,8 +127,8 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
                                             struct dgraft_why *why)
 {
     const bool is_stored = dgraft_machine_starts_quickly(&quarantine->base->options.machine);
-    const enum dgraft_status status = is_stored ? recall_loss(quarantine, found, why) : DGRAFT_OK;
-    return status == DGRAFT_OK ? recall_suspects(quarantine, found, why) : status;
+    const enum dgraft_status status = recall_suspects(quarantine, found, why);
+    return status == DGRAFT_OK && is_stored ? recall_loss(quarantine, found, why) : status;
 }
 
 /* A bookmark before the newest snapshot is void anyway. */

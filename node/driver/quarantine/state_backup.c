@@ -5,6 +5,7 @@
 #include "snapshot_loader.h"
 #include "whole_snapshot.h"
 
+#include <dgraft/inspect.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,7 @@
 #define FREE_TIMES  4u
 
 #define SUSPECT_SUFFIX ".suspect"
+#define NAME_BYTES     64u
 
 struct state_sum {
     XXH3_state_t *hasher;
@@ -26,7 +28,6 @@ struct state_sum {
 
 struct earlier_backups {
     const char *wanted;
-    bool has_wanted;
     unsigned count; /* of those with the same trust as the wanted one, like `bytes` */
     uint64_t bytes;
 };
@@ -93,15 +94,9 @@ bool dgraft_state_equals_snapshot(const struct dgraft_state_machine *machine, st
     struct state_sum sum;
     bool is_equal = dgraft_loader_begin(&loader, NULL, &snapshot);
     loader.source = (struct loader_source){read_snapshot, storage};
-    is_equal = is_equal && dgraft_loader_take_all(&loader) == LOADER_DONE;
-    const struct sessions *sessions = &loader.state.sessions;
-    const uint32_t version = dgraft_sessions_version(sessions);
-    if (is_equal && machine->digest != NULL && dgraft_saved_digest_covers(&sessions->saved, snapshot.position.index)) {
-        is_equal = machine->digest(machine->context, version) == sessions->saved.value;
-    } else if (is_equal) {
-        is_equal = sum_state(machine, version, &sum, NULL) == DGRAFT_OK &&
-                   has_saved_bytes(storage, loader.state.front_bytes, &sum);
-    }
+    is_equal = is_equal && dgraft_loader_take_all(&loader) == LOADER_DONE &&
+               sum_state(machine, dgraft_sessions_version(&loader.state.sessions), &sum, NULL) == DGRAFT_OK &&
+               has_saved_bytes(storage, loader.state.front_bytes, &sum);
     dgraft_loader_end(&loader);
     return is_equal;
 }
@@ -110,15 +105,27 @@ static int note_backup(void *context, const char *name)
 {
     struct earlier_backups *earlier = context;
     const size_t prefix = sizeof DGRAFT_REPLACED_PREFIX - 1;
-    if (strncmp(name, DGRAFT_REPLACED_PREFIX, prefix) != 0) {
+    if (strncmp(name, DGRAFT_REPLACED_PREFIX, prefix) != 0 || strcmp(name, earlier->wanted) == 0) {
         return 0;
     }
-    earlier->has_wanted = earlier->has_wanted || strcmp(name, earlier->wanted) == 0;
     if ((strstr(name, SUSPECT_SUFFIX) != NULL) == (strstr(earlier->wanted, SUSPECT_SUFFIX) != NULL)) {
         earlier->count++;
         earlier->bytes += strtoull(name + prefix, NULL, 10);
     }
     return 0;
+}
+
+/* Writes the name of a backup, and returns whether that file is whole. A kill may have preceded the sync of its name. */
+static bool find_backup(const struct base *base, const struct state_sum *sum, const char *suffix, char name[NAME_BYTES])
+{
+    struct dgraft_fs *fs = base->options.fs;
+    struct dgraft_inspect_summary summary;
+    char path[PATH_MAX + NAME_BYTES];
+    (void)snprintf(name, NAME_BYTES, DGRAFT_REPLACED_PREFIX "%" PRIu64 "-%016" PRIx64 "%s", sum->bytes, sum->hash,
+                   suffix);
+    (void)snprintf(path, sizeof path, "%s/%s", base->place, name);
+    return dgraft_inspect(fs, path, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, NULL) == DGRAFT_OK &&
+           summary.snapshot.index != 0 && fs->ops->sync_directory(fs, base->place) == 0;
 }
 
 static enum dgraft_status write_draft(const struct base *base, struct dgraft_storage *storage, struct dgraft_why *why)
@@ -142,15 +149,14 @@ enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage
 {
     struct dgraft_fs *fs = base->options.fs;
     struct state_sum sum;
-    char name[64];
+    char name[NAME_BYTES];
     struct earlier_backups earlier = {.wanted = name};
     if (sum_state(&base->options.machine, dgraft_machine_version(&base->options.machine), &sum, why) != DGRAFT_OK) {
         return why->code;
     }
-    (void)snprintf(name, sizeof name, DGRAFT_REPLACED_PREFIX "%" PRIu64 "-%016" PRIx64 "%s", sum.bytes, sum.hash,
-                   trust == SNAPSHOT_SUSPECT ? SUSPECT_SUFFIX : "");
-    (void)fs->ops->list(fs, base->place, note_backup, &earlier);
-    if (!earlier.has_wanted || fs->ops->sync_directory(fs, base->place) != 0) { /* a kill may have preceded its sync */
+    if (!find_backup(base, &sum, "", name) &&
+        !(trust == SNAPSHOT_SUSPECT && find_backup(base, &sum, SUSPECT_SUFFIX, name))) {
+        (void)fs->ops->list(fs, base->place, note_backup, &earlier);
         if (earlier.count >= BACKUPS_MAX ||
             (earlier.bytes > sum.bytes / 2 && dgraft_storage_free_bytes(storage) / FREE_TIMES < sum.bytes)) {
             return dgraft_why_set(why, DGRAFT_STATUS_BUSY,

@@ -6,7 +6,8 @@
 #include "backup_file.h"
 #include "base.h"
 
-/* Returns whether the state is known to be that of the newest snapshot: by its digest, or else by its saved bytes. */
+/* Returns whether the state saves the same bytes as the newest snapshot has. A `digest` may cover only what commands have
+ * made. */
 bool dgraft_state_equals_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage);
 
 /* Makes sure that the directory has a backup of the state, and logs its name. Returns OK; UNSUPPORTED: the machine has not

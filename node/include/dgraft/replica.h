@@ -209,7 +209,8 @@ struct dgraft_replica_options {
     /* The bookmark that was stored last: commands up to it are not applied again. It is needed only until
      * dgraft_replica_open returns. NULL, or all zero: there is none. For the first start, see `is_empty`. At a later one
      * the state must be empty, unless `load` or `clear` replaces it. If these are not atomic, they must remove the stored
-     * bookmark first. `load` must not restore another member's bookmark. */
+     * bookmark first. `load` must not restore another member's bookmark. Before a start replaces a state that may have data
+     * of its own, it calls `save` on the caller's thread, and keeps a backup `replaced-*` in the directory. */
     const void *bookmark;
 
     /* Returns a view of the state that later commands do not change; NULL: it has failed, or has called

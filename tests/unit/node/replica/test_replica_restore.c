@@ -642,7 +642,7 @@ Test(replica_restore, keeps_a_state_whose_copy_is_cancelled)
     expect_kept();
 }
 
-static void expect_copy_only_of_a_changed_state(void)
+Test(replica_restore, gets_back_a_state_only_if_it_has_changed_since_its_restore)
 {
     db.now.rows = db.stored.rows = 3;
     cr_assert(try_restore((struct dgraft_replica_source){.from_state = true}), "%s", why);
@@ -653,15 +653,21 @@ static void expect_copy_only_of_a_changed_state(void)
     expect_copied((struct data){.rows = 1000});
 }
 
-Test(replica_restore, gets_back_a_state_whose_digest_has_changed_since_its_restore)
+Test(replica_restore, gets_back_a_state_whose_earlier_copy_is_damaged)
 {
-    expect_copy_only_of_a_changed_state();
+    run_member("rrr");
+    db = (struct database){.stored.rows = 1000, .now.rows = 1000};
+    run_member("t");
+    cr_assert_eq(truncate(copy_path, 4100), 0);
+    expect_copied((struct data){.rows = 1000});
 }
 
-Test(replica_restore, gets_back_a_state_whose_bytes_have_changed_since_its_restore)
+Test(replica_restore, does_not_count_a_refused_state_as_having_begun_empty)
 {
-    options.digest = NULL;
-    expect_copy_only_of_a_changed_state();
+    run_member("");
+    db = (struct database){.stored.rows = 1000, .now.rows = 1000};
+    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+    cr_assert_neq(access("old/empty.mark", F_OK), 0);
 }
 
 static uint64_t cluster_from_copy(const char *directory, uint64_t rows)

@@ -283,9 +283,6 @@ static uint64_t digest(void *state, unsigned version)
     struct sim_stored_member *member = state;
     const struct sim_stored_data *data = &member->process->state.data;
     (void)version;
-    if (member->process->driver == NULL && member->process->state.damage == SIM_STORED_FOREIGN) {
-        return UINT64_MAX; /* a start compares it with the snapshot */
-    }
     return sim_stored_use_state(member, "digest") ? data->error << 32 | data->count : DGRAFT_REPLICA_NO_DIGEST;
 }
 
