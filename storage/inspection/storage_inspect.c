@@ -162,6 +162,7 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
 {
     enum dgraft_status status = DGRAFT_OK;
     uint64_t older = 0;
+    uint64_t follows = 0;
     pass->scan.store = pass->summary->identity.store;
     pass->scan.window.read_ahead = DGRAFT_BLOCK_BYTES;
     for (size_t i = 0; i < count && status == DGRAFT_OK; i++) {
@@ -170,6 +171,7 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
         segments[i].only = count == 1;
         dgraft_segment_name(sequences[i], segments[i].name);
         status = dgraft_inspect_header(pass, older, &segments[i]);
+        dgraft_segment_link(&segments[i].header, &follows);
         older = segments[i].header.first_batch > older ? segments[i].header.first_batch : older;
     }
     pass->scan.window.read_ahead = WINDOW_BYTES;
@@ -245,6 +247,19 @@ static bool is_repaired(struct dgraft_inspect_pass *pass)
     return pass->start.status == DGRAFT_OK && pass->start.lost.count == 0;
 }
 
+/* A log without segment 1 may have dropped it for a snapshot, so the missing file is unknown. */
+static void tell_missing(struct dgraft_inspect_pass *pass, uint64_t sequence)
+{
+    char name[DGRAFT_SEGMENT_NAME_BYTES];
+    char path[DGRAFT_DISK_PATH_BYTES];
+    dgraft_segment_name(sequence, name);
+    dgraft_disk_path(&pass->disk, sequence > 1 ? name : "", path);
+    pass->broken = true;
+    dgraft_inspect_tell_lost(pass, path,
+                             sequence > 1 ? "it is missing, but a later segment is there"
+                                          : "the log's first segment is missing, or the snapshot that replaced it");
+}
+
 static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, const uint64_t *sequences, size_t count)
 {
     struct dgraft_inspect_segment *segments = calloc(count == 0 ? 1 : count, sizeof *segments);
@@ -257,19 +272,14 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
         const uint64_t expected = i > 0 ? sequences[i - 1] + 1 : dropped ? sequences[0] : 1;
         pass->log.open = pass->log.open || (dropped && sequences[0] != 1);
         if (sequences[i] != expected) {
-            char name[DGRAFT_SEGMENT_NAME_BYTES];
-            char path[DGRAFT_DISK_PATH_BYTES];
-            dgraft_segment_name(expected, name);
-            dgraft_disk_path(&pass->disk, name, path);
-            pass->broken = true;
-            dgraft_inspect_tell_lost(pass, path, "it is missing, but a later segment is there");
+            tell_missing(pass, expected);
         }
         tell_void(pass, &segments[i]);
         status = dgraft_inspect_segment(pass, &segments[i]);
     }
     if (status == DGRAFT_OK && has_hole(pass) && !is_repaired(pass)) {
         char path[DGRAFT_DISK_PATH_BYTES];
-        dgraft_disk_path(&pass->disk, segments[0].name, path);
+        dgraft_disk_path(&pass->disk, "", path);
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE,
                             pass->start.status == DGRAFT_OK ? DGRAFT_REMEDY_FETCH : DGRAFT_REMEDY_DAMAGE,
                             "the log begins after index %" PRIu64 ", later than the newest snapshot ends: entries "

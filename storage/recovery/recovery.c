@@ -204,12 +204,14 @@ enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass)
     free(sequences);
     pass->scan.window.read_ahead = DGRAFT_BLOCK_BYTES;
     uint64_t older = 0;
+    uint64_t follows = 0;
     for (size_t i = 0; i < out->segment_count && status == DGRAFT_OK; i++) {
         status = read_header(pass, i, older);
         if (pass->is_span && status != DGRAFT_OK && status != DGRAFT_STATUS_NO_MEMORY) {
             out->segments[i].use = DGRAFT_USE_LOST;
             status = DGRAFT_OK;
         }
+        dgraft_segment_link(&out->segments[i].header, &follows);
         older = out->segments[i].header.first_batch > older ? out->segments[i].header.first_batch : older;
     }
     pass->scan.window.read_ahead = RECOVERY_WINDOW_BYTES;
@@ -671,8 +673,8 @@ enum dgraft_status dgraft_pass_read_log(struct dgraft_pass *pass, size_t top)
             continue;
         }
         if (dropped) { /* its predecessor was removed: a snapshot holds it */
-            pass->number = segment->header.follows;
-            pass->chain = segment->header.chain;
+            pass->number = out->log.newest.number = segment->header.follows;
+            pass->chain = out->log.newest.checksum = segment->header.chain;
             dropped = false;
         }
         if (!pass->gap.lost && segment->header.follows > pass->number) {

@@ -110,4 +110,13 @@ const char *dgraft_snapshot_set_aside(struct dgraft_disk *disk, const char *name
 /* Lists the sequences of all segments in ascending order. The caller frees *out. Returns 0 or a negative errno. */
 DGRAFT_MUST_USE int dgraft_recover_list(struct dgraft_disk *disk, uint64_t **out, size_t *count);
 
+struct dgraft_scan;
+
+/* Returns false if there is no memory. */
+typedef bool dgraft_salvage_found(void *context, const struct dgraft_salvage *salvage);
+
+/* Reports each range of intact records in a broken batch whose header is good. Returns 0 or a negative errno. */
+int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_batch *batch, dgraft_salvage_found *found,
+                         void *context);
+
 #endif

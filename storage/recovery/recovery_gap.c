@@ -29,11 +29,6 @@
 /* More batches than a segment can hold. */
 #define NUMBERS_SKIPPED (UINT64_C(1) << 32)
 
-static enum dgraft_status no_memory(struct dgraft_pass *pass)
-{
-    return dgraft_pass_failed(pass, pass->scan.sequence, -ENOMEM);
-}
-
 void dgraft_salvage_clip(struct dgraft_recovery *recovery, dgraft_index keep)
 {
     size_t kept = 0;
@@ -46,8 +41,9 @@ void dgraft_salvage_clip(struct dgraft_recovery *recovery, dgraft_index keep)
     recovery->salvage_count = kept;
 }
 
-static bool salvage_add(struct dgraft_recovery *recovery, const struct dgraft_salvage *salvage)
+static bool salvage_add(void *context, const struct dgraft_salvage *salvage)
 {
+    struct dgraft_recovery *recovery = context;
     if (recovery->salvage_count == recovery->salvage_capacity) {
         const size_t capacity = recovery->salvage_capacity == 0 ? 16 : recovery->salvage_capacity * 2;
         struct dgraft_salvage *larger = realloc(recovery->salvage, capacity * sizeof *larger);
@@ -61,10 +57,10 @@ static bool salvage_add(struct dgraft_recovery *recovery, const struct dgraft_sa
     return true;
 }
 
-/* Notes which records of a broken batch are intact. */
-static enum dgraft_status salvage_batch(struct dgraft_pass *pass, const struct dgraft_batch *batch)
+int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_batch *batch, dgraft_salvage_found *found,
+                         void *context)
 {
-    const uint64_t left = pass->scan.window.file_bytes - batch->offset;
+    const uint64_t left = scan->window.file_bytes - batch->offset;
     const uint64_t end = batch->offset + (batch->length < left ? batch->length : left);
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
     struct dgraft_salvage stretch = {.first = 0};
@@ -73,22 +69,22 @@ static enum dgraft_status salvage_batch(struct dgraft_pass *pass, const struct d
         enum dgraft_refusal refusal = DGRAFT_REFUSAL_SHORT;
         size_t size = 0;
         const dgraft_index index = batch->first + i;
-        const int error = i == batch->count ? 0 : dgraft_scan_record(&pass->scan, at, end, &record, &size, &refusal);
+        const int error = i == batch->count ? 0 : dgraft_scan_record(scan, at, end, &record, &size, &refusal);
         if (error != 0) {
-            return dgraft_pass_failed(pass, pass->scan.sequence, error);
+            return error;
         }
         size = size != 0 && record.entry.index == index ? size : 0;
         const bool whole = size != 0 && refusal == DGRAFT_ACCEPT;
         if (whole && stretch.first == 0) {
             stretch = (struct dgraft_salvage){
-                .first = index, .sequence = pass->scan.sequence, .batch = batch->offset, .offset = at};
+                .first = index, .sequence = scan->sequence, .batch = batch->offset, .offset = at};
         }
         if (whole) {
             stretch.last = index;
             stretch.bytes += size;
         } else if (stretch.first != 0) {
-            if (!salvage_add(pass->out, &stretch)) {
-                return no_memory(pass);
+            if (!found(context, &stretch)) {
+                return -ENOMEM;
             }
             stretch.first = 0;
         }
@@ -97,7 +93,7 @@ static enum dgraft_status salvage_batch(struct dgraft_pass *pass, const struct d
         }
         at += size;
     }
-    return DGRAFT_OK;
+    return 0;
 }
 
 /* Returns whether the header of a broken batch follows the log: the checks of dgraft_scan_follows without those of
@@ -327,14 +323,14 @@ static enum dgraft_status pass_batch(struct dgraft_pass *pass, uint64_t *offset,
     }
     const bool fits = batch->length <= pass->scan.window.file_bytes - *offset;
     pass->gap = (struct dgraft_gap){.open = true, .batch = *batch, .salvage_count = pass->out->salvage_count};
-    const enum dgraft_status status = salvage_batch(pass, batch);
+    const int error = dgraft_salvage_batch(&pass->scan, batch, salvage_add, pass->out);
     pass->number = batch->number;
     pass->chain = batch->checksum;
     pass->out->saves = batch->saves;
     pass->out->term = batch->term;
     *offset = fits ? *offset + batch->length : 0;
     *number = batch->number + 1;
-    return status;
+    return error != 0 ? dgraft_pass_failed(pass, pass->scan.sequence, error) : DGRAFT_OK;
 }
 
 enum dgraft_status dgraft_gap_pass(struct dgraft_pass *pass, uint64_t *offset, uint64_t *number)

@@ -1,6 +1,8 @@
 /* The decision table of docs/log-format.md (recovery_table.h). */
 #include "recovery_table.h"
 
+#include "disk_format.h"
+
 enum dgraft_batch_verdict dgraft_decide_batch(const struct dgraft_batch_facts *facts)
 {
     if (facts->fenced) {
@@ -67,6 +69,13 @@ enum dgraft_segment_verdict dgraft_decide_segment(const struct dgraft_segment_fa
 bool dgraft_segment_follows(const struct dgraft_segment_header *header, uint64_t number, uint32_t checksum)
 {
     return header->follows == number && (header->chain == checksum || header->chain == 0);
+}
+
+void dgraft_segment_link(struct dgraft_segment_header *header, uint64_t *follows)
+{
+    if (header->refusal == DGRAFT_ACCEPT && header->made_bytes != DGRAFT_PLACEHOLDER_BYTES) {
+        *follows = header->follows = header->follows == 0 && header->first > 1 ? *follows : header->follows;
+    }
 }
 
 static bool same_save(const struct dgraft_state_slot *a, const struct dgraft_state_slot *b)

@@ -81,6 +81,10 @@ enum dgraft_segment_verdict dgraft_decide_segment(const struct dgraft_segment_fa
  * read when the segment was begun, the header's chain is 0, and the number is enough: no two batches share one. */
 bool dgraft_segment_follows(const struct dgraft_segment_header *header, uint64_t number, uint32_t checksum);
 
+/* Up to version 0.3.0, a start that rewrote the log's only batch gave the new segment no predecessor, which would void all
+ * kept segments. Call this for each header in order, with *follows 0 at first: such a one gets that of the old copy. */
+void dgraft_segment_link(struct dgraft_segment_header *header, uint64_t *follows);
+
 enum dgraft_state_verdict {
     DGRAFT_STATE_USE = 1,
     DGRAFT_STATE_LOST = 2,  /* no slot can be read */

@@ -283,3 +283,16 @@ Test(recovery_table, a_term_known_only_from_the_log_is_adopted_without_a_vote_to
     dgraft_decide_term(&slot, 5, 7, 7, &choice);
     cr_assert(choice.lost && choice.term == 7 && choice.vote == 3, "the lost save may have held a vote");
 }
+
+Test(segment_links, are_completed_only_if_the_segment_does_not_begin_the_log)
+{
+    struct dgraft_segment_header headers[] = {{.refusal = DGRAFT_ACCEPT, .first = 1},
+                                              {.refusal = DGRAFT_ACCEPT, .first = 15, .follows = 14},
+                                              {.refusal = DGRAFT_REFUSAL_CHECKSUM, .first = 15, .follows = 99},
+                                              {.refusal = DGRAFT_ACCEPT, .first = 15}};
+    uint64_t follows = 0;
+    for (size_t i = 0; i < 4; i++) {
+        dgraft_segment_link(&headers[i], &follows);
+    }
+    cr_assert(headers[0].follows == 0 && headers[1].follows == 14 && headers[3].follows == 14);
+}
