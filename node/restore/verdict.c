@@ -262,18 +262,23 @@ static void judge_markers(const struct judging *judging)
     }
 }
 
-static void judge_history(struct dgraft_verdict *verdict)
+/* A missing segment may have been in the log or among the kept ones. */
+static void judge_history(const struct judging *judging)
 {
-    char name[DGRAFT_KEPT_NAME_BYTES];
-    if (verdict->history.damaged_segment != 0) {
-        struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_HISTORY, "",
-                                                     "check the disk, and make a backup. Do not delete that file: the "
-                                                     "node runs with it, and removes it in time");
-        dgraft_kept_name(verdict->history.damaged_segment, name);
-        if (verdict->history.is_in_log) {
-            dgraft_segment_name(verdict->history.damaged_segment, name);
-        }
-        append(finding->text, "its history has a gap, because `%s` is damaged or missing", name);
+    const struct dgraft_history_report *history = &judging->verdict->history;
+    char name[DGRAFT_SEGMENT_NAME_BYTES];
+    if (history->damaged_segment == 0) {
+        return;
+    }
+    struct dgraft_finding *finding =
+        add_finding(judging->verdict, DGRAFT_FINDING_HISTORY, "its history has a gap, because ",
+                    "check the disk, and make a backup");
+    dgraft_segment_name(history->damaged_segment, name);
+    if (history->is_missing) {
+        append(finding->text, "segment `%s` is missing", name);
+    } else {
+        append(finding->text, "`%s%s` is damaged", history->is_in_log ? "" : DGRAFT_KEPT_FOLDER "/", name);
+        append(finding->remedy, ". Do not delete that file: the node runs with it, and removes it in time");
     }
 }
 
@@ -297,7 +302,7 @@ enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path, const st
     judge_trust(&judging);
     if (!verdict->is_file && !verdict->is_newer) {
         judge_markers(&judging);
-        judge_history(verdict);
+        judge_history(&judging);
     }
     return DGRAFT_OK;
 }

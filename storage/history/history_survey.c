@@ -13,277 +13,124 @@
 
 #define READ_AHEAD_BYTES (256u * 1024)
 
-/* Entry 1 is only the first list of members. */
-static bool is_useful(const struct dgraft_history_span *span)
+static bool note_intact(void *survey, const struct dgraft_salvage *salvage)
 {
-    return span->last >= span->first && span->last != 1;
+    dgraft_survey_note_intact(survey, salvage->first, salvage->last);
+    return true;
 }
 
-static void remove_part(struct survey *survey, uint32_t at)
+/* Returns false if the batch's header is bad. */
+static bool read_batch(struct survey *survey, struct dgraft_scan *scan, uint64_t *offset, enum survey_depth depth,
+                       int *error)
 {
-    memmove(survey->parts + at, survey->parts + at + 1, (--survey->count - at) * sizeof *survey->parts);
+    const struct dgraft_place place = {scan->store, scan->sequence, *offset};
+    struct dgraft_scanned scanned = {.look = DGRAFT_LOOK_GOOD};
+    struct dgraft_plan plan = {.run_count = 0};
+    struct dgraft_batch batch;
+    const uint8_t *bytes = dgraft_window_view(&scan->window, *offset, DGRAFT_BATCH_HEADER_BYTES, error);
+    if (bytes == NULL || dgraft_batch_decode(bytes, &place, &batch) != DGRAFT_ACCEPT ||
+        dgraft_scan_fields(&batch) != DGRAFT_ACCEPT || batch.length > UINT64_MAX - *offset) {
+        return false;
+    }
+    *error = depth == SURVEY_CONTENTS ? dgraft_scan_batch_twice(scan, *offset, &scanned, &plan) : 0;
+    if (*error == 0 && scanned.look == DGRAFT_LOOK_GOOD) {
+        dgraft_survey_note_batch(survey, &batch, plan.last.term);
+    } else {
+        dgraft_survey_note_broken(survey, &batch);
+        *error = *error != 0 ? *error : dgraft_salvage_batch(scan, &batch, note_intact, survey);
+    }
+    dgraft_plan_free(&plan);
+    *offset += batch.length;
+    return true;
 }
 
-/* Makes a span part of the gap before it, so that a repair of both its gaps still joins its neighbours. Returns false if
- * no span lies between two such gaps. */
-static bool absorb_span(struct survey *survey)
+static int read_batches(struct survey *survey, struct dgraft_scan *scan, enum survey_depth depth)
 {
-    for (uint32_t i = 0; i + 2 < survey->count; i++) {
-        struct survey_part *part = &survey->parts[i];
-        const struct survey_part *inner = part + 1;
-        if (part->lost != 0 && part->lost < inner->span.first && inner->span.first <= inner->lost &&
-            inner->lost < inner[1].span.first) {
-            part->present += inner->lost - inner->span.first + inner->present;
-            part->damaged = inner->damaged > part->damaged ? inner->damaged : part->damaged;
-            remove_part(survey, i + 1);
-            return true;
+    int error = 0;
+    for (uint64_t offset = DGRAFT_BLOCK_BYTES, later = 0; error == 0 && offset < scan->window.file_bytes;) {
+        if (read_batch(survey, scan, &offset, depth, &error) || error != 0) {
+            continue;
         }
-    }
-    return false;
-}
-
-/* `lost` is that of the gap after it. */
-static void end_span(struct survey *survey, dgraft_index lost)
-{
-    struct dgraft_history_span span = survey->open;
-    span.last = span.last < survey->last ? span.last : survey->last;
-    survey->open = (struct dgraft_history_span){.first = 0};
-    survey->unsure = 0;
-    if (span.first == 0 || (lost == 0 && !is_useful(&span))) {
-        survey->is_whole = survey->is_whole && survey->count > 0;
-        return;
-    }
-    if (survey->count == DGRAFT_HISTORY_SPANS_MAX && !absorb_span(survey)) {
-        survey->damaged = survey->parts[0].damaged > survey->damaged ? survey->parts[0].damaged : survey->damaged;
-        remove_part(survey, 0);
-        survey->is_whole = false;
-    }
-    survey->parts[survey->count++] = (struct survey_part){.span = span, .lost = lost};
-}
-
-void dgraft_survey_end_span(struct survey *survey)
-{
-    end_span(survey, survey->last + 1);
-}
-
-/* No repair reaches back beyond a restart. */
-static void note_restart(struct survey *survey)
-{
-    end_span(survey, 0);
-    for (uint32_t i = 0; i < survey->count; i++) {
-        survey->parts[i].lost = 0;
-    }
-}
-
-void dgraft_survey_note_damage(struct survey *survey, uint64_t sequence)
-{
-    struct survey_part *part = survey->count > 0 ? &survey->parts[survey->count - 1] : NULL;
-    *(part != NULL && part->lost != 0 ? &part->damaged : &survey->damaged) = sequence;
-}
-
-uint64_t dgraft_survey_damaged(const struct survey *survey)
-{
-    uint64_t newest = survey->damaged;
-    for (uint32_t i = 0; i < survey->count; i++) {
-        newest = survey->parts[i].damaged > newest ? survey->parts[i].damaged : newest;
-    }
-    return newest;
-}
-
-struct dgraft_history_spans dgraft_survey_earlier(const struct survey *survey)
-{
-    struct dgraft_history_spans earlier = {.count = 0};
-    for (uint32_t i = 0; i < survey->count; i++) {
-        if (is_useful(&survey->parts[i].span)) {
-            earlier.items[earlier.count++] = survey->parts[i].span;
+        if (later > offset) {
+            offset = later;
+        } else if (depth == SURVEY_HEADERS ||
+                   (error = dgraft_scan_later(scan, offset + 8, survey->number, &later)) != 0 || later == 0) {
+            break;
         }
+        scan->window.size = 0; /* a running node may have written both batches meanwhile, so the first is read again */
     }
-    return earlier;
+    return error;
 }
 
-static bool note_follows(struct survey *survey, uint64_t number)
-{
-    const bool is_missing = survey->number != 0 && number > survey->number;
-    if (is_missing) {
-        dgraft_survey_end_span(survey);
-    }
-    return is_missing;
-}
-
-/* A start may skip numbers between two segments. */
-bool dgraft_survey_note_header(struct survey *survey, const struct dgraft_segment_header *header)
-{
-    const bool is_missing = note_follows(survey, header->follows);
-    survey->number = header->first_batch - 1;
-    return is_missing;
-}
-
-static struct dgraft_history_span *span_after(struct survey *survey, uint32_t at)
-{
-    return at + 1 < survey->count ? &survey->parts[at + 1].span : &survey->open;
-}
-
-/* A repair writes each entry once, in any order. */
-static void note_repair(struct survey *survey, const struct dgraft_batch *batch)
-{
-    const dgraft_index batch_end = batch->first + batch->count;
-    for (uint32_t i = 0; i < survey->count; i++) {
-        struct survey_part *part = &survey->parts[i];
-        const dgraft_index gap_end = span_after(survey, i)->first;
-        const dgraft_index begin = batch->first > part->lost ? batch->first : part->lost;
-        const dgraft_index end = gap_end != 0 && gap_end < batch_end ? gap_end : batch_end;
-        part->present += begin < end ? end - begin : 0;
-        part->precedes_repair = true;
-    }
-}
-
-/* Joins two spans once a repair has left no entry missing between them. The lost batch may have been a repair itself. */
-static void join_repaired(struct survey *survey)
-{
-    for (uint32_t i = survey->count; i-- > 0;) {
-        const struct survey_part *part = &survey->parts[i];
-        struct dgraft_history_span *next = span_after(survey, i);
-        if (part->precedes_repair && part->lost != 0 && next->first != 0 && part->lost + part->present >= next->first) {
-            next->first = part->span.first;
-            next->first_wall_ns = part->span.first_wall_ns;
-            next->last = next->last > part->span.last ? next->last : part->span.last;
-            remove_part(survey, i);
-        }
-    }
-}
-
-/* A span's time ends with a batch that is committed, or a little earlier. */
-static void note_time(struct survey *survey, const struct dgraft_batch *batch)
-{
-    if (survey->unsure != 0 && survey->unsure <= batch->keep && survey->unsure <= batch->commit) {
-        survey->open.last_wall_ns = survey->unsure_wall_ns;
-    }
-    if (survey->unsure > batch->keep || survey->unsure <= batch->commit) {
-        survey->unsure = batch->count > 0 ? batch->keep + batch->count : 0;
-        survey->unsure_wall_ns = batch->wall_clock_ns;
-    }
-    if (batch->count > 0 && batch->keep + batch->count <= batch->commit) {
-        survey->open.last_wall_ns = batch->wall_clock_ns;
-    }
-}
-
-/* The batches that a format or a restore writes have no time. */
-bool dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *batch)
-{
-    struct dgraft_history_span *open = &survey->open;
-    const bool is_missing = note_follows(survey, batch->number - 1);
-    survey->number = batch->number;
-    if (batch->mends) {
-        note_repair(survey, batch);
-        join_repaired(survey);
-        return is_missing;
-    }
-    if (batch->restart) {
-        note_restart(survey);
-    }
-    if (open->first == 0 && survey->count == 0) {
-        survey->is_whole = batch->keep == 0 || batch->wall_clock_ns == 0;
-    }
-    if (open->first == 0 || batch->keep < open->first) {
-        open->first = batch->keep + 1;
-        open->first_wall_ns = open->last_wall_ns = batch->wall_clock_ns;
-    }
-    open->last = batch->commit > open->last ? batch->commit : open->last;
-    note_time(survey, batch);
-    survey->last = batch->keep + batch->count;
-    join_repaired(survey);
-    return is_missing;
-}
-
-static bool read_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_batch *batch)
-{
-    const struct dgraft_place place = {scan->store, scan->sequence, offset};
-    int error;
-    const uint8_t *bytes = dgraft_window_view(&scan->window, offset, DGRAFT_BATCH_HEADER_BYTES, &error);
-    return bytes != NULL && dgraft_batch_decode(bytes, &place, batch) == DGRAFT_ACCEPT &&
-           dgraft_scan_fields(batch) == DGRAFT_ACCEPT && batch->length <= scan->window.file_bytes;
-}
-
-static bool is_intact(struct dgraft_scan *scan, uint64_t offset)
-{
-    struct dgraft_scanned scanned;
-    return dgraft_scan_batch(scan, offset, &scanned, NULL) == 0 && scanned.look == DGRAFT_LOOK_GOOD;
-}
-
-/* Returns false if it is bad. The segment is then lost, unless it is only prepared. */
-static bool read_header(struct survey *survey, struct dgraft_scan *scan, enum survey_depth depth)
+/* A bad header needs no note, because the next good one shows what is missing. Only the first has nothing before it. */
+static int read_segment(struct survey *survey, struct dgraft_scan *scan, enum survey_depth depth)
 {
     struct dgraft_segment_header header = {.refusal = DGRAFT_REFUSAL_SHORT};
-    struct dgraft_batch batch;
     int error;
     const uint8_t *bytes = dgraft_window_view(&scan->window, 0, DGRAFT_BLOCK_BYTES, &error);
     if (bytes != NULL) {
         dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
     }
-    if (header.refusal == DGRAFT_ACCEPT) {
-        (void)dgraft_survey_note_header(survey, &header);
-    } else if ((depth == SURVEY_CONTENTS && !dgraft_history_lacks(scan->window.disk, scan->sequence + 1)) ||
-               read_batch(scan, DGRAFT_BLOCK_BYTES, &batch)) {
-        dgraft_survey_end_span(survey);
+    if (header.refusal != DGRAFT_ACCEPT || header.identity.store != scan->store || header.sequence != scan->sequence) {
+        survey->damaged = survey->count == 0 ? scan->sequence : survey->damaged;
+        return error;
     }
-    return header.refusal == DGRAFT_ACCEPT;
+    if (header.made_bytes == DGRAFT_PLACEHOLDER_BYTES) {
+        return 0;
+    }
+    if (header.first_batch == 1) {
+        survey->damaged = scan->sequence; /* unless its first batch is read */
+    }
+    dgraft_survey_note_header(survey, &header);
+    return read_batches(survey, scan, depth);
 }
 
-void dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
-                        enum survey_depth depth)
+int dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
+                       enum survey_depth depth)
 {
     struct dgraft_scan scan = {.store = disk_id, .sequence = sequence};
-    struct dgraft_batch batch;
     if (sequence != survey->sequence + 1 && !dgraft_history_lacks(disk, sequence - 1)) {
-        survey->number = 0; /* the segments between were skipped */
+        survey->number = survey->broken.number = survey->intact_count = 0; /* the segments between were skipped */
     }
     survey->sequence = sequence;
     const int file = dgraft_history_open(disk, sequence);
-    const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
+    const int64_t size = file < 0 ? file : dgraft_disk_size(disk, file);
     dgraft_window_init(&scan.window, disk, depth == SURVEY_CONTENTS ? READ_AHEAD_BYTES : DGRAFT_BLOCK_BYTES);
     dgraft_window_switch(&scan.window, file, size > 0 ? (uint64_t)size : 0);
-    for (uint64_t offset = read_header(survey, &scan, depth) ? DGRAFT_BLOCK_BYTES : 0; offset != 0;) {
-        if (read_batch(&scan, offset, &batch) && (depth == SURVEY_HEADERS || is_intact(&scan, offset))) {
-            (void)dgraft_survey_note_batch(survey, &batch);
-            offset += batch.length;
-        } else if (depth == SURVEY_HEADERS || dgraft_scan_later(&scan, offset + 8, survey->number, &offset) != 0) {
-            break;
-        }
-    }
+    const int error = file == -ENOENT ? 0 : read_segment(survey, &scan, depth);
     dgraft_window_free(&scan.window);
     dgraft_disk_close(disk, file);
+    return size < 0 ? (int)size : error;
 }
 
-static void add_stop(struct survey_stops *stops, uint64_t sequence, enum survey_depth depth)
+static void add_stop(struct survey_stops *stops, uint64_t sequence)
 {
     uint32_t at = 0;
-    while (at < stops->count && stops->items[at].sequence < sequence) {
+    while (at < stops->count && stops->items[at] < sequence) {
         at++;
     }
-    if (at < stops->count && stops->items[at].sequence == sequence) {
-        stops->items[at].depth = depth == SURVEY_CONTENTS ? depth : stops->items[at].depth;
-    } else if (sequence >= stops->oldest) {
+    if (sequence >= stops->oldest && (at == stops->count || stops->items[at] != sequence)) {
         memmove(stops->items + at + 1, stops->items + at, (stops->count++ - at) * sizeof *stops->items);
-        stops->items[at] = (struct survey_stop){sequence, depth};
+        stops->items[at] = sequence;
     }
     if (stops->count == LOG_BREAKS_MAX) {
         memmove(stops->items, stops->items + 1, --stops->count * sizeof *stops->items);
-        stops->oldest = stops->items[0].sequence;
+        stops->oldest = stops->items[0];
     }
 }
 
 /* The break may be a segment's first batch. */
 void dgraft_survey_add_break(struct survey_stops *stops, uint64_t sequence)
 {
-    add_stop(stops, sequence - 1, SURVEY_HEADERS);
-    add_stop(stops, sequence, SURVEY_CONTENTS);
+    add_stop(stops, sequence - 1);
+    add_stop(stops, sequence);
 }
 
 /* Only the next segment shows whether the last batches are missing. */
 void dgraft_survey_add_mark(struct survey_stops *stops, uint64_t sequence)
 {
     dgraft_survey_add_break(stops, sequence);
-    add_stop(stops, sequence + 1, SURVEY_HEADERS);
+    add_stop(stops, sequence + 1);
 }
 
 static int stop_at_mark(void *stops, const char *name)
@@ -312,8 +159,8 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     }
     for (size_t i = listed; result == 0 && i-- > 0 && sequences[i] >= *oldest;) {
         if (sequences[i] < later - 1) {
-            add_stop(stops, sequences[i], SURVEY_HEADERS);
-            add_stop(stops, later, SURVEY_HEADERS);
+            add_stop(stops, sequences[i]);
+            add_stop(stops, later);
         }
         count += sequences[i] < later;
         later = sequences[i] < later ? sequences[i] : later;
@@ -323,26 +170,17 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     return count;
 }
 
-static enum survey_depth depth_at(const struct survey_stops *stops, uint64_t sequence)
-{
-    for (uint32_t i = 0; i < stops->count; i++) {
-        if (stops->items[i].sequence == sequence) {
-            return stops->items[i].depth;
-        }
-    }
-    return SURVEY_HEADERS;
-}
-
 /* Reads a segment. If it has no committed batch, as after a crash, it steps back to the last one that has. */
 static void skip_to(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
                     enum survey_depth depth)
 {
     const struct survey before = *survey;
-    dgraft_survey_read(survey, disk, disk_id, sequence, depth);
-    while (before.sequence != 0 && survey->open.last_wall_ns == before.open.last_wall_ns &&
+    (void)dgraft_survey_read(survey, disk, disk_id, sequence, depth);
+    while (before.sequence != 0 &&
+           dgraft_survey_newest(survey).span.last_wall_ns == dgraft_survey_newest(&before).span.last_wall_ns &&
            --sequence > before.sequence && !dgraft_history_lacks(disk, sequence)) {
         *survey = before;
-        dgraft_survey_read(survey, disk, disk_id, sequence, SURVEY_HEADERS);
+        (void)dgraft_survey_read(survey, disk, disk_id, sequence, depth);
     }
 }
 
@@ -351,27 +189,16 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
 {
     uint64_t next = oldest > stops->oldest ? oldest : stops->oldest;
     for (uint32_t i = 0; i < stops->count && next <= survey->sequence; i++) {
-        next = stops->items[i].sequence;
+        next = stops->items[i];
     }
-    if (survey->sequence != 0 && survey->open.first == 0 && !dgraft_history_lacks(disk, survey->sequence + 1)) {
+    if (survey->sequence != 0 && (!survey->is_open || survey->lacks_headers) &&
+        !dgraft_history_lacks(disk, survey->sequence + 1)) {
         next = survey->sequence + 1; /* that one had no batch */
     }
     if (next <= survey->sequence) {
         return false;
     }
-    skip_to(survey, disk, disk_id, next, depth_at(stops, next));
+    const bool meets_break = survey->sequence != 0 || (stops->count > 0 && next <= stops->items[stops->count - 1]);
+    skip_to(survey, disk, disk_id, next, meets_break ? SURVEY_CONTENTS : SURVEY_HEADERS);
     return true;
-}
-
-uint64_t dgraft_survey_missing_ns(const struct survey *survey, uint64_t keep_ns, uint64_t wall_ns)
-{
-    uint64_t from_ns = wall_ns > keep_ns ? wall_ns - keep_ns : 0;
-    uint64_t missing_ns = 0;
-    for (uint32_t i = 0; i <= survey->count; i++) {
-        const struct dgraft_history_span *span = i < survey->count ? &survey->parts[i].span : &survey->open;
-        const uint64_t begin_ns = span->first_wall_ns < wall_ns ? span->first_wall_ns : wall_ns;
-        missing_ns += begin_ns > from_ns && !(i == 0 && survey->is_whole) ? begin_ns - from_ns : 0;
-        from_ns = span->last_wall_ns > from_ns ? span->last_wall_ns : from_ns;
-    }
-    return missing_ns;
 }

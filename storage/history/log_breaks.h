@@ -4,10 +4,10 @@
 
 #include <dgraft/storage.h>
 
-enum { LOG_BREAKS_MAX = 4 * DGRAFT_HISTORY_SPANS_MAX + 4 };
+enum { LOG_BREAKS_MAX = 128 };
 
 /* The newest segments in which a gap in the log's history may begin, end or be closed: those with a restart, with damage,
- * with the first batch after damage, or with a repair. */
+ * with the first batch after damage, with a repair, or with a truncation of damaged entries. */
 struct log_breaks {
     uint64_t noted;      /* changes whenever another break is noted */
     bool follows_damage; /* the next batch */

@@ -322,7 +322,8 @@ void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_pl
 {
     const struct dgraft_batch *batch = &plan->batch;
     assert(batch->keep <= log->last.index || batch->restart || log->open);
-    if (batch->mends || batch->restart || log->breaks.follows_damage) {
+    if (batch->mends || batch->restart || log->breaks.follows_damage ||
+        dgraft_holes_from(&log->holes, batch->keep + 1) != NULL) {
         dgraft_log_index_note_break(log, plan->sequence);
         log->breaks.follows_damage = false;
     }

@@ -18,7 +18,8 @@ void dgraft_compactor_reset(struct compactor *compactor)
 
 void dgraft_compactor_load(struct compactor *compactor, const struct dgraft_found *found)
 {
-    compactor->history.is_stale = found->snapshot.position.index != 0;
+    compactor->history.is_stale =
+        found->snapshot.position.index != 0 || compactor->base->options.storage.keep_log_ns != 0;
 }
 
 void dgraft_compactor_close(struct compactor *compactor)

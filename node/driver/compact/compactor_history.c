@@ -29,7 +29,8 @@ static void warn_of_gap(struct compactor *compactor)
         dgraft_base_log(compactor->base, DGRAFT_LOG_WARNING,
                         "this node's history lacks entries %llu to %llu. A later point can be restored from it only "
                         "with a backup that was made after them",
-                        (unsigned long long)before + 1, (unsigned long long)history->report.survey.open.first - 1);
+                        (unsigned long long)before + 1,
+                        (unsigned long long)dgraft_survey_newest(&history->report.survey).span.first - 1);
         history->gap_after = before;
     }
 }
@@ -59,7 +60,8 @@ static bool finish_history(void *owner, const struct job_result *result, struct 
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
                         "the old log segments in %s/" DGRAFT_KEPT_FOLDER
                         " %s: this node's history begins with entry %llu",
-                        base->options.directory, causes[loss], (unsigned long long)history->known.open.first);
+                        base->options.directory, causes[loss],
+                        (unsigned long long)dgraft_survey_newest(&history->known).span.first);
     }
     return false;
 }
@@ -97,7 +99,8 @@ void dgraft_compactor_status(const struct compactor *compactor, struct dgraft_dr
 {
     const struct compactor_history *history = &compactor->history;
     const struct survey *known = &history->known;
-    status->history = (struct dgraft_history){known->open.first, known->open.first_wall_ns, history->kept_segments};
+    const struct dgraft_history_span newest = dgraft_survey_newest(known).span;
+    status->history = (struct dgraft_history){newest.first, newest.first_wall_ns, history->kept_segments};
     status->earlier_history = dgraft_survey_earlier(known);
     status->keep_log_ns = compactor->base->options.storage.keep_log_ns;
     status->history_missing_ns = dgraft_survey_missing_ns(known, status->keep_log_ns, compactor->base->wall_ns);

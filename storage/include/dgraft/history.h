@@ -28,6 +28,7 @@ struct dgraft_history_report {
     struct dgraft_history_spans earlier;
     uint64_t damaged_segment; /* the sequence of the newest one whose history is damaged or missing; 0: none */
     bool is_in_log;           /* that one has not been moved to the kept ones yet */
+    bool is_missing;          /* its file is in neither place */
 };
 
 /* Reads and checks all kept segments of an inspected directory. Returns OK, READ_ONLY or NO_MEMORY. */

@@ -141,6 +141,11 @@ class Bench(Nodes):
         node.stop()
         return runs
 
+    def was_changed(self, name):
+        paths = list(self.directory.glob(f"intact/**/{name}"))
+        now = paths and self.directory / "n1" / paths[0].relative_to(self.directory / "intact")
+        return bool(now) and (not now.exists() or now.read_bytes() != paths[0].read_bytes())
+
     def try_fault(self, name):
         spoil, kinds = FAULTS[name]
         node = self.directory / "n1"
@@ -150,6 +155,8 @@ class Bench(Nodes):
         before = self.judge()
         found = {finding["kind"] for finding in before["findings"]}
         assert found == kinds, before
+        for named in re.findall("`((?:kept/)?log-[0-9]+)`", json.dumps(before["findings"])):
+            assert self.was_changed(named), before
         assert self.starts() == (not before["refused"] and not before["needs_address"]), before
         if before["needs_address"]:
             assert "--listen" in before["text"] and self.starts("--listen", self.at[1]), before

@@ -196,12 +196,12 @@ void status_print_span(FILE *stream, const struct dgraft_history_span *span)
     char last[CLI_RFC3339_BYTES];
     (void)fprintf(stream, "  before a gap, it has entries %" PRIu64 " to %" PRIu64, span->first, span->last);
     if (span->first_wall_ns != 0) {
-        (void)fprintf(stream, " (%.19sZ to %.19sZ)", cli_rfc3339(span->first_wall_ns, first),
+        (void)fprintf(stream, "\n    (%.19sZ to %.19sZ)", cli_rfc3339(span->first_wall_ns, first),
                       cli_rfc3339(span->last_wall_ns, last));
     } else if (span->last_wall_ns != 0) {
-        (void)fprintf(stream, " (until %.19sZ)", cli_rfc3339(span->last_wall_ns, last));
+        (void)fprintf(stream, "\n    (until %.19sZ)", cli_rfc3339(span->last_wall_ns, last));
     }
-    (void)fputs("; later points need a backup from after the gap\n", stream);
+    (void)fputs("\n    later points need a backup from after the gap\n", stream);
 }
 
 static void print_snapshot(const struct status_row *row, FILE *stream)
