@@ -20,7 +20,7 @@ MEASURE = """
 
 
 def time_speedtest1(name):
-    output = run("./speedtest1", "--size", "25", name, env={**os.environ, "LD_PRELOAD": str(PRELOAD)})
+    output = run("./speedtest1", name, env={**os.environ, "LD_PRELOAD": str(PRELOAD)})
     return float(re.search(r"TOTAL\.+ +([\d.]+)s", output)[1])
 
 

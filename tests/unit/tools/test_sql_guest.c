@@ -124,3 +124,35 @@ Test(sql_guest, keeps_no_page_for_the_next_transaction)
     (void)call_page(SQL_CALL_BEGIN_READ, 0, 0);
     read_pages(40, 41, 1, 2);
 }
+
+static void look_up_often(void)
+{
+    for (unsigned round = 0; round < 20; round++) {
+        read_pages(0, PAGES, 10, 1);
+    }
+}
+
+Test(sql_guest, caches_the_pages_of_many_lookups_until_the_transaction_ends)
+{
+    look_up_often();
+    const unsigned before = reads;
+    look_up_often();
+    cr_assert_eq(reads, before);
+    (void)call_page(SQL_CALL_BEGIN_READ, 0, 0);
+    read_pages(0, PAGES, 10, 2);
+}
+
+Test(sql_guest, reads_its_own_writes_to_cached_pages)
+{
+    uint8_t quarter[PAGE_BYTES / 4] = {9};
+    struct sql_call call = {SQL_CALL_WRITE, sizeof quarter, 20 * PAGE_BYTES + sizeof quarter};
+    struct sql_why why;
+    look_up_often();
+    (void)call_page(SQL_CALL_WRITE, 10, 7);
+    read_pages(10, 11, 1, 7);
+    cr_assert_eq(sql_guest_call(guest, &call, quarter, &file_bytes, &why), SQLITE_OK);
+    read_pages(20, 21, 1, 1);
+    call.kind = SQL_CALL_READ;
+    quarter[0] = 0;
+    cr_assert(sql_guest_call(guest, &call, quarter, &file_bytes, &why) == SQLITE_OK && quarter[0] == 9);
+}

@@ -196,3 +196,4 @@ STUB(SQL_FAIL(why, SQL_MEMBER_GONE, "guests are not simulated"), int, sql_guest_
 STUB(SQL_MEMBER_GONE, int, sql_guest_call, struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes,
      uint64_t *file_bytes, struct sql_why *why)
 STUB(, void, sql_guest_close, struct sql_guest *guest)
+STUB(, void, sql_guest_free, struct sql_guest *guest)

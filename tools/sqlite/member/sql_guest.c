@@ -1,6 +1,7 @@
 /* Sends a connection's calls to the member (sql_guest.h). */
 #include "sql_guest.h"
 
+#include "sql_cache.h"
 #include "sql_process.h"
 #include "sql_socket.h"
 #include "write_all.h"
@@ -27,6 +28,7 @@ struct sql_guest {
     size_t unsent; /* writes wait in the buffer for the next call of another kind */
     uint8_t buffer[sizeof(struct sql_call) + SQL_CALL_BYTES_MAX];
     struct window window;
+    struct sql_cache cache;
 };
 
 /* Tells a busy member from a stopped process: a running one closes a connection that brings no hello. */
@@ -94,6 +96,7 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
     }
     made->directory = directory;
     made->unsent = 0;
+    made->cache = (struct sql_cache){.table = NULL};
     made->window.offset = made->window.size = 0;
     made->wait_ns = access.wait_ms * NS_PER_MS;
     sql_socket_limit(made->socket, access.wait_ms);
@@ -179,6 +182,10 @@ static int read_ahead(struct sql_guest *guest, const struct sql_call *call, uint
         }
         window->offset = larger.number;
         window->size = larger.size;
+        if (!goes_on) {
+            sql_cache_note_lookup(&guest->cache);
+        }
+        sql_cache_put(&guest->cache, window->offset, window->bytes, window->size);
     }
     memcpy(bytes, window->bytes + (call->number - window->offset), call->size);
     return SQLITE_OK;
@@ -189,7 +196,14 @@ int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t
 {
     struct window *window = &guest->window;
     if (call->kind == SQL_CALL_READ) {
-        return read_ahead(guest, call, bytes, file_bytes, why);
+        return sql_cache_get(&guest->cache, call->number, bytes, call->size)
+                   ? SQLITE_OK
+                   : read_ahead(guest, call, bytes, file_bytes, why);
+    }
+    if (call->kind == SQL_CALL_WRITE) {
+        sql_cache_put(&guest->cache, call->number, bytes, call->size);
+    } else {
+        sql_cache_clear(&guest->cache);
     }
     const bool is_beside = call->number >= window->offset + window->size || call->number + call->size <= window->offset;
     window->size = call->kind == SQL_CALL_WRITE && is_beside ? window->size : 0;
@@ -199,5 +213,13 @@ int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t
 void sql_guest_close(struct sql_guest *guest)
 {
     sql_process_close(guest->socket);
-    free(guest);
+    sql_guest_free(guest);
+}
+
+void sql_guest_free(struct sql_guest *guest)
+{
+    if (guest != NULL) {
+        sql_cache_clear(&guest->cache);
+        free(guest);
+    }
 }

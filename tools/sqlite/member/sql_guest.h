@@ -14,7 +14,9 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
 int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,
                    struct sql_why *why);
 
-/* In a child of fork, use free instead. */
 void sql_guest_close(struct sql_guest *guest);
+
+/* For a child of fork, which does not have the socket. NULL is ignored. */
+void sql_guest_free(struct sql_guest *guest);
 
 #endif

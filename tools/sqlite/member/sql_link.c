@@ -23,7 +23,7 @@ static void drop_member(struct sql_link *link)
     } else if (link->connection != NULL && !inherited) {
         sql_connection_close(link->connection);
     }
-    free(link->guest);
+    sql_guest_free(link->guest);
     free(link->connection);
     link->guest = NULL;
     link->connection = NULL;
