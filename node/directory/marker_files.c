@@ -409,20 +409,18 @@ enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *direc
     return write_empty(fs, directory, beginning == BEGINNING_EMPTY ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE, why);
 }
 
-enum dgraft_status dgraft_beginning_unmark(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
+/* empty.mark overrides the other, so a start after a crash repeats this. */
+enum dgraft_status dgraft_assumption_revoke(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
 {
     char path[PATH_MAX];
+    const enum dgraft_status status = dgraft_beginning_mark(fs, directory, BEGINNING_UNSAVED, why);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_EMPTY_FILE, directory);
     int result = fs->ops->unlink(fs, path);
     result = result < 0 && result != -ENOENT ? result : fs->ops->sync_directory(fs, directory);
     return result < 0 ? fail_io("remove", path, -result, why) : DGRAFT_OK;
-}
-
-/* empty.mark overrides the other, so a start after a crash repeats this. */
-enum dgraft_status dgraft_assumption_revoke(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
-{
-    const enum dgraft_status status = dgraft_beginning_mark(fs, directory, BEGINNING_UNSAVED, why);
-    return status == DGRAFT_OK ? dgraft_beginning_unmark(fs, directory, why) : status;
 }
 
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)

@@ -163,9 +163,6 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const 
 DGRAFT_MUST_USE enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory,
                                                          enum state_beginning beginning, struct dgraft_why *why);
 
-/* Forgets that the state began empty. Returns OK, FULL or IO. */
-enum dgraft_status dgraft_beginning_unmark(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why);
-
 /* Changes a `beginning` that was assumed to be empty to BEGINNING_UNSAVED. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_assumption_revoke(struct dgraft_fs *fs, const char *directory,
                                                             struct dgraft_why *why);

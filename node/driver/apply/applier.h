@@ -86,6 +86,7 @@ struct apply_stall {
 
 /* The replacements of a state that the program stores (quarantine_marks.c). */
 struct apply_stored {
+    bool owes_empty_mark;
     dgraft_index handed_to; /* the highest bookmark that the program may have stored */
     struct rebuilt_state rebuilt;
     dgraft_index assumed_to; /* up to here, bookmarks say that this state may only stand in for a missing one */
@@ -260,6 +261,8 @@ void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state
 void dgraft_applier_stamp_state(struct applier *applier);
 /* At a start: ignores the bookmark. The program may have stored any up to `last`. */
 void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last);
+/* Writes empty.mark just before the first command. Until then, version 0.3.0 would accept another state, with data. */
+void dgraft_applier_defer_empty_mark(struct applier *applier);
 /* Notes that the next start need not replace the state. */
 void dgraft_applier_confirm_state(struct applier *applier);
 /* Logs why a stored state is about to be replaced by the snapshot that ends with `index`; 0: by an empty one. */

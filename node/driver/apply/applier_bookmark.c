@@ -77,6 +77,11 @@ void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last)
     dgraft_applier_stamp_state(applier);
 }
 
+void dgraft_applier_defer_empty_mark(struct applier *applier)
+{
+    applier->stored.owes_empty_mark = true;
+}
+
 void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state rebuilt)
 {
     applier->stored.rebuilt = rebuilt;

@@ -116,6 +116,10 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_base_before_answer(applier->base);
     }
     const bool beside = dgraft_base_begin_apply(applier->base);
+    if (applier->stored.owes_empty_mark && commands > 0) {
+        applier->stored.owes_empty_mark =
+            dgraft_beginning_mark(applier->base->options.fs, applier->base->place, BEGINNING_EMPTY, NULL) != DGRAFT_OK;
+    }
     if (applier->hook != NULL) {
         applier->hook(applier->hook_context, applier->batch, commands,
                       machine->apply_durably != NULL ? bookmark : NULL);

@@ -11,14 +11,16 @@ bool dgraft_quarantine_may_have_commands(const struct quarantine *quarantine, co
            dgraft_log_has_command(quarantine->log, found);
 }
 
+/* A state that can be neither cleared nor asked counts as empty from this start on, so a later one may replace it. */
 static bool is_replaced(const struct quarantine *quarantine, const struct dgraft_found *found)
 {
+    const struct dgraft_machine_extension *extension = quarantine->base->options.machine.extension;
     const dgraft_index bookmark = quarantine->applier->bookmark.position.index; /* 0 if it is void */
     if (found->snapshot.position.index != 0) {
         return bookmark < found->snapshot.position.index;
     }
     return bookmark == 0 && quarantine->base->beginning != BEGINNING_UNSAVED &&
-           quarantine->base->options.machine.extension->clear != NULL &&
+           (extension->clear != NULL || extension->is_empty == NULL) &&
            dgraft_quarantine_may_have_commands(quarantine, found);
 }
 

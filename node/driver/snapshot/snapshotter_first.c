@@ -59,7 +59,8 @@ static enum state_beginning find_beginning(const struct snapshotter *snapshotter
 {
     const struct applier *applier = snapshotter->applier;
     if (is_built_from_log(snapshotter, found) ||
-        (applier->bookmark.position.index == 0 && snapshotter->base->options.machine.extension->is_empty != NULL)) {
+        (snapshotter->base->options.machine.extension->is_empty != NULL &&
+         (applier->bookmark.position.index == 0 || !dgraft_log_has_command(snapshotter->log, found)))) {
         return BEGINNING_EMPTY;
     }
     return is_alone(snapshotter, found) && !applier->stored.unconfirmed ? BEGINNING_UNSAVED : BEGINNING_UNKNOWN;
@@ -87,8 +88,10 @@ enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapsho
         return why->code;
     }
     base->beginning = find_beginning(snapshotter, found);
-    if (base->beginning != BEGINNING_UNKNOWN &&
-        dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &unmarked) != DGRAFT_OK) {
+    if (base->beginning == BEGINNING_EMPTY && is_alone(snapshotter, found) && !is_built_from_log(snapshotter, found)) {
+        dgraft_applier_defer_empty_mark(snapshotter->applier);
+    } else if (base->beginning != BEGINNING_UNKNOWN &&
+               dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &unmarked) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", unmarked.text);
     }
     return DGRAFT_OK;

@@ -148,9 +148,6 @@ static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, con
     if (machine->extension->clear == NULL || !may_have_commands) {
         const bool is_empty =
             !is_partial && (machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context));
-        if (!is_empty && !may_have_commands) { /* version 0.3.0 would go on with this data */
-            (void)dgraft_beginning_unmark(snapshotter->base->options.fs, snapshotter->base->place, why);
-        }
         return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
     }
     dgraft_applier_log_replacement(applier, 0);

@@ -662,12 +662,21 @@ Test(replica_restore, gets_back_a_state_whose_earlier_copy_is_damaged)
     expect_copied((struct data){.rows = 1000});
 }
 
-Test(replica_restore, does_not_count_a_refused_state_as_having_begun_empty)
+Test(replica_restore, counts_a_state_as_having_begun_empty_from_its_first_command_on)
 {
-    run_member("");
-    db = (struct database){.stored.rows = 1000, .now.rows = 1000};
-    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+    run_member("u");
     cr_assert_neq(access("old/empty.mark", F_OK), 0);
+    run_member("r");
+    cr_assert(access("old/empty.mark", F_OK) == 0 && access("old/unsaved.mark", F_OK) != 0);
+}
+
+Test(replica_restore, copies_a_state_that_it_can_neither_ask_nor_clear)
+{
+    (void)make_unmarked("rr");
+    options.is_empty = options.clear = NULL;
+    db = (struct database){.stored.rows = 1000, .now.rows = 1000};
+    make_old("t");
+    expect_restored((struct dgraft_replica_source){.path = copy_path}, 1000);
 }
 
 static uint64_t cluster_from_copy(const char *directory, uint64_t rows)
