@@ -189,6 +189,7 @@ static enum dgraft_status mark_floor(struct dgraft_storage *storage, struct dgra
     if (!dgraft_writer_append(&storage->writer, &mark.batch, pieces, 2)) {
         return dgraft_storage_failed(storage, why);
     }
+    mark.sequence = storage->writer.sequence;
     dgraft_log_index_apply(&storage->log, &mark);
     storage->marked = true;
     return DGRAFT_OK;

@@ -248,7 +248,8 @@ static enum dgraft_status open_span(struct stored *stored, struct dgraft_walk *w
     const struct dgraft_inspect_summary *summary = &stored->state->summary;
     const dgraft_index before = is_usable(stored, &stored->backup) ? stored->backup.snapshot.position.index : 0;
     struct dgraft_walk_step step;
-    if (is_usable(stored, &stored->own) || before >= summary->snapshot.index || summary->segments == 0 ||
+    if (is_usable(stored, &stored->own) || before >= summary->snapshot.index ||
+        (summary->segments == 0 && dgraft_history_of(stored->fs, stored->source->path, summary).kept_segments == 0) ||
         (before != 0 && before == stored->source->last_index) || read_entry(walk, before + 1, &step)) {
         return DGRAFT_OK;
     }
@@ -287,7 +288,8 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     }
     const dgraft_index backup_index = backup->snapshot.position.index;
     struct base *base = is_usable(stored, own) ? own : NULL;
-    const bool is_continued = stored->state->summary.segments != 0 || backup_index == source->last_index;
+    const bool has_log = stored->state->summary.segments != 0 || stored->span != NULL;
+    const bool is_continued = has_log || backup_index == source->last_index;
     if (is_usable(stored, backup) && (backup_index > own_index || (base == NULL && is_continued))) {
         base = backup;
     }
@@ -304,7 +306,7 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
         status = load_snapshot(stored, base, stored->machine, why);
         return status == DGRAFT_OK ? check_digest(stored, base, why) : status;
     }
-    if (own_index == 0 || (stored->gone == 0 && stored->state->summary.segments != 0)) {
+    if (own_index == 0 || (stored->gone == 0 && has_log)) {
         return check_empty_beginning(stored, why);
     }
     return dgraft_stored_refuse_early(source->path, own_index, own->log_time_ns, why);

@@ -22,6 +22,8 @@ struct judging {
     const struct dgraft_state_machine *machine; /* may be NULL */
     struct dgraft_verdict *verdict;
     char first_damage[96]; /* the name of its file */
+    bool may_be_intact;    /* that file only ends before batches that are missing, which a later one may have held */
+    uint64_t bad_batch;    /* the offset of the last batch, if that was bad */
 };
 
 __attribute__((format(printf, 2, 3))) static void append(char text[DGRAFT_WHY_BYTES], const char *format, ...)
@@ -48,11 +50,24 @@ static void note_place(void *context, const char *path, uint64_t offset, enum dg
 {
     struct judging *judging = context;
     const size_t length = strlen(judging->path);
-    (void)offset, (void)text, (void)remedy;
+    (void)text, (void)remedy;
     judging->verdict->is_newer = judging->verdict->is_newer || severity == DGRAFT_SEVERITY_NEWER;
-    if (severity == DGRAFT_SEVERITY_DAMAGE && judging->first_damage[0] == '\0' && strlen(path) > length + 1) {
-        (void)snprintf(judging->first_damage, sizeof judging->first_damage, "%s", strrchr(path, '/') + 1);
+    if (severity != DGRAFT_SEVERITY_DAMAGE || strlen(path) <= length + 1) {
+        return;
     }
+    const char *name = strrchr(path, '/') + 1;
+    const bool is_at_end = dgraft_name_is_segment(name) && offset != 0 && offset != judging->bad_batch;
+    if (judging->first_damage[0] == '\0' || (judging->may_be_intact && !is_at_end)) {
+        (void)snprintf(judging->first_damage, sizeof judging->first_damage, "%s", name);
+        judging->may_be_intact = is_at_end;
+    }
+}
+
+static void note_batch(void *context, const char *path, const struct dgraft_batch *batch)
+{
+    struct judging *judging = context;
+    (void)path;
+    judging->bad_batch = batch->refusal != DGRAFT_ACCEPT ? batch->offset : 0;
 }
 
 /* With this in the visitor, each payload's own checksum is checked, as at a start. */
@@ -66,7 +81,8 @@ static void skip_record(void *context, const char *path, uint64_t offset, const 
 static enum dgraft_status read_files(struct judging *judging, struct dgraft_why *why)
 {
     struct dgraft_verdict *verdict = judging->verdict;
-    const struct dgraft_inspect_visitor visitor = {.context = judging, .record = skip_record, .finding = note_place};
+    const struct dgraft_inspect_visitor visitor = {
+        .context = judging, .batch = note_batch, .record = skip_record, .finding = note_place};
     dgraft_index index;
     verdict->is_file = judging->fs->ops->list(judging->fs, judging->path, dgraft_stop_listing, NULL) == -ENOTDIR;
     if (!verdict->is_file) {
@@ -162,8 +178,10 @@ static void judge_damage(const struct judging *judging)
     }
     struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_DAMAGE, "", "");
     append(finding->text, "damage in %u place%s", summary->damages, summary->damages == 1 ? "" : "s");
-    if (judging->first_damage[0] != '\0') {
-        append(finding->text, ", %sin `%s`", summary->damages == 1 ? "" : "first ", judging->first_damage);
+    if (judging->may_be_intact) {
+        append(finding->text, ": the end of `%s` is missing, or the segment after it", judging->first_damage);
+    } else if (judging->first_damage[0] != '\0') {
+        append(finding->text, ", %sin `%s`", summary->damages == 1 ? "" : "such as ", judging->first_damage);
     }
     if (summary->missing_count > 0) {
         append(finding->text, "; ");

@@ -25,9 +25,10 @@ static bool list_segments(struct reach *reach, struct dgraft_fs *fs, const char 
     uint64_t *sequences = NULL;
     size_t count = 0;
     dgraft_disk_init(&reach->disk, fs, directory);
-    if (dgraft_recover_list(&reach->disk, &sequences, &count) == 0 && count > 0) {
-        reach->log_begin = reach->oldest = sequences[0];
+    const bool has_log = dgraft_recover_list(&reach->disk, &sequences, &count) == 0 && count > 0;
+    if (has_log || (dgraft_history_list_after(&reach->disk, 0, &sequences, &count) == 0 && count > 0)) {
         reach->log_end = sequences[count - 1] + 1;
+        reach->log_begin = reach->oldest = has_log ? sequences[0] : reach->log_end;
         uint64_t oldest = 0;
         const int64_t kept = dgraft_survey_list(&reach->disk, &oldest, reach->log_begin, &reach->stops);
         reach->oldest = kept > 0 ? oldest : reach->oldest;
@@ -37,13 +38,20 @@ static bool list_segments(struct reach *reach, struct dgraft_fs *fs, const char 
     return reach->log_begin != 0;
 }
 
-/* A node may have received a snapshot, and ended before its log restarted. */
+/* The batches need not lead to the log's end: the last ones may be damaged, or the node may have received a snapshot, and
+ * ended before its log restarted. */
 static struct dgraft_history finish_survey(struct reach *reach)
 {
     const struct dgraft_inspect_summary *summary = reach->summary;
     struct survey *survey = &reach->survey;
-    if (survey->count == 0 || (summary->first.index == 0 && !summary->running && survey->last != summary->last.index)) {
-        dgraft_survey_restart(survey, summary->first.index != 0 ? summary->first.index : summary->last.index + 1);
+    const dgraft_index last =
+        summary->last.index > summary->snapshot.index ? summary->last.index : summary->snapshot.index;
+    const bool is_dropped = summary->first.index == 0 && !summary->refused && survey->last != last;
+    if (survey->count == 0) {
+        dgraft_survey_restart(survey, summary->first.index != 0 ? summary->first.index : last + 1);
+    } else if (!summary->running && (survey->last < last || is_dropped)) {
+        survey->damaged = summary->mended > 0 && !is_dropped ? survey->newest : 0;
+        dgraft_survey_restart(survey, last + 1);
     }
     const struct dgraft_history_span newest = dgraft_survey_newest(survey).span;
     return (struct dgraft_history){newest.first, newest.first_wall_ns, reach->kept_segments};
@@ -86,7 +94,8 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
     if (depth_for(summary) == SURVEY_CONTENTS) { /* the log's first segment may be lost */
         dgraft_survey_add_break(&reach.stops, reach.log_begin);
     }
-    while (dgraft_survey_step(&reach.survey, &reach.disk, disk_id, reach.oldest, &reach.stops)) {
+    while (reach.kept_segments > 0 &&
+           dgraft_survey_step(&reach.survey, &reach.disk, disk_id, reach.oldest, &reach.stops)) {
     }
     uint64_t sequence = reach.survey.sequence < reach.log_begin ? reach.log_begin : reach.survey.sequence + 1;
     for (; sequence < reach.log_end; sequence = next_segment(&reach, sequence)) {

@@ -150,15 +150,31 @@ static void note_synced(struct survey *survey, uint64_t number, uint64_t sequenc
 }
 
 /* A start may skip numbers between two segments. */
+static void apply_header(struct survey *survey)
+{
+    if (survey->header.first_batch != 0) {
+        note_synced(survey, survey->header.follows, survey->header.lost_in);
+        survey->number = survey->header.first_batch - 1;
+        survey->header.first_batch = 0;
+    }
+}
+
+/* A header counts only once its segment has had a batch. After a crash before that, the next one replaces it. */
 void dgraft_survey_note_header(struct survey *survey, const struct dgraft_segment_header *header)
 {
-    note_synced(survey, header->follows, survey->sequence - 1);
-    survey->number = header->first_batch - 1;
+    if (header->follows >= survey->header.first_batch) {
+        apply_header(survey);
+        survey->header.lost_in = survey->sequence - 1;
+    }
+    survey->header.follows = header->follows;
+    survey->header.first_batch = header->first_batch;
+    survey->newest = survey->sequence;
 }
 
 /* Recovery uses a broken batch's intact entries only if the next header confirms them, and no truncation touches them. */
 static void note_predecessors(struct survey *survey, const struct dgraft_batch *batch)
 {
+    apply_header(survey);
     note_synced(survey, batch->number - 1, survey->sequence);
     for (uint32_t i = 0; i < survey->intact_count && !survey->lacks_headers && !batch->restart; i++) {
         if (survey->intact[i].last <= survey->commit) {
@@ -205,6 +221,9 @@ void dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *
     if (batch->mends) {
         add_patch(survey, batch->first, batch->first + batch->count - 1);
         return;
+    }
+    if (part->damaged != 0 && part->end < part->span.first) { /* a start gives its batch the time from before the gap */
+        part->span.first_wall_ns = batch->wall_clock_ns;
     }
     part->end = survey->last;
     survey->last_term = batch->count > 0 ? last_term : survey->last_term;

@@ -32,6 +32,11 @@ struct survey {
     dgraft_index unsure;   /* the end of the oldest batch that is not known to be committed; 0: none */
     uint64_t unsure_wall_ns;
 
+    struct survey_header {
+        uint64_t first_batch; /* 0: no header waits for a batch */
+        uint64_t follows;
+        uint64_t lost_in; /* the segment that had any batches that are missing before it */
+    } header;
     uint64_t number;            /* of the last batch; 0: unknown */
     struct dgraft_batch broken; /* the header of the next one, which is damaged or torn; number 0: none */
     uint64_t broken_in;         /* its segment */
@@ -39,6 +44,7 @@ struct survey {
     struct dgraft_inspect_stretch intact[SURVEY_PARTS_MAX / 4]; /* its first readable entries */
     bool lacks_headers; /* batches after the last one are lost with their headers */
     uint64_t damaged;   /* for the next part */
+    uint64_t newest;    /* the last segment with an intact header */
     uint64_t sequence;  /* of the segment that is being read */
 };
 

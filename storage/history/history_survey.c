@@ -48,6 +48,10 @@ static int read_batches(struct survey *survey, struct dgraft_scan *scan, enum su
 {
     int error = 0;
     for (uint64_t offset = DGRAFT_BLOCK_BYTES, later = 0; error == 0 && offset < scan->window.file_bytes;) {
+        if (depth == SURVEY_FIRST_HEADER && survey->is_open) {
+            survey->number = 0;
+            break;
+        }
         if (read_batch(survey, scan, &offset, depth, &error) || error != 0) {
             continue;
         }
@@ -90,7 +94,8 @@ int dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t
 {
     struct dgraft_scan scan = {.store = disk_id, .sequence = sequence};
     if (sequence != survey->sequence + 1 && !dgraft_history_lacks(disk, sequence - 1)) {
-        survey->number = survey->broken.number = survey->intact_count = 0; /* the segments between were skipped */
+        survey->number = survey->header.first_batch = survey->broken.number = survey->intact_count =
+            0; /* the segments between were skipped */
     }
     survey->sequence = sequence;
     const int file = dgraft_history_open(disk, sequence);
@@ -191,7 +196,7 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
     for (uint32_t i = 0; i < stops->count && next <= survey->sequence; i++) {
         next = stops->items[i];
     }
-    if (survey->sequence != 0 && (!survey->is_open || survey->lacks_headers) &&
+    if (survey->sequence != 0 && (!survey->is_open || survey->header.first_batch != 0) &&
         !dgraft_history_lacks(disk, survey->sequence + 1)) {
         next = survey->sequence + 1; /* that one had no batch */
     }
@@ -199,6 +204,6 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
         return false;
     }
     const bool meets_break = survey->sequence != 0 || (stops->count > 0 && next <= stops->items[stops->count - 1]);
-    skip_to(survey, disk, disk_id, next, meets_break ? SURVEY_CONTENTS : SURVEY_HEADERS);
+    skip_to(survey, disk, disk_id, next, meets_break ? SURVEY_CONTENTS : SURVEY_FIRST_HEADER);
     return true;
 }

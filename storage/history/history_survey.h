@@ -10,7 +10,7 @@
 
 struct dgraft_disk;
 
-enum survey_depth { SURVEY_HEADERS, SURVEY_CONTENTS };
+enum survey_depth { SURVEY_FIRST_HEADER, SURVEY_HEADERS, SURVEY_CONTENTS };
 
 /* The segments that a quick survey reads besides the oldest, in ascending order. */
 struct survey_stops {

@@ -41,7 +41,7 @@ static bool begins_by(struct dgraft_disk *disk, uint64_t sequence, dgraft_index 
         return false;
     }
     dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
-    const struct dgraft_place place = {header.identity.store, header.sequence, DGRAFT_BLOCK_BYTES};
+    const struct dgraft_place place = {header.identity.store, sequence, DGRAFT_BLOCK_BYTES};
     return dgraft_batch_decode(bytes + DGRAFT_BLOCK_BYTES, &place, &batch) == DGRAFT_ACCEPT && batch.keep < index;
 }
 

@@ -649,7 +649,7 @@ enum dgraft_status dgraft_pass_read_log(struct dgraft_pass *pass, size_t top)
     for (size_t i = top + 1; i-- > 0;) {
         struct dgraft_segment *segment = &out->segments[i];
         limits[i] = limit;
-        if (segment->use == DGRAFT_USE_LOST) {
+        if (segment->use == DGRAFT_USE_LOST || segment->use == DGRAFT_USE_SPARE) {
             continue;
         }
         segment->use = segment->header.first_batch > limit ? DGRAFT_USE_ABANDONED : DGRAFT_USE_FORCE;

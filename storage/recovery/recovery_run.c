@@ -100,7 +100,7 @@ enum dgraft_status dgraft_recover_span(struct dgraft_disk *disk, const struct dg
 {
     struct dgraft_pass pass = {
         .disk = disk, .out = out, .why = why, .scan.store = identity->store, .is_span = true, .after = after};
-    *out = (struct dgraft_recovery){.identity = *identity};
+    *out = (struct dgraft_recovery){.identity = *identity, .successor = 1 /* the log's end may be lost */};
     enum dgraft_status status = open_pass(&pass, SPAN_RUNS_MAX, DGRAFT_RECORDS_SUMMED);
     status = status != DGRAFT_OK ? status : dgraft_pass_read_headers(&pass);
     if (status == DGRAFT_OK) {

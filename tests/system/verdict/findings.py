@@ -60,6 +60,7 @@ FAULTS = {
     "an entry is damaged": (flip_entry, {"damage"}),
     "the log is cut short": (cut_log, {"damage", "forgotten"}),
     "the log is missing": (lambda node: [log.unlink() for log in node.glob("log-*")], {"damage"}),
+    "a segment's header is damaged": (lambda node: flip(newest(node, "log-*"), 30), {"damage"}),
     "a slot of state is damaged": (lambda node: flip(node / "state", 20), set()),
     "state is damaged": (flip_slots, {"damage", "forgotten"}),
     "state is missing": (lambda node: (node / "state").unlink(), {"damage", "forgotten"}),
@@ -157,6 +158,10 @@ class Bench(Nodes):
         assert found == kinds, before
         for named in re.findall("`((?:kept/)?log-[0-9]+)`", json.dumps(before["findings"])):
             assert self.was_changed(named), before
+        for span in before["earlier_history"]:
+            if span["first"] == 1 and found <= {"damage", "forgotten", "history"} and before["snapshot"]:
+                self.raftctl("list", "--files", "n1", "--sizes", "--to", span["last"])
+            assert span["last"] < before["history_first"], before
         assert self.starts() == (not before["refused"] and not before["needs_address"]), before
         if before["needs_address"]:
             assert "--listen" in before["text"] and self.starts("--listen", self.at[1]), before

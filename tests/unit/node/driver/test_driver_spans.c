@@ -36,7 +36,7 @@ static uint8_t *find_segment(uint64_t sequence, char path[64], uint64_t *size)
     return bytes != NULL && *size > 4096 && bytes[4096] != 0 ? bytes : NULL;
 }
 
-/* Spares the newest segment, without which the node would forget its promises. */
+/* The newest segment keeps its header, without which the start would be refused. */
 static void damage_segment(void)
 {
     uint64_t sequences[SEGMENTS_MAX], size;
@@ -49,9 +49,9 @@ static void damage_segment(void)
     if (count < 2) {
         return;
     }
-    const uint64_t sequence = sequences[draw(count - 1)];
+    const uint64_t sequence = sequences[draw(count)];
     uint8_t *bytes = find_segment(sequence, path, &size);
-    const unsigned kind = draw(6);
+    const unsigned kind = sequence == sequences[count - 1] ? 2 + draw(4) : draw(6);
     is_damaged[sequence] = true;
     if (kind == 0) {
         EXPECT(disk()->ops->unlink(disk(), path) == 0 && disk()->ops->sync_directory(disk(), "node") == 0);
@@ -152,7 +152,10 @@ static void live(void)
             for (unsigned places = draw(3); places > 0; places--) {
                 damage_segment();
             }
-            cr_assert_eq(rig_start(&cluster, 1, &why), DGRAFT_OK, "life %u: %s", life, why.text);
+            if (rig_start(&cluster, 1, &why) != DGRAFT_OK) { /* the log's end is lost */
+                EXPECT(why.code == DGRAFT_STATUS_DAMAGED);
+                return;
+            }
             rig_run(&cluster, draw(50));
         }
         cluster.cut = 0;
@@ -161,7 +164,6 @@ static void live(void)
         rig_run(&cluster, 300);
         compare_answers();
     }
-    rig_close(&cluster);
 }
 
 Test(history_spans, are_the_same_for_the_status_an_inspection_and_a_restore)
@@ -169,6 +171,7 @@ Test(history_spans, are_the_same_for_the_status_an_inspection_and_a_restore)
     for (life = 0; life < LIVES; life++) {
         dice = life;
         live();
+        rig_close(&cluster);
     }
     cr_assert(gaps > LIVES && repairs > LIVES, "%u gaps, %u repairs", gaps, repairs);
 }
