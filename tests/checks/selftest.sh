@@ -98,13 +98,16 @@ tree() {
     printf '#!/bin/sh\ntrue\n' >"$work/$1/run"
     chmod +x "$work/$1/run"
 }
-for case in good twice long crowded later climbs link script mode stray command wide; do tree $case; done
+for case in good twice long crowded later climbs link anchor far script mode stray command wide; do tree $case; done
 cp "$work/good.c" "$work/twice/wire/one.c"
 seq 801 | sed 's/.*/int a&;/' >"$work/long/core/long.c"
 touch "$work"/good/core/more{2..40} "$work"/crowded/core/more{2..41}
 printf '/* TO''DO: later */\n' >"$work/later/core/later.c"
 printf '#include "../wire/two.h"\n' >"$work/climbs/core/climbs.c"
 printf '[two](a/two.c)\n' >"$work/link/README.md"
+printf '# C and C++\n# C and C++\n[a](#c-and-c) [b](README.md#c-and-c-1)\n' >>"$work/good/README.md"
+printf '```\n# Comment\n```\n[a](#comment)\n' >"$work/anchor/README.md"
+printf '# Here\n[a](../README.md#here)\n' >"$work/far/core/README.md"
 printf '#!/bin/sh\nif\n' >"$work/script/run"
 chmod -x "$work/mode/run"
 printf 'const char *a = "stop it with `raftctl member remove`";\n' >"$work/command/core/command.c"
@@ -118,6 +121,8 @@ expect refuse 'a folder of 41 files' $here/tree.sh "$work/crowded"
 expect refuse 'what is left for later' $here/tree.sh "$work/later"
 expect refuse 'an include that climbs' $here/tree.sh "$work/climbs"
 expect refuse 'a link to nothing' $here/tree.sh "$work/link"
+expect refuse 'an anchor that is no heading' $here/tree.sh "$work/anchor"
+expect refuse 'an anchor that the other page lacks' $here/tree.sh "$work/far"
 expect refuse 'prose of 121 columns' $here/tree.sh "$work/wide"
 expect refuse 'a broken script' $here/tree.sh "$work/script"
 expect refuse 'a script that cannot be executed' $here/tree.sh "$work/mode"

@@ -50,13 +50,7 @@ complain 'a message that names a function of node.h outside of dgraft_remedy' < 
             print "$ARGV: $text\n" if $text =~ /dgraft_(?!replica_|kv_)[a-z]/;
         }')
 
-while IFS= read -r document; do
-    complain "$document links to nothing" < <(grep -oP '\]\((?!https://)[^)#: ]+' "$document" | sed 's/^](//' | sort -u |
-        while IFS= read -r link; do
-            [[ $document == */* ]] && from=${document%/*} || from=.
-            [ -e "$from/$link" ] || echo "$link"
-        done)
-done < <(tracked '*.md')
+tracked '*.md' | xargs -d '\n' "$checks/links.py" || status=1
 while IFS= read -r script; do
     bash -n "$script" || { echo "$script: not a script that bash can read" && status=1; }
     [ -x "$script" ] || { echo "$script: begins with #! and cannot be executed" && status=1; }
