@@ -50,6 +50,8 @@ works() {
         */counter) tests/delivery/install/three_count.sh "$program" ;;
         */sqlite) tests/delivery/install/three_notes.py "$program" ;;
         */uv_server) tests/delivery/install/three_servers.py "$program" ;;
+        */console) tests/delivery/install/four_consoles.sh "$program" ;;
+        */client) PATH=$prefix/bin:$PATH tests/delivery/install/one_client.sh "$program" ;;
         */locks) "$program" --check ;;
         */own_loop) tests/delivery/install/three_count.sh "$program" new ;;
         *readme_example | *_counter)
@@ -74,6 +76,7 @@ say 'found by CMake'
 cmake -S tests/delivery/install -B "$work/build" -DCMAKE_PREFIX_PATH="$prefix" -DDGRAFT_EXAMPLES="$work/examples"
 cmake --build "$work/build" -j "$(nproc)"
 works "$work/build"/{c_core,cxx_core,c_node,cxx_node,readme_example,shared_counter,counter,locks,one_thread,sqlite,uv_server}
+works "$work/build"/{console,client,node_counter}
 
 say 'found by pkg-config'
 [ "$(pkg-config --modversion libdgraft)" = "$(pkg-config --modversion libdgraft_core)" ]
@@ -140,7 +143,7 @@ PATH=$prefix/bin:$PATH timeout 300 tests/delivery/install/tutorial
 
 say 'by the commands in the manual'
 # shellcheck disable=SC2016 # $work is for eval
-mapfile -t typed < <(sed -n 's,^    \(cc .* -o \)\([a-z_]*\)$,\1"$work/typed_\2",p' docs/{embedding,node}.md)
+mapfile -t typed < <(sed -n 's,^    \(cc .* -o \)\([a-z_]*\)$,\1"$work/typed_\2",p' docs/{embedding,state-on-disk,client,node}.md)
 [ ${#typed[@]} -ge 3 ]
 for command in "${typed[@]}"; do eval "$command"; done
 

@@ -1,0 +1,17 @@
+#!/bin/bash
+# one_client.sh PROGRAM: docs/examples/client.c prints what docs/client.md says. raftd and raftctl are in the PATH.
+set -euo pipefail
+program=$(realpath "$1")
+# shellcheck source=tests/support/harness.sh
+source "$(dirname "$0")/../../support/harness.sh"
+make_work
+cd "$work"
+
+raftctl format n1 --cluster demo --node 1 --members "$(members 1)"
+raftd=raftd start 1
+patiently raftctl upgrade --servers "$(at 1)"
+for claim in claimed 'already claimed'; do
+    "$program" "$(at 1)" >out
+    printf '%s\n' 'read hello' "$claim" 'app/greeting = hello' 'app/owner = alice' | diff - out
+done
+stop 1

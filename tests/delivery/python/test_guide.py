@@ -1,0 +1,21 @@
+"""The program in docs/python.md does what that page says."""
+
+import re
+import sys
+
+from harness import DIALOGUE, TOP, Process, member_list
+from support import Case
+
+
+class Guide(Case):
+    def test_three_members_count_and_two_go_on(self) -> None:
+        source = re.findall(r'^```python\n(.*?)^```', (TOP / 'docs/python.md').read_text(), re.M | re.S)[0]
+        source, lists = re.subn(r"'1=127\.0\.0\.1:.*'", repr(member_list(3)), source)
+        self.assertEqual(lists, 1)
+        first, second, third = (self.enterContext(Process(sys.executable, '-B', '-c', source, id, **DIALOGUE))
+                                for id in '123')
+        self.assertEqual(first.ask(5), 'added 5')
+        self.assertEqual(second.ask(2), 'added 7')
+        self.assertEqual(third.ask('three'), 'refused 7')
+        first.kill()
+        self.assertEqual(third.ask(1), 'added 8')
