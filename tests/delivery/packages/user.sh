@@ -176,6 +176,10 @@ remove_instances() {
 step_manual() {
     unset DGRAFT_KEY DGRAFT_SERVERS
     mkdir manual && cd manual
+    # Without a person's pauses between them, the recipes would exceed systemd's limit of five starts in ten seconds.
+    mkdir -p /run/systemd/system/raftd@.service.d
+    printf '[Unit]\nStartLimitIntervalSec=0\n' >/run/systemd/system/raftd@.service.d/manual.conf
+    systemctl daemon-reload
     # shellcheck disable=SC2016 # the backquotes are Markdown's
     eval "$(sed -n '/^```sh$/,/^```$/{/^```/!p}' /usr/share/doc/dgraft-tools/docs/operations.md)"
     [ "$(raftctl get greeting)" = hello ]
@@ -195,6 +199,8 @@ step_manual() {
     rm /etc/dgraft/n{1,2,4}.conf
     [[ $(raftctl get greeting 2>&1) == *raftd@n3*hello ]]
     remove_instances
+    rm /run/systemd/system/raftd@.service.d/manual.conf
+    systemctl daemon-reload
 }
 
 step_upgrade_from_release() {

@@ -30,7 +30,8 @@ add_test(NAME unit/notify_session COMMAND "${PROJECT_SOURCE_DIR}/tests/delivery/
          $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
 set_tests_properties(unit/notify_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
 add_test(NAME unit/manual_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_check.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
-set_tests_properties(unit/manual_check PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
+add_test(NAME unit/reference_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/reference_check.py" $<TARGET_FILE:raftctl>)
+set_tests_properties(unit/manual_check unit/reference_check PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
 if(DGRAFT_BUS)
     foreach(transport bus survey)
         add_test(NAME unit/transport_session_${transport} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/transport_session.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs the blocks of commands in docs/operations.md and docs/reference.md as somebody would type them, one after the other in
-# one shell: a cluster is made, gains and loses a member, gets a new disk and is copied. Only the address and the
+# Runs the blocks of commands in docs/operations.md, status.md and reference.md as somebody would type them, in one shell:
+# a cluster is made, changes its key, members and a disk, and is restored in three ways. Only the address and the
 # folders are others, and a function stands in for systemd. tests/delivery/packages/debian runs them under the real one.
 #
 #   manual_session.sh RAFTCTL RAFTD
@@ -26,7 +26,7 @@ raftctl() {
 mkdir bin data etc
 ln -s "$raftd" bin/raftd
 PATH=$PWD/bin:$PATH
-commands=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' "$docs/operations.md" "$docs/reference.md" | sed "s/127\.0\.0\.1/$host/g; s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g")
+commands=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' "$docs"/{operations,status,reference}.md | sed "s/127\.0\.0\.1/$host/g; s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g")
 [ "$(grep -c raftctl <<<"$commands")" -ge 10 ] || die 'the pages have hardly any commands'
 
 exec 3>&2
@@ -35,5 +35,5 @@ eval "$commands" >out 2>err </dev/null
 trap - ERR
 says out '^hello'
 says out 'a whole snapshot'
-[ "$(grep -c '^healthy' out)" -ge 6 ] || die 'a loop has stopped early'
+[ "$(grep -c '^healthy' out)" -ge 19 ] || die 'a loop has stopped early'
 healthy
