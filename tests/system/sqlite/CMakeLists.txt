@@ -30,7 +30,7 @@ if(NOT DGRAFT_SANITIZE)
     endforeach()
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
     foreach(name bank members outcomes waits disks tool scripts processes pager codes lost stale cards readme
-                 getting_in import serve)
+                 getting_in import serve guide)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
                  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
         set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}
@@ -41,5 +41,5 @@ if(NOT DGRAFT_SANITIZE)
                          ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
     dgraft_long_tests(60 sqlite/no_room)
     dgraft_long_tests(30 sqlite/serve sqlite/import sqlite/members sqlite/waits)
-    set_tests_properties(sqlite/readme PROPERTIES LABELS unit) # short enough for the usual kinds
+    set_tests_properties(sqlite/readme sqlite/guide PROPERTIES LABELS unit) # short enough for the usual kinds
 endif()
