@@ -43,7 +43,8 @@ class Guide(Case):
 
     def test_a_commit_that_is_lost_with_its_member_is_repeated(self):
         self.deposit_with_first_commit(f"member = os.pidfd_open({self.member.pid}); "
-                                       "signal.pidfd_send_signal(member, signal.SIGKILL); select.select([member], [], [])")
+                                       "signal.pidfd_send_signal(member, signal.SIGKILL); "
+                                       "select.select([member], [], [])")
 
     def test_a_stored_commit_that_is_reported_as_unknown_is_not_repeated(self):
         self.deposit_with_first_commit("db.commit(); error = sqlite3.OperationalError(); "
