@@ -3,6 +3,13 @@
 get_property(objects GLOBAL PROPERTY DGRAFT_EXPORTED_OBJECTS)
 get_property(headers GLOBAL PROPERTY DGRAFT_EXPORTED_HEADERS)
 
+foreach(header IN LISTS headers) # replica.h has parts
+    file(STRINGS "${header}" parts REGEX "^#include \"")
+    cmake_path(GET header PARENT_PATH folder)
+    list(TRANSFORM parts REPLACE "^#include \"([^\"]+)\".*" "${folder}/\\1")
+    list(APPEND headers ${parts})
+endforeach()
+
 set(exports "")
 foreach(header IN LISTS headers)
     file(READ "${header}" text)

@@ -56,7 +56,7 @@ def paragraphs(comment: str) -> list[str]:
     """An indented paragraph is code, or a table if two spaces follow its first word."""
     blocks = []
     for text in filter(None, comment.split("\n\n")):
-        if re.match(r" {4}\w+  +\w", text):
+        if re.match(r" {4}[\w.]+  +\w", text):
             rows = (row.split(maxsplit=1) for row in re.split(r"\n {4}(?! )", text))
             blocks += [item(bold(name), prose(meaning)) for name, meaning in rows]
         else:
@@ -100,11 +100,18 @@ def types_for(declarations: str, types: dict[str, Entry]) -> list[str]:
             (compound(types[name]) if "{" in types[name].codes[0] else [f".SS {name}", definition(types[name])])]
 
 
-def write_header(manual: Manual, header: Path) -> None:
+def introduction_of(header: Path) -> str:
     source = header.read_text()
+    return text_of(source[:source.index("*/") + 2])
+
+
+def write_header(manual: Manual, header: Path) -> None:
+    """The pages also cover the parts that the header includes, except for its binary interface."""
+    parts = [header.with_name(name) for name in re.findall(r'(?m)^#include "(\w+(?<!_abi)\.h)"', header.read_text())]
     overview = f"dgraft_{header.stem}"
-    introduction = text_of(source[:source.index("*/") + 2])
-    entries = entries_of(END.split(source.split('extern "C" {\n#endif\n')[1])[0])
+    introduction = introduction_of(header)
+    entries = [entry for path in (header, *parts)
+               for entry in entries_of(END.split(path.read_text().split('extern "C" {\n#endif\n')[1])[0])]
     types = {found[1] or found[2]: entry for entry in entries
              if (found := re.match(r"\w+ (\w+) {|typedef .*?(dgraft_\w+)", entry.codes[0]))}
     groups = [entry for entry in entries if entry.functions]
@@ -119,7 +126,8 @@ def write_header(manual: Manual, header: Path) -> None:
             "SEE ALSO": [see_also([f"{overview}.3"])]})
     manual.write([overview], 3, summary_of(introduction), {
         "SYNOPSIS": [include, linking],
-        "DESCRIPTION": paragraphs(introduction),
+        "DESCRIPTION": paragraphs(introduction) +
+        [block for part in parts for block in (f".SS {part.name}", *paragraphs(introduction_of(part)))],
         "FUNCTIONS": [item(", ".join(f"{bold(name)}(3)" for name in group.functions), prose(summary_of(group.comment)))
                       for group in groups],
         "CONSTANTS": [definition(entry) for entry in entries if entry.codes[0].startswith("#define")]})

@@ -14,7 +14,8 @@ from typing import Iterator, NamedTuple
 from xml.etree.ElementTree import Element, fromstring
 
 STORED = Path(__file__).with_name("interface.txt")
-HEADERS = ("replica.h", "replica_abi.h", "kv.h")
+HEADERS = ("replica.h", "replica_abi.h", "replica_async.h", "replica_disk.h", "replica_operations.h",
+           "replica_restore.h", "replica_testing.h", "kv.h")
 # The library never translates these: one is an array in the middle of the status, and the other is the table itself.
 NOT_SIZED = ("dgraft_replica_member", "dgraft_replica_sizes")
 # The library looks for bytes that are not 0 in the fields that it lacks, so these must not get new padding.

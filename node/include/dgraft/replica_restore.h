@@ -1,0 +1,61 @@
+/* Makes a new cluster from a backup, from a directory, or from a state that was never replicated.
+ *
+ * The option `keep_log_seconds` keeps commands for this many seconds after a save has made them unnecessary, unless the
+ * disk gets short. With a backup from within that time, dgraft_replica_restore then reaches every moment since. 0: they
+ * are not kept. */
+#include "replica.h" /* which includes this header in its place */
+
+#ifndef DGRAFT_REPLICA_RESTORE_H
+#define DGRAFT_REPLICA_RESTORE_H
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The state that dgraft_replica_restore begins with. */
+struct dgraft_replica_source {
+    const char *path; /* a backup, or the directory of a member */
+    /* Accepts files that may lack commands that were done, as the directory of one of several members may. */
+    bool accept_loss;
+    /* To go back to before a mistake: the index of the last command to keep, or its latest log time in nanoseconds since
+     * 1970; 0: no limit. If the files do not reach that far, `why` says how far they do. Members that were restored to
+     * different entries refuse each other. */
+    uint64_t last_index;
+    uint64_t last_time_ns;
+    const char *backup; /* an older backup, which the log in `path` continues; NULL: none */
+    /* With `continue_log`: begins so many indexes higher, in case the old cluster went on after the files end. */
+    uint64_t skip;
+    /* Set this: the new cluster then continues the indexes, terms and log time after the last entry in the files, even
+     * if it goes back to an earlier state. Otherwise it counts from the beginning, and `log` gets a warning. */
+    bool continue_log;
+    /* Instead of files: the cluster begins with `options->state` as it is, for data that was never replicated or whose
+     * directory is lost. Several members need `digest`, by which those with different states refuse each other.
+     * Only an only member can continue the log, from its `bookmark`. That is removed once the directory is made. */
+    bool from_state;
+    bool state_only; /* fills `options->state`, and makes no directory: for an export */
+    /* Accepts a saved state that its member knew to be wrong: see `digest`. `accept_loss` does not. */
+    bool accept_suspect;
+    /* With `from_state`: the version of the commands that have made the state, at most the program's. 0: 1, but a state
+     * with a `bookmark` is refused if the program's `version` is above 1. */
+    unsigned version;
+};
+
+/* Makes `options->directory`, which must be missing or empty, for a member of a new cluster that begins with an old
+ * one's state. Do this for every member in `options->members`, from the same source, then open them as usual.
+ *
+ * It checks the directory and reads the files once before it touches the state. Then it calls `load`, `digest`, `apply`
+ * and `save` on this thread, and refuses a state that differs from the saved one. `options->state` must be as before the
+ * first command, so a `bookmark` is refused. So is data that no saved state replaces, if `is_empty` reports it or the same
+ * restore has left it.
+ *
+ * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark of
+ * its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or else
+ * refuses it. Returns false on failure, and writes a sentence to `why`, as dgraft_replica_open does. */
+bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
+                            char *why, size_t why_bytes);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

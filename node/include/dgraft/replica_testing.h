@@ -1,0 +1,106 @@
+/* Finds bugs that make the members' states differ: in a running cluster with `digest`, and in unit tests and fuzzers
+ * with dgraft_replica_check.
+ *
+ * The option `digest` returns a hash of the state, so that members can check that they have the same. They compare it
+ * about once a second, and less often if it would take more than a twentieth of their time. A loaded or restored state
+ * is checked, too. A difference is logged, and shown in the status. A member that is in the minority, or has loaded
+ * another state than was saved, still votes and applies. But it avoids leading, makes no backup, and saves only when
+ * its log has grown four times as long as usual.
+ *
+ * Equal states must give equal hashes: leave out addresses, padding, and the order of a hash table. So must all builds
+ * of your program: to change the hash, do so from a new `version` of the cluster on, which is passed here. NULL:
+ * members compare only the bytes that `apply` returns. */
+#include "replica.h" /* which includes this header in its place */
+
+#ifndef DGRAFT_REPLICA_TESTING_H
+#define DGRAFT_REPLICA_TESTING_H
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define DGRAFT_REPLICA_NO_DIGEST UINT64_C(0x7473656769646f6e) /* what `digest` returns if it fails */
+
+struct dgraft_replica_command {
+    const void *bytes;
+    size_t size;
+    uint64_t time_ns; /* its log time, which must not fall; 0: 10 ms after the command before, from 1 January 2020 on */
+    unsigned version; /* the cluster's, which must not fall; 0: as for the command before, at first the program's */
+};
+
+/* Set either `commands` or `path`. */
+struct dgraft_replica_check_options {
+    const struct dgraft_replica_command *commands; /* commands[0] has index 1 */
+    size_t count;
+    /* A backup, or the directory of a member, which may be running. Its saved state and the commands after that are
+     * read into memory; no file is changed. The loaded state must have the digest that was saved with it, which shows a
+     * seed that each start draws anew. */
+    const char *path;
+    uint64_t seed; /* chooses where the state is saved and loaded */
+
+    /* The program before an upgrade, whose `state` may be the same. It applies the commands up to its `version` and must
+     * agree on them, and each program loads what the other has saved meanwhile. NULL: versions are not compared. */
+    const struct dgraft_replica_options *older;
+
+    unsigned pause_ms;   /* between the first two runs; 0: 2. Set 1,000 to find a clock of whole seconds, like time() */
+    unsigned timeout_ms; /* how long one call of your functions may take; 0: 10,000 */
+
+    void *argument; /* what `apply` finds in its context, for every command, in the runs with `caller_waits` */
+
+    /* Set these for what is the same on all members, so that the state may depend on it. The check then does not vary it.
+     * Nearly all floating-point arithmetic depends on the rounding mode. */
+    bool same_time_zone;
+    bool same_locale;
+    bool same_rounding;
+};
+
+/* What the check found, by its likely cause. */
+enum dgraft_replica_finding {
+    DGRAFT_REPLICA_FOUND_NOTHING = 0,
+    DGRAFT_REPLICA_FOUND_APPLY = 1,     /* `apply` or `digest` depends on more than the state and the command */
+    DGRAFT_REPLICA_FOUND_SAVE_LOAD = 2, /* `save` and `load` do not keep the state */
+    DGRAFT_REPLICA_FOUND_VERSION = 3,   /* the older program disagrees before the cluster's version has risen */
+    DGRAFT_REPLICA_FOUND_RESULTS = 4,   /* only results differ, probably in unset padding */
+    DGRAFT_REPLICA_FOUND_CRASH = 5,     /* one of your functions crashed, exited, hung, or returned too many bytes */
+    DGRAFT_REPLICA_NOT_CHECKED = 6      /* wrong options or files, or a failure that the check itself may have caused */
+};
+
+struct dgraft_replica_check_report {
+    /* The first command after which the states differ, or else the first whose results differ. If a state differs as
+     * soon as it is loaded, the last command before `save`. 0: no command. */
+    uint64_t index;
+    bool states_differ;
+    bool results_differ;
+    char why[DGRAFT_REPLICA_WHY_BYTES]; /* what was found and what to do; or what was checked, and what was not */
+};
+
+/* Runs commands as members would, in about forty processes, and compares results and digests. Of `options` it uses
+ * `state`, which must be as before the first command, `apply`, `save`, `freeze`, `load` or `load_from`, `digest`,
+ * `version` and `program`. With `commit` it returns NOT_CHECKED. It needs no port and writes no file. Without `digest`,
+ * or `save` and `load`, it checks the rest, and the report says what it could not see. `report` may be NULL.
+ *
+ * The processes differ in their ids, the time, the seeds of rand() and drand48(), the contents of unset memory, and the
+ * addresses of local variables and of memory that your functions allocate. Some load a saved state into a fresh one,
+ * and some into an older or newer one. Some differ only in `caller_waits`, the time zone, the locale or the rounding
+ * mode, and the report names which. They are made by fork, so the check cannot find a dependence on what they inherit:
+ * the rest of the environment, and the addresses of functions, static variables, `state` and earlier allocations. A view
+ * from `freeze` is saved at once, so the check does not show whether later commands change it.
+ *
+ * A crash or hang is NOT_CHECKED, with the reason, if it happens only under one of those four conditions, or if the
+ * function may have missed the program's signal handlers or other threads, such as those of Go's runtime.
+ *
+ * Your state is not changed, if it is all in this process's private memory. Other threads may run, but must not hold a
+ * lock that your functions need. Flush any stream other than stdout and stderr that your functions write to. A fuzzer
+ * sees no coverage from other processes, so let it call `apply` itself, too.
+ *
+ * Each command is applied about twenty-five times. A slow `digest` is called less often until a difference shows, so one
+ * that later commands undo may be missed. */
+enum dgraft_replica_finding dgraft_replica_check(const struct dgraft_replica_options *options,
+                                                 const struct dgraft_replica_check_options *check,
+                                                 struct dgraft_replica_check_report *report);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
