@@ -248,7 +248,9 @@ static enum dgraft_status open_span(struct stored *stored, struct dgraft_walk *w
     const struct dgraft_inspect_summary *summary = &stored->state->summary;
     const dgraft_index before = is_usable(stored, &stored->backup) ? stored->backup.snapshot.position.index : 0;
     struct dgraft_walk_step step;
-    if (is_usable(stored, &stored->own) || before >= summary->snapshot.index ||
+    const bool may_precede_log = before < summary->snapshot.index ||
+                                 (has_limit(stored->source) && summary->damages > 0 && before < summary->last.index);
+    if (is_usable(stored, &stored->own) || !may_precede_log ||
         (summary->segments == 0 && dgraft_history_of(stored->fs, stored->source->path, summary).kept_segments == 0) ||
         (before != 0 && before == stored->source->last_index) || read_entry(walk, before + 1, &step)) {
         return DGRAFT_OK;

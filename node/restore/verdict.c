@@ -186,7 +186,7 @@ static void judge_damage(const struct judging *judging)
     if (summary->missing_count > 0) {
         append(finding->text, "; ");
         append_missing(summary, finding->text);
-        append(finding->text, " cannot be read");
+        append(finding->text, " cannot be read%s", summary->missing[0].first == 1 ? ", and no snapshot has them" : "");
     } else if (!verdict->is_file && !summary->refused && !summary->recovering) {
         append(finding->text, "; all entries can still be read");
     }
@@ -264,7 +264,7 @@ static void judge_markers(const struct judging *judging)
         add_finding(
             verdict, DGRAFT_FINDING_STATE_LOST, "the state that its program stores is lost, or half replaced",
             loss.beginning == BEGINNING_UNSAVED && verdict->summary.snapshot.index == 0
-                ? "keep that state, which was never saved, and see \"A first start with data\" in docs/embedding.md"
+                ? "keep that state, which was never saved, and see \"A first start with data\" in docs/state-on-disk.md"
                 : "do not use or copy that state; the node rebuilds it when it runs");
     }
     const char *name = dgraft_moved_is_damaged(judging->fs, judging->path)

@@ -89,10 +89,9 @@ static void open_part(struct survey *survey, dgraft_index keep, uint64_t wall_ns
     if (survey->count == 0) {
         survey->is_whole = keep == 0 || wall_ns == 0;
     }
-    add_part(survey,
-             &(struct survey_part){.span = {.first = keep + 1, .first_wall_ns = wall_ns, .last_wall_ns = wall_ns},
-                                   .end = keep,
-                                   .damaged = keep > 0 ? survey->damaged : 0});
+    add_part(survey, &(struct survey_part){.span = {.first = keep + 1, .first_wall_ns = wall_ns},
+                                           .end = keep,
+                                           .damaged = keep > 0 ? survey->damaged : 0});
     survey->is_open = true;
     survey->damaged = survey->unsure = 0;
 }
@@ -222,7 +221,8 @@ void dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *
         add_patch(survey, batch->first, batch->first + batch->count - 1);
         return;
     }
-    if (part->damaged != 0 && part->end < part->span.first) { /* a start gives its batch the time from before the gap */
+    /* A start gives its own batch the time from before the gap, and entries may be older than the restart before them. */
+    if (part->end < part->span.first && (part->damaged != 0 || batch->wall_clock_ns < part->span.first_wall_ns)) {
         part->span.first_wall_ns = batch->wall_clock_ns;
     }
     part->end = survey->last;
@@ -237,6 +237,7 @@ struct dgraft_history_spans dgraft_survey_earlier(const struct survey *survey)
     for (uint32_t i = 0; i + 1 < survey->count; i++) {
         struct dgraft_history_span span = survey->parts[i].span;
         span.last = smaller(span.last, survey->parts[i].end);
+        span.last_wall_ns = larger(span.last_wall_ns, span.first_wall_ns);
         if (survey->parts[i].is_patch || span.last < span.first || span.last == 1) {
             continue;
         }

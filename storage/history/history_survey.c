@@ -19,6 +19,19 @@ static bool note_intact(void *survey, const struct dgraft_salvage *salvage)
     return true;
 }
 
+/* A restore goes by the entries' own times, and a member that catches up stores them much later. */
+static void take_entry_time(struct dgraft_scan *scan, struct dgraft_batch *batch, uint64_t offset)
+{
+    struct dgraft_record record;
+    int error;
+    const uint8_t *bytes =
+        dgraft_window_view(&scan->window, offset + DGRAFT_BATCH_HEADER_BYTES, DGRAFT_RECORD_HEADER_BYTES, &error);
+    if (batch->count > 0 && !batch->mends && batch->wall_clock_ns != 0 && bytes != NULL &&
+        dgraft_record_decode_header(bytes, DGRAFT_RECORD_HEADER_BYTES, &record) == DGRAFT_ACCEPT) {
+        batch->wall_clock_ns = record.log_time_ns;
+    }
+}
+
 /* Returns false if the batch's header is bad. */
 static bool read_batch(struct survey *survey, struct dgraft_scan *scan, uint64_t *offset, enum survey_depth depth,
                        int *error)
@@ -32,6 +45,7 @@ static bool read_batch(struct survey *survey, struct dgraft_scan *scan, uint64_t
         dgraft_scan_fields(&batch) != DGRAFT_ACCEPT || batch.length > UINT64_MAX - *offset) {
         return false;
     }
+    take_entry_time(scan, &batch, *offset);
     *error = depth == SURVEY_CONTENTS ? dgraft_scan_batch_twice(scan, *offset, &scanned, &plan) : 0;
     if (*error == 0 && scanned.look == DGRAFT_LOOK_GOOD) {
         dgraft_survey_note_batch(survey, &batch, plan.last.term);

@@ -10,7 +10,7 @@ enum { LOG_BREAKS_MAX = 128 };
  * with the first batch after damage, with a repair, or with a truncation of damaged entries. */
 struct log_breaks {
     uint64_t noted;      /* changes whenever another break is noted */
-    bool follows_damage; /* the next batch with entries */
+    bool follows_damage; /* or a restart: the next batch with entries */
     uint32_t count;
     uint64_t segments[LOG_BREAKS_MAX]; /* ascending */
 };

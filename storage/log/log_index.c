@@ -325,7 +325,7 @@ void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_pl
     if (batch->mends || batch->restart || log->breaks.follows_damage ||
         dgraft_holes_from(&log->holes, batch->keep + 1) != NULL) {
         dgraft_log_index_note_break(log, plan->sequence);
-        log->breaks.follows_damage = log->breaks.follows_damage && batch->count == 0;
+        log->breaks.follows_damage = (log->breaks.follows_damage || batch->restart) && batch->count == 0;
     }
     if (batch->mends) {
         if (log->open) { /* only the entries that repaired others are left of a log whose beginning was removed */

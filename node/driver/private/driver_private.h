@@ -234,7 +234,7 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 /* Why `clear` is not called for a state that may have such data. */
 #define UNSAVED_TEXT                                                                                                   \
     "it was never saved, and may have data from before its first start. If it began empty, " BEGAN_EMPTY_TEXT          \
-    " and start again. Otherwise keep it, and see \"A first start with data\" in docs/embedding.md"
+    " and start again. Otherwise keep it, and see \"A first start with data\" in docs/state-on-disk.md"
 
 /* Why a request for a snapshot is refused while `keeps_snapshot` is set. */
 #define KEEPS_SNAPSHOT_TEXT                                                                                            \

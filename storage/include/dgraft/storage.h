@@ -75,12 +75,12 @@ struct dgraft_storage_options {
 /* How far back a log reaches, with its kept segments. It continues every backup that ends at entry first - 1 or later. */
 struct dgraft_history {
     dgraft_index first; /* 0: unknown */
-    uint64_t wall_ns;   /* when that entry was stored; 0: unknown */
+    uint64_t wall_ns;   /* about the time of that entry; 0: unknown */
     uint64_t kept_segments;
 };
 
 /* A part of the history that ends at a gap. With a backup that ends at entry first - 1 or later, it gives each state up to
- * `last`. The times are those at which this node stored the entries; 0: unknown. */
+ * `last`. The times are those of entries near its ends; 0: unknown. */
 struct dgraft_history_span {
     dgraft_index first;
     dgraft_index last; /* the commit index that was recorded before the gap */

@@ -88,8 +88,9 @@ static void cut_off(struct dgraft_proposal *proposals)
     commit_some(12);
 }
 
-/* Returns the last entry that a restore reaches from `first`. */
-static dgraft_index walk_from(dgraft_index first, const struct dgraft_identity *identity)
+/* Returns the last entry that a restore reaches from `first`, and gives the time of entry `last`. */
+static dgraft_index walk_from(dgraft_index first, const struct dgraft_identity *identity, dgraft_index last,
+                              uint64_t *time_ns)
 {
     struct dgraft_history_view view;
     struct dgraft_walk *walk;
@@ -99,7 +100,7 @@ static dgraft_index walk_from(dgraft_index first, const struct dgraft_identity *
     EXPECT(dgraft_history_walk_open(&view, "node", identity, first - 1, &walk, &why) == DGRAFT_OK);
     dgraft_walk_seek(walk, first);
     while (dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY && step.first == next) {
-        next++;
+        *time_ns = next++ == last ? step.record.log_time_ns : *time_ns;
     }
     dgraft_walk_close(walk);
     return next - 1;
@@ -110,19 +111,20 @@ static void compare_answers(void)
     const struct dgraft_driver_status status = rig_status(&cluster, 1);
     struct dgraft_inspect_summary summary;
     struct dgraft_history_report report;
+    uint64_t time_ns = 0;
     EXPECT(dgraft_inspect(disk(), "node", &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &why) ==
            DGRAFT_OK);
     EXPECT(dgraft_history_check(disk(), "node", &summary, &report, &why) == DGRAFT_OK);
     const dgraft_index first = report.unbroken.first;
     EXPECT(summary.damages == 0 && first <= summary.snapshot.index + 1);
-    EXPECT(walk_from(first, &summary.identity) >= summary.commit);
+    EXPECT(walk_from(first, &summary.identity, 0, &time_ns) >= summary.commit);
     EXPECT(status.history.first == first && status.earlier_history.count == report.earlier.count);
     EXPECT(dgraft_history_of(disk(), "node", &summary).first == first);
     EXPECT(report.damaged_segment == 0 || (is_damaged[report.damaged_segment] && first > 1));
     for (uint32_t i = 0; i < report.earlier.count; i++) {
         const struct dgraft_history_span *span = &report.earlier.items[i];
-        const dgraft_index reached = walk_from(span->first, &summary.identity);
-        EXPECT(reached >= span->last);
+        const dgraft_index reached = walk_from(span->first, &summary.identity, span->last, &time_ns);
+        EXPECT(reached >= span->last && (span->last_wall_ns <= time_ns || span->last_wall_ns == span->first_wall_ns));
         EXPECT(reached < (i + 1 < report.earlier.count ? span[1].first : first));
         EXPECT(status.earlier_history.items[i].first == span->first &&
                status.earlier_history.items[i].last == span->last);

@@ -240,7 +240,8 @@ Test(stored_point, needs_no_snapshot_beside_the_backup)
     expect_state(6, 0, "abcd");
     cr_assert_not(state.committed);
     source.backup = NULL;
-    expect_refusal(5, 0, DGRAFT_STATUS_DAMAGED, "only up to entry 0");
+    expect_refusal(5, 0, DGRAFT_STATUS_DAMAGED, "only up to entry 3");
+    expect_state(3, 0, "a"); /* before the gap */
 }
 
 Test(stored_point, is_not_in_a_gap_after_the_backup)
