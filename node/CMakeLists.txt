@@ -50,7 +50,7 @@ node_folder(client kv_address.c kv_calls.c kv_client.c kv_client_answer.c kv_cli
     kv_client_servers.c kv_client_socket.c kv_client_status_poll.c kv_cluster.c kv_host.c kv_page.c kv_report.c
     kv_request.c kv_threads.c name_lookup.c)
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
-    node_machine.c stall_timer.c)
+    node_machine.c node_open.c stall_timer.c)
 node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
     replica_unsettled.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c

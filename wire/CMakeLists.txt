@@ -40,9 +40,3 @@ if(DGRAFT_LIBCRYPTO)
     # Programs refer to it weakly (aes.h): this takes it out of the archive.
     target_link_options(dgraft_wire PUBLIC ${DGRAFT_LIBCRYPTO_OPTIONS})
 endif()
-
-# For shared libraries, which have only replica.h and kv.h: with this in front of the archive, they do not load nng.
-add_library(dgraft_without_bus OBJECT EXCLUDE_FROM_ALL transport/nng/bus_absent.c)
-dgraft_compile_options(dgraft_without_bus)
-target_include_directories(dgraft_without_bus PRIVATE $<TARGET_PROPERTY:dgraft_wire_objects,INCLUDE_DIRECTORIES>)
-set_target_properties(dgraft_without_bus PROPERTIES C_VISIBILITY_PRESET hidden)

@@ -284,8 +284,8 @@ static enum dgraft_status open_transports(struct node_loop *loop, const struct d
                               listen, dgraft_advice("`listen_clients`", "raftd --listen-clients"));
     }
     enum dgraft_status status = options->carrier == DGRAFT_CARRIER_BUS
-                                    ? dgraft_bus_open(&bus, &loop->transport, clear_why(why), sizeof why->text)
-                                    : dgraft_survey_open(&bus, &loop->transport, clear_why(why), sizeof why->text);
+                                    ? loop->nng->open_bus(&bus, &loop->transport, clear_why(why), sizeof why->text)
+                                    : loop->nng->open_survey(&bus, &loop->transport, clear_why(why), sizeof why->text);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -530,8 +530,9 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     return status;
 }
 
-static enum dgraft_status open_node(const struct dgraft_node_options *options, enum snapshot_calls calls,
-                                    struct dgraft_node **out, struct dgraft_why *why)
+enum dgraft_status dgraft_node_open_with(const struct dgraft_node_options *options, enum snapshot_calls calls,
+                                         const struct nng_transports *nng, struct dgraft_node **out,
+                                         struct dgraft_why *why)
 {
     *out = NULL;
     const char *fault = dgraft_node_options_fault(options);
@@ -550,6 +551,7 @@ static enum dgraft_status open_node(const struct dgraft_node_options *options, e
         return status;
     }
     node->loop.snapshot_calls = calls;
+    node->loop.nng = nng;
     *out = calls == SNAPSHOT_CALLS_LIKE_APPLY ? node : NULL;
     dgraft_forks_add(&node->loop); /* before the sockets are opened: it may take long until the state is loaded */
     status = options->admin ? open_admin(node, options, why) : DGRAFT_OK;
@@ -572,20 +574,12 @@ static enum dgraft_status open_node(const struct dgraft_node_options *options, e
     return DGRAFT_OK;
 }
 
-enum dgraft_status dgraft_node_open(const struct dgraft_node_options *options, struct dgraft_node **out,
-                                    struct dgraft_why *why)
-{
-    int cancel_state;
-    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
-    const enum dgraft_status status = open_node(options, SNAPSHOT_CALLS_IN_TURN, out, why);
-    (void)pthread_setcancelstate(cancel_state, NULL);
-    return status;
-}
-
 enum dgraft_status dgraft_node_open_replica(const struct dgraft_node_options *options, struct dgraft_node **out,
                                             struct dgraft_why *why)
 {
-    return open_node(options, SNAPSHOT_CALLS_LIKE_APPLY, out, why); /* dgraft_replica_open has disabled cancellation */
+    assert(options->carrier == DGRAFT_CARRIER_UDP);
+    /* dgraft_replica_open has disabled cancellation. */
+    return dgraft_node_open_with(options, SNAPSHOT_CALLS_LIKE_APPLY, NULL, out, why);
 }
 
 void dgraft_node_flight_save(const struct dgraft_node *node)

@@ -32,12 +32,19 @@ struct loop_thread {
     pthread_t id;
 };
 
+/* dgraft_bus_open and dgraft_survey_open. node_open.c says why they are not called by name. */
+struct nng_transports {
+    enum dgraft_status (*open_bus)(const struct dgraft_bus_options *, struct dgraft_transport **, char *, size_t);
+    enum dgraft_status (*open_survey)(const struct dgraft_bus_options *, struct dgraft_transport **, char *, size_t);
+};
+
 struct node_loop {
     struct dgraft_driver *driver;
     struct dgraft_admin *admin; /* NULL: the node does not answer raftctl, and accepts no monitors' key */
     struct dgraft_transport *transport;
     struct dgraft_transport *clients; /* NULL: clients use `transport` */
     struct dgraft_transport *udp;     /* the one of them that has UDP sockets, without its seal; for forks.c */
+    const struct nng_transports *nng; /* NULL in a replica */
     struct dgraft_log_sink sink;      /* for the transports' reports */
     pthread_mutex_t turn; /* held while the driver is used, never while sleeping or syncing; callbacks may propose */
     dgraft_time_ns turn_due_at_ns; /* protected by `turn`; 0 during a turn, and while no thread runs the loop */
@@ -78,6 +85,11 @@ struct dgraft_node {
     struct node_loop loop;
     struct node_machine machine;
 };
+
+/* As dgraft_node_open, but the caller disables cancellation. `nng` may be NULL if the transport is UDP. */
+enum dgraft_status dgraft_node_open_with(const struct dgraft_node_options *options, enum snapshot_calls calls,
+                                         const struct nng_transports *nng, struct dgraft_node **out,
+                                         struct dgraft_why *why);
 
 /* Makes the locks and the descriptor. Returns OK or NO_MEMORY, IO. */
 enum dgraft_status dgraft_loop_open(struct node_loop *loop);

@@ -8,7 +8,7 @@
 struct driver_caller;
 
 /* As dgraft_node_open, for a state machine whose `snapshot` and `restore` may take long: SNAPSHOT_CALLS_LIKE_APPLY in
- * driver_private.h. *out is set before the first `apply`. */
+ * driver_private.h. *out is set before the first `apply`. The transport must be UDP. */
 enum dgraft_status dgraft_node_open_replica(const struct dgraft_node_options *options, struct dgraft_node **out,
                                             struct dgraft_why *why);
 

@@ -23,7 +23,7 @@ set(script "${PROJECT_BINARY_DIR}/libdgraft_shared.map")
 file(CONFIGURE OUTPUT "${script}" CONTENT "{\nglobal:\n@exports@;\ndgraft_replica_*_sized;\nlocal: *;\n};\n" @ONLY)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${headers})
 
-add_library(dgraft_shared SHARED ${objects} $<TARGET_OBJECTS:dgraft_without_bus>)
+add_library(dgraft_shared SHARED ${objects})
 set_target_properties(dgraft_shared PROPERTIES LINKER_LANGUAGE C SOVERSION 0 EXPORT_NAME shared LINK_DEPENDS "${script}")
 target_include_directories(dgraft_shared INTERFACE
     $<BUILD_INTERFACE:$<TARGET_PROPERTY:dgraft,INTERFACE_INCLUDE_DIRECTORIES>>)

@@ -40,7 +40,7 @@ if(DGRAFT_SHARED)
 endif()
 set_target_properties(dgraft_sqlite PROPERTIES SOVERSION 0 LINK_DEPENDS "${exports}")
 target_include_directories(dgraft_sqlite PUBLIC include)
-target_link_libraries(dgraft_sqlite PRIVATE dgraft_without_bus sql_member)
+target_link_libraries(dgraft_sqlite PRIVATE sql_member)
 target_link_options(dgraft_sqlite PRIVATE "LINKER:--version-script=${exports}" LINKER:--as-needed,-Bsymbolic,-z,nodelete)
 
 add_library(dgraft_sqlite_preload SHARED vfs/sql_preload.c)
@@ -52,7 +52,7 @@ target_link_libraries(dgraft_sqlite_preload PRIVATE dgraft_sqlite SQLite::SQLite
 
 add_executable(dgraft-sqlite program/sql_convert.c program/sql_decode.c program/sql_original.c program/sql_program.c
     program/sql_rescue.c program/sql_serve.c program/sql_target.c program/sql_wal.c program/sql_wal_check.c)
-target_link_libraries(dgraft-sqlite PRIVATE dgraft_without_bus sql_member SQLite::SQLite3)
+target_link_libraries(dgraft-sqlite PRIVATE sql_member SQLite::SQLite3)
 target_include_directories(dgraft-sqlite PRIVATE vfs) # sql_preload.h
 target_link_options(dgraft-sqlite PRIVATE LINKER:--as-needed)
 

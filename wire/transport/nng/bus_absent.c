@@ -1,4 +1,4 @@
-/* Replaces the bus and survey transports in builds without nng (DGRAFT_BUS=OFF), and in the shared libraries. */
+/* Replaces the bus and survey transports in builds without nng (DGRAFT_BUS=OFF). */
 #include <dgraft/transport.h>
 
 #include <stdio.h>
