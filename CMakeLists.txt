@@ -85,7 +85,7 @@ target_include_directories(dgraft INTERFACE
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/core/include> $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/wire/record/include>
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/wire/include> $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/storage/include>
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/node/include>)
-target_link_libraries(dgraft PUBLIC Threads::Threads PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_SODIUM $<$<BOOL:${DGRAFT_LIBCRYPTO}>:PkgConfig::DGRAFT_CRYPTO> $<$<BOOL:${DGRAFT_BUS}>:nng::nng>)
+target_link_libraries(dgraft PUBLIC Threads::Threads dgraft::dependencies)
 target_link_options(dgraft INTERFACE ${DGRAFT_LIBCRYPTO_OPTIONS})
 add_library(dgraft::dgraft ALIAS dgraft)
 

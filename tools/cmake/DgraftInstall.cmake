@@ -54,6 +54,7 @@ configure_package_config_file("${CMAKE_CURRENT_LIST_DIR}/dgraftConfig.cmake.in"
 # Source code that was written for one version compiles with the later ones, also before 1.0.
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/dgraftConfigVersion.cmake" COMPATIBILITY SameMajorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/dgraftConfig.cmake" "${PROJECT_BINARY_DIR}/dgraftConfigVersion.cmake"
+              "${CMAKE_CURRENT_LIST_DIR}/DgraftDependencies.cmake"
         DESTINATION "${config_dir}" COMPONENT dev)
 
 # The .pc files find themselves, so that the tree may be installed under another prefix than was configured, and moved.
@@ -64,7 +65,9 @@ file(RELATIVE_PATH DGRAFT_PC_LIBDIR "${CMAKE_INSTALL_PREFIX}" "${CMAKE_INSTALL_F
 file(RELATIVE_PATH DGRAFT_PC_INCLUDEDIR "${CMAKE_INSTALL_PREFIX}" "${CMAKE_INSTALL_FULL_INCLUDEDIR}")
 set(DGRAFT_PC_LIBS "-pthread")
 if(DGRAFT_BUS)
-    string(APPEND DGRAFT_PC_LIBS " -lnng") # nng has no .pc file
+    # nng has no .pc file. --as-needed stays in effect: Go refuses --push-state, and CMake's pkg_check_modules would move
+    # a closing --no-as-needed before the libraries.
+    string(APPEND DGRAFT_PC_LIBS " -Wl,--as-needed -lnng")
     find_library(DGRAFT_MBEDTLS mbedtls) # Debian's libnng.a needs it
     mark_as_advanced(DGRAFT_MBEDTLS)
     if(DGRAFT_MBEDTLS)

@@ -77,3 +77,13 @@ if(DGRAFT_MISSING)
     message(FATAL_ERROR "dgraft cannot be configured, because these were not found:\n${DGRAFT_MISSING}"
                         "To install them on Debian:\n  apt-get install${DGRAFT_MISSING_PACKAGES}\n")
 endif()
+
+set(DGRAFT_DEPENDENCIES PkgConfig::DGRAFT_XXHASH PkgConfig::DGRAFT_SODIUM)
+if(DGRAFT_LIBCRYPTO)
+    list(APPEND DGRAFT_DEPENDENCIES PkgConfig::DGRAFT_CRYPTO)
+endif()
+if(DGRAFT_BUS)
+    list(APPEND DGRAFT_DEPENDENCIES nng::nng)
+endif()
+include(DgraftDependencies)
+dgraft_add_dependencies(${DGRAFT_DEPENDENCIES})

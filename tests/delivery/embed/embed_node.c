@@ -40,6 +40,9 @@ int main(int argc, char **argv)
     }
     options.directory = argv[1];
     options.listen = "127.0.0.1:0"; /* nobody else wants to reach it */
+#ifdef TRANSPORT
+    options.carrier = TRANSPORT;
+#endif
     if (dgraft_node_format(argv[1], "embedded", 1, "1=127.0.0.1:7001", &why) != DGRAFT_OK ||
         dgraft_node_open(&options, &node, &why) != DGRAFT_OK) {
         (void)fprintf(stderr, "%s\n", why.text);

@@ -122,6 +122,9 @@ gcc -static "$work/examples/readme_example.c" "${all[@]}" -o "$work/static_count
 gcc -fuse-ld=mold -Wl,--gc-sections "$work/examples/readme_example.c" "${plain[@]}" -o "$work/mold_counter"
 works "$work"/{static,mold}_counter
 
+say 'with -static, and without loading nng'
+tests/delivery/install/linking/run "$prefix"
+
 say 'Go and Rust'
 cp -r docs/examples/{go,rust} "$work"
 (
