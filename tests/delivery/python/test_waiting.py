@@ -48,6 +48,39 @@ GREENLETS = """
         job.get()
 """
 
+LOGGING = """
+    import faulthandler, gevent
+    faulthandler.dump_traceback_later(PATIENCE, exit=True)
+    lines, returned = [], []
+
+    class Remote(logging.Handler):
+        def emit(self, record: logging.LogRecord) -> None:
+            gevent.sleep(0.001)  # with the handler's lock, as when it writes to a socket
+            lines.append((record.name, record.getMessage(), gevent.get_hub().main_hub))
+
+    class Talker(Notes):
+        def apply(self, command: bytes) -> bytes:
+            logging.getLogger('talk.apply').warning('%s', command.decode())
+            return super().apply(command)
+
+    def talk(first: int) -> None:
+        for number in range(first, first + 10):
+            logging.getLogger('talk').warning('submitting')
+            replica.submit(b'%d' % number, timeout=PATIENCE)
+
+    logging.getLogger('talk').addHandler(Remote())
+    logging.getLogger('talk').propagate = False
+    with alone(Talker()) as replica:
+        gevent.joinall([gevent.spawn(talk, first) for first in range(0, 100, 10)], raise_error=True)
+        future = replica.read_future(lambda _: logging.getLogger('talk').warning('late') or returned.append(1))
+        while not returned:  # the hub does not run
+            monkey.get_original('time', 'sleep')(0.01)
+        future.result()
+        until('all lines', lambda: len(lines) == 201)
+        assert [text.encode() for name, text, _ in lines if name == 'talk.apply'] == replica.read(notes_of)
+    assert all(in_greenlet for _, _, in_greenlet in lines)
+"""
+
 
 class Waiting(Case):
     def test_futures_keep_their_order_beyond_the_limit_of_calls(self):
@@ -73,6 +106,12 @@ class Waiting(Case):
 
     def test_calls_work_if_gevent_patches_after_the_import(self):
         self.ends(self.program(GREENLETS, f'import dgraft; {PATCH}'), 0)
+
+    def test_apply_may_log_under_gevent(self) -> None:
+        self.ends(self.program(LOGGING, PATCH), 0)
+
+    def test_apply_may_log_if_gevent_patches_after_the_import(self) -> None:
+        self.ends(self.program(LOGGING, f'import dgraft; {PATCH}'), 0)
 
 
 class Arguments(Case):

@@ -17,6 +17,7 @@ from ._arguments import (Address, Bytes, Members, address_of, as_bytes, check_fu
 from ._calls import ERRORS, Call, Command, Lane, Read
 from ._errors import NotDone, OpenError, Unknown
 from ._library import sentence
+from ._logging import prepare_logging
 from ._machine import Machine, State
 from ._status import Status, status_of
 from ._threads import check_may_wait, in_thread, new_queue, running_future
@@ -57,8 +58,9 @@ class Replica(Generic[S]):
     save_after_mib  the state is saved when the commands take this much disk, and as much as the last saved state
 
     Once gevent has patched `threading`, a call lets other greenlets run, and `leader_changed` runs in a greenlet. The
-    methods of `state` and reads still run on real threads: they must not use patched locks or queues, so they must not
-    log. A directory has one process, so give gunicorn one worker and no --preload, and do not reload it.
+    methods of `state` and reads still run on real threads: they must not use patched locks or queues. They may use
+    `logging`: a greenlet runs the handlers, and the method waits up to a second for it. A directory has one process, so
+    give gunicorn one worker and no --preload, and do not reload it.
 
     The threads of the replica block signals, and a process that they start inherits this: it would ignore terminate().
     Start processes from a thread that was made outside of them.
@@ -152,6 +154,7 @@ class Replica(Generic[S]):
         if not self._unused.acquire(blocking=False):
             raise RuntimeError('this Replica has been used, and its object would get the same commands twice: make a '
                                'new Replica with a new object')
+        prepare_logging()
 
     def _begin(self) -> 'Future[None]':
         self._process = os.getpid()

@@ -88,5 +88,6 @@ class Gate:
         self._lock.acquire()
         self.open = courier(self._lock.release)
 
-    def wait(self, timeout: float = -1) -> None:
-        self._lock.acquire(timeout=timeout)
+    def wait(self, timeout: float = -1) -> bool:
+        """Returns whether the gate was opened in time."""
+        return bool(self._lock.acquire(timeout=timeout))
