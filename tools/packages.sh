@@ -13,13 +13,13 @@ DGRAFT_PACKAGING_PACKAGES=(dpkg-dev file python3)
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_TEST_PACKAGES=("${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev g++ clang libclang-rt-dev clang-format-19 clang-tidy cppcheck binutils python3 ccache
     ninja-build shellcheck flake8 mypy tshark iproute2 nftables jq xz-utils bzip2 zstd sqlite3 libuv1-dev liblmdb-dev
-    python3-venv python3-pip python3-setuptools python3-wheel python3-gevent)
+    python3-venv python3-pip python3-setuptools python3-wheel python3-build python3-gevent)
 
 # To fuzz: clang with libFuzzer in place of gcc, which comes first above, and llvm for the names in stack traces.
 # shellcheck disable=SC2034 # used by tests/fuzz/run
 DGRAFT_FUZZ_PACKAGES=(clang libclang-rt-dev llvm "${DGRAFT_BUILD_PACKAGES[@]:1}")
 
-# Only for `tests/run symbols` and `install`, two of the slower kinds. A cargo from rustup will do.
+# Only for `tests/run symbols`, `install` and `embed`, three of the slower kinds. A cargo from rustup will do.
 DGRAFT_LIBRARY_PACKAGES=(abigail-tools golang-go mold libzstd-dev)
 command -v cargo >/dev/null || DGRAFT_LIBRARY_PACKAGES+=(cargo)
 

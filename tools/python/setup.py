@@ -1,5 +1,5 @@
-"""Puts dgraft's shared library into the package. It is compiled from the clone, unless DGRAFT_LIBRARY is set: to the
-file of a library that is already built, or to `system` for a package that uses the installed one."""
+"""Puts dgraft's shared library into the package. It is compiled from the clone or the sdist, unless DGRAFT_LIBRARY is
+set: to the file of a library that is already built, or to `system` for a package that uses the installed one."""
 # setuptools has no types in Debian 12.
 # mypy: disable-error-code="import, misc, no-untyped-call"
 
@@ -13,8 +13,11 @@ from pathlib import Path
 
 from setuptools import setup
 from setuptools.command.build_py import build_py
+from setuptools.command.sdist import sdist
 
-TOP = Path(__file__).resolve().parents[2]
+HERE = Path(__file__).resolve().parent
+BUNDLED = 'libdgraft'  # the folder of an sdist that has the library's sources
+TOP = HERE / BUNDLED if (HERE / BUNDLED).is_dir() else HERE.parent.parent
 LIBRARY = 'libdgraft_shared.so.0'
 PACKAGES = 'gcc libc6-dev make cmake pkg-config libxxhash-dev libsodium-dev libssl-dev'
 
@@ -49,7 +52,16 @@ class BuildWithLibrary(build_py):
         shutil.copy(choice or compile_library(Path(scratch, 'cmake')), Path(self.build_lib, 'dgraft', LIBRARY))
 
 
+class SdistWithLibrary(sdist):
+    def make_release_tree(self, base_dir: str, files: list[str]) -> None:
+        super().make_release_tree(base_dir, files)
+        for folder in 'core', 'wire', 'storage', 'node', 'tools/cmake':
+            shutil.copytree(TOP / folder, Path(base_dir, BUNDLED, folder), dirs_exist_ok=True)
+        for file in 'CMakeLists.txt', 'LICENSE':
+            shutil.copy(TOP / file, Path(base_dir, BUNDLED))
+
+
 # A build folder in the clone would pass one installation's library on to the next.
 with tempfile.TemporaryDirectory() as scratch:
-    setup(version=read_version(), cmdclass={'build_py': BuildWithLibrary},
+    setup(version=read_version(), cmdclass={'build_py': BuildWithLibrary, 'sdist': SdistWithLibrary},
           options={'build': {'build_base': scratch}, 'bdist_wheel': {'plat_name': sysconfig.get_platform()}})
