@@ -7,6 +7,7 @@ the changelog. CPack runs it after it has installed each component into a folder
 
 import gzip
 import os
+import re
 import shutil
 import sys
 import time
@@ -36,12 +37,30 @@ def compress_pages(folder: Path) -> None:
         page.unlink()
 
 
+def replace_source_links(folder: Path, page: Path) -> None:
+    """Replaces each link to a file that only the source tree has by the name of that file."""
+    def replace(link: re.Match[str]) -> str:
+        text, target = link.groups()
+        path = os.path.relpath(page.parent / target, folder)
+        if (folder / path).exists() or not (ROOT / path).exists():
+            return link[0]
+        if path == "LICENSE":
+            return f"[{text}]({target.removesuffix(path)}copyright)"
+        _, include, header = path.partition("/include/")
+        name = f"`<{header}>`" if include else f"`{path}` in the source tree"
+        return name if f"/{path}".endswith("/" + text.strip("`/")) else f"{text} ({name})"
+
+    put(page, re.sub(r"\[([^][]+)\]\(([^)#:\s]+)(?:#[^)]*)?\)", replace, page.read_text()))
+
+
 def add_documents(folder: Path, version: str, maintainer: str) -> None:
     """Each package has the manual, because the library's messages name it."""
     shutil.copytree(ROOT / "docs", folder / "docs", copy_function=shutil.copyfile,
                     ignore=shutil.ignore_patterns(".*", "target", "__pycache__"))
     for page in "README.md", "CHANGELOG.md":
         put(folder / page, (ROOT / page).read_text())
+    for copy in folder.rglob("*.md"):
+        replace_source_links(folder, copy)
     put(folder / "copyright", (ROOT / "LICENSE").read_text())
     put(folder / "changelog.gz", (ROOT / "CHANGELOG.md").read_text())
     put(folder / "changelog.Debian.gz",
