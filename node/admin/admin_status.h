@@ -1,4 +1,4 @@
-/* A node's status as JSON: the answer to STATUS. docs/reference.md describes the fields. */
+/* A node's status as JSON: the answer to STATUS. docs/status.md describes the fields. */
 #ifndef DGRAFT_ADMIN_STATUS_H
 #define DGRAFT_ADMIN_STATUS_H
 

@@ -4,7 +4,7 @@
  * module is a request handler in front of the program's, which gets all other kinds. It has no threads of its own.
  *
  *   kind      payload of the request                        payload of the answer (result OK)
- *   STATUS    -, or DGRAFT_ADMIN_STATUS_BRIEF u32           JSON text: docs/reference.md
+ *   STATUS    -, or DGRAFT_ADMIN_STATUS_BRIEF u32           JSON text: docs/status.md
  *   METRICS   -                                             Prometheus text: metrics.h
  *   SNAPSHOT  disk id u64, index u64                        -; the node begins a snapshot, unless it has one that
  *                                                           holds this entry

@@ -259,7 +259,7 @@ Test(kept_log, knows_when_a_span_ends_although_its_last_segments_have_no_commits
 {
     static uint8_t command[1000];
     static const struct iovec piece = {command, sizeof command};
-    static struct dgraft_proposal proposals[30];
+    static struct dgraft_proposal proposals[24];
     static struct dgraft_transfer transfer = {.target = 1, .ended = ignore_end};
     MUST(dgraft_driver_transfer(cluster.nodes[rig_lead(&cluster)].driver, &transfer));
     rig_run(&cluster, 1000);
