@@ -23,6 +23,7 @@ enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *repl
                                                      struct dgraft_replica_result *result)
 {
     const bool maybe = end == DGRAFT_REPLICA_UNKNOWN;
+    const char *what = maybe ? "no result" : "not done";
     const char *rest = maybe ? dgraft_words()->retry : "";
     struct dgraft_replica_status status;
     if (atomic_load(&replica->closing)) {
@@ -31,10 +32,10 @@ enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *repl
     }
     dgraft_replica_describe(replica, &status);
     if (!status.healthy) {
-        return dgraft_calls_explain(result, end, "not done in time: %.300s%s", status.why, rest);
+        return dgraft_calls_explain(result, end, "%s in time: %.300s%s", what, status.why, rest);
     }
     return dgraft_calls_explain(result, end,
-                                "not done in time, although member %u leads: give it more time, or look at its load%s",
+                                "%s in time, although member %u leads: give it more time, or look at its load%s", what,
                                 status.leader, rest);
 }
 
