@@ -66,6 +66,12 @@ dgraft_time_ns dgraft_fragments_advanced_at(struct dgraft_fragments *fragments, 
     return lane != NULL && lane->first != NULL ? lane->advanced_ns : 0;
 }
 
+uint64_t dgraft_fragments_completed(struct dgraft_fragments *fragments, const struct dgraft_address *address)
+{
+    const struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
+    return lane != NULL ? lane->completed : 0;
+}
+
 /* Removes a message from its lane. Its pieces in flight no longer count. */
 static void remove_message(struct dgraft_fragments *fragments, struct dgraft_lane *lane, struct outgoing *message)
 {

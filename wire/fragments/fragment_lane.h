@@ -71,6 +71,7 @@ struct dgraft_lane {
     dgraft_time_ns pace_ns;  /* when all that was sent would have left at the rate of dgraft_flow_pace */
     dgraft_time_ns used_ns;
     dgraft_time_ns advanced_ns; /* when a piece was last acknowledged */
+    uint64_t completed;         /* messages that were acknowledged in full */
 };
 
 static inline uint32_t datagram_bytes(const struct outgoing *message, uint32_t number)

@@ -604,6 +604,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     find_lost(fragments, lane, now_ns);
     go_on(fragments, lane, message, now_ns);
     if (message->acknowledged_count == message->count) {
+        lane->completed++;
         complete(fragments, lane, message, now_ns);
     }
     lane->timer_ns = DGRAFT_FRAGMENT_NEVER; /* send_window starts it again */

@@ -44,6 +44,10 @@ struct assessor_progress {
 struct follower_stall {
     dgraft_index match;
     uint64_t snapshot_offset;
+    uint64_t farthest_offset; /* this and the next count since it last stored entries or a whole snapshot */
+    uint32_t restarts;        /* of a snapshot's transfer */
+    uint64_t completed;       /* large messages that have reached it */
+    uint64_t unstored;        /* those of them that came after it last stored something */
     uint64_t round;
     dgraft_time_ns stalled_ns; /* for how long it has stored nothing, although it lacks entries */
     dgraft_time_ns unheard_ns; /* for how long it has answered no new round */

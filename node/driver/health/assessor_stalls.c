@@ -12,6 +12,12 @@
 #define HANG_MIN_NS     (2 * NS_PER_S)
 #define HANG_DEFAULT_NS (10 * NS_PER_S) /* without a write-stall time */
 
+/* How many large messages may reach a follower before it stores one: the chunks that the core keeps in flight. */
+#define UNSTORED_MAX 4u
+
+/* A transfer that has begun again so often makes progress only where it gets farther than before. */
+#define RESTARTS_MAX 3u
+
 dgraft_time_ns dgraft_assessor_hang_ns(const struct assessor *assessor)
 {
     const dgraft_time_ns stall_ns = assessor->base->options.core.write_stall_ns;
@@ -26,17 +32,35 @@ dgraft_time_ns dgraft_assessor_disk_wait_ns(const struct assessor *assessor, dgr
     return now_ns > since_ns ? now_ns - since_ns : 0;
 }
 
-/* The time in which a large message is arriving does not count. It does not begin again either, because a follower that
- * drops such messages may be sent them again and again. */
+/* Returns whether a follower has stored more since the last look, or has everything up to `last`. */
+static bool note_stored(struct follower_stall *follower, const struct dgraft_peer_status *peer, dgraft_index last)
+{
+    if (peer->match >= last || peer->match > follower->match) {
+        follower->restarts = 0;
+        follower->farthest_offset = 0;
+        return true;
+    }
+    if (peer->snapshot_offset > follower->farthest_offset) {
+        follower->farthest_offset = peer->snapshot_offset;
+        return true;
+    }
+    follower->restarts += peer->snapshot_offset < follower->snapshot_offset;
+    return peer->snapshot_offset > follower->snapshot_offset && follower->restarts < RESTARTS_MAX;
+}
+
+/* The time in which a large message is arriving does not count, unless the follower has dropped a whole window of them:
+ * one without room is sent the same messages again and again. */
 static void watch_follower(struct assessor *assessor, const struct dgraft_peer_status *peer, dgraft_time_ns passed_ns)
 {
     struct assessor_stalls *stalls = &assessor->stalls;
     struct follower_stall *follower = &stalls->of[peer->id];
-    const bool stores = peer->match >= stalls->last || peer->match > follower->match ||
-                        peer->snapshot_offset > follower->snapshot_offset;
-    if (stores) {
+    const uint64_t completed = dgraft_sender_flow_completed(assessor->sender, peer->id);
+    follower->unstored += completed > follower->completed ? completed - follower->completed : 0;
+    follower->completed = completed;
+    if (note_stored(follower, peer, stalls->last)) {
         follower->stalled_ns = 0;
-    } else if (!dgraft_sender_flow_advances(assessor->sender, peer->id)) {
+        follower->unstored = 0;
+    } else if (follower->unstored > UNSTORED_MAX || !dgraft_sender_flow_advances(assessor->sender, peer->id)) {
         follower->stalled_ns += passed_ns;
     }
     follower->unheard_ns = peer->answered_round != follower->round ? 0 : follower->unheard_ns + passed_ns;
@@ -64,7 +88,7 @@ void dgraft_assessor_watch_stalls(struct assessor *assessor, const struct dgraft
         if (dgraft_node_set_has(watched, peer->id)) {
             watch_follower(assessor, peer, passed_ns);
         } else {
-            stalls->of[peer->id] = (struct follower_stall){.match = 0};
+            stalls->of[peer->id] = (struct follower_stall){.completed = UINT64_MAX};
         }
     }
     stalls->term = core->term;

@@ -44,6 +44,15 @@ bool dgraft_sender_flow_advances(const struct sender *sender, dgraft_node_id id)
     return at_ns != 0 && sender->base->now_ns < at_ns + ADVANCES_NS;
 }
 
+uint64_t dgraft_sender_flow_completed(const struct sender *sender, dgraft_node_id id)
+{
+    const struct dgraft_transport *transport = sender->base->options.transport;
+    struct dgraft_address address;
+    return transport->ops->peer_address(transport, id, &address)
+               ? dgraft_fragments_completed(sender->fragments, &address)
+               : 0;
+}
+
 static void forget_flights(struct sender_flow *flow, dgraft_node_id id)
 {
     flow->peers[id].count = 0;

@@ -72,6 +72,9 @@ void dgraft_sender_flow_cancel(struct sender *sender, dgraft_node_id id);
 /* Returns whether a large message is under way to a peer, and its fragments arrive. */
 bool dgraft_sender_flow_advances(const struct sender *sender, dgraft_node_id id);
 
+/* Returns how many large messages have reached a peer. The count may restart at 0. */
+uint64_t dgraft_sender_flow_completed(const struct sender *sender, dgraft_node_id id);
+
 /* Handles a peer's APPEND_ACK, before the core does. */
 void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_message *message);
 

@@ -86,6 +86,9 @@ bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct
 /* Returns whether another message to this address would have to wait until an earlier one has arrived. */
 bool dgraft_fragments_would_queue(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 
+/* Returns how many messages this address has acknowledged in full. The count may restart at 0 after a pause. */
+uint64_t dgraft_fragments_completed(struct dgraft_fragments *fragments, const struct dgraft_address *address);
+
 /* Returns when this address last acknowledged a piece; 0 if no messages to it are under way. */
 dgraft_time_ns dgraft_fragments_advanced_at(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 

@@ -151,6 +151,44 @@ Test(health, names_hanging_disks_and_then_a_leader_that_commits_nothing)
     }
 }
 
+/* A new leader's only follower needs a snapshot of 2 MB, has so much room, and is busy between its turns. */
+static void stalls_with_room_for(uint64_t bytes, uint64_t busy_ms)
+{
+    rig_close(&cluster);
+    rig_open(&cluster, 3, 50, 5, 200000);
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        cluster.nodes[id].machine.padding = 2000000;
+    }
+    rig_start_all(&cluster);
+    leader = rig_lead(&cluster);
+    first = leader % 3 + 1;
+    second = first % 3 + 1;
+    rig_commit(&cluster, 3);
+    rig_run(&cluster, 200);
+    cluster.cut = dgraft_node_set_of(second);
+    for (unsigned i = 0; i < 4; i++) {
+        rig_commit(&cluster, 60);
+        rig_run(&cluster, 1000);
+    }
+    memory_fs_free_space(cluster.nodes[second].disk, memory_fs_used(cluster.nodes[second].disk) + bytes);
+    rig_kill(&cluster, leader, NULL, NULL);
+    cluster.cut = 0;
+    for (uint64_t ms = 0; ms < 20000; ms += busy_ms + 1) {
+        cluster.nodes[second].busy_until_ns = cluster.now_ns + busy_ms * RIG_MS;
+        rig_run(&cluster, busy_ms + 1);
+    }
+    cr_assert_eq(health_of(first), DGRAFT_HEALTH_NOT_COMMITTING);
+    memory_fs_free_space(cluster.nodes[second].disk, UINT64_MAX);
+    cr_assert(rig_settled(&cluster, 20000));
+    await_health(first);
+}
+
+Test(health, a_snapshot_that_is_sent_in_vain_is_no_progress)
+{
+    stalls_with_room_for(100000, 60); /* a chunk is nearly always under way */
+    stalls_with_room_for(1500000, 0);
+}
+
 static enum dgraft_status send_nothing(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {
     (void)transport, (void)outgoing;
