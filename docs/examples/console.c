@@ -111,9 +111,14 @@ static void remove_member(struct dgraft_replica *replica, unsigned id)
     print_outcome(end, &result);
 }
 
+static unsigned parse_id(const char *text)
+{
+    return (unsigned)strtoul(text, NULL, 10);
+}
+
 static void run_line(struct dgraft_replica *replica, const char *line)
 {
-    unsigned id = 0;
+    char id[10];
     char address[256];
     if (strcmp(line, "count\n") == 0) {
         add_one(replica);
@@ -123,10 +128,10 @@ static void run_line(struct dgraft_replica *replica, const char *line)
         print_counter(replica, (struct dgraft_replica_call){.local = true});
     } else if (strcmp(line, "members\n") == 0) {
         print_members(replica);
-    } else if (sscanf(line, "add %9u %255s", &id, address) == 2) {
-        add_member(replica, id, address);
-    } else if (sscanf(line, "remove %9u", &id) == 1) {
-        remove_member(replica, id);
+    } else if (sscanf(line, "add %9[0-9] %255s", id, address) == 2) {
+        add_member(replica, parse_id(id), address);
+    } else if (sscanf(line, "remove %9[0-9]", id) == 1) {
+        remove_member(replica, parse_id(id));
     } else {
         (void)puts("type count, read, local, members, add ID HOST:PORT, remove ID, or quit");
     }
@@ -145,7 +150,7 @@ int main(int argc, char **argv)
     const struct dgraft_replica_options options = {
         .directory = directory,
         .members = argv[2],
-        .id = (unsigned)atoi(argv[1]),
+        .id = parse_id(argv[1]),
         .state = &counter,
         .apply = apply,
         .save = save,

@@ -39,7 +39,8 @@ static uint8_t *find_segment(uint64_t sequence, char path[64], uint64_t *size)
 /* The newest segment keeps its header, without which the start would be refused. */
 static void damage_segment(void)
 {
-    uint64_t sequences[SEGMENTS_MAX], size;
+    uint64_t sequences[SEGMENTS_MAX];
+    uint64_t size;
     unsigned count = 0;
     char path[64];
     for (uint64_t sequence = 1; sequence < SEGMENTS_MAX; sequence++) {
