@@ -99,6 +99,8 @@ class NoRoom(Case):
         member.crash()
         checkpoint.write_bytes(early)  # as after a power failure; the replay makes the file whole at the first update
         os.truncate(data(name(1)), size)
+        for unfinished in Path("disk1").rglob("*.new"):  # the start would free their space, which may be enough
+            unfinished.unlink()
         self.fill(1)
         member = self.worker().open(name(1), local=1)
         self.assertEqual(member.outcome("SELECT length(x) FROM t"), FULL)
