@@ -32,7 +32,7 @@ static bool check(sqlite3 *database, bool good)
 {
     const int code = sqlite3_errcode(database);
     const int cause = code == SQLITE_IOERR ? sqlite3_system_errno(database) : 0;
-    if (!good && (code == SQLITE_FULL || code == SQLITE_BUSY || cause == ENOSPC || cause == EDQUOT)) {
+    if (!good && (code == SQLITE_FULL || code == SQLITE_BUSY || code == SQLITE_NOMEM || cause == ENOSPC || cause == EDQUOT)) {
         dgraft_replica_not_stored(NULL, sqlite3_errmsg(database));
     } else if (!good) {
         dgraft_replica_state_lost(NULL, sqlite3_errmsg(database));

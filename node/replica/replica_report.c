@@ -4,6 +4,7 @@
 #include "replica_call.h"
 
 #include <stdio.h>
+#include <string.h>
 
 void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why)
 {
@@ -20,11 +21,26 @@ void dgraft_replica_state_lost(struct dgraft_replica *replica, const char *why)
     }
 }
 
+static bool is_in_save(struct dgraft_replica *running)
+{
+    if (!dgraft_replica_entered(running)) {
+        return true; /* on the thread that saves a view */
+    }
+    const char *function = atomic_load(&running->function);
+    return strcmp(function, "save") == 0 || strcmp(function, "freeze") == 0;
+}
+
 void dgraft_replica_not_stored(struct dgraft_replica *replica, const char *why)
 {
     struct dgraft_replica *running = dgraft_replica_running();
-    if (!dgraft_replica_entered(running) || (replica != NULL && replica != running) ||
-        (running->program.commit != NULL && !running->batch.open)) {
+    const bool is_running = running != NULL && (replica == NULL || replica == running);
+    if (is_running && running->program.commit != NULL && is_in_save(running)) {
+        if (dgraft_replica_is_opener(running)) { /* so that the start does not take the state for unreadable */
+            dgraft_replica_save_later(0);
+        }
+        return;
+    }
+    if (!is_running || !dgraft_replica_entered(running) || (running->program.commit != NULL && !running->batch.open)) {
         (void)fputs("dgraft_replica_not_stored was ignored: call it in the function that has failed\n", stderr);
         return;
     }

@@ -13,10 +13,15 @@ struct dgraft_replica_reader {
     size_t size;
 };
 
+bool dgraft_replica_is_opener(struct dgraft_replica *replica)
+{
+    return atomic_load(&replica->opener) == (uintptr_t)pthread_self();
+}
+
 /* Only the thread that opens the replica may read `cancel_start`, and only until then. */
 static bool is_cancelled(struct dgraft_replica *replica)
 {
-    return atomic_load(&replica->opener) == (uintptr_t)pthread_self() && replica->program.cancel_start != NULL &&
+    return dgraft_replica_is_opener(replica) && replica->program.cancel_start != NULL &&
            __atomic_load_n(replica->program.cancel_start, __ATOMIC_RELAXED) != 0;
 }
 

@@ -31,4 +31,7 @@ void dgraft_replica_use_freeze(struct dgraft_replica *replica);
 /* Waits until no view is left. The driver must have ended its save. */
 void dgraft_replica_await_thaw(struct dgraft_replica *replica);
 
+/* Returns whether this thread is in dgraft_replica_open. */
+bool dgraft_replica_is_opener(struct dgraft_replica *replica);
+
 #endif

@@ -49,16 +49,14 @@ static bool may_be_inherited(const struct quarantine *quarantine)
            has_been_alone(base);
 }
 
-/* For a state without a bookmark. Only an only member may begin with data. Another one needs a copy only if `is_empty`
- * reports data, and no interrupted `load` explains that. */
+/* For a state without a bookmark. Without `is_empty`, one of several members must begin empty. */
 static bool may_be_foreign(const struct quarantine *quarantine, const struct dgraft_found *found,
                            const struct loss_marks *loss)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
-    const bool has_data =
-        machine->extension->is_empty == NULL
-            ? dgraft_machine_saves(machine) && has_been_alone(quarantine->base)
-            : !machine->extension->is_empty(machine->context) && (!loss->lost || has_been_alone(quarantine->base));
+    const bool has_data = machine->extension->is_empty == NULL
+                              ? dgraft_machine_saves(machine) && has_been_alone(quarantine->base)
+                              : !machine->extension->is_empty(machine->context);
     const bool follows_restore = found->last.index == found->snapshot.position.index && !loss->lost;
     return has_data && !(follows_restore && dgraft_state_equals_snapshot(machine, quarantine->log->storage));
 }

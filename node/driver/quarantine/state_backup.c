@@ -13,7 +13,8 @@
 #include <xxhash.h>
 
 /* A program that never passes a bookmark would get another backup at each start. So there are at most this many of each
- * trust, and a second large one must leave room for several snapshots. */
+ * trust, and a second one must leave room for several snapshots. Those of less than half the size do not count, so that
+ * empty and half loaded states do not take the place of real data. */
 #define BACKUPS_MAX 3u
 #define FREE_TIMES  4u
 
@@ -28,8 +29,8 @@ struct state_sum {
 
 struct earlier_backups {
     const char *wanted;
-    unsigned count; /* of those with the same trust as the wanted one, like `bytes` */
-    uint64_t bytes;
+    uint64_t bytes_min;
+    unsigned count; /* of those with the same trust as the wanted one */
 };
 
 static bool begin_sum(struct state_sum *sum)
@@ -108,9 +109,9 @@ static int note_backup(void *context, const char *name)
     if (strncmp(name, DGRAFT_REPLACED_PREFIX, prefix) != 0 || strcmp(name, earlier->wanted) == 0) {
         return 0;
     }
-    if ((strstr(name, SUSPECT_SUFFIX) != NULL) == (strstr(earlier->wanted, SUSPECT_SUFFIX) != NULL)) {
+    if ((strstr(name, SUSPECT_SUFFIX) != NULL) == (strstr(earlier->wanted, SUSPECT_SUFFIX) != NULL) &&
+        strtoull(name + prefix, NULL, 10) >= earlier->bytes_min) {
         earlier->count++;
-        earlier->bytes += strtoull(name + prefix, NULL, 10);
     }
     return 0;
 }
@@ -150,15 +151,15 @@ enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage
     struct dgraft_fs *fs = base->options.fs;
     struct state_sum sum;
     char name[NAME_BYTES];
-    struct earlier_backups earlier = {.wanted = name};
     if (sum_state(&base->options.machine, dgraft_machine_version(&base->options.machine), &sum, why) != DGRAFT_OK) {
         return why->code;
     }
     if (!find_backup(base, &sum, "", name) &&
         !(trust == SNAPSHOT_SUSPECT && find_backup(base, &sum, SUSPECT_SUFFIX, name))) {
+        struct earlier_backups earlier = {.wanted = name, .bytes_min = sum.bytes / 2};
         (void)fs->ops->list(fs, base->place, note_backup, &earlier);
         if (earlier.count >= BACKUPS_MAX ||
-            (earlier.bytes > sum.bytes / 2 && dgraft_storage_free_bytes(storage) / FREE_TIMES < sum.bytes)) {
+            (earlier.count > 0 && dgraft_storage_free_bytes(storage) / FREE_TIMES < sum.bytes)) {
             return dgraft_why_set(why, DGRAFT_STATUS_BUSY,
                                   "the files `" DGRAFT_REPLACED_PREFIX "*` in its directory leave no room for another");
         }

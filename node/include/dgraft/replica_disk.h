@@ -10,7 +10,7 @@
  * result, and a local read see the state in between. If it is older than the last save, a start loads that.
  *
  * `bookmark` is the bookmark that was stored last: commands up to it are not applied again. It is needed only until
- * dgraft_replica_open returns. NULL, or all zero: there is none. For the first start, see `is_empty`. At a later one
+ * dgraft_replica_open returns. NULL, or all zero: no bookmark. For the first start, see `is_empty`. At a later one
  * the state must be empty, unless `load` or `clear` replaces it. If these are not atomic, they must remove the stored
  * bookmark first. `load` must not restore another member's bookmark. Before a start replaces a state that may have data
  * of its own, it calls `save` on the caller's thread, and keeps a backup `replaced-*` in the directory.
@@ -63,14 +63,16 @@ void dgraft_replica_note_size(uint64_t bytes);
 size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size);
 uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
 
-/* For `apply` and `commit` only: reports that the batch cannot be stored now, as on a full disk, and that the state is
+/* For `apply` and `commit`: reports that the batch cannot be stored now, as on a full disk, and that the state is
  * whole as of the last `commit`. `why` is for the log and the status; `replica` may be NULL. No further command of the
  * batch is applied, no result of it counts, and `roll_back` ends it.
  *
  * The member is then not healthy, hands over the leadership, and saves nothing, but still votes and answers local reads.
  * Its other calls wait. It applies the commands again at least once a second. While a majority commits without it, it
  * stores no new commands. In `load` or `clear`, in the `commit` after them, and in a program without `commit`, this means
- * the same as dgraft_replica_state_lost, with pauses of up to 2 s. */
+ * the same as dgraft_replica_state_lost, with pauses of up to 2 s.
+ *
+ * Call it also before `freeze` or `save` fails for lack of room. A start then does not take the state for damaged. */
 void dgraft_replica_not_stored(struct dgraft_replica *replica, const char *why);
 
 /* Reports that the state is damaged. `why` is for the log and the status. Any thread may call it; in your functions,

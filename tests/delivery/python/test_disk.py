@@ -160,6 +160,14 @@ class Disk(Case):
                 replica.state_lost('damaged')
                 self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'old'])
 
+    def test_data_without_a_bookmark_is_kept_if_save_lacks_room(self) -> None:
+        with alone(table := Table(self)) as replica:
+            replica.submit(b'a', timeout=PATIENCE)
+        table.clear()
+        with_old_note(table).failures['notes'] = OSError(errno.ENOSPC, 'full')
+        self.assertRaisesRegex(dgraft.Error, 'cannot be copied', alone(table).open)
+        self.assertEqual(table.notes(), [b'old'])
+
     def test_a_restore_from_the_state_takes_its_version(self) -> None:
         class Second(Careful):
             version = 2

@@ -54,7 +54,7 @@ class NotStored(Error):
     No result of the batch counts, and `roll_back` ends it; without that method, roll back first. The member is then not
     healthy, hands over the leadership, and saves nothing, but still votes and answers local reads. Its other calls
     wait. It applies the commands again at least once a second. In `load` or `clear`, and in the `apply` of a state that
-    is not Durable, this means the same as StateLost.
+    is not Durable, this means the same as StateLost. In `freeze` or `save`, the save fails, and the state is kept.
 
     If the class has `roll_back`, an OSError with ENOSPC or EDQUOT means the same, and so does sqlite3's SQLITE_FULL.
     """

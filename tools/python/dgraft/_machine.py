@@ -114,6 +114,12 @@ def context() -> Context:
     return Context(found.index, found.term, found.time_ns, found.version)
 
 
+def _is_full(error: BaseException) -> bool:
+    if isinstance(error, OSError):
+        return error.errno in (errno.ENOSPC, errno.EDQUOT)
+    return getattr(error, 'sqlite_errorcode', None) == _SQLITE_FULL
+
+
 class Machine:
     """A user's object, and what has gone wrong with it."""
 
@@ -170,9 +176,7 @@ class Machine:
 
     def lacks_room(self, error: BaseException) -> bool:
         """Returns whether an exception means NotStored. Only `roll_back` can make sure that the state is whole."""
-        is_full = (error.errno in (errno.ENOSPC, errno.EDQUOT) if isinstance(error, OSError) else
-                   getattr(error, 'sqlite_errorcode', None) == _SQLITE_FULL)
-        return isinstance(error, NotStored) or (self.rolls_back and is_full)
+        return isinstance(error, NotStored) or (self.rolls_back and _is_full(error))
 
     @contextmanager
     def attached(self, options: c.Options) -> Iterator[None]:
@@ -300,6 +304,12 @@ def _is_empty(key: int) -> bool:
         return False
 
 
+def _fail_save(machine: Machine, name: str, error: BaseException) -> None:
+    if isinstance(machine.state, Durable) and (isinstance(error, NotStored | MemoryError) or _is_full(error)):
+        c.not_stored(None, _cause(error))
+    _report(f'{name} failed, so the state is not saved this time')
+
+
 def _freeze(key: int) -> int | None:
     """There is one view at a time, so the state's key also stands for it."""
     machine = _machines[key]
@@ -311,8 +321,8 @@ def _freeze(key: int) -> int | None:
         c.save_later(later.progress % 2**64)
     except StateLost as error:
         report_lost(error)
-    except BaseException:
-        _report('freeze failed, so the state is not saved this time')
+    except BaseException as error:
+        _fail_save(machine, 'freeze', error)
     return None
 
 
@@ -336,7 +346,7 @@ def _save(key: int, writer: int) -> bool:
         if isinstance(error, SaveLater) and view is None:
             c.save_later(error.progress % 2**64)
         else:
-            _report('save failed, so the state is not saved this time')
+            _fail_save(machine, 'save', error)
     finally:
         current.save_version = None
     return False

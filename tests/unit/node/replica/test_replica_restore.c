@@ -33,6 +33,7 @@ static struct database {
     uint64_t failing_at; /* `apply` fails when it reaches so many rows; 0: never */
     bool save_fails;
     bool saves_later;
+    bool save_lacks_room;
     bool load_fails;
     bool commit_fails;
 } db;
@@ -85,7 +86,10 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
     if (db.saves_later) {
         dgraft_replica_save_later(0);
     }
-    return !db.save_fails && !db.saves_later;
+    if (db.save_lacks_room) {
+        dgraft_replica_not_stored(NULL, "no room for a temporary file");
+    }
+    return !db.save_fails && !db.saves_later && !db.save_lacks_room;
 }
 
 static bool clear(void *state)
@@ -630,6 +634,23 @@ Test(replica_restore, makes_three_copies_at_most)
     cr_assert(glob("old/replaced-*", 0, NULL, &copies) == 0 && copies.gl_pathc == 3);
     globfree(&copies);
     options.is_empty = is_empty;
+    expect_kept();
+}
+
+Test(replica_restore, gets_back_a_state_beside_three_much_smaller_copies)
+{
+    options.is_empty = NULL;
+    run_member("rrr");
+    cr_assert(close(creat("old/replaced-1-a", 0600)) == 0 && close(creat("old/replaced-4-b", 0600)) == 0 &&
+              close(creat("old/replaced-7-c", 0600)) == 0);
+    expect_copied((struct data){.rows = 1000});
+}
+
+Test(replica_restore, keeps_a_state_whose_save_lacks_room)
+{
+    options.is_empty = NULL;
+    run_member("r");
+    db = (struct database){.stored.rows = 1000, .now.rows = 1000, .save_lacks_room = true};
     expect_kept();
 }
 

@@ -176,8 +176,11 @@ static bool keeps_foreign_data(struct sim_stored_world *world)
 {
     struct sim_stored_member *member = &world->members[1];
     if (member->status.core.snapshot.size == 0 || world->errors > 0 ||
-        (world->plan.members > 1 && (!world->plan.has_is_empty || member->doubted))) {
+        (world->plan.members > 1 && !world->plan.has_is_empty)) {
         return true;
+    }
+    if (sim_random_chance(world->random, 300000)) {
+        sim_stored_lose_state(member);
     }
     sim_stored_crash(member, SIM_CRASH_PROCESS);
     member->versions[0] = (struct sim_stored_state){.damage = SIM_STORED_FOREIGN};
