@@ -51,7 +51,8 @@ static struct status_cause memory_cause(const struct status_row *row)
 {
     const uint64_t most = memory_bound(row);
     const uint64_t used = memory_used(row);
-    struct status_cause cause = {.node = row->node, .amount = most >> 20, .other = used >> 20};
+    struct status_cause cause = {
+        .node = row->node, .amount = most >> 20, .other = used >> 20, .since_ms = STATUS_UNKNOWN_MS};
     if (most != 0 && used >= most / 10 * 9) {
         cause.kind = used + PAIR_BYTES_MAX > most ? STATUS_CAUSE_STORE_FULL : STATUS_CAUSE_STORE_FILLS;
     }
@@ -170,14 +171,15 @@ static void judge_leader(struct status_check *check)
     }
     uint64_t stopped_ms;
     if (fragile && status_writes_of(check->out, &stopped_ms) != STATUS_WRITES_STOPPED) {
-        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_FRAGILE});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_FRAGILE, .since_ms = STATUS_UNKNOWN_MS});
     }
     const uint64_t sessions = status_number(json_object_get(leader->json, "sessions"), "open");
     if (sessions >= SESSIONS_MAX) {
-        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_CROWDED, .amount = sessions});
+        status_check_add(check, (struct status_cause){
+                                    .kind = STATUS_CAUSE_CROWDED, .amount = sessions, .since_ms = STATUS_UNKNOWN_MS});
     }
     if (status_flag(leader->json, "joint")) {
-        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_JOINT});
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_JOINT, .since_ms = STATUS_UNKNOWN_MS});
     }
 }
 
@@ -199,7 +201,9 @@ static void judge_others(struct status_check *check)
         const struct status_row *row = &check->now->rows[i];
         if (row->json != NULL && row->node != 0 && check->out->led &&
             status_member_of(check->out->best->json, row->node) == NULL) {
-            status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_NO_MEMBER, .node = row->node});
+            status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_NO_MEMBER,
+                                                          .node = row->node,
+                                                          .since_ms = STATUS_UNKNOWN_MS});
         }
     }
 }
@@ -263,7 +267,8 @@ void status_judge(const struct status_view *first, const struct status_view *now
     if (out->best == NULL) {
         status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_NOBODY,
                                                        .amount = now->count,
-                                                       .detail = foreign != NULL ? foreign->server : NULL});
+                                                       .detail = foreign != NULL ? foreign->server : NULL,
+                                                       .since_ms = STATUS_UNKNOWN_MS});
         return;
     }
     const struct status_row *other = is_outnumbered(now) ? foreign : of_another_cluster(now, out->best);
@@ -271,7 +276,8 @@ void status_judge(const struct status_view *first, const struct status_view *now
         status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
                                                        .other = status_member_at(out->best, other),
                                                        .detail = other->server,
-                                                       .other_detail = out->best->server});
+                                                       .other_detail = out->best->server,
+                                                       .since_ms = STATUS_UNKNOWN_MS});
         out->is_ambiguous = true;
         judge_lost_files(&check);
         return;
@@ -296,7 +302,8 @@ void status_judge(const struct status_view *first, const struct status_view *now
             status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
                                                            .node = status_member_at(out->best, row),
                                                            .detail = row->server,
-                                                           .other_detail = out->best->server});
+                                                           .other_detail = out->best->server,
+                                                           .since_ms = STATUS_UNKNOWN_MS});
         }
     }
     judge_lost_files(&check);

@@ -451,7 +451,8 @@ void status_judge_member(struct status_check *check, const json_t *member)
         judge_paths(check, row);
     }
     if (understands && status_flag(member, "promote")) {
-        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_PROMOTING, .node = node});
+        status_check_add(
+            check, (struct status_cause){.kind = STATUS_CAUSE_PROMOTING, .node = node, .since_ms = STATUS_UNKNOWN_MS});
     }
     count_answering(check, votes,
                     &(struct voters){.good = good,
