@@ -27,7 +27,7 @@
  * short. Commands may wait twice this long after a start or after a leader fails, so give them a longer `timeout_ms`.
  * Without `members`, at most 300 is used.
  *
- * `leader_changed` receives the new leader, or 0 if there is none. It may make calls that do not wait. If leaders
+ * `leader_changed` receives the new leader, or 0 if no member leads. It may make calls that do not wait. If leaders
  * change quickly, it receives only the newest. When this member is elected, it receives 0 until all commands that were
  * done before are applied here; the status does not wait for that. It is called again for each new term of this member,
  * perhaps without another call between. NULL: not needed.
@@ -67,7 +67,7 @@ struct dgraft_replica_member {
 
 struct dgraft_replica_status {
     unsigned id;      /* this member */
-    unsigned leader;  /* the member that orders all commands at the moment; 0: there is none, and commands wait */
+    unsigned leader;  /* the member that orders all commands at the moment; 0: no leader, and commands wait */
     unsigned members; /* the number of members */
     bool healthy;     /* it has caught up, stores, and is in contact with a leader; otherwise `why` has the cause */
     char why[DGRAFT_REPLICA_WHY_BYTES];

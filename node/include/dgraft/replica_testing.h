@@ -33,8 +33,8 @@ struct dgraft_replica_check_options {
     const struct dgraft_replica_command *commands; /* commands[0] has index 1 */
     size_t count;
     /* A backup, or the directory of a member, which may be running. Its saved state and the commands after that are
-     * read into memory; no file is changed. The loaded state must have the digest that was saved with it, which shows a
-     * seed that each start draws anew. */
+     * read into memory; no file is changed. The loaded state must have the digest that was saved with it, which exposes a
+     * digest that has a new random seed at each start. */
     const char *path;
     uint64_t seed; /* chooses where the state is saved and loaded */
 

@@ -26,12 +26,12 @@ static void count_line(void *context, enum dgraft_log_level level, const char *t
     of_node->healthy += level == DGRAFT_LOG_WARNING && strstr(text, "is healthy again") != NULL;
 }
 
-static void begin(void)
+static void begin_with(uint32_t chunk_bytes, uint32_t padding)
 {
-    rig_open(&cluster, 3, 50, 5, 256);
+    rig_open(&cluster, 3, 50, 5, chunk_bytes);
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
         cluster.nodes[id].options.sink = (struct dgraft_log_sink){.context = &lines[id], .log = count_line};
-        cluster.nodes[id].machine.padding = 5000;
+        cluster.nodes[id].machine.padding = padding;
     }
     rig_start_all(&cluster);
     leader = rig_lead(&cluster);
@@ -39,6 +39,11 @@ static void begin(void)
     second = first % 3 + 1;
     rig_commit(&cluster, 3);
     rig_run(&cluster, 200);
+}
+
+static void begin(void)
+{
+    begin_with(256, 5000);
 }
 
 static void end(void)
@@ -155,16 +160,7 @@ Test(health, names_hanging_disks_and_then_a_leader_that_commits_nothing)
 static void stalls_with_room_for(uint64_t bytes, uint64_t busy_ms)
 {
     rig_close(&cluster);
-    rig_open(&cluster, 3, 50, 5, 200000);
-    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
-        cluster.nodes[id].machine.padding = 2000000;
-    }
-    rig_start_all(&cluster);
-    leader = rig_lead(&cluster);
-    first = leader % 3 + 1;
-    second = first % 3 + 1;
-    rig_commit(&cluster, 3);
-    rig_run(&cluster, 200);
+    begin_with(200000, 2000000);
     cluster.cut = dgraft_node_set_of(second);
     for (unsigned i = 0; i < 4; i++) {
         rig_commit(&cluster, 60);
