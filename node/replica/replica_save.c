@@ -4,6 +4,7 @@
 #include "replica_call.h"
 #include "snapshot_loader.h"
 
+#include <errno.h>
 #include <string.h>
 
 struct dgraft_replica_reader {
@@ -25,7 +26,12 @@ static bool is_cancelled(struct dgraft_replica *replica)
            __atomic_load_n(replica->program.cancel_start, __ATOMIC_RELAXED) != 0;
 }
 
-/* A cancelled start puts its save off, so that the state is not taken for unreadable. */
+static bool is_shortage(int error)
+{
+    return error == ENOSPC || error == EDQUOT || error == EMFILE || error == ENFILE || error == ENOMEM;
+}
+
+/* A start that is cancelled, or short of resources, puts its save off, so that the state is not taken for unreadable. */
 bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
 {
     struct dgraft_replica *replica = context;
@@ -36,10 +42,11 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
         return false;
     }
     dgraft_replica_enter(replica, "save");
+    errno = 0;
     void *view = program->freeze != NULL ? program->freeze(program->state) : program->state;
     const bool saved = (view != NULL || program->freeze == NULL) && program->save(view, &writer);
     dgraft_replica_return(replica);
-    if (is_cancelled(replica)) {
+    if (is_cancelled(replica) || (!saved && is_shortage(errno) && dgraft_replica_is_opener(replica))) {
         replica->puts_off = true;
         return false;
     }

@@ -84,11 +84,12 @@ enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine
     const enum snapshot_trust trust = dgraft_loss_voids(loss, &machine->bookmark) || quarantine->suspects.first != 0
                                           ? SNAPSHOT_SUSPECT
                                           : SNAPSHOT_TRUSTED;
+    const uint64_t load_bytes = loss->lost && machine->bookmark.position.index == 0 ? found->snapshot.size : 0;
     struct dgraft_why cause;
     if (!machine->extension->copies_state || !is_replaced(quarantine, found) ||
         !(machine->bookmark.position.index != 0 ? may_be_inherited(quarantine)
                                                 : may_be_foreign(quarantine, found, loss)) ||
-        dgraft_state_back_up(quarantine->base, quarantine->log->storage, trust, &cause) == DGRAFT_OK) {
+        dgraft_state_back_up(quarantine->base, quarantine->log->storage, trust, load_bytes, &cause) == DGRAFT_OK) {
         return DGRAFT_OK;
     }
     if (may_skip_copy(machine, loss, cause.code)) {

@@ -63,7 +63,7 @@ static enum dgraft_status sum_state(const struct dgraft_state_machine *machine, 
     end_sum(sum);
     return saved ? DGRAFT_OK
                  : dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                                  "`save` is missing, has failed, or was put off or cancelled");
+                                  "`save` is missing, has failed, lacks room, or was put off or cancelled");
 }
 
 static bool read_snapshot(void *storage, uint64_t offset, uint8_t *bytes, size_t size)
@@ -143,12 +143,22 @@ static enum dgraft_status write_draft(const struct base *base, struct dgraft_sto
     return status;
 }
 
+/* Returns whether the earlier backups leave a place for this one, and whether it leaves room for a load of that size. */
+static bool has_place(const struct base *base, struct dgraft_storage *storage, const char *name, uint64_t bytes,
+                      uint64_t load_bytes)
+{
+    struct dgraft_fs *fs = base->options.fs;
+    struct earlier_backups earlier = {.wanted = name, .bytes_min = bytes / 2};
+    const uint64_t share = dgraft_storage_free_bytes(storage) / FREE_TIMES;
+    (void)fs->ops->list(fs, base->place, note_backup, &earlier);
+    return earlier.count < BACKUPS_MAX && (earlier.count == 0 || share >= bytes) && share >= load_bytes;
+}
+
 /* The hash serves as the backup's cluster id. So no log continues it, and members that are restored from different ones
  * refuse each other. */
 enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage, enum snapshot_trust trust,
-                                        struct dgraft_why *why)
+                                        uint64_t load_bytes, struct dgraft_why *why)
 {
-    struct dgraft_fs *fs = base->options.fs;
     struct state_sum sum;
     char name[NAME_BYTES];
     if (sum_state(&base->options.machine, dgraft_machine_version(&base->options.machine), &sum, why) != DGRAFT_OK) {
@@ -156,10 +166,13 @@ enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage
     }
     if (!find_backup(base, &sum, "", name) &&
         !(trust == SNAPSHOT_SUSPECT && find_backup(base, &sum, SUSPECT_SUFFIX, name))) {
-        struct earlier_backups earlier = {.wanted = name, .bytes_min = sum.bytes / 2};
-        (void)fs->ops->list(fs, base->place, note_backup, &earlier);
-        if (earlier.count >= BACKUPS_MAX ||
-            (earlier.count > 0 && dgraft_storage_free_bytes(storage) / FREE_TIMES < sum.bytes)) {
+        if (sum.bytes < load_bytes && !has_place(base, storage, name, sum.bytes, load_bytes)) {
+            dgraft_base_log(
+                base, DGRAFT_LOG_WARNING,
+                "the state is taken for a part of the interrupted load, and there is no room for a backup of it");
+            return DGRAFT_OK;
+        }
+        if (!has_place(base, storage, name, sum.bytes, 0)) {
             return dgraft_why_set(why, DGRAFT_STATUS_BUSY,
                                   "the files `" DGRAFT_REPLACED_PREFIX "*` in its directory leave no room for another");
         }

@@ -305,7 +305,9 @@ def _is_empty(key: int) -> bool:
 
 
 def _fail_save(machine: Machine, name: str, error: BaseException) -> None:
-    if isinstance(machine.state, Durable) and (isinstance(error, NotStored | MemoryError) or _is_full(error)):
+    is_shortage = (isinstance(error, NotStored | MemoryError) or _is_full(error) or
+                   getattr(error, 'errno', None) in (errno.EMFILE, errno.ENFILE, errno.ENOMEM))
+    if is_shortage and isinstance(machine.state, Durable):
         c.not_stored(None, _cause(error))
     _report(f'{name} failed, so the state is not saved this time')
 

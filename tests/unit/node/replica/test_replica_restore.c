@@ -7,6 +7,7 @@
 #include <criterion/criterion.h>
 #include <dgraft/replica.h>
 #include <dgraft/stored_state.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
@@ -34,6 +35,7 @@ static struct database {
     bool save_fails;
     bool saves_later;
     bool save_lacks_room;
+    int save_errno;
     bool load_fails;
     bool commit_fails;
 } db;
@@ -89,6 +91,7 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
     if (db.save_lacks_room) {
         dgraft_replica_not_stored(NULL, "no room for a temporary file");
     }
+    errno = db.save_errno;
     return !db.save_fails && !db.saves_later && !db.save_lacks_room;
 }
 
@@ -652,6 +655,19 @@ Test(replica_restore, keeps_a_state_whose_save_lacks_room)
     run_member("r");
     db = (struct database){.stored.rows = 1000, .now.rows = 1000, .save_lacks_room = true};
     expect_kept();
+    db = (struct database){.stored.rows = 1000, .now.rows = 1000, .save_fails = true, .save_errno = EMFILE};
+    expect_kept();
+}
+
+Test(replica_restore, recovers_from_more_interrupted_loads_than_it_makes_copies_of)
+{
+    run_member("Rs");
+    for (uint64_t loaded = 1; loaded <= 5; loaded++) {
+        cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+        db = (struct database){.stored.rows = loaded, .now.rows = loaded};
+        run_member("t");
+        cr_assert_eq(db.stored.rows, ROWS);
+    }
 }
 
 Test(replica_restore, keeps_a_state_whose_copy_is_cancelled)

@@ -185,7 +185,9 @@ static bool keeps_foreign_data(struct sim_stored_world *world)
     sim_stored_crash(member, SIM_CRASH_PROCESS);
     member->versions[0] = (struct sim_stored_state){.damage = SIM_STORED_FOREIGN};
     member->newest = 0;
-    member->disk_bytes = sim_stored_measure(member) + sim_random_below(world->random, 10000);
+    if (!member->doubted) { /* otherwise a full disk lets it pass for a part of a load */
+        member->disk_bytes = sim_stored_measure(member) + sim_random_below(world->random, 10000);
+    }
     sim_stored_start(member);
     sim_stored_crash(member, SIM_CRASH_POWER);
     sim_stored_end_faults(world);
