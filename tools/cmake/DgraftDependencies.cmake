@@ -48,6 +48,17 @@ function(dgraft_add_dependencies)
             endif()
         endforeach()
     endforeach()
+    # Keep an archive that CMake has chosen, as with CMAKE_FIND_LIBRARY_SUFFIXES.
+    foreach(file IN LISTS files)
+        if(file MATCHES "/lib([^/]+)\\.a$")
+            list(TRANSFORM names REPLACE "^${CMAKE_MATCH_1}$" ":lib${CMAKE_MATCH_1}.a")
+        endif()
+    endforeach()
+    # Without policy CMP0099, link directories do not get past a static library, so name them among the libraries, too.
+    list(REMOVE_ITEM folders "" ${CMAKE_C_IMPLICIT_LINK_DIRECTORIES} ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES})
+    foreach(folder IN LISTS folders)
+        target_link_libraries(dgraft::dependencies INTERFACE "-L\"${folder}\"")
+    endforeach()
     list(JOIN names ",-l" names) # one argument, which CMake cannot reorder
     target_link_directories(dgraft::dependencies INTERFACE ${folders})
     target_link_libraries(dgraft::dependencies INTERFACE "-Wl,--push-state,--as-needed,-l${names},--pop-state")
