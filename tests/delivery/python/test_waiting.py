@@ -81,6 +81,39 @@ LOGGING = """
     assert all(in_greenlet for _, _, in_greenlet in lines)
 """
 
+TALKER = """
+    import faulthandler, gevent
+    faulthandler.dump_traceback_later(PATIENCE, exit=True)
+    in_greenlet = []
+
+    class Handler(logging.Handler):
+        def emit(self, record: logging.LogRecord) -> None:
+            in_greenlet.append(gevent.get_hub().main_hub)
+
+    class Talker(Notes):
+        def apply(self, command: bytes) -> bytes:
+            logging.getLogger('talk').warning('applying')
+            return super().apply(command)
+
+    def talk() -> None:
+        with alone(Talker()) as replica:
+            replica.submit(b'a', timeout=PATIENCE)
+
+    logging.getLogger('talk').addHandler(handler := Handler())
+    logging.getLogger('talk').propagate = False
+"""
+
+IN_POOL = """
+    gevent.get_hub().threadpool.apply(talk)
+    assert until('the line', lambda: in_greenlet) == [True]
+"""
+
+WITH_LOCK = """
+    with handler.lock:  # as a greenlet holds it that has yielded in the handler
+        talk()
+    until('the line', lambda: in_greenlet)
+"""
+
 
 class Waiting(Case):
     def test_futures_keep_their_order_beyond_the_limit_of_calls(self):
@@ -112,6 +145,12 @@ class Waiting(Case):
 
     def test_apply_may_log_if_gevent_patches_after_the_import(self) -> None:
         self.ends(self.program(LOGGING, f'import dgraft; {PATCH}'), 0)
+
+    def test_apply_logs_in_a_greenlet_if_a_pool_thread_opens_the_replica(self) -> None:
+        self.ends(self.program(TALKER + IN_POOL, PATCH), 0)
+
+    def test_apply_may_log_if_gevent_leaves_threading_alone(self) -> None:
+        self.ends(self.program(TALKER + WITH_LOCK, PATCH.replace('patch_all()', 'patch_all(thread=False)')), 0)
 
 
 class Arguments(Case):

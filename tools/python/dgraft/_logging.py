@@ -1,15 +1,17 @@
 """Lets `apply` and the other callbacks log under gevent.
 
 Callbacks run on real threads, but a log handler's lock and socket belong to the greenlets of the main thread. So the
-callback makes the record, and waits while a greenlet passes it to the handlers."""
+callback makes the record, and waits while a greenlet passes it to the handlers. If gevent has left `threading`
+alone, another thread does that, because a greenlet that cannot run may hold the lock."""
 
 import _thread
 import logging
+import os
 from contextlib import suppress
 from functools import cache, wraps
 
-from ._threads import calls_back
-from ._waiting import Gate, in_main_hub, is_patched, original, tell_program
+from ._threads import Workers, calls_back
+from ._waiting import Gate, is_patched, original, remember_main_hub, tell_program
 
 _WAIT_S = 1.0  # a hub that is blocked may be waiting for this very callback
 
@@ -19,6 +21,12 @@ def _freeze_message(record: logging.LogRecord) -> None:
     with suppress(Exception):  # the handler reports a bad format
         if record.args:
             record.msg, record.args = record.getMessage(), None
+
+
+@cache
+def _log_thread(process_id: int) -> Workers:
+    """A forked child needs its own."""
+    return Workers(1)
 
 
 @cache
@@ -42,7 +50,10 @@ def _patch_logging_once() -> None:
                 handled.open()
 
         _freeze_message(record)
-        tell_program(handle)
+        if is_patched():
+            tell_program(handle)
+        else:
+            _log_thread(os.getpid()).submit(handle)
         if not overdue:
             overdue = not handled.wait(_WAIT_S)
 
@@ -52,7 +63,7 @@ def _patch_logging_once() -> None:
 
 
 def prepare_logging() -> None:
-    """Must be called before the first callback. It changes nothing unless gevent has patched `threading`."""
-    if is_patched():
-        in_main_hub()  # remembers the hub for tell_program
+    """Must be called before the first callback. It changes nothing unless gevent has patched the program."""
+    if any(map(is_patched, ('threading', 'socket', 'time'))):
+        remember_main_hub()
         _patch_logging_once()

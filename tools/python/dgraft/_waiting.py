@@ -5,6 +5,7 @@ keeps the originals for its own threads, and wakes a greenlet through its hub. A
 imports this package."""
 
 import _thread
+import gc
 import sys
 from collections import deque
 from collections.abc import Callable
@@ -22,9 +23,9 @@ _main_hub: Any = None
 _queues: dict[object, deque[Callable[[], object]]] = {}  # the first action of each is running
 
 
-def is_patched() -> bool:
+def is_patched(module: str = 'threading') -> bool:
     monkey = sys.modules.get('gevent.monkey')
-    return monkey is not None and bool(monkey.is_module_patched('threading'))
+    return monkey is not None and bool(monkey.is_module_patched(module))
 
 
 def _gevent() -> Any:
@@ -42,6 +43,14 @@ def in_main_hub() -> bool:
     """Returns whether the caller is a greenlet whose hub goes on running when it has left, unlike a pool thread's."""
     gevent = _gevent()
     return gevent is not None and bool(gevent.get_hub().main_hub)
+
+
+def remember_main_hub() -> None:
+    """Finds the hub for tell_program. gevent has no function that returns it on another thread."""
+    global _main_hub
+    if is_patched() and not in_main_hub() and _main_hub is None:
+        hub_type = type(sys.modules['gevent'].get_hub())
+        _main_hub = next((hub for hub in gc.get_objects() if type(hub) is hub_type and hub.main_hub), None)
 
 
 def _tell_in_order(action: Callable[[], object], queue: object) -> None:
