@@ -50,6 +50,7 @@ class BuildWithLibrary(build_py):
         if choice and not os.path.isfile(choice):
             raise SystemExit(f'DGRAFT_LIBRARY={choice} is not a file: give the absolute path of {LIBRARY}, or `system`')
         shutil.copy(choice or compile_library(Path(scratch, 'cmake')), Path(self.build_lib, 'dgraft', LIBRARY))
+        shutil.copy(TOP / 'LICENSE', Path(self.build_lib, 'dgraft'))
 
 
 class SdistWithLibrary(sdist):
