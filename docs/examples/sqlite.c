@@ -15,7 +15,6 @@
 #include <dgraft/replica.h>
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,8 +30,8 @@ struct notes {
 static bool check(sqlite3 *database, bool good)
 {
     const int code = sqlite3_errcode(database);
-    const int cause = code == SQLITE_IOERR ? sqlite3_system_errno(database) : 0;
-    if (!good && (code == SQLITE_FULL || code == SQLITE_BUSY || code == SQLITE_NOMEM || cause == ENOSPC || cause == EDQUOT)) {
+    const int detail = sqlite3_extended_errcode(database);
+    if (!good && (code == SQLITE_FULL || code == SQLITE_BUSY || code == SQLITE_NOMEM || detail == SQLITE_IOERR_WRITE || detail == SQLITE_IOERR_SHMSIZE)) {
         dgraft_replica_not_stored(NULL, sqlite3_errmsg(database));
     } else if (!good) {
         dgraft_replica_state_lost(NULL, sqlite3_errmsg(database));
@@ -128,7 +127,10 @@ static bool save(void *view, struct dgraft_replica_writer *writer)
         dgraft_replica_write(writer, &(uint32_t){htonl(size)}, sizeof size);
         dgraft_replica_write(writer, text, size);
     }
-    good = check(view, sqlite3_finalize(rows) == SQLITE_OK && good);
+    good = sqlite3_finalize(rows) == SQLITE_OK && good;
+    if (sqlite3_errcode(view) != SQLITE_ERROR) { /* another schema is not damage */
+        (void)check(view, good);
+    }
     /* The view has held up SQLite's checkpoints. Catch up on this thread, where no command waits for it. */
     (void)run(view, "COMMIT; PRAGMA wal_checkpoint");
     (void)sqlite3_close(view);
@@ -218,6 +220,10 @@ int main(int argc, char **argv)
     if (!open_database(&notes)) {
         (void)fprintf(stderr, "%s: %s; make room, or move it away if it is damaged\n", notes.path,
                       sqlite3_errmsg(notes.database));
+        return 1;
+    }
+    if (number_of(&notes, "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite%'") > 2) {
+        (void)fprintf(stderr, "%s has other tables, which `clear` would erase; move it away\n", notes.path);
         return 1;
     }
     const struct dgraft_replica_options options = {.directory = directory,

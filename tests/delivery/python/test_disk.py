@@ -139,6 +139,14 @@ class Disk(Case):
             self.assertEqual(replica.read(Table.notes, timeout=PATIENCE), [b'a', bytes(9000)])
         self.assertNotIn('clear', table.calls)
 
+    def test_a_locked_database_or_a_quota_is_not_taken_for_damage(self) -> None:
+        with alone(table := Careful(self)) as replica:
+            for code in sqlite3.SQLITE_BUSY, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE:
+                error = table.failures['commit'] = sqlite3.OperationalError()
+                error.sqlite_errorcode = code
+                replica.submit(b'a', timeout=PATIENCE)
+        self.assertEqual((table.calls.count('roll_back'), table.calls.count('clear')), (3, 0))
+
     def test_a_class_without_roll_back_is_rebuilt_after_a_full_disk(self) -> None:
         class Other(Table):
             is_empty = property(lambda self: False)

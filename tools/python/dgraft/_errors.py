@@ -56,7 +56,8 @@ class NotStored(Error):
     wait. It applies the commands again at least once a second. In `load` or `clear`, and in the `apply` of a state that
     is not Durable, this means the same as StateLost. In `freeze` or `save`, the save fails, and the state is kept.
 
-    If the class has `roll_back`, an OSError with ENOSPC or EDQUOT means the same, and so does sqlite3's SQLITE_FULL.
+    If the class has `roll_back`, an OSError with ENOSPC or EDQUOT means the same, and so does an error of sqlite3
+    for a full or locked database, or a failed write.
     """
 
 

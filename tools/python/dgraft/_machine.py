@@ -114,10 +114,10 @@ def context() -> Context:
     return Context(found.index, found.term, found.time_ns, found.version)
 
 
-def _is_full(error: BaseException) -> bool:
+def _is_unwritable(error: BaseException) -> bool:
     if isinstance(error, OSError):
         return error.errno in (errno.ENOSPC, errno.EDQUOT)
-    return getattr(error, 'sqlite_errorcode', None) == _SQLITE_FULL
+    return getattr(error, 'sqlite_errorcode', None) in _SQLITE_NOT_STORED
 
 
 class Machine:
@@ -176,7 +176,7 @@ class Machine:
 
     def lacks_room(self, error: BaseException) -> bool:
         """Returns whether an exception means NotStored. Only `roll_back` can make sure that the state is whole."""
-        return isinstance(error, NotStored) or (self.rolls_back and _is_full(error))
+        return isinstance(error, NotStored) or (self.rolls_back and _is_unwritable(error))
 
     @contextmanager
     def attached(self, options: c.Options) -> Iterator[None]:
@@ -209,7 +209,7 @@ class Machine:
             del _machines[key]
 
 
-_SQLITE_FULL = 13
+_SQLITE_NOT_STORED = (5, 13, 778, 4874)  # BUSY, FULL, IOERR_WRITE (as for a quota) and IOERR_SHMSIZE
 _keys = itertools.count(1)
 _machines: dict[int, Machine] = {}  # by the library's `state`
 _ResultBytes = ctypes.c_char * c.RESULT_BYTES_MAX
@@ -305,7 +305,7 @@ def _is_empty(key: int) -> bool:
 
 
 def _fail_save(machine: Machine, name: str, error: BaseException) -> None:
-    is_shortage = (isinstance(error, NotStored | MemoryError) or _is_full(error) or
+    is_shortage = (isinstance(error, NotStored | MemoryError) or _is_unwritable(error) or
                    getattr(error, 'errno', None) in (errno.EMFILE, errno.ENFILE, errno.ENOMEM))
     if is_shortage and isinstance(machine.state, Durable):
         c.not_stored(None, _cause(error))
