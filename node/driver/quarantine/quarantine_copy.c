@@ -49,13 +49,16 @@ static bool may_be_inherited(const struct quarantine *quarantine)
            has_been_alone(base);
 }
 
-/* For a state without a bookmark. Without `is_empty`, one of several members must begin empty. */
+/* For a state without a bookmark. Without `is_empty`, one of several members must begin empty, and `save` has
+ * never had to survive a state that is half loaded or half cleared. */
 static bool may_be_foreign(const struct quarantine *quarantine, const struct dgraft_found *found,
                            const struct loss_marks *loss)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
+    const bool may_be_partial =
+        loss->lost && (found->snapshot.position.index != 0 || machine->extension->clear != NULL);
     const bool has_data = machine->extension->is_empty == NULL
-                              ? dgraft_machine_saves(machine) && has_been_alone(quarantine->base)
+                              ? dgraft_machine_saves(machine) && !may_be_partial && has_been_alone(quarantine->base)
                               : !machine->extension->is_empty(machine->context);
     const bool follows_restore = found->last.index == found->snapshot.position.index && !loss->lost;
     return has_data && !(follows_restore && dgraft_state_equals_snapshot(machine, quarantine->log->storage));

@@ -13,15 +13,16 @@
  * dgraft_replica_open returns. NULL, or all zero: no bookmark. For the first start, see `is_empty`. At a later one
  * the state must be empty, unless `load` or `clear` replaces it. If these are not atomic, they must remove the stored
  * bookmark first. `load` must not restore another member's bookmark. Before a start replaces a state that may have data
- * of its own, it calls `save` on the caller's thread, and keeps a backup `replaced-*` in the directory.
+ * of its own, it calls `save` on the caller's thread, and keeps a backup `replaced-*` in the directory. If you have
+ * `is_empty`, both may meet the remains of an interrupted `load` or `clear`; `save` may report these as lost.
  *
  * `roll_back` undoes all changes since the last `commit`, if there are any. It ends a batch that has failed, on that
  * batch's thread, as LMDB needs. NULL: roll back yourself, before you report the failure.
  *
  * `is_empty` returns whether a state on a disk is as before the first command. It is asked at a start without a
  * `bookmark`. If the member has neither a command nor a saved state yet, data that is there comes from before dgraft.
- * An only member with `save` makes it the first saved state of its new cluster, which begins with its `version`. Any
- * other member is refused: give each the data with `from_state`. NULL: an only member with `save` saves its state at
+ * A single member with `save` makes it the first saved state of its new cluster, which begins with its `version`. Any
+ * other member is refused: give each the data with `from_state`. NULL: a single member with `save` saves its state at
  * the first start, or as soon as it can, in version 1. In all other cases the state must be empty: a rebuild erases it.
  *
  * `clear` makes the state as it was before the first command, without a bookmark. It stands in for `load` while there

@@ -30,7 +30,7 @@ struct dgraft_replica_source {
     bool continue_log;
     /* Instead of files: the cluster begins with `options->state` as it is, for data that was never replicated or whose
      * directory is lost. Several members need `digest`, by which those with different states refuse each other.
-     * Only an only member can continue the log, from its `bookmark`. That is removed once the directory is made. */
+     * Only a single member can continue the log, from its `bookmark`. That is removed once the directory is made. */
     bool from_state;
     bool state_only; /* fills `options->state`, and makes no directory: for an export */
     /* Accepts a saved state that its member knew to be wrong: see `digest`. `accept_loss` does not. */
@@ -46,7 +46,7 @@ struct dgraft_replica_source {
  * It checks the directory and reads the files once before it touches the state. Then it calls `load`, `digest`, `apply`
  * and `save` on this thread, and refuses a state that differs from the saved one. `options->state` must be as before the
  * first command, so a `bookmark` is refused. So is data that no saved state replaces, if `is_empty` reports it or the same
- * restore has left it.
+ * restore has left it. Data that a saved state replaces is not backed up.
  *
  * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark of
  * its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or else

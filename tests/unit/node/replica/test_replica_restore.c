@@ -659,6 +659,16 @@ Test(replica_restore, keeps_a_state_whose_save_lacks_room)
     expect_kept();
 }
 
+Test(replica_restore, does_not_ask_a_program_without_is_empty_to_save_half_a_state)
+{
+    options.is_empty = NULL;
+    run_member("rrrs");
+    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+    db = (struct database){.stored.rows = 1, .now.rows = 1};
+    run_member("t");
+    cr_assert(db.stored.rows == 3 && copy_path[0] == '\0');
+}
+
 Test(replica_restore, recovers_from_more_interrupted_loads_than_it_makes_copies_of)
 {
     run_member("Rs");

@@ -176,10 +176,10 @@ static bool keeps_foreign_data(struct sim_stored_world *world)
 {
     struct sim_stored_member *member = &world->members[1];
     if (member->status.core.snapshot.size == 0 || world->errors > 0 ||
-        (world->plan.members > 1 && !world->plan.has_is_empty)) {
+        (!world->plan.has_is_empty && (world->plan.members > 1 || member->doubted))) {
         return true;
     }
-    if (sim_random_chance(world->random, 300000)) {
+    if (world->plan.has_is_empty && sim_random_chance(world->random, 300000)) {
         sim_stored_lose_state(member);
     }
     sim_stored_crash(member, SIM_CRASH_PROCESS);
