@@ -120,12 +120,17 @@ void dgraft_core_timers(struct step *step);
 /* Returns the next time of the timers that are rarely active: transfers, slow disks, removed nodes, reads requested
  * from a leader, repair. */
 dgraft_time_ns dgraft_core_rare_wake_at(const struct dgraft_core *core);
+/* Returns when to stop waiting for a bare quorum that is asked now, and usually answers in this time. */
+dgraft_time_ns dgraft_core_overdue_at(const struct dgraft_core *core, dgraft_time_ns usual_ns);
+/* Returns whether a leader is in the second half of a heartbeat interval. */
+bool dgraft_core_heartbeat_is_near(const struct dgraft_core *core);
 /* Returns when the next timer expires. */
 static inline dgraft_time_ns dgraft_core_wake_at(const struct dgraft_core *core)
 {
     const bool leads = core->role == DGRAFT_ROLE_LEADER;
+    const dgraft_time_ns overdue_ns = dgraft_core_min(core->ask_all_ns, core->thrift.overdue_ns);
     const dgraft_time_ns at = leads ? dgraft_core_min(dgraft_core_min(core->heartbeat_due_ns, core->notify_due_ns),
-                                                      dgraft_core_min(core->quorum_check_ns, core->ask_all_ns))
+                                                      dgraft_core_min(core->quorum_check_ns, overdue_ns))
                                     : dgraft_core_min(core->election_deadline_ns, core->resend_at_ns);
     const bool rare = core->transfer.target != 0 || (leads ? core->departing != 0 || core->config.write_stall_ns != 0
                                                            : core->reads_count > 0 || core->repairing);
@@ -310,7 +315,18 @@ const char *dgraft_core_check_compact(const struct dgraft_core *before, const st
                                       const struct dgraft_action_compact *compact);
 const char *dgraft_core_check_chunk(const struct dgraft_core *after, const struct dgraft_action_send *send);
 
+/* thrift.c */
+/* Call it before dgraft_core_note_command. */
+void dgraft_core_thrift_note_proposal(struct step *step, uint32_t count, uint64_t bytes);
+void dgraft_core_thrift_note_commit(struct dgraft_core *core);
+bool dgraft_core_thrift_holds(const struct dgraft_core *core, const struct peer *peer);
+/* Both let the held entries go. After the second, none are held for an election timeout. */
+void dgraft_core_thrift_release(struct dgraft_core *core);
+void dgraft_core_thrift_pause(struct step *step);
+
 /* commit.c */
+/* Returns whether the last command came within a heartbeat interval, and no follower has sent one lately. */
+bool dgraft_core_load_is_steady(const struct dgraft_core *core);
 /* Lets idle followers learn the commit index soon. */
 void dgraft_core_notify_commit(struct dgraft_core *core);
 /* Call it before a leader appends proposed entries. */

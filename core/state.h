@@ -150,6 +150,17 @@ struct peer {
     uint64_t lag; /* as last reported by a notice; 0: it does not lag */
 };
 
+/* Entries that a leader holds back from some voters (thrift.c). */
+struct thrift {
+    dgraft_node_set unneeded; /* the last entry was committed without them; 0 until it is */
+    dgraft_node_set held;
+    uint64_t held_bytes;
+    dgraft_index last; /* of the newest proposal */
+    dgraft_time_ns proposed_ns;
+    dgraft_time_ns overdue_ns; /* when to stop waiting for the other voters; NEVER: no commit waits for them */
+    dgraft_time_ns paused_until_ns;
+};
+
 struct dgraft_core {
     struct dgraft_config config;
     size_t runs_offset;
@@ -272,6 +283,7 @@ struct dgraft_core {
     dgraft_time_ns steady_until_ns;    /* a heartbeat interval after the newest command */
     dgraft_time_ns forwarded_until_ns; /* an election timeout after the newest one from a follower */
     dgraft_time_ns ask_all_ns; /* when to stop waiting for the few peers that were asked for reads; NEVER: none were */
+    struct thrift thrift;
     dgraft_time_ns quorum_check_ns;
     uint64_t bytes_proposed;
     uint64_t bytes_committed;

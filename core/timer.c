@@ -1,6 +1,20 @@
 /* Time without ticks (rule C7): handles expired timers, and computes when the core must be woken next. */
 #include "parts.h"
 
+/* An answer may be late by this fraction of the heartbeat interval before the other peers are asked. */
+#define SLACK_PART 32u
+
+dgraft_time_ns dgraft_core_overdue_at(const struct dgraft_core *core, dgraft_time_ns usual_ns)
+{
+    const dgraft_time_ns interval_ns = core->config.heartbeat_interval_ns;
+    return dgraft_core_after(core, 2 * dgraft_core_min(usual_ns, interval_ns) + interval_ns / SLACK_PART);
+}
+
+bool dgraft_core_heartbeat_is_near(const struct dgraft_core *core)
+{
+    return dgraft_core_after(core, core->config.heartbeat_interval_ns / 2) > core->heartbeat_due_ns;
+}
+
 /* Returns how long a leader continues without a quorum. With leases, followers promise not to vote from the moment when
  * they process a heartbeat, which may be late. If a leader stepped down after one timeout, the cluster could be without
  * a leader until the next one can be elected. Its reads stay safe: either its lease covers them, or a quorum has to
@@ -36,6 +50,9 @@ void dgraft_core_timers(struct step *step)
         if (core->role == DGRAFT_ROLE_LEADER &&
             core->now_ns >= dgraft_core_min(core->heartbeat_due_ns, core->ask_all_ns)) {
             step->broadcast = true;
+        }
+        if (core->now_ns >= core->thrift.overdue_ns) {
+            dgraft_core_thrift_pause(step);
         }
         if (core->now_ns >= core->notify_due_ns) {
             core->notify_due_ns = DGRAFT_CORE_NEVER;

@@ -44,6 +44,7 @@ static void leave_leadership(struct step *step)
     core->notify_due_ns = DGRAFT_CORE_NEVER;
     core->notify_wait_ns = 0;
     core->ask_all_ns = DGRAFT_CORE_NEVER;
+    core->thrift = (struct thrift){.overdue_ns = DGRAFT_CORE_NEVER};
     core->quorum_check_ns = DGRAFT_CORE_NEVER;
     core->leader = 0;
     dgraft_core_bytes_reset(core);

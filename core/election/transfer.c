@@ -58,6 +58,7 @@ static void begin_transfer(struct step *step, dgraft_node_id target)
                                        .membership = core->membership.index,
                                        .deadline_ns = dgraft_core_after(core, core->config.election_timeout_ns),
                                        .repeat_ns = core->now_ns};
+    dgraft_core_thrift_release(core);
     step->consider_sends = true;
 }
 

@@ -15,6 +15,11 @@ void dgraft_core_notify_commit(struct dgraft_core *core)
     }
 }
 
+bool dgraft_core_load_is_steady(const struct dgraft_core *core)
+{
+    return core->now_ns < core->steady_until_ns && core->now_ns >= core->forwarded_until_ns;
+}
+
 /* While commands follow each other within a heartbeat interval, the next one or the heartbeat is soon enough. That does
  * not hold if followers send commands: one of them may be waiting for this commit, as for the release of a lock. If
  * commands are rare, waiting would only cost a wake-up: the index is then sent as soon as time has moved on, so that the
@@ -24,8 +29,7 @@ void dgraft_core_note_command(struct dgraft_core *core)
     const dgraft_time_ns interval_ns = core->config.heartbeat_interval_ns;
     const bool is_rare =
         core->commit == core->last.index && core->now_ns - core->committed_ns > interval_ns / NOTIFY_PART;
-    const bool is_steady = core->now_ns < core->steady_until_ns && core->now_ns >= core->forwarded_until_ns;
-    core->notify_wait_ns = is_steady ? DGRAFT_CORE_NEVER : is_rare ? 1 : 0;
+    core->notify_wait_ns = dgraft_core_load_is_steady(core) ? DGRAFT_CORE_NEVER : is_rare ? 1 : 0;
     core->steady_until_ns = dgraft_core_after(core, interval_ns);
 }
 
@@ -42,6 +46,7 @@ void dgraft_core_commit_advance(struct step *step)
     DGRAFT_CORE_ASSERT(match <= core->last.index);
     core->commit = match;
     core->committed_ns = core->now_ns;
+    dgraft_core_thrift_note_commit(core);
     dgraft_core_bytes_release(core);
     dgraft_core_notify_commit(core);
     step->consider_reads = true;

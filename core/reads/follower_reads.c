@@ -68,6 +68,7 @@ void dgraft_core_recv_read_request(struct step *step, struct peer *peer, const s
     if (peer->read_token == token) {
         return; /* a copy of the request that is waiting */
     }
+    dgraft_core_thrift_pause(step);
     core->remote_reads += peer->read_token == 0 ? 1 : 0;
     peer->read_token = token;
     peer->read_index = dgraft_core_max(core->commit, core->term_start);

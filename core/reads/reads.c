@@ -5,9 +5,6 @@
  * (follower_reads.c). */
 #include "parts.h"
 
-/* An answer may be late by this fraction of the heartbeat interval before the other peers are asked. */
-#define SLACK_PART 32u
-
 static struct waiting_read *read_at(struct dgraft_core *core, uint32_t nth)
 {
     uint32_t at = core->reads_head + nth;
@@ -138,10 +135,10 @@ static void ask_quorum(struct step *step)
             return;
         }
         asked |= dgraft_node_set_of(peer->id);
-        trip_ns = dgraft_core_min(peer->trip_ns, core->config.heartbeat_interval_ns);
+        trip_ns = peer->trip_ns;
     }
     step->asked = asked;
-    core->ask_all_ns = dgraft_core_after(core, 2 * trip_ns + core->config.heartbeat_interval_ns / SLACK_PART);
+    core->ask_all_ns = dgraft_core_overdue_at(core, trip_ns);
 }
 
 /* Answers the reads whose round a quorum has answered. Begins the next round if reads are left and none of their rounds

@@ -33,6 +33,7 @@ static void accept(struct step *step, uint32_t count, uint64_t bytes)
         core->peers[core->slot_of[origin] - 1u].awaited = core->last.index + count;
         core->forwarded_until_ns = dgraft_core_after(core, core->config.election_timeout_ns);
     }
+    dgraft_core_thrift_note_proposal(step, count, bytes);
     dgraft_core_note_command(core);
     step->write_entries = true;
     step->keep = core->last.index;

@@ -106,6 +106,7 @@ static void heartbeats_send(struct step *step)
     core->heartbeat_due_ns =
         core->peer_count == 0 ? DGRAFT_CORE_NEVER : dgraft_core_after(core, core->config.heartbeat_interval_ns);
     core->ask_all_ns = DGRAFT_CORE_NEVER;
+    dgraft_core_thrift_release(core);
     for (uint32_t i = 0; i < core->peer_count; i++) {
         struct peer *peer = &core->peers[i];
         peer->blocked = false;
@@ -172,15 +173,15 @@ static void notifications_send(struct step *step)
 static bool wants_entries(const struct dgraft_core *core, const struct peer *peer)
 {
     return peer->next <= core->last.index && !peer->probing && !peer->send_pending && !peer->blocked &&
-           !dgraft_core_needs_snapshot(core, peer) && dgraft_core_inflight_has_space(core, peer);
+           !dgraft_core_needs_snapshot(core, peer) && dgraft_core_inflight_has_space(core, peer) &&
+           !dgraft_core_thrift_holds(core, peer);
 }
 
 /* Lets the entries that all peers are about to get begin the next round, if its heartbeat is due soon. */
 static void round_begin_by_entries(struct step *step)
 {
     struct dgraft_core *core = step->core;
-    if (dgraft_core_after(core, core->config.heartbeat_interval_ns / 2) <= core->heartbeat_due_ns ||
-        (core->round + 1) % PLAIN_ROUND_EVERY == 0) {
+    if (!dgraft_core_heartbeat_is_near(core) || (core->round + 1) % PLAIN_ROUND_EVERY == 0) {
         return;
     }
     for (uint32_t i = 0; i < core->peer_count; i++) {

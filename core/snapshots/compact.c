@@ -86,6 +86,11 @@ void dgraft_core_compact(struct step *step)
     if (target <= core->compacted.index || term == 0) {
         return;
     }
+    if (core->thrift.held != 0) { /* send these entries first; an acknowledgement leads here again */
+        dgraft_core_thrift_release(core);
+        step->consider_sends = true;
+        return;
+    }
     core->compacted = (struct dgraft_position){.index = target, .term = term};
     dgraft_core_runs_drop(core, target);
     step->consider_sends = true; /* followers that need a snapshot now should receive it */

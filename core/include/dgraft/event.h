@@ -64,6 +64,7 @@ struct dgraft_event_propose {
     enum dgraft_entry_kind kind; /* of all of them: COMMAND, NOOP or SESSION */
     uint64_t id;                 /* chosen by the host for this group; returned in its ACCEPTED and OUTCOME */
     dgraft_node_id origin;       /* the peer that forwarded them: it is told at once when they are committed; 0: none */
+    bool is_thrifty; /* voters that the commit does not need may get them up to a heartbeat interval later */
 };
 
 struct dgraft_event_read {

@@ -131,7 +131,8 @@ bool dgraft_forwarder_next_event(struct forwarder *forwarder, struct dgraft_even
                                                          .count = intake->count,
                                                          .kind = intake->entries[0].kind,
                                                          .id = intake->id,
-                                                         .origin = intake->from};
+                                                         .origin = intake->from,
+                                                         .is_thrifty = dgraft_peers_would_all_lead(forwarder->peers)};
         return true;
     }
     if (intake->count > 0) { /* the core has refused them, or there is no memory */

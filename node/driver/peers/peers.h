@@ -334,6 +334,9 @@ bool dgraft_peers_says_removed(const struct peers *peers, dgraft_node_id id);
 /* Returns the other members that have said lately that they cannot store or vote. */
 dgraft_node_set dgraft_peers_unfit(const struct peers *peers);
 bool dgraft_peers_says_wrong(const struct peers *peers, dgraft_node_id id);
+/* Returns whether no member has reported a reason to avoid leading. One that has should not be the only follower with the
+ * newest entries, or the next election would wait for it. */
+bool dgraft_peers_would_all_lead(const struct peers *peers);
 
 /* peers_handover.c */
 

@@ -315,7 +315,8 @@ bool dgraft_proposals_next_event(struct requests *requests, struct proposal_roun
         event->u.propose = (struct dgraft_event_propose){.entries = proposals->entries,
                                                          .count = proposals->group_count,
                                                          .kind = proposals->entries[0].kind,
-                                                         .id = dgraft_base_next_id(requests->base)};
+                                                         .id = dgraft_base_next_id(requests->base),
+                                                         .is_thrifty = dgraft_peers_would_all_lead(requests->peers)};
         return true;
     }
     return false;

@@ -235,7 +235,8 @@ Test(kept_log, can_be_read_past_a_repaired_entry_before_a_gap)
     cr_assert(rig_settled(&cluster, 2000));
     write_entries();
     const struct dgraft_history_spans earlier = rig_status(&cluster, 1).earlier_history;
-    cr_assert(earlier.count == 1 && earlier.items[0].first == 1);
+    cr_assert(earlier.count == 1 && earlier.items[0].first == 1, "%u from %d", earlier.count,
+              (int)earlier.items[0].first);
     (void)dgraft_history_fs(&view, memory_fs_seam(cluster.nodes[1].disk), 0);
     MUST(dgraft_history_walk_open(&view, "node", &cluster.nodes[1].driver->base.identity, 0, &walk, &why));
     for (dgraft_index index = 1; index <= earlier.items[0].last; index++) {

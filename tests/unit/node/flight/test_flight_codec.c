@@ -279,7 +279,7 @@ Test(flight_codec, a_count_beyond_the_bytes_is_refused_before_memory_is_asked_fo
     struct flight_decoded decoded = {.array = {NULL, 0}};
     const struct dgraft_event event = {.kind = DGRAFT_EVENT_PROPOSE, .u.propose = {.count = 0, .kind = 1, .id = 3}};
     const size_t size = dgraft_flight_encode(&event, 0, bytes, sizeof bytes);
-    cr_assert(size == 6 && bytes[2] == 0);
+    cr_assert(size == 7 && bytes[2] == 0);
     bytes[2] = 0x7f;
     cr_assert_eq(dgraft_flight_decode(bytes, size, 0, &decoded), DGRAFT_STATUS_DAMAGED);
     cr_assert(decoded.array.items == NULL);

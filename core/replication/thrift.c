@@ -1,0 +1,71 @@
+/* Under a light, steady load, a leader sends each command at once only to the voters that committed the last one. The
+ * others get several commands in one append, and so wake and sync less often. Only the time of appends changes.
+ *
+ * Entries are held back until the next round of heartbeats at most. That round goes to all peers, so the fastest are
+ * found again. */
+#include "parts.h"
+
+/* Larger writes gain little by being combined. */
+#define HELD_BYTES_MAX 8192u
+
+static void pause_for(struct dgraft_core *core, dgraft_time_ns pause_ns)
+{
+    core->thrift.paused_until_ns = dgraft_core_max(core->thrift.paused_until_ns, dgraft_core_after(core, pause_ns));
+}
+
+void dgraft_core_thrift_release(struct dgraft_core *core)
+{
+    core->thrift.held = 0;
+    core->thrift.held_bytes = 0;
+    core->thrift.overdue_ns = DGRAFT_CORE_NEVER;
+}
+
+void dgraft_core_thrift_pause(struct step *step)
+{
+    step->consider_sends = step->consider_sends || step->core->thrift.held != 0;
+    dgraft_core_thrift_release(step->core);
+    pause_for(step->core, step->core->config.election_timeout_ns);
+}
+
+void dgraft_core_thrift_note_proposal(struct step *step, uint32_t count, uint64_t bytes)
+{
+    struct dgraft_core *core = step->core;
+    struct thrift *thrift = &core->thrift;
+    if (!step->event->u.propose.is_thrifty || !dgraft_core_load_is_steady(core)) {
+        pause_for(core, core->config.heartbeat_interval_ns);
+    }
+    if (thrift->unneeded == 0 || thrift->last != core->last.index || core->now_ns < thrift->paused_until_ns ||
+        thrift->held_bytes + bytes > HELD_BYTES_MAX || dgraft_core_heartbeat_is_near(core)) {
+        dgraft_core_thrift_release(core);
+    } else {
+        thrift->held = thrift->unneeded;
+        thrift->held_bytes += bytes;
+        thrift->overdue_ns = dgraft_core_overdue_at(core, core->committed_ns - thrift->proposed_ns);
+    }
+    thrift->unneeded = 0;
+    thrift->last = core->last.index + count;
+    thrift->proposed_ns = core->now_ns;
+}
+
+void dgraft_core_thrift_note_commit(struct dgraft_core *core)
+{
+    struct thrift *thrift = &core->thrift;
+    if (core->commit < core->last.index) {
+        return;
+    }
+    thrift->overdue_ns = DGRAFT_CORE_NEVER;
+    thrift->unneeded = 0;
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        const struct peer *peer = &core->peers[i];
+        const bool keeps_up = peer->next > core->last.index || dgraft_node_set_has(thrift->held, peer->id);
+        if (peer->match < core->commit && keeps_up && !peer->rolled_back) {
+            thrift->unneeded |= dgraft_node_set_of(peer->id) & core->membership.voters;
+        }
+    }
+}
+
+/* An entry that the core makes itself, such as a change of members, goes to all peers. */
+bool dgraft_core_thrift_holds(const struct dgraft_core *core, const struct peer *peer)
+{
+    return dgraft_node_set_has(core->thrift.held, peer->id) && core->thrift.last == core->last.index;
+}
