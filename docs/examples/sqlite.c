@@ -31,7 +31,8 @@ static bool check(sqlite3 *database, bool good)
 {
     const int code = sqlite3_errcode(database);
     const int detail = sqlite3_extended_errcode(database);
-    if (!good && (code == SQLITE_FULL || code == SQLITE_BUSY || code == SQLITE_NOMEM || detail == SQLITE_IOERR_WRITE || detail == SQLITE_IOERR_SHMSIZE)) {
+    if (!good && (code == SQLITE_FULL || code == SQLITE_BUSY || code == SQLITE_NOMEM || detail == SQLITE_IOERR_WRITE ||
+                  detail == SQLITE_IOERR_SHMSIZE)) {
         dgraft_replica_not_stored(NULL, sqlite3_errmsg(database));
     } else if (!good) {
         dgraft_replica_state_lost(NULL, sqlite3_errmsg(database));
