@@ -4,6 +4,7 @@
 #include "sql_cache.h"
 #include "sql_process.h"
 #include "sql_socket.h"
+#include "sql_spin.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -13,20 +14,21 @@
 
 #define PROBE_MS 500
 
-/* The bytes that the last READ has fetched, as long as they are those of the transaction. */
+/* The part of the file that the last answer holds, as long as its bytes are those of the transaction. */
 struct window {
     uint64_t offset;
     uint32_t size;
-    uint8_t bytes[SQL_CALL_BYTES_MAX];
 };
 
 struct sql_guest {
     const char *directory;
     int socket;
+    struct sql_spin spin;
     uint64_t wait_ns;
     uint64_t probe_at_ns;
     size_t unsent; /* writes wait in the buffer for the next call of another kind */
     uint8_t buffer[sizeof(struct sql_call) + SQL_CALL_BYTES_MAX];
+    uint8_t answer[sizeof(struct sql_answer) + SQL_CALL_BYTES_MAX];
     struct window window;
     struct sql_cache cache;
 };
@@ -64,7 +66,8 @@ static int receive_answer(struct sql_guest *guest, const struct sql_call *call, 
     struct sql_answer answer = {.code = SQLITE_OK};
     guest->probe_at_ns = call->kind == SQL_CALL_SYNC ? UINT64_MAX : sql_now_ns() + guest->wait_ns;
     for (size_t got = 0; got < sizeof answer + (answer.code == SQLITE_OK ? call->size : sizeof *why);) {
-        const ssize_t part = recv(guest->socket, guest->buffer + got, sizeof guest->buffer - got, 0);
+        const ssize_t part =
+            sql_spin_receive(&guest->spin, guest->socket, guest->answer + got, sizeof guest->answer - got);
         if (part <= 0 && !keeps_waiting(guest, part, why)) {
             return call->kind != SQL_CALL_SYNC ? SQL_MEMBER_GONE
                                                : SQL_FAIL(why, SQL_UNKNOWN,
@@ -73,11 +76,11 @@ static int receive_answer(struct sql_guest *guest, const struct sql_call *call, 
         }
         got += part > 0 ? (size_t)part : 0;
         if (got >= sizeof answer) {
-            memcpy(&answer, guest->buffer, sizeof answer);
+            memcpy(&answer, guest->answer, sizeof answer);
         }
     }
     if (answer.code != SQLITE_OK) {
-        sql_explain(why, "%.*s", (int)sizeof *why, (const char *)guest->buffer + sizeof answer);
+        sql_explain(why, "%.*s", (int)sizeof *why, (const char *)guest->answer + sizeof answer);
     }
     *file_bytes = answer.file_bytes;
     return (int)answer.code;
@@ -95,6 +98,7 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
         return code;
     }
     made->directory = directory;
+    made->spin = (struct sql_spin){.short_waits = 0};
     made->unsent = 0;
     made->cache = (struct sql_cache){.table = NULL};
     made->window.offset = made->window.size = 0;
@@ -140,7 +144,7 @@ static bool flush_calls(struct sql_guest *guest, struct sql_why *why)
     return true;
 }
 
-static int send_call(struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes, uint64_t *file_bytes,
+static int send_call(struct sql_guest *guest, const struct sql_call *call, const uint8_t *bytes, uint64_t *file_bytes,
                      struct sql_why *why)
 {
     const size_t taken = call->kind == SQL_CALL_WRITE ? call->size : 0;
@@ -156,11 +160,7 @@ static int send_call(struct sql_guest *guest, const struct sql_call *call, uint8
     if (!flush_calls(guest, why)) {
         return SQL_MEMBER_GONE;
     }
-    const int code = sql_call_is_answered(call) ? receive_answer(guest, call, file_bytes, why) : SQLITE_OK;
-    if (code == SQLITE_OK && call->size > 0) {
-        memcpy(bytes, guest->buffer + sizeof(struct sql_answer), call->size);
-    }
-    return code;
+    return sql_call_is_answered(call) ? receive_answer(guest, call, file_bytes, why) : SQLITE_OK;
 }
 
 /* Each read that goes on near the window's end doubles it, so a scan needs few round trips, and a lookup gets no more
@@ -169,14 +169,15 @@ static int read_ahead(struct sql_guest *guest, const struct sql_call *call, uint
                       struct sql_why *why)
 {
     struct window *window = &guest->window;
+    const uint8_t *fetched = guest->answer + sizeof(struct sql_answer);
     const uint64_t end = window->offset + window->size;
     if (call->number < window->offset || call->number + call->size > end) {
         const bool goes_on = call->number >= end && call->number - end <= window->size && call->number < *file_bytes;
         const uint64_t ahead =
-            goes_on ? sql_min(sql_min(2 * window->size, sizeof window->bytes), *file_bytes - call->number) : 0;
+            goes_on ? sql_min(sql_min(2 * window->size, SQL_CALL_BYTES_MAX), *file_bytes - call->number) : 0;
         const struct sql_call larger = {SQL_CALL_READ, ahead > call->size ? (uint32_t)ahead : call->size, call->number};
         window->size = 0;
-        const int code = send_call(guest, &larger, window->bytes, file_bytes, why);
+        const int code = send_call(guest, &larger, bytes, file_bytes, why);
         if (code != SQLITE_OK) {
             return code;
         }
@@ -185,9 +186,9 @@ static int read_ahead(struct sql_guest *guest, const struct sql_call *call, uint
         if (!goes_on) {
             sql_cache_note_lookup(&guest->cache);
         }
-        sql_cache_put(&guest->cache, window->offset, window->bytes, window->size);
+        sql_cache_put(&guest->cache, window->offset, fetched, window->size);
     }
-    memcpy(bytes, window->bytes + (call->number - window->offset), call->size);
+    memcpy(bytes, fetched + (call->number - window->offset), call->size);
     return SQLITE_OK;
 }
 
@@ -207,7 +208,11 @@ int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t
     }
     const bool is_beside = call->number >= window->offset + window->size || call->number + call->size <= window->offset;
     window->size = call->kind == SQL_CALL_WRITE && is_beside ? window->size : 0;
-    return send_call(guest, call, bytes, file_bytes, why);
+    const int code = send_call(guest, call, bytes, file_bytes, why);
+    if (code == SQLITE_OK && call->size > 0 && sql_call_is_answered(call)) {
+        memcpy(bytes, guest->answer + sizeof(struct sql_answer), call->size);
+    }
+    return code;
 }
 
 void sql_guest_close(struct sql_guest *guest)

@@ -3,6 +3,7 @@
 
 #include "sql_process.h"
 #include "sql_socket.h"
+#include "sql_spin.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -17,6 +18,7 @@
 
 struct visit {
     int socket;
+    struct sql_spin spin;
     struct sql_connection connection;
     size_t begin; /* of the unread part of `input` */
     size_t end;
@@ -33,7 +35,7 @@ static bool receive_bytes(struct visit *visit, void *bytes, size_t size)
 {
     for (size_t done = 0, part; done < size; done += part, visit->begin += part) {
         if (visit->begin == visit->end) {
-            const ssize_t got = recv(visit->socket, visit->input, sizeof visit->input, 0);
+            const ssize_t got = sql_spin_receive(&visit->spin, visit->socket, visit->input, sizeof visit->input);
             if (got <= 0) {
                 return false;
             }
@@ -120,6 +122,7 @@ void sql_host_serve(struct sql_host *host, int socket)
         return;
     }
     visit->socket = socket;
+    visit->spin = (struct sql_spin){.short_waits = 0};
     visit->begin = visit->end = 0;
     sql_connection_open(&visit->connection, host->queue, access);
     visit->connection.transaction.caller.socket = socket;
