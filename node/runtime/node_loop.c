@@ -22,6 +22,9 @@
 /* How long a busy loop thread polls for work before it sleeps, at least: two round trips over loopback. */
 #define LOOK_NS (30 * NS_PER_US)
 
+/* How long it does not poll after that has made it late: many times a scheduler's time slice. */
+#define POLL_PAUSE_NS (100 * NS_PER_MS)
+
 /* A loop thread that slept this long has time to spare, so polling would only cost CPU time. It counts as busy again
  * after this many shorter waits in a row, which is more than one command takes. */
 #define LONG_SLEEP_NS   (300 * NS_PER_US)
@@ -123,34 +126,32 @@ static void let_propose(void *context)
     yield_processor();
 }
 
-/* Polls for work without sleeping, and yields the processor to other threads. */
+/* When this thread may poll again. */
+static _Thread_local dgraft_time_ns polls_from_ns;
+
+/* Polls for work without sleeping, and yields the processor to other threads. On a busy machine it gets the processor
+ * back later than a sleeping thread would. Then it does not poll for a while. */
 static bool poll_briefly(struct pollfd *files, nfds_t count, dgraft_time_ns until)
 {
     static const struct timespec at_once = {0};
+    dgraft_time_ns now;
     do {
         if (ppoll(files, count, &at_once, NULL) > 0) {
             return true;
         }
         (void)sched_yield();
-    } while (dgraft_loop_now_ns() < until);
+        now = dgraft_loop_now_ns();
+    } while (now < until);
+    polls_from_ns = now > until + YIELD_MOST_NS ? now + POLL_PAUSE_NS : 0;
     return false;
 }
 
-/* Polls for a peer's datagram. A write waits meanwhile, so on a machine that is too busy for that, it is not tried
- * again for a hundred times as long as it took. */
+/* Polls for a peer's datagram, while a write waits. The last yield may have let one arrive. */
 static bool await_peers(void *context, dgraft_time_ns until)
 {
-    static _Thread_local dgraft_time_ns not_before_ns;
     const struct node_loop *loop = context;
     struct pollfd file = {.fd = loop->transport->ops->descriptor(loop->transport), .events = POLLIN};
-    if (until < not_before_ns) {
-        return false;
-    }
-    const bool arrived =
-        poll_briefly(&file, 1, until) || poll(&file, 1, 0) > 0; /* the last yield may have let it arrive */
-    const dgraft_time_ns now = dgraft_loop_now_ns();
-    not_before_ns = now > until + YIELD_MOST_NS ? now + 100 * (now - until) : 0;
-    return arrived;
+    return until >= polls_from_ns && (poll_briefly(&file, 1, until) || poll(&file, 1, 0) > 0);
 }
 
 /* Waits for work. Under load, sleeping and waking cost more than many waits last, so the loop thread polls first. */
@@ -163,7 +164,7 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
     const dgraft_time_ns least = short_waits == SHORT_WAITS_MIN ? now + LOOK_NS : now;
     const dgraft_time_ns look_until = busy_until > least ? busy_until : least;
     short_waits += short_waits < SHORT_WAITS_MIN ? 1 : 0;
-    if (look_until > now) {
+    if (look_until > now && now >= polls_from_ns) {
         if (poll_briefly(files, count, look_until < until ? look_until : until)) {
             return;
         }
