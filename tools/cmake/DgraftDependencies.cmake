@@ -54,10 +54,18 @@ function(dgraft_add_dependencies)
             list(TRANSFORM names REPLACE "^${CMAKE_MATCH_1}$" ":lib${CMAKE_MATCH_1}.a")
         endif()
     endforeach()
-    # Without policy CMP0099, link directories do not get past a static library, so name them among the libraries, too.
+    # Without policy CMP0099, link directories do not get past a static library. So name them among the libraries, too,
+    # and name the files there, from which CMake makes the RPATH.
     list(REMOVE_ITEM folders "" ${CMAKE_C_IMPLICIT_LINK_DIRECTORIES} ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES})
-    foreach(folder IN LISTS folders)
-        target_link_libraries(dgraft::dependencies INTERFACE "-L\"${folder}\"")
+    foreach(file IN LISTS files)
+        get_filename_component(folder "${file}" DIRECTORY)
+        list(FIND folders "${folder}" place)
+        if(place GREATER -1)
+            target_link_libraries(dgraft::dependencies INTERFACE "-L\"${folder}\"")
+            if(CMAKE_MINIMUM_REQUIRED_VERSION VERSION_LESS 3.17)
+                target_link_libraries(dgraft::dependencies INTERFACE "${file}")
+            endif()
+        endif()
     endforeach()
     list(JOIN names ",-l" names) # one argument, which CMake cannot reorder
     target_link_directories(dgraft::dependencies INTERFACE ${folders})
