@@ -141,7 +141,7 @@ class Disk(Case):
 
     def test_a_locked_database_or_a_quota_is_not_taken_for_damage(self) -> None:
         with alone(table := Careful(self)) as replica:
-            for code in sqlite3.SQLITE_BUSY, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE:
+            for code in sqlite3.SQLITE_BUSY_SNAPSHOT, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE:
                 error = table.failures['commit'] = sqlite3.OperationalError()
                 error.sqlite_errorcode = code
                 replica.submit(b'a', timeout=PATIENCE)

@@ -7,6 +7,7 @@ alone, another thread does that, because a greenlet that cannot run may hold the
 import _thread
 import logging
 import os
+import traceback
 from contextlib import suppress
 from functools import cache, wraps
 
@@ -45,6 +46,8 @@ def _patch_logging_once() -> None:
             nonlocal overdue
             try:
                 call_handlers(logger, record)
+            except Exception:  # no caller is left to receive it
+                traceback.print_exc()
             finally:
                 overdue = False
                 handled.open()

@@ -209,7 +209,7 @@ class Machine:
             del _machines[key]
 
 
-_SQLITE_NOT_STORED = (5, 13, 778, 4874)  # BUSY, FULL, IOERR_WRITE (as for a quota) and IOERR_SHMSIZE
+_SQLITE_NOT_STORED = (5, 261, 517, 773, 13, 778, 4874)  # four kinds of BUSY, FULL, IOERR_WRITE (a quota), IOERR_SHMSIZE
 _keys = itertools.count(1)
 _machines: dict[int, Machine] = {}  # by the library's `state`
 _ResultBytes = ctypes.c_char * c.RESULT_BYTES_MAX
