@@ -90,7 +90,8 @@ void dgraft_retry_note_stored(struct snapshotter *snapshotter)
     snapshotter->retry = (struct snapshot_retry){.state_bytes = snapshotter->retry.state_bytes};
 }
 
-/* An attempt fills the disk before it fails. So the next one waits for more space than this one has had. */
+/* An attempt fills the disk before it fails. So the next one waits for more space than this one has had. Any
+ * other failure may come from a file of the program on that disk, so more space ends its pause, too. */
 void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_status status)
 {
     struct snapshot_retry *retry = &snapshotter->retry;
@@ -103,7 +104,7 @@ void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_statu
     retry->look_at_ns = snapshotter->base->now_ns + LOOK_EVERY_NS;
     retry->put_off_since_ns = 0;
     const uint64_t free_bytes = dgraft_storage_free_bytes(snapshotter->log->storage); /* the draft is removed */
-    retry->room_bytes = status == DGRAFT_STATUS_FULL ? free_bytes + free_bytes / 8 + 1 : 0;
+    retry->room_bytes = free_bytes + free_bytes / 8 + 1;
 }
 
 bool dgraft_retry_puts_off(struct snapshotter *snapshotter)

@@ -233,6 +233,18 @@ static void leave_room(uint64_t bytes)
     memory_fs_free_space(disk, disk_bytes);
 }
 
+Test(stored_room, a_save_that_fails_in_the_program_is_tried_soon_after_there_is_room)
+{
+    stored_begin(1);
+    members[1].save = SAVE_FAILS;
+    leave_room(50000);
+    cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[1].driver), DGRAFT_OK);
+    rig_run(&cluster, 60000);
+    leave_room(200000);
+    rig_run(&cluster, 1100);
+    cr_assert_eq(members[1].saves, 5);
+}
+
 Test(stored_room, a_save_without_room_is_made_soon_after_there_is_some)
 {
     stored_begin(1);
