@@ -429,3 +429,22 @@ void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOST_FILE, directory);
     (void)fs->ops->unlink(fs, path);
 }
+
+bool dgraft_copying_mark(struct dgraft_fs *fs, const char *directory)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_COPYING_FILE, directory);
+    const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
+    if (file >= 0) {
+        (void)fs->ops->close(fs, file);
+    }
+    return file != -EEXIST;
+}
+
+void dgraft_copying_unmark(struct dgraft_fs *fs, const char *directory)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_COPYING_FILE, directory);
+    (void)fs->ops->unlink(fs, path);
+    (void)fs->ops->sync_directory(fs, directory);
+}

@@ -23,6 +23,7 @@
 #define DGRAFT_REBUILT_FILE       "rebuilt.mark"
 #define DGRAFT_REBUILT_DRAFT      "rebuilt.mark.new"
 #define DGRAFT_UNSAVED_FILE       "unsaved.mark"
+#define DGRAFT_COPYING_FILE       "copying.mark"
 #define DGRAFT_EMPTY_FILE         "empty.mark"
 #define DGRAFT_CLUSTER_FILE       "cluster.mark"
 #define DGRAFT_APPLY_FILE         "apply.mark"

@@ -49,16 +49,13 @@ static bool may_be_inherited(const struct quarantine *quarantine)
            has_been_alone(base);
 }
 
-/* For a state without a bookmark. Without `is_empty`, one of several members must begin empty, and `save` has
- * never had to survive a state that is half loaded or half cleared. */
+/* For a state without a bookmark. Without `is_empty`, one of several members must begin empty. */
 static bool may_be_foreign(const struct quarantine *quarantine, const struct dgraft_found *found,
                            const struct loss_marks *loss)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
-    const bool may_be_partial =
-        loss->lost && (found->snapshot.position.index != 0 || machine->extension->clear != NULL);
     const bool has_data = machine->extension->is_empty == NULL
-                              ? dgraft_machine_saves(machine) && !may_be_partial && has_been_alone(quarantine->base)
+                              ? dgraft_machine_saves(machine) && has_been_alone(quarantine->base)
                               : !machine->extension->is_empty(machine->context);
     const bool follows_restore = found->last.index == found->snapshot.position.index && !loss->lost;
     return has_data && !(follows_restore && dgraft_state_equals_snapshot(machine, quarantine->log->storage));
@@ -80,19 +77,38 @@ static bool may_skip_copy(const struct dgraft_state_machine *machine, const stru
            (has_agreed || loss->lost || machine->extension->is_lost(machine->context, &cause));
 }
 
+/* Version 0.3.0 never called `save` for a half loaded state, so a program without `is_empty` may crash on one. That counts
+ * as a failed `save` at the next start. */
+static enum dgraft_status copy_state(const struct quarantine *quarantine, const struct dgraft_found *found,
+                                     const struct loss_marks *loss, struct dgraft_why *why)
+{
+    struct base *base = quarantine->base;
+    const struct dgraft_state_machine *machine = &base->options.machine;
+    const enum snapshot_trust trust = dgraft_loss_voids(loss, &machine->bookmark) || quarantine->suspects.first != 0
+                                          ? SNAPSHOT_SUSPECT
+                                          : SNAPSHOT_TRUSTED;
+    const bool may_be_partial = loss->lost && machine->bookmark.position.index == 0;
+    const bool may_crash = may_be_partial && machine->extension->is_empty == NULL;
+    const enum dgraft_status status =
+        may_crash && !dgraft_copying_mark(base->options.fs, base->place)
+            ? dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the last start has ended in `save`")
+            : dgraft_state_back_up(base, quarantine->log->storage, trust, may_be_partial ? found->snapshot.size : 0,
+                                   why);
+    if (may_crash) {
+        dgraft_copying_unmark(base->options.fs, base->place);
+    }
+    return status;
+}
+
 enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine, const struct dgraft_found *found,
                                              const struct loss_marks *loss, struct dgraft_why *why)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
-    const enum snapshot_trust trust = dgraft_loss_voids(loss, &machine->bookmark) || quarantine->suspects.first != 0
-                                          ? SNAPSHOT_SUSPECT
-                                          : SNAPSHOT_TRUSTED;
-    const uint64_t load_bytes = loss->lost && machine->bookmark.position.index == 0 ? found->snapshot.size : 0;
     struct dgraft_why cause;
     if (!machine->extension->copies_state || !is_replaced(quarantine, found) ||
         !(machine->bookmark.position.index != 0 ? may_be_inherited(quarantine)
                                                 : may_be_foreign(quarantine, found, loss)) ||
-        dgraft_state_back_up(quarantine->base, quarantine->log->storage, trust, load_bytes, &cause) == DGRAFT_OK) {
+        copy_state(quarantine, found, loss, &cause) == DGRAFT_OK) {
         return DGRAFT_OK;
     }
     if (may_skip_copy(machine, loss, cause.code)) {

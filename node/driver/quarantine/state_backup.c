@@ -167,9 +167,9 @@ enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage
     if (!find_backup(base, &sum, "", name) &&
         !(trust == SNAPSHOT_SUSPECT && find_backup(base, &sum, SUSPECT_SUFFIX, name))) {
         if (sum.bytes < load_bytes && !has_place(base, storage, name, sum.bytes, load_bytes)) {
-            dgraft_base_log(
-                base, DGRAFT_LOG_WARNING,
-                "the state is taken for a part of the interrupted load, and there is no room for a backup of it");
+            dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                            "the state is taken for a part of the interrupted load, and is not backed up, "
+                            "because the disk is short of room or has three such backups");
             return DGRAFT_OK;
         }
         if (!has_place(base, storage, name, sum.bytes, 0)) {

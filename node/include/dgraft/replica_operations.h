@@ -27,7 +27,7 @@
  * short. Commands may wait twice this long after a start or after a leader fails, so give them a longer `timeout_ms`.
  * Without `members`, at most 300 is used.
  *
- * `leader_changed` receives the new leader, or 0 if no member leads. It may make calls that do not wait. If leaders
+ * `leader_changed` receives the new leader, or 0 if no leader is known. It may make calls that do not wait. If leaders
  * change quickly, it receives only the newest. When this member is elected, it receives 0 until all commands that were
  * done before are applied here; the status does not wait for that. It is called again for each new term of this member,
  * perhaps without another call between. NULL: not needed.

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 enum { HANG_MS = 600000, ROWS = 300, BATCH_MAX = 256 };
@@ -659,14 +660,36 @@ Test(replica_restore, keeps_a_state_whose_save_lacks_room)
     expect_kept();
 }
 
-Test(replica_restore, does_not_ask_a_program_without_is_empty_to_save_half_a_state)
+Test(replica_restore, gets_back_a_state_that_returns_after_an_interrupted_load)
 {
     options.is_empty = NULL;
     run_member("rrrs");
     cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+    expect_copied((struct data){.rows = 1000});
+    cr_assert_neq(access("old/copying.mark", F_OK), 0);
+}
+
+static bool die_in_save(void *state, struct dgraft_replica_writer *writer)
+{
+    (void)state, (void)writer;
+    _exit(7);
+}
+
+Test(replica_restore, does_not_repeat_a_save_that_has_crashed_on_half_a_state)
+{
+    int ended;
+    options.is_empty = NULL;
+    run_member("rrrs");
+    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
     db = (struct database){.stored.rows = 1, .now.rows = 1};
+    const pid_t child = fork();
+    if (child == 0) {
+        options.save = die_in_save;
+        _exit(dgraft_replica_open(&options, why, sizeof why) == NULL);
+    }
+    cr_assert(waitpid(child, &ended, 0) == child && WEXITSTATUS(ended) == 7);
     run_member("t");
-    cr_assert(db.stored.rows == 3 && copy_path[0] == '\0');
+    cr_assert(db.stored.rows == 3 && copy_path[0] == '\0' && access("old/copying.mark", F_OK) != 0);
 }
 
 Test(replica_restore, recovers_from_more_interrupted_loads_than_it_makes_copies_of)
