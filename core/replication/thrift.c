@@ -8,6 +8,9 @@
 /* Larger writes gain little by being combined. */
 #define HELD_BYTES_MAX 8192u
 
+/* With rarer heartbeats, a follower would lag for so long that it looks stalled. */
+#define HEARTBEAT_MAX_NS UINT64_C(200000000)
+
 static void pause_for(struct dgraft_core *core, dgraft_time_ns pause_ns)
 {
     core->thrift.paused_until_ns = dgraft_core_max(core->thrift.paused_until_ns, dgraft_core_after(core, pause_ns));
@@ -31,7 +34,8 @@ void dgraft_core_thrift_note_proposal(struct step *step, uint32_t count, uint64_
 {
     struct dgraft_core *core = step->core;
     struct thrift *thrift = &core->thrift;
-    if (!step->event->u.propose.is_thrifty || !dgraft_core_load_is_steady(core)) {
+    if (!step->event->u.propose.is_thrifty || !dgraft_core_load_is_steady(core) ||
+        core->config.heartbeat_interval_ns > HEARTBEAT_MAX_NS) {
         pause_for(core, core->config.heartbeat_interval_ns);
     }
     if (thrift->unneeded == 0 || thrift->last != core->last.index || core->now_ns < thrift->paused_until_ns ||

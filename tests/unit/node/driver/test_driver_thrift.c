@@ -143,3 +143,18 @@ Test(thrift, a_short_burst_is_not_held)
         expect_none_held(5);
     }
 }
+
+Test(thrift, nothing_is_held_if_heartbeats_are_rare)
+{
+    rig_close(&cluster);
+    rig_open(&cluster, RIG_NODES, 0, 0, 700);
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        cluster.nodes[id].options.core.heartbeat_interval_ns = 250 * RIG_MS;
+        cluster.nodes[id].options.core.election_timeout_ns = 1000 * RIG_MS;
+    }
+    rig_start_all(&cluster);
+    leader = rig_lead(&cluster);
+    fast = leader % RIG_NODES + 1;
+    held = fast % RIG_NODES + 1;
+    expect_none_held(400);
+}
