@@ -6,7 +6,7 @@ if(NOT TARGET dgraft_sqlite OR NOT DGRAFT_TESTS OR NOT CMAKE_BUILD_TYPE STREQUAL
 endif()
 find_package(SQLite3 REQUIRED)
 
-set(objects $<TARGET_OBJECTS:sql_state> "$<FILTER:$<TARGET_OBJECTS:sql_member>,EXCLUDE,/sql_(claim|guest|host|socket|spin)[.]>"
+set(objects $<TARGET_OBJECTS:sql_state> "$<FILTER:$<TARGET_OBJECTS:sql_member>,EXCLUDE,/sql_(claim|guest|host|socket)[.]>"
     "$<FILTER:$<FILTER:$<TARGET_OBJECTS:dgraft_sqlite>,INCLUDE,/vfs/sql_>,EXCLUDE,/sql_stderr[.]>")
 add_custom_command(OUTPUT extension.o
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/isolate" "${CMAKE_LINKER}" "${CMAKE_NM}" "${CMAKE_OBJCOPY}" extension.o ${objects}

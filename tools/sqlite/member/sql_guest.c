@@ -4,7 +4,6 @@
 #include "sql_cache.h"
 #include "sql_process.h"
 #include "sql_socket.h"
-#include "sql_spin.h"
 #include "write_all.h"
 
 #include <errno.h>

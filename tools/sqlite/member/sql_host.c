@@ -3,7 +3,6 @@
 
 #include "sql_process.h"
 #include "sql_socket.h"
-#include "sql_spin.h"
 #include "write_all.h"
 
 #include <errno.h>

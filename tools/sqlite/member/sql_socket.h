@@ -41,4 +41,14 @@ bool sql_socket_send_hello(int socket, struct sql_hello hello, int card);
 /* Returns the descriptor of the card, or -1 and errno. EMFILE: it was sent, and this process cannot take it. */
 int sql_socket_receive_hello(int socket, struct sql_hello *hello);
 
+/* For one end of a socket. It begins all zero. */
+struct sql_spin {
+    unsigned short_waits; /* in a row */
+    uint64_t not_before_ns;
+};
+
+/* As recv without flags, but polls while calls follow each other closely. Waking a thread can take longer than such a
+ * call. */
+ssize_t sql_spin_receive(struct sql_spin *spin, int socket, void *bytes, size_t size);
+
 #endif
