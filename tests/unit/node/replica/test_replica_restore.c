@@ -2,6 +2,7 @@
 #include "harness.h"
 #include "marker_files.h"
 #include "replica_state.h"
+#include "row_database.h"
 #include "temp_directory.h"
 
 #include <criterion/criterion.h>
@@ -16,30 +17,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { HANG_MS = 600000, ROWS = 300, BATCH_MAX = 256 };
+enum { HANG_MS = 600000, ROWS = 300 };
 
 #define TWO_MEMBERS "1=127.0.0.1:1,2=127.0.0.1:2"
-
-struct data {
-    uint64_t rows;
-    uint64_t tags; /* from version 2 on */
-    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
-};
-
-/* A database with transactions. */
-static struct database {
-    struct data stored;
-    struct data now;
-    unsigned batch;      /* changes since the last commit or rollback */
-    unsigned touches;    /* calls that may change it */
-    uint64_t failing_at; /* `apply` fails when it reaches so many rows; 0: never */
-    bool save_fails;
-    bool saves_later;
-    bool save_lacks_room;
-    int save_errno;
-    bool load_fails;
-    bool commit_fails;
-} db;
 
 static char room[] = "/tmp/dgraft-replica-restore-XXXXXX";
 static char why[DGRAFT_REPLICA_WHY_BYTES];
@@ -47,83 +27,6 @@ static char last_line[DGRAFT_REPLICA_WHY_BYTES];
 static char copy_path[DGRAFT_REPLICA_WHY_BYTES]; /* of a replaced state, as the log names it */
 static struct dgraft_replica_options options;
 static const uint8_t no_bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
-
-static size_t apply(void *state, const void *command, size_t size, void *result)
-{
-    (void)state, (void)size, (void)result;
-    db.touches++;
-    CHECK(++db.batch <= BATCH_MAX, "the batch is too long");
-    db.now.rows += *(const char *)command != 't';
-    db.now.tags += *(const char *)command == 't';
-    if (db.failing_at != 0 && db.now.rows == db.failing_at) {
-        dgraft_replica_not_stored(NULL, "no room for a row");
-    }
-    return 0;
-}
-
-static void commit(void *state, const void *bookmark)
-{
-    (void)state;
-    db.touches++;
-    if (db.commit_fails) {
-        dgraft_replica_not_stored(NULL, "no room for a commit");
-        return;
-    }
-    memcpy(db.now.bookmark, bookmark, sizeof db.now.bookmark);
-    db.stored = db.now;
-    db.batch = 0;
-}
-
-static void roll_back(void *state)
-{
-    (void)state;
-    db.now = db.stored;
-    db.batch = 0;
-}
-
-static bool save(void *state, struct dgraft_replica_writer *writer)
-{
-    (void)state;
-    CHECK(db.batch == 0, "a batch is open");
-    dgraft_replica_write(writer, &db.now, dgraft_replica_save_version(writer) >= 2 ? 16 : 8);
-    if (db.saves_later) {
-        dgraft_replica_save_later(0);
-    }
-    if (db.save_lacks_room) {
-        dgraft_replica_not_stored(NULL, "no room for a temporary file");
-    }
-    errno = db.save_errno;
-    return !db.save_fails && !db.saves_later && !db.save_lacks_room;
-}
-
-static bool clear(void *state)
-{
-    (void)state;
-    CHECK(db.batch == 0, "a batch is open");
-    db.touches++;
-    db.batch = BATCH_MAX; /* no command may follow in it */
-    db.now = (struct data){.rows = 0};
-    return true;
-}
-
-static bool load(void *state, const void *bytes, size_t size)
-{
-    (void)clear(state);
-    memcpy(&db.now, bytes, size);
-    return !db.load_fails;
-}
-
-static bool is_empty(void *state)
-{
-    (void)state;
-    return db.now.rows == 0 && db.now.tags == 0;
-}
-
-static uint64_t digest(void *state, unsigned version)
-{
-    (void)state;
-    return db.now.rows * 1000 + (version >= 2 ? db.now.tags : 0);
-}
 
 static void note_line(void *state, const char *line)
 {
