@@ -184,14 +184,22 @@ static const char *begin_empty(struct restoring *restoring)
     return extension->clear(replica) ? NULL : "the program's `clear` has failed";
 }
 
-static void log_replacement(struct restoring *restoring)
+/* Returns why a saved state must not replace this one, or NULL. */
+static const char *begin_load(struct restoring *restoring)
 {
     struct dgraft_replica *replica = &restoring->replica;
-    if (holds_part(restoring) || (replica->extension.is_empty != NULL && !replica->extension.is_empty(replica))) {
-        dgraft_replica_log(replica, "the state is not empty, and the restore replaces it by a saved one");
-    } else if (replica->extension.is_empty == NULL && replica->program.commit != NULL) {
-        dgraft_replica_log(replica, "the restore replaces the state, and any data in it, by a saved one");
+    if (replica->program.commit == NULL) {
+        return NULL;
     }
+    if (holds_part(restoring)) {
+        dgraft_replica_log(replica, "the state is replaced, because it holds a part of a restore that has failed");
+    } else if (replica->extension.is_empty == NULL) {
+        dgraft_replica_log(replica, "the restore replaces the state, and any data in it, by a saved one");
+    } else if (!replica->extension.is_empty(replica)) {
+        return "the state is not empty, and the restore would erase its data: move it aside, and restore into an empty "
+               "state";
+    }
+    return NULL;
 }
 
 /* A directory of 0.3.0 does not say whether its state had data before its first start. */
@@ -219,13 +227,10 @@ static bool restore_from_files(struct restoring *restoring, struct dgraft_why *w
         (!source->state_only && dgraft_restore_and_finish(what, NULL, why) != DGRAFT_OK)) {
         return false;
     }
-    const char *fault = state.base == 0 ? begin_empty(restoring) : NULL;
+    const char *fault = state.base == 0 ? begin_empty(restoring) : begin_load(restoring);
     if (fault != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", fault);
         return false;
-    }
-    if (state.base != 0) {
-        log_replacement(restoring);
     }
     if (!read_files(restoring, what->machine, &state, why) ||
         (!source->state_only && dgraft_restore(what, why) != DGRAFT_OK)) {

@@ -50,15 +50,11 @@ static bool may_be_inherited(const struct quarantine *quarantine)
 }
 
 /* For a state without a bookmark. Without `is_empty`, one of several members must begin empty. */
-static bool may_be_foreign(const struct quarantine *quarantine, const struct dgraft_found *found,
-                           const struct loss_marks *loss)
+static bool may_be_foreign(const struct quarantine *quarantine)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
-    const bool has_data = machine->extension->is_empty == NULL
-                              ? dgraft_machine_saves(machine) && has_been_alone(quarantine->base)
-                              : !machine->extension->is_empty(machine->context);
-    const bool follows_restore = found->last.index == found->snapshot.position.index && !loss->lost;
-    return has_data && !(follows_restore && dgraft_state_equals_snapshot(machine, quarantine->log->storage));
+    return machine->extension->is_empty == NULL ? dgraft_machine_saves(machine) && has_been_alone(quarantine->base)
+                                                : !machine->extension->is_empty(machine->context);
 }
 
 /* Returns whether a start may go on after the copy has failed. A damaged state cannot be saved. A program without
@@ -77,8 +73,9 @@ static bool may_skip_copy(const struct dgraft_state_machine *machine, const stru
            (has_agreed || loss->lost || machine->extension->is_lost(machine->context, &cause));
 }
 
-/* Version 0.3.0 never called `save` for a half loaded state, so a program without `is_empty` may crash on one. That counts
- * as a failed `save` at the next start. */
+/* A program without `is_empty` must recover from an interrupted load as it did with version 0.3.0, which never called
+ * `save` for half a state. So a crash in the first call counts as a failed `save` at the next start, and the backup leaves
+ * room for the load. */
 static enum dgraft_status copy_state(const struct quarantine *quarantine, const struct dgraft_found *found,
                                      const struct loss_marks *loss, struct dgraft_why *why)
 {
@@ -87,17 +84,21 @@ static enum dgraft_status copy_state(const struct quarantine *quarantine, const 
     const enum snapshot_trust trust = dgraft_loss_voids(loss, &machine->bookmark) || quarantine->suspects.first != 0
                                           ? SNAPSHOT_SUSPECT
                                           : SNAPSHOT_TRUSTED;
-    const bool may_be_partial = loss->lost && machine->bookmark.position.index == 0;
-    const bool may_crash = may_be_partial && machine->extension->is_empty == NULL;
-    const enum dgraft_status status =
-        may_crash && !dgraft_copying_mark(base->options.fs, base->place)
-            ? dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the last start has ended in `save`")
-            : dgraft_state_back_up(base, quarantine->log->storage, trust, may_be_partial ? found->snapshot.size : 0,
-                                   why);
-    if (may_crash) {
+    const bool has_bookmark = machine->bookmark.position.index != 0;
+    const bool follows_restore = found->last.index == found->snapshot.position.index;
+    const bool must_recover = !has_bookmark && loss->lost && machine->extension->is_empty == NULL;
+    const bool has_crashed = must_recover && !dgraft_copying_mark(base->options.fs, base->place);
+    const bool is_saved = !has_crashed && !has_bookmark && (loss->lost || follows_restore) &&
+                          dgraft_state_is_in_snapshot(machine, quarantine->log->storage);
+    if (must_recover) {
         dgraft_copying_unmark(base->options.fs, base->place);
     }
-    return status;
+    if (has_crashed) {
+        return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the last start has ended in `save`");
+    }
+    return is_saved ? DGRAFT_OK
+                    : dgraft_state_back_up(base, quarantine->log->storage, trust,
+                                           must_recover ? found->snapshot.size : 0, why);
 }
 
 enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine, const struct dgraft_found *found,
@@ -106,8 +107,7 @@ enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
     struct dgraft_why cause;
     if (!machine->extension->copies_state || !is_replaced(quarantine, found) ||
-        !(machine->bookmark.position.index != 0 ? may_be_inherited(quarantine)
-                                                : may_be_foreign(quarantine, found, loss)) ||
+        !(machine->bookmark.position.index != 0 ? may_be_inherited(quarantine) : may_be_foreign(quarantine)) ||
         copy_state(quarantine, found, loss, &cause) == DGRAFT_OK) {
         return DGRAFT_OK;
     }

@@ -80,26 +80,30 @@ static bool has_saved_bytes(struct dgraft_storage *storage, uint64_t offset, con
     if (!begin_sum(&sum)) {
         return false;
     }
-    while (dgraft_storage_snapshot_read(storage, offset + sum.bytes, bytes, sizeof bytes, &got, NULL) == DGRAFT_OK &&
+    while (sum.bytes < state->bytes &&
+           dgraft_storage_snapshot_read(storage, offset + sum.bytes, bytes, sizeof bytes, &got, NULL) == DGRAFT_OK &&
            got > 0) {
-        (void)add_to_sum(&sum, bytes, got);
+        const uint64_t left = state->bytes - sum.bytes;
+        (void)add_to_sum(&sum, bytes, got < left ? got : (size_t)left);
     }
     end_sum(&sum);
     return sum.hash == state->hash;
 }
 
-bool dgraft_state_equals_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage)
+bool dgraft_state_is_in_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage)
 {
     const struct dgraft_snapshot snapshot = dgraft_storage_snapshot(storage);
     struct snapshot_loader loader;
     struct state_sum sum;
-    bool is_equal = dgraft_loader_begin(&loader, NULL, &snapshot);
+    bool is_read = dgraft_loader_begin(&loader, NULL, &snapshot);
     loader.source = (struct loader_source){read_snapshot, storage};
-    is_equal = is_equal && dgraft_loader_take_all(&loader) == LOADER_DONE &&
-               sum_state(machine, dgraft_sessions_version(&loader.state.sessions), &sum, NULL) == DGRAFT_OK &&
-               has_saved_bytes(storage, loader.state.front_bytes, &sum);
+    is_read = is_read && snapshot.position.index != 0 && dgraft_loader_take_all(&loader) == LOADER_DONE;
+    const uint32_t version =
+        is_read ? dgraft_sessions_version(&loader.state.sessions) : dgraft_machine_version(machine);
+    const bool is_in = sum_state(machine, version, &sum, NULL) == DGRAFT_OK && is_read &&
+                       has_saved_bytes(storage, loader.state.front_bytes, &sum);
     dgraft_loader_end(&loader);
-    return is_equal;
+    return is_in;
 }
 
 static int note_backup(void *context, const char *name)
@@ -166,15 +170,10 @@ enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage
     }
     if (!find_backup(base, &sum, "", name) &&
         !(trust == SNAPSHOT_SUSPECT && find_backup(base, &sum, SUSPECT_SUFFIX, name))) {
-        if (sum.bytes < load_bytes && !has_place(base, storage, name, sum.bytes, load_bytes)) {
-            dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                            "the state is taken for a part of the interrupted load, and is not backed up, "
-                            "because the disk is short of room or has three such backups");
-            return DGRAFT_OK;
-        }
-        if (!has_place(base, storage, name, sum.bytes, 0)) {
+        if (!has_place(base, storage, name, sum.bytes, sum.bytes < load_bytes ? load_bytes : 0)) {
             return dgraft_why_set(why, DGRAFT_STATUS_BUSY,
-                                  "the files `" DGRAFT_REPLACED_PREFIX "*` in its directory leave no room for another");
+                                  "its disk, or the files `" DGRAFT_REPLACED_PREFIX
+                                  "*` in its directory, leave no room for a backup");
         }
         if (write_draft(base, storage, why) != DGRAFT_OK ||
             dgraft_backup_file_keep(storage, name, sum.hash | 1, trust, why) != DGRAFT_OK) {

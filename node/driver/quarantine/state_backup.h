@@ -6,15 +6,14 @@
 #include "backup_file.h"
 #include "base.h"
 
-/* Returns whether the state saves the same bytes as the newest snapshot has. A `digest` may cover only what commands have
- * made. */
-bool dgraft_state_equals_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage);
+/* Calls `save` once, and returns whether the newest snapshot's state begins with those bytes, so that a backup would add
+ * nothing. A `digest` may cover only what commands have made. */
+bool dgraft_state_is_in_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage);
 
-/* Makes sure that the directory has a backup of the state, and logs its name. `load_bytes` is the size of a snapshot whose
- * load may have been interrupted, or 0. A smaller state is probably a part of that, so its backup is left out if it could
- * keep the member from recovering.
+/* Makes sure that the directory has a backup of the state, and logs its name. The backup of a state that is smaller than
+ * `load_bytes` must leave room for a load of that size.
  *
- * Returns OK; UNSUPPORTED: the machine has not saved it; BUSY: earlier backups take its place; or the storage's error. */
+ * Returns OK; UNSUPPORTED: the machine has not saved it; BUSY: it would take too much room; or the storage's error. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage,
                                                         enum snapshot_trust trust, uint64_t load_bytes,
                                                         struct dgraft_why *why);

@@ -23,7 +23,7 @@ struct dgraft_replica_source {
     uint64_t last_index;
     uint64_t last_time_ns;
     const char *backup; /* an older backup, which the log in `path` continues; NULL: none */
-    /* With `continue_log`: begins so many indexes higher, in case the old cluster went on after the files end. */
+    /* With `continue_log`: begins this many indexes higher, in case the old cluster went on after the files end. */
     uint64_t skip;
     /* Set this: the new cluster then continues the indexes, terms and log time after the last entry in the files, even
      * if it goes back to an earlier state. Otherwise it counts from the beginning, and `log` gets a warning. */
@@ -45,8 +45,8 @@ struct dgraft_replica_source {
  *
  * It checks the directory and reads the files once before it touches the state. Then it calls `load`, `digest`, `apply`
  * and `save` on this thread, and refuses a state that differs from the saved one. `options->state` must be as before the
- * first command, so a `bookmark` is refused. So is data that no saved state replaces, if `is_empty` reports it or the same
- * restore has left it. Data that a saved state replaces is not backed up.
+ * first command, so a `bookmark` is refused. So is data that `is_empty` reports. Without that function, a saved state
+ * replaces any data, with no backup, and a log is refused only if the same restore has already applied it.
  *
  * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark of
  * its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or else

@@ -27,6 +27,7 @@ static struct database {
     bool saves_later;
     bool save_lacks_room;
     int save_errno;
+    bool saves_half; /* as the first part of a snapshot */
     bool load_fails;
     bool commit_fails;
 } db;
@@ -68,7 +69,7 @@ static inline bool save(void *state, struct dgraft_replica_writer *writer)
 {
     (void)state;
     CHECK(db.batch == 0, "a batch is open");
-    dgraft_replica_write(writer, &db.now, dgraft_replica_save_version(writer) >= 2 ? 16 : 8);
+    dgraft_replica_write(writer, &db.now, db.saves_half ? 4 : dgraft_replica_save_version(writer) >= 2 ? 16 : 8);
     if (db.saves_later) {
         dgraft_replica_save_later(0);
     }

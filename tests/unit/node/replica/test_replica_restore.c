@@ -182,16 +182,17 @@ Test(replica_restore, accepts_another_digest_only_as_a_suspect_state)
     options.digest = other_digest;
     cr_assert_not(try_restore((struct dgraft_replica_source){.path = "old", .accept_loss = true}));
     cr_assert_not_null(strstr(why, "differs"), "%s", why);
-    options.is_empty = NULL;
     cr_assert(try_restore((struct dgraft_replica_source){.path = "old", .accept_suspect = true}), "%s", why);
 }
 
-Test(replica_restore, says_that_it_replaces_other_data)
+Test(replica_restore, replaces_other_data_only_without_is_empty_and_says_so)
 {
     make_old("rrs");
     db.stored.rows = db.now.rows = 7;
-    expect_restored((struct dgraft_replica_source){.path = "old", .continue_log = true}, 2);
-    cr_assert_not_null(strstr(last_line, "replaces it"), "%s", last_line);
+    expect_untouched(from_old, "not empty");
+    options.is_empty = NULL;
+    cr_assert(try_restore(from_old) && db.stored.rows == 2, "%s", why);
+    cr_assert_not_null(strstr(last_line, "replaces the state"), "%s", last_line);
 }
 
 Test(replica_restore, warns_unless_the_old_state_is_known_to_have_begun_empty)
@@ -572,37 +573,72 @@ Test(replica_restore, gets_back_a_state_that_returns_after_an_interrupted_load)
     cr_assert_neq(access("old/copying.mark", F_OK), 0);
 }
 
+static unsigned saves_to_live;
+
 static bool die_in_save(void *state, struct dgraft_replica_writer *writer)
 {
-    (void)state, (void)writer;
-    _exit(7);
+    if (saves_to_live-- == 0) {
+        _exit(7);
+    }
+    return save(state, writer);
 }
 
-Test(replica_restore, does_not_repeat_a_save_that_has_crashed_on_half_a_state)
+static void interrupt_load(uint64_t rows)
+{
+    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
+    db = (struct database){.stored.rows = rows, .now.rows = rows};
+}
+
+static void die_in_start(unsigned saves)
 {
     int ended;
     options.is_empty = NULL;
     run_member("rrrs");
-    cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
-    db = (struct database){.stored.rows = 1, .now.rows = 1};
+    interrupt_load(1000);
     const pid_t child = fork();
     if (child == 0) {
+        saves_to_live = saves;
         options.save = die_in_save;
         _exit(dgraft_replica_open(&options, why, sizeof why) == NULL);
     }
     cr_assert(waitpid(child, &ended, 0) == child && WEXITSTATUS(ended) == 7);
+}
+
+Test(replica_restore, does_not_repeat_a_save_that_has_crashed_on_half_a_state)
+{
+    die_in_start(0);
     run_member("t");
     cr_assert(db.stored.rows == 3 && copy_path[0] == '\0' && access("old/copying.mark", F_OK) != 0);
 }
 
-Test(replica_restore, recovers_from_more_interrupted_loads_than_it_makes_copies_of)
+Test(replica_restore, gets_back_a_state_whose_copy_was_killed)
+{
+    die_in_start(1);
+    expect_copied(db.stored);
+}
+
+Test(replica_restore, replaces_a_fourth_half_loaded_state_only_without_is_empty)
 {
     run_member("Rs");
-    for (uint64_t loaded = 1; loaded <= 5; loaded++) {
-        cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
-        db = (struct database){.stored.rows = loaded, .now.rows = loaded};
+    for (uint64_t loaded = 1; loaded <= 3; loaded++) {
+        interrupt_load(loaded);
         run_member("t");
-        cr_assert_eq(db.stored.rows, ROWS);
+    }
+    interrupt_load(4);
+    expect_kept();
+    options.is_empty = NULL;
+    run_member("t");
+    cr_assert_eq(db.stored.rows, ROWS);
+}
+
+Test(replica_restore, has_no_copy_of_the_first_part_of_the_snapshot)
+{
+    run_member("rrrs");
+    for (uint64_t rows = 3; rows <= 4; rows++) {
+        interrupt_load(rows);
+        db.saves_half = true;
+        run_member("t");
+        cr_assert_eq(copy_path[0] == '\0', rows == 3);
     }
 }
 

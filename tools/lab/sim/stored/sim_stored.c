@@ -171,27 +171,28 @@ static bool commits_with_full_members(struct sim_stored_world *world)
 }
 
 /* I-ERASE: a database that the cluster has never seen takes the place of a state. The first starts with it meet a full
- * disk or a power failure. */
+ * disk or a power failure. After a loss, a program without `is_empty` must recover in spite of those, as it did with
+ * version 0.3.0, so it is owed a backup only without them. */
 static bool keeps_foreign_data(struct sim_stored_world *world)
 {
     struct sim_stored_member *member = &world->members[1];
     if (member->status.core.snapshot.size == 0 || world->errors > 0 ||
-        (!world->plan.has_is_empty && (world->plan.members > 1 || member->doubted))) {
+        (!world->plan.has_is_empty && world->plan.members > 1)) {
         return true;
     }
-    if (world->plan.has_is_empty && sim_random_chance(world->random, 300000)) {
+    if (sim_random_chance(world->random, 300000)) {
         sim_stored_lose_state(member);
     }
     sim_stored_crash(member, SIM_CRASH_PROCESS);
     member->versions[0] = (struct sim_stored_state){.damage = SIM_STORED_FOREIGN};
     member->newest = 0;
-    if (!member->doubted) { /* otherwise a full disk lets it pass for a part of a load */
+    if (world->plan.has_is_empty || !member->doubted) {
         member->disk_bytes = sim_stored_measure(member) + sim_random_below(world->random, 10000);
+        sim_stored_start(member);
+        sim_stored_crash(member, SIM_CRASH_POWER);
+        sim_stored_end_faults(world);
+        member->disk->crash_in = sim_random_between(world->random, 1, 40);
     }
-    sim_stored_start(member);
-    sim_stored_crash(member, SIM_CRASH_POWER);
-    sim_stored_end_faults(world);
-    member->disk->crash_in = sim_random_between(world->random, 1, 40);
     sim_stored_start(member);
     sim_stored_crash(member, SIM_CRASH_POWER);
     sim_stored_end_faults(world);
