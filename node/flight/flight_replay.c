@@ -114,6 +114,7 @@ static enum go_on begin_stretch(struct replay *replay)
     const struct flight_block_header *header = &replay->reader.block_header;
     replay->core = NULL;
     replay->number = header->first - 1;
+    replay->earlier_events = replay->summary->events;
     if (header->start != replay->start) {
         replay->summary->starts++;
     }
@@ -170,6 +171,15 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
     const enum dgraft_status read = dgraft_flight_decode(bytes, size, replay->now_ns, &replay->decoded);
     if (read == DGRAFT_STATUS_NO_MEMORY) {
         return NO_MEMORY_LEFT;
+    }
+    if (read != DGRAFT_OK && !replay->same_core) {
+        find(replay, DGRAFT_SEVERITY_NOTE,
+             "event %llu was recorded by dgraft %.23s in another form: replay the rest with a raftctl of that build",
+             (unsigned long long)replay->number + 1, replay->reader.block_header.version);
+        replay->others++;
+        replay->others_events += replay->summary->events - replay->earlier_events;
+        replay->core = NULL;
+        return GO_ON;
     }
     if (read != DGRAFT_OK) {
         find(replay, DGRAFT_SEVERITY_DAMAGE, "event %llu is unknown to this raftctl: it was recorded by dgraft %.23s",
@@ -361,7 +371,7 @@ static enum dgraft_status replay_all(struct replay *replay, struct dgraft_why *w
     if (what == NO_MEMORY_LEFT) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
-    if (replay->summary->events == 0 && replay->others > 0) {
+    if (replay->summary->events == replay->others_events && replay->others > 0) {
         return dgraft_why_set(
             why, DGRAFT_STATUS_UNSUPPORTED,
             "all of it was recorded by a dgraft whose core is not laid out like this one's: replay it with a "

@@ -257,3 +257,49 @@ Test(flight_damage, too_small_a_record_is_refused_with_the_least_size)
     cr_assert(strstr(why.text, "are the least") != NULL, "%s", why.text);
     memory_fs_free(memory);
 }
+
+/* Gives the block's first proposal an unknown kind, with a valid sum, and the block this fingerprint. */
+static void disguise(uint8_t *block, uint32_t block_bytes, uint64_t fingerprint)
+{
+    struct flight_block_header header;
+    size_t size;
+    cr_assert(dgraft_flight_block_decode(block, block_bytes, &header));
+    header.fingerprint = fingerprint;
+    dgraft_flight_block_encode(&header, block);
+    for (const uint8_t *next = block + flight_records_begin(header.image_bytes);;) {
+        uint8_t *at = block + (next - block);
+        const uint8_t *body = dgraft_flight_record_open(&next, block + block_bytes, block, header.number, &size);
+        cr_assert_not_null(body);
+        if (body[0] == FLIGHT_RECORD_EVENT && body[1] == DGRAFT_EVENT_PROPOSE) {
+            memmove(at + FLIGHT_RECORD_OVERHEAD_MAX, body, size);
+            at[FLIGHT_RECORD_OVERHEAD_MAX + 1] = 0x7f;
+            (void)dgraft_flight_record_seal(at, size, block, header.number);
+            return;
+        }
+    }
+}
+
+static enum dgraft_status replay_disguised(uint64_t fingerprint, bool is_alone, struct dgraft_flight_summary *summary)
+{
+    struct pilot pilot = {0};
+    struct flight_header header;
+    uint64_t size = 0;
+    uint8_t *bytes = record(&pilot, &size, summary);
+    cr_assert_eq(dgraft_flight_header_decode(bytes, &header), DGRAFT_OK);
+    uint8_t *first = bytes + FLIGHT_HEADER_BYTES + header.block_bytes;
+    disguise(first + header.block_bytes, header.block_bytes, fingerprint);
+    memset(first, 0, is_alone ? header.block_bytes : 0);
+    const enum dgraft_status status = replay_bytes(bytes, (size_t)size, summary);
+    free(bytes);
+    pilot_free(&pilot);
+    return status;
+}
+
+Test(flight_damage, an_unknown_event_is_damage_only_if_this_build_recorded_it)
+{
+    struct dgraft_flight_summary summary;
+    const uint64_t own = dgraft_flight_fingerprint();
+    cr_assert(replay_disguised(own, false, &summary) == DGRAFT_OK && summary.damages == 1);
+    cr_assert(replay_disguised(own + 1, false, &summary) == DGRAFT_OK && summary.damages == 0 && summary.notes > 0);
+    cr_assert_eq(replay_disguised(own + 1, true, &summary), DGRAFT_STATUS_UNSUPPORTED);
+}
