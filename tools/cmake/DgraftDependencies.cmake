@@ -55,15 +55,16 @@ function(dgraft_add_dependencies)
         endif()
     endforeach()
     # Without policy CMP0099, link directories do not get past a static library. So name them among the libraries, too,
-    # and name the files there, from which CMake makes the RPATH.
+    # with the RPATH that CMake would make from them.
     list(REMOVE_ITEM folders "" ${CMAKE_C_IMPLICIT_LINK_DIRECTORIES} ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES})
     foreach(file IN LISTS files)
         get_filename_component(folder "${file}" DIRECTORY)
         list(FIND folders "${folder}" place)
         if(place GREATER -1)
             target_link_libraries(dgraft::dependencies INTERFACE "-L\"${folder}\"")
-            if(CMAKE_MINIMUM_REQUIRED_VERSION VERSION_LESS 3.17)
-                target_link_libraries(dgraft::dependencies INTERFACE "${file}")
+            if(CMAKE_MINIMUM_REQUIRED_VERSION VERSION_LESS 3.17 AND NOT file MATCHES "\\.a$"
+               AND NOT CMAKE_SKIP_RPATH AND NOT CMAKE_SKIP_BUILD_RPATH)
+                target_link_libraries(dgraft::dependencies INTERFACE "-Wl,-rpath,\"${folder}\"")
             endif()
         endif()
     endforeach()
