@@ -1,6 +1,7 @@
 /* Calls the program's `save`, `load`, `clear`, `is_empty` and `digest` (replica_save.h). */
 #include "replica_save.h"
 
+#include "file_errors.h"
 #include "replica_call.h"
 #include "snapshot_loader.h"
 
@@ -26,11 +27,6 @@ static bool is_cancelled(struct dgraft_replica *replica)
            __atomic_load_n(replica->program.cancel_start, __ATOMIC_RELAXED) != 0;
 }
 
-static bool is_shortage(int error)
-{
-    return error == ENOSPC || error == EDQUOT || error == EMFILE || error == ENFILE || error == ENOMEM;
-}
-
 /* A start that is cancelled, or short of resources, puts its save off, so that the state is not taken for unreadable. */
 bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
 {
@@ -46,7 +42,7 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
     void *view = program->freeze != NULL ? program->freeze(program->state) : program->state;
     const bool saved = (view != NULL || program->freeze == NULL) && program->save(view, &writer);
     dgraft_replica_return(replica);
-    if (is_cancelled(replica) || (!saved && is_shortage(errno) && dgraft_replica_is_opener(replica))) {
+    if (is_cancelled(replica) || (!saved && file_error_is_shortage(errno) && dgraft_replica_is_opener(replica))) {
         replica->puts_off = true;
         return false;
     }

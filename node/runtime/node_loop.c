@@ -2,6 +2,7 @@
 #include "node_loop.h"
 
 #include "admin_private.h"
+#include "brief_poll.h"
 #include "clock.h"
 #include "driver_private.h"
 #include "library_thread.h"
@@ -21,9 +22,6 @@
 
 /* How long a busy loop thread polls for work before it sleeps, at least: two round trips over loopback. */
 #define LOOK_NS (30 * NS_PER_US)
-
-/* How long it does not poll after that has made it late: many times a scheduler's time slice. */
-#define POLL_PAUSE_NS (100 * NS_PER_MS)
 
 /* A loop thread that slept this long has time to spare, so polling would only cost CPU time. It counts as busy again
  * after this many shorter waits in a row, which is more than one command takes. */
@@ -129,29 +127,14 @@ static void let_propose(void *context)
 /* When this thread may poll again. */
 static _Thread_local dgraft_time_ns polls_from_ns;
 
-/* Polls for work without sleeping, and yields the processor to other threads. On a busy machine it gets the processor
- * back later than a sleeping thread would. Then it does not poll for a while. */
-static bool poll_briefly(struct pollfd *files, nfds_t count, dgraft_time_ns until)
-{
-    static const struct timespec at_once = {0};
-    dgraft_time_ns now;
-    do {
-        if (ppoll(files, count, &at_once, NULL) > 0) {
-            return true;
-        }
-        (void)sched_yield();
-        now = dgraft_loop_now_ns();
-    } while (now < until);
-    polls_from_ns = now > until + YIELD_MOST_NS ? now + POLL_PAUSE_NS : 0;
-    return false;
-}
+static const struct brief_poll polling = {.clock = CLOCK_BOOTTIME, .late_ns = YIELD_MOST_NS};
 
 /* Polls for a peer's datagram, while a write waits. The last yield may have let one arrive. */
 static bool await_peers(void *context, dgraft_time_ns until)
 {
     const struct node_loop *loop = context;
     struct pollfd file = {.fd = loop->transport->ops->descriptor(loop->transport), .events = POLLIN};
-    return until >= polls_from_ns && (poll_briefly(&file, 1, until) || poll(&file, 1, 0) > 0);
+    return until >= polls_from_ns && (poll_briefly(polling, &file, 1, until, &polls_from_ns) || poll(&file, 1, 0) > 0);
 }
 
 /* Waits for work. Under load, sleeping and waking cost more than many waits last, so the loop thread polls first. */
@@ -165,7 +148,7 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
     const dgraft_time_ns look_until = busy_until > least ? busy_until : least;
     short_waits += short_waits < SHORT_WAITS_MIN ? 1 : 0;
     if (look_until > now && now >= polls_from_ns) {
-        if (poll_briefly(files, count, look_until < until ? look_until : until)) {
+        if (poll_briefly(polling, files, count, look_until < until ? look_until : until, &polls_from_ns)) {
             return;
         }
         now = dgraft_loop_now_ns();

@@ -1,6 +1,8 @@
 /* Writes and syncs term and vote, batches and new segments (segment_writer.h). */
 #include "segment_writer.h"
 
+#include "file_errors.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -34,18 +36,12 @@ static void note_failure(struct dgraft_writer *writer, const char *verb, const c
     atomic_store(&writer->failed, true);
 }
 
-/* Returns whether an error only means that space, open files or memory are short at the moment. */
-static bool is_shortage(int error)
-{
-    return error == -ENOSPC || error == -EDQUOT || error == -EMFILE || error == -ENFILE || error == -ENOMEM;
-}
-
 /* Notes a failed write. If it failed for lack of space, all earlier data is unchanged, and opening the storage again
  * can continue with it. */
 static bool fail(struct dgraft_writer *writer, const char *verb, const char *name, int error)
 {
     note_failure(writer, verb, name, error);
-    if (is_shortage(error)) {
+    if (file_error_is_shortage(-error)) {
         dgraft_writer_lack(writer);
     }
     return false;

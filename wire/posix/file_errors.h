@@ -8,6 +8,7 @@
 #include <dgraft/status.h>
 
 #include <errno.h>
+#include <stdbool.h>
 
 struct file_error {
     enum dgraft_status status; /* FULL, READ_ONLY, NO_MEMORY or IO */
@@ -47,6 +48,12 @@ static inline struct file_error file_error_of(int error, const char *otherwise)
 static inline enum dgraft_status file_error_status(int error)
 {
     return file_error_of(error, "").status;
+}
+
+/* Returns whether space, open files or memory are only short at the moment. */
+static inline bool file_error_is_shortage(int error)
+{
+    return error == ENOSPC || error == EDQUOT || error == EMFILE || error == ENFILE || error == ENOMEM;
 }
 
 #endif

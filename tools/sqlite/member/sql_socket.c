@@ -1,11 +1,11 @@
 #include "sql_socket.h"
 
+#include "brief_poll.h"
 #include "sql_process.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -15,9 +15,7 @@
 #define SHORT_WAIT_NS   (150 * NS_PER_US)
 #define SHORT_WAITS_MIN 8u /* more than a small transaction has */
 
-/* On a busy machine, a thread that yields gets the processor back late. It then does not poll for a while. */
-#define LATE_NS  NS_PER_MS
-#define PAUSE_NS (100 * NS_PER_MS)
+static const struct brief_poll polling = {.clock = CLOCK_MONOTONIC, .late_ns = NS_PER_MS - SHORT_WAIT_NS};
 
 enum socket_end { END_OF_MEMBER, END_OF_GUEST };
 
@@ -112,23 +110,12 @@ int sql_socket_receive_hello(int socket, struct sql_hello *hello)
     return card;
 }
 
-static void poll_briefly(struct sql_spin *spin, int socket, uint64_t begun_ns)
-{
-    uint64_t took_ns = 0;
-    while (took_ns < SHORT_WAIT_NS && poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, 0) == 0) {
-        (void)sched_yield();
-        took_ns = sql_now_ns() - begun_ns;
-    }
-    if (took_ns > LATE_NS) {
-        spin->not_before_ns = begun_ns + took_ns + PAUSE_NS;
-    }
-}
-
 ssize_t sql_spin_receive(struct sql_spin *spin, int socket, void *bytes, size_t size)
 {
     const uint64_t begun_ns = sql_now_ns();
     if (spin->short_waits == SHORT_WAITS_MIN && begun_ns >= spin->not_before_ns) {
-        poll_briefly(spin, socket, begun_ns);
+        struct pollfd file = {.fd = socket, .events = POLLIN};
+        (void)poll_briefly(polling, &file, 1, begun_ns + SHORT_WAIT_NS, &spin->not_before_ns);
     }
     const ssize_t got = recv(socket, bytes, size, 0);
     if (sql_now_ns() - begun_ns >= SHORT_WAIT_NS) {
