@@ -149,7 +149,7 @@ groups:
         annotations:
           summary: >-
             Cluster {{ $labels.cluster }}: node {{ $labels.node }} cannot store its state, which is whole. Remedy: make
-            room for its state, but do not delete the state; the member resumes by itself.
+            room for its state or unlock it, but do not delete it; the member resumes by itself.
 
       - alert: DgraftMajorityLacksRoom
         expr: >

@@ -13,8 +13,8 @@ static const struct row {
                                    "start the members that are down, and check the network between those that run"},
     [TROUBLE_CUT_OFF] = {.usual = "check the network and firewalls between them, in both directions"},
     [TROUBLE_DISK_FULL] = {.usual = "free some space, but delete nothing in its directory"},
-    [TROUBLE_STATE_FULL] = {.usual =
-                                "make room for its state, but do not delete the state; the member resumes by itself"},
+    [TROUBLE_STATE_FULL] =
+        {.usual = "make room for its state or unlock it, but do not delete it; the member resumes by itself"},
     [TROUBLE_DISK_HANGS] = {.usual = "check the disk and the path to it"},
     [TROUBLE_WRITE_FAILED] = {.usual = "check the disk, then restart the node"},
     [TROUBLE_DAMAGED] = {.usual =
