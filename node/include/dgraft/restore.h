@@ -56,7 +56,7 @@ struct dgraft_restore {
     /* The `end` of the loaded state: the new cluster continues indexes, terms and log time after it. Versions before
      * 0.3.0 refuse such a directory. All zero: it counts from the beginning, and `why` has a warning after OK. */
     struct dgraft_log_point continues;
-    uint64_t skip; /* begins so many indexes higher, in case the old cluster went on after its files end */
+    uint64_t skip; /* begins this many indexes higher, in case the old cluster went on after its files end */
 };
 
 /* Returns whether a state that dgraft_stored_state_load loaded from `path` certainly has every write that its cluster

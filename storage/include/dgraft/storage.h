@@ -228,7 +228,7 @@ void dgraft_storage_offer_spare(struct dgraft_storage *storage, bool offers);
 
 /* Space that the program has set aside on the log's disk. */
 struct dgraft_storage_reserve {
-    bool (*lend)(void *context, uint64_t bytes); /* frees so many, or none. The thread that writes calls it */
+    bool (*lend)(void *context, uint64_t bytes); /* frees `bytes`, or nothing. The writing thread calls it */
     void *context;
 };
 
