@@ -114,7 +114,6 @@ static enum go_on begin_stretch(struct replay *replay)
     const struct flight_block_header *header = &replay->reader.block_header;
     replay->core = NULL;
     replay->number = header->first - 1;
-    replay->earlier_events = replay->summary->events;
     if (header->start != replay->start) {
         replay->summary->starts++;
     }
@@ -126,6 +125,7 @@ static enum go_on begin_stretch(struct replay *replay)
         return GO_ON;
     }
     replay->same_core = header->fingerprint == replay->fingerprint;
+    replay->has_own_stretch = replay->has_own_stretch || replay->same_core;
     if (!allocate_cores(replay, &header->config)) {
         return NO_MEMORY_LEFT;
     }
@@ -176,8 +176,7 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
         find(replay, DGRAFT_SEVERITY_NOTE,
              "event %llu was recorded by dgraft %.23s in another form: replay the rest with a raftctl of that build",
              (unsigned long long)replay->number + 1, replay->reader.block_header.version);
-        replay->others++;
-        replay->others_events += replay->summary->events - replay->earlier_events;
+        replay->has_other_events = true;
         replay->core = NULL;
         return GO_ON;
     }
@@ -371,7 +370,8 @@ static enum dgraft_status replay_all(struct replay *replay, struct dgraft_why *w
     if (what == NO_MEMORY_LEFT) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
-    if (replay->summary->events == replay->others_events && replay->others > 0) {
+    if ((replay->summary->events == 0 && replay->others > 0) ||
+        (replay->has_other_events && !replay->has_own_stretch)) {
         return dgraft_why_set(
             why, DGRAFT_STATUS_UNSUPPORTED,
             "all of it was recorded by a dgraft whose core is not laid out like this one's: replay it with a "

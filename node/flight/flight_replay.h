@@ -10,10 +10,10 @@ struct replay {
     const struct dgraft_flight_visitor *visitor;
     struct dgraft_flight_summary *summary;
     uint64_t until;
-    uint64_t fingerprint;    /* of this build */
-    uint32_t others;         /* stretches of other builds, whose images or events cannot be used here */
-    uint64_t others_events;  /* replayed in those, before that showed */
-    uint64_t earlier_events; /* replayed before this stretch */
+    uint64_t fingerprint;  /* of this build */
+    uint32_t others;       /* stretches of other builds, whose images cannot be used here */
+    bool has_other_events; /* in a form that only another build can read */
+    bool has_own_stretch;  /* one of this build */
 
     /* For the stretch. */
     void *core_memory;
