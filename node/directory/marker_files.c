@@ -430,7 +430,7 @@ void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)
     (void)fs->ops->unlink(fs, path);
 }
 
-bool dgraft_copying_mark(struct dgraft_fs *fs, const char *directory)
+void dgraft_copying_mark(struct dgraft_fs *fs, const char *directory)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_COPYING_FILE, directory);
@@ -438,13 +438,15 @@ bool dgraft_copying_mark(struct dgraft_fs *fs, const char *directory)
     if (file >= 0) {
         (void)fs->ops->close(fs, file);
     }
-    return file != -EEXIST;
 }
 
-void dgraft_copying_unmark(struct dgraft_fs *fs, const char *directory)
+bool dgraft_copying_unmark(struct dgraft_fs *fs, const char *directory)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_COPYING_FILE, directory);
-    (void)fs->ops->unlink(fs, path);
+    if (fs->ops->unlink(fs, path) != 0) {
+        return false;
+    }
     (void)fs->ops->sync_directory(fs, directory);
+    return true;
 }

@@ -170,9 +170,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_assumption_revoke(struct dgraft_fs *fs
 /* Clears `lost`. If that fails or is not durable, the next start only rebuilds the state again. */
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory);
 
-/* Set and clear a mark, which stays if the process dies while it copies its state. The first returns false if it was set
- * already. */
-bool dgraft_copying_mark(struct dgraft_fs *fs, const char *directory);
-void dgraft_copying_unmark(struct dgraft_fs *fs, const char *directory);
+/* Set and clear a mark, which stays if the process dies while it copies its state. The second returns whether it was
+ * set. */
+void dgraft_copying_mark(struct dgraft_fs *fs, const char *directory);
+bool dgraft_copying_unmark(struct dgraft_fs *fs, const char *directory);
 
 #endif

@@ -23,6 +23,7 @@ struct restoring {
     struct dgraft_restore what;
     bool has_bookmark;               /* of any kind but REPLICA_RESTORED_TERM */
     bool began_without_load;         /* the commands were applied to the state as it was */
+    bool may_be_half_loaded;         /* a load may have begun, and has not been committed */
     struct dgraft_bookmark bookmark; /* all zero if it is damaged */
     unsigned batch_commands;
 };
@@ -59,6 +60,10 @@ static const char *state_source_fault(const struct restoring *restoring)
     if (source->version == 0 && options->version > 1 && restoring->has_bookmark) {
         return "the state has a `bookmark`, and `save` would drop what newer commands have added: set the source's "
                "`version` to the one that the old cluster was upgraded to, or to 1 if it never was";
+    }
+    if (source->version == 0 && options->version > 1 && options->is_empty != NULL) {
+        return "`save` would drop the fields that version 1 lacks: set the source's `version`, usually to the "
+               "program's";
     }
     return NULL;
 }
@@ -99,6 +104,7 @@ static void end_batch(struct restoring *restoring)
     if (restoring->replica.batch.open) {
         dgraft_calls_apply_durably(&restoring->replica, NULL, 0,
                                    &(struct dgraft_bookmark){.position.term = REPLICA_RESTORING_TERM});
+        restoring->may_be_half_loaded = restoring->may_be_half_loaded && atomic_load(&restoring->replica.lost);
     }
 }
 
@@ -199,7 +205,19 @@ static const char *begin_load(struct restoring *restoring)
         return "the state is not empty, and the restore would erase its data: move it aside, and restore into an empty "
                "state";
     }
+    restoring->may_be_half_loaded = true;
     return NULL;
+}
+
+/* A `load` that is not atomic leaves no bookmark, so the next try would take its remains for the user's data. */
+static void clear_failed_load(struct restoring *restoring)
+{
+    struct dgraft_replica *replica = &restoring->replica;
+    const struct dgraft_machine_extension *extension = &replica->extension;
+    if (restoring->may_be_half_loaded && extension->is_empty != NULL && extension->clear != NULL &&
+        !extension->is_empty(replica) && extension->clear(replica)) {
+        end_batch(restoring);
+    }
 }
 
 /* A directory of 0.3.0 does not say whether its state had data before its first start. */
@@ -265,6 +283,10 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
     if (dgraft_restore(what, why) != DGRAFT_OK) {
         return false;
     }
+    if (source->version == 0 && restoring->replica.program.version > 1) {
+        dgraft_replica_log(&restoring->replica, "the state is saved in version 1, and the first start loads that. If "
+                                                "it has newer fields, restore again with the source's `version`");
+    }
     if (restoring->has_bookmark && !continues) {
         dgraft_replica_log(&restoring->replica,
                            RESTORE_RENUMBERS_TEXT "restore an only member with `continue_log`, and add the others");
@@ -308,6 +330,7 @@ static bool restore_directory(struct restoring *restoring, struct dgraft_why *wh
                                 .skip = restoring->source->skip};
     if (!(restoring->source->from_state ? restore_from_state : restore_from_files)(restoring, why)) {
         dgraft_replica_explain_loss(&restoring->replica, why);
+        clear_failed_load(restoring);
         return false;
     }
     return remove_bookmark(restoring, why);

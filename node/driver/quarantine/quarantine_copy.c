@@ -57,27 +57,28 @@ static bool may_be_foreign(const struct quarantine *quarantine)
                                                 : !machine->extension->is_empty(machine->context);
 }
 
-/* Returns whether a start may go on after the copy has failed. A damaged state cannot be saved. A program without
- * `is_empty` has agreed that a state without a bookmark is replaced: it may never pass one, or be unable to save before it
- * runs. */
+/* Returns whether a start may go on after the copy has failed. A damaged state cannot be saved, but an earlier loss
+ * says nothing about a state without a bookmark. A program without `is_empty` has agreed that such a state is replaced: it
+ * may never pass a bookmark, or be unable to save before it runs. */
 static bool may_skip_copy(const struct dgraft_state_machine *machine, const struct loss_marks *loss,
                           enum dgraft_status failure)
 {
-    const bool has_agreed = machine->bookmark.position.index == 0 && machine->extension->is_empty == NULL;
+    const bool has_bookmark = machine->bookmark.position.index != 0;
+    const bool has_agreed = !has_bookmark && machine->extension->is_empty == NULL;
     struct dgraft_why cause;
     uint64_t progress;
     if (failure != DGRAFT_STATUS_UNSUPPORTED) {
         return failure == DGRAFT_STATUS_BUSY && has_agreed;
     }
     return !machine->extension->puts_off(machine->context, &progress) &&
-           (has_agreed || loss->lost || machine->extension->is_lost(machine->context, &cause));
+           (has_agreed || (has_bookmark && loss->lost) || machine->extension->is_lost(machine->context, &cause));
 }
 
 /* A program without `is_empty` must recover from an interrupted load as it did with version 0.3.0, which never called
  * `save` for half a state. So a crash in the first call counts as a failed `save` at the next start, and the backup leaves
  * room for the load. */
 static enum dgraft_status copy_state(const struct quarantine *quarantine, const struct dgraft_found *found,
-                                     const struct loss_marks *loss, struct dgraft_why *why)
+                                     const struct loss_marks *loss, bool has_crashed, struct dgraft_why *why)
 {
     struct base *base = quarantine->base;
     const struct dgraft_state_machine *machine = &base->options.machine;
@@ -87,14 +88,16 @@ static enum dgraft_status copy_state(const struct quarantine *quarantine, const 
     const bool has_bookmark = machine->bookmark.position.index != 0;
     const bool follows_restore = found->last.index == found->snapshot.position.index;
     const bool must_recover = !has_bookmark && loss->lost && machine->extension->is_empty == NULL;
-    const bool has_crashed = must_recover && !dgraft_copying_mark(base->options.fs, base->place);
-    const bool is_saved = !has_crashed && !has_bookmark && (loss->lost || follows_restore) &&
+    if (must_recover && has_crashed) {
+        return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the last start has ended in `save`");
+    }
+    if (must_recover) {
+        dgraft_copying_mark(base->options.fs, base->place);
+    }
+    const bool is_saved = !has_bookmark && (loss->lost || follows_restore) &&
                           dgraft_state_is_in_snapshot(machine, quarantine->log->storage);
     if (must_recover) {
-        dgraft_copying_unmark(base->options.fs, base->place);
-    }
-    if (has_crashed) {
-        return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the last start has ended in `save`");
+        (void)dgraft_copying_unmark(base->options.fs, base->place);
     }
     return is_saved ? DGRAFT_OK
                     : dgraft_state_back_up(base, quarantine->log->storage, trust,
@@ -105,10 +108,11 @@ enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine
                                              const struct loss_marks *loss, struct dgraft_why *why)
 {
     const struct dgraft_state_machine *machine = &quarantine->base->options.machine;
+    const bool has_crashed = loss->lost && dgraft_copying_unmark(quarantine->base->options.fs, quarantine->base->place);
     struct dgraft_why cause;
     if (!machine->extension->copies_state || !is_replaced(quarantine, found) ||
         !(machine->bookmark.position.index != 0 ? may_be_inherited(quarantine) : may_be_foreign(quarantine)) ||
-        copy_state(quarantine, found, loss, &cause) == DGRAFT_OK) {
+        copy_state(quarantine, found, loss, has_crashed, &cause) == DGRAFT_OK) {
         return DGRAFT_OK;
     }
     if (may_skip_copy(machine, loss, cause.code)) {

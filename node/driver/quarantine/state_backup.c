@@ -170,7 +170,7 @@ enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage
     }
     if (!find_backup(base, &sum, "", name) &&
         !(trust == SNAPSHOT_SUSPECT && find_backup(base, &sum, SUSPECT_SUFFIX, name))) {
-        if (!has_place(base, storage, name, sum.bytes, sum.bytes < load_bytes ? load_bytes : 0)) {
+        if (!has_place(base, storage, name, sum.bytes, sum.bytes / 2 < load_bytes ? load_bytes : 0)) {
             return dgraft_why_set(why, DGRAFT_STATUS_BUSY,
                                   "its disk, or the files `" DGRAFT_REPLACED_PREFIX
                                   "*` in its directory, leave no room for a backup");

@@ -10,8 +10,8 @@
  * nothing. A `digest` may cover only what commands have made. */
 bool dgraft_state_is_in_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage);
 
-/* Makes sure that the directory has a backup of the state, and logs its name. The backup of a state that is smaller than
- * `load_bytes` must leave room for a load of that size.
+/* Makes sure that the directory has a backup of the state, and logs its name. The backup must leave room for a load of
+ * `load_bytes`, unless the state is twice as large, and so hardly the remains of such a load.
  *
  * Returns OK; UNSUPPORTED: the machine has not saved it; BUSY: it would take too much room; or the storage's error. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage,

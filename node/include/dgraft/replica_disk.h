@@ -14,7 +14,7 @@
  * the state must be empty, unless `load` or `clear` replaces it. If these are not atomic, they must remove the stored
  * bookmark first. `load` must not restore another member's bookmark. Before a start replaces a state that may have data
  * of its own, it calls `save` on the caller's thread, and keeps a backup `replaced-*` in the directory. `is_empty` and
- * `save` may meet the remains of an interrupted `load` or `clear`; `save` should fail for these, so that they need no backup.
+ * `save` may meet the remains of an interrupted `load` or `clear`; to avoid their backup, delete them before you open.
  *
  * `roll_back` undoes all changes since the last `commit`, if there are any. It ends a batch that has failed, on that
  * batch's thread, as LMDB needs. NULL: roll back yourself, before you report the failure.

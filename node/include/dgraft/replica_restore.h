@@ -35,8 +35,8 @@ struct dgraft_replica_source {
     bool state_only; /* fills `options->state`, and makes no directory: for an export */
     /* Accepts a saved state that its member knew to be wrong: see `digest`. `accept_loss` does not. */
     bool accept_suspect;
-    /* With `from_state`: the version of the commands that have made the state, at most the program's. 0: 1, but a state
-     * with a `bookmark` is refused if the program's `version` is above 1. */
+    /* With `from_state`: the version of the commands that have made the state, at most the program's. 0: 1. If the
+     * program's `version` is above 1, that is refused for a state with a `bookmark` or a program with `is_empty`. */
     unsigned version;
 };
 
@@ -50,7 +50,9 @@ struct dgraft_replica_source {
  *
  * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark of
  * its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or else
- * refuses it. Returns false on failure, and writes a sentence to `why`, as dgraft_replica_open does. */
+ * refuses it. A `load` that is not atomic leaves no bookmark: if you have `is_empty`, empty the state after a kill.
+ *
+ * Returns false on failure, and writes a sentence to `why`, as dgraft_replica_open does. */
 bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
                             char *why, size_t why_bytes);
 

@@ -39,8 +39,8 @@ class Durable(ABC):
         """Returns the bookmark that was stored last, or None. It is called once, when the replica opens.
 
         Without a bookmark, the state is replaced by the saved one, if there is one. So a `load` that is not atomic
-        must remove the stored bookmark first, and must not restore another member's. Let `save` raise StateLost for a
-        half loaded state: otherwise a start may need room for a backup of it."""
+        must remove the stored bookmark first, and must not restore another member's. Delete a half loaded state
+        before you open or restore: dgraft cannot tell it from valuable data."""
 
 
 class View(Protocol):

@@ -320,7 +320,7 @@ class Replica(Generic[S]):
         Do this for every member, from the same source. Then open each with a new Replica and a new object. A Durable
         one must be empty, or as a failed restore has left it. Raises OpenError.
 
-        continue_log    set it, so that no index is used twice; `skip` leaves out so many more
+        continue_log    set it, so that no index is used twice; `skip` leaves out this many more
         last_index      the last command to keep, to go back to before a mistake; or `last_time_ns`, its latest time
         backup          an older backup, which the directory at `path` continues
         accept_loss     accepts a directory that may lack commands which other members had
@@ -328,7 +328,7 @@ class Replica(Generic[S]):
         from_state      with `path` None: the cluster begins with the object as it is. Several members need
                         `digest`
         version         with `from_state`, the version of the commands that have made the state. 0: 1, but a state with
-                        a bookmark is refused if its class has a higher `version`"""
+                        a bookmark or `is_empty` is refused if its class has a higher `version`"""
         place = string('path', path) if flag('from_state', from_state) else required_string('path', path)
         source = c.Source(place, flag('accept_loss', accept_loss),
                           unsigned('last_index', last_index, 2**64 - 1),

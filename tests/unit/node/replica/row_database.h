@@ -29,6 +29,7 @@ static struct database {
     int save_errno;
     bool saves_half; /* as the first part of a snapshot */
     bool load_fails;
+    bool loads_in_place;
     bool commit_fails;
 } db;
 
@@ -94,6 +95,7 @@ static inline bool load(void *state, const void *bytes, size_t size)
 {
     (void)clear(state);
     memcpy(&db.now, bytes, size);
+    db.stored = db.loads_in_place ? db.now : db.stored;
     return !db.load_fails;
 }
 

@@ -256,6 +256,15 @@ Test(replica_restore, loads_over_its_own_part_at_the_next_try)
     expect_restored(from_old, 4);
 }
 
+Test(replica_restore, clears_the_remains_of_a_load_that_is_not_atomic)
+{
+    make_old("rrsr");
+    db.loads_in_place = db.load_fails = true;
+    cr_assert_not(try_restore(from_old));
+    db.load_fails = false;
+    expect_restored(from_old, 3);
+}
+
 /* As after a kill just before the last commit. */
 Test(replica_restore, leaves_a_part_that_the_new_directory_replaces)
 {
@@ -611,6 +620,31 @@ Test(replica_restore, does_not_repeat_a_save_that_has_crashed_on_half_a_state)
     cr_assert(db.stored.rows == 3 && copy_path[0] == '\0' && access("old/copying.mark", F_OK) != 0);
 }
 
+Test(replica_restore, forgets_a_crashed_save_after_any_recovery)
+{
+    die_in_start(0);
+    options.is_empty = is_empty;
+    run_member("t");
+    cr_assert_neq(access("old/copying.mark", F_OK), 0);
+}
+
+Test(replica_restore, keeps_data_that_cannot_be_saved_after_an_interrupted_load)
+{
+    run_member("rrrs");
+    interrupt_load(1000);
+    db.save_fails = true;
+    expect_kept();
+}
+
+Test(replica_restore, does_not_go_back_to_version_1_in_silence)
+{
+    const struct dgraft_replica_source source = {.from_state = true};
+    db.now = db.stored = (struct data){.rows = 3, .tags = 5};
+    expect_untouched(source, "set the source's `version`");
+    options.is_empty = NULL;
+    cr_assert(try_restore(source) && strstr(last_line, "version 1") != NULL, "%s%s", why, last_line);
+}
+
 Test(replica_restore, gets_back_a_state_whose_copy_was_killed)
 {
     die_in_start(1);
@@ -654,11 +688,11 @@ Test(replica_restore, keeps_a_state_whose_copy_is_cancelled)
 Test(replica_restore, gets_back_a_state_only_if_it_has_changed_since_its_restore)
 {
     db.now.rows = db.stored.rows = 3;
-    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true}), "%s", why);
+    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true, .version = 2}), "%s", why);
     run_member("t");
     cr_assert(copy_path[0] == '\0' && rename("old", "older") == 0);
     db = (struct database){.stored.rows = 3, .now.rows = 3};
-    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true}), "%s", why);
+    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true, .version = 2}), "%s", why);
     expect_copied((struct data){.rows = 1000});
 }
 
