@@ -169,6 +169,12 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
     return !atomic_load(&restoring->replica.lost);
 }
 
+static bool clear_part(struct dgraft_replica *replica)
+{
+    dgraft_replica_log(replica, "the state is cleared, because it holds a part of a restore that has failed");
+    return replica->extension.clear(replica);
+}
+
 /* Prepares the state for a log that no saved state precedes. Without `is_empty`, an earlier try may have added its part
  * to the user's data. Returns why that fails, or NULL. */
 static const char *begin_empty(struct restoring *restoring)
@@ -186,8 +192,7 @@ static const char *begin_empty(struct restoring *restoring)
     if (extension->is_empty == NULL || extension->clear == NULL) {
         return REPLICA_PARTIAL_TEXT ", and remove its bookmark";
     }
-    dgraft_replica_log(replica, "the state is cleared, because it holds a part of a restore that has failed");
-    return extension->clear(replica) ? NULL : "the program's `clear` has failed";
+    return clear_part(replica) ? NULL : "the program's `clear` has failed";
 }
 
 /* Returns why a saved state must not replace this one, or NULL. */
@@ -210,14 +215,19 @@ static const char *begin_load(struct restoring *restoring)
 }
 
 /* A `load` that is not atomic leaves no bookmark, so the next try would take its remains for the user's data. */
-static void clear_failed_load(struct restoring *restoring)
+static void clear_failed_load(struct restoring *restoring, struct dgraft_why *why)
 {
     struct dgraft_replica *replica = &restoring->replica;
     const struct dgraft_machine_extension *extension = &replica->extension;
-    if (restoring->may_be_half_loaded && extension->is_empty != NULL && extension->clear != NULL &&
-        !extension->is_empty(replica) && extension->clear(replica)) {
-        end_batch(restoring);
+    if (!restoring->may_be_half_loaded || extension->is_empty == NULL || extension->is_empty(replica)) {
+        return;
     }
+    if (extension->clear == NULL || !clear_part(replica)) {
+        dgraft_why_remedy(why, ". ", "Empty the state first, because it holds a part of this restore");
+        return;
+    }
+    replica->batch.open = true; /* its bookmark keeps a start from founding an empty cluster */
+    end_batch(restoring);
 }
 
 /* A directory of 0.3.0 does not say whether its state had data before its first start. */
@@ -284,8 +294,9 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
         return false;
     }
     if (source->version == 0 && restoring->replica.program.version > 1) {
-        dgraft_replica_log(&restoring->replica, "the state is saved in version 1, and the first start loads that. If "
-                                                "it has newer fields, restore again with the source's `version`");
+        dgraft_replica_log(&restoring->replica,
+                           "the state is saved in version 1, which the first start loads. If it has newer fields, do "
+                           "not start: delete the new directory, and restore with the source's `version`");
     }
     if (restoring->has_bookmark && !continues) {
         dgraft_replica_log(&restoring->replica,
@@ -330,7 +341,7 @@ static bool restore_directory(struct restoring *restoring, struct dgraft_why *wh
                                 .skip = restoring->source->skip};
     if (!(restoring->source->from_state ? restore_from_state : restore_from_files)(restoring, why)) {
         dgraft_replica_explain_loss(&restoring->replica, why);
-        clear_failed_load(restoring);
+        clear_failed_load(restoring, why);
         return false;
     }
     return remove_bookmark(restoring, why);

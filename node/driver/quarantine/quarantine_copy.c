@@ -57,21 +57,20 @@ static bool may_be_foreign(const struct quarantine *quarantine)
                                                 : !machine->extension->is_empty(machine->context);
 }
 
-/* Returns whether a start may go on after the copy has failed. A damaged state cannot be saved, but an earlier loss
- * says nothing about a state without a bookmark. A program without `is_empty` has agreed that such a state is replaced: it
- * may never pass a bookmark, or be unable to save before it runs. */
+/* Returns whether a start may go on after the copy has failed: if `save` has reported damage, which becomes the cause. An
+ * earlier loss may have been another state's. But a program without `is_empty` has agreed that a state is replaced after
+ * a loss, or without a bookmark: it may never pass one, or be unable to save before it runs. */
 static bool may_skip_copy(const struct dgraft_state_machine *machine, const struct loss_marks *loss,
-                          enum dgraft_status failure)
+                          struct dgraft_why *cause)
 {
     const bool has_bookmark = machine->bookmark.position.index != 0;
-    const bool has_agreed = !has_bookmark && machine->extension->is_empty == NULL;
-    struct dgraft_why cause;
+    const bool has_agreed = machine->extension->is_empty == NULL && (!has_bookmark || loss->lost);
     uint64_t progress;
-    if (failure != DGRAFT_STATUS_UNSUPPORTED) {
-        return failure == DGRAFT_STATUS_BUSY && has_agreed;
+    if (cause->code != DGRAFT_STATUS_UNSUPPORTED) {
+        return cause->code == DGRAFT_STATUS_BUSY && has_agreed && !has_bookmark;
     }
     return !machine->extension->puts_off(machine->context, &progress) &&
-           (has_agreed || (has_bookmark && loss->lost) || machine->extension->is_lost(machine->context, &cause));
+           (machine->extension->is_lost(machine->context, cause) || has_agreed);
 }
 
 /* A program without `is_empty` must recover from an interrupted load as it did with version 0.3.0, which never called
@@ -115,7 +114,7 @@ enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine
         copy_state(quarantine, found, loss, has_crashed, &cause) == DGRAFT_OK) {
         return DGRAFT_OK;
     }
-    if (may_skip_copy(machine, loss, cause.code)) {
+    if (may_skip_copy(machine, loss, &cause)) {
         dgraft_base_log(quarantine->base, DGRAFT_LOG_WARNING,
                         "the state is lost or has no bookmark, and is replaced without a backup: %s", cause.text);
         return DGRAFT_OK;

@@ -90,6 +90,7 @@ static bool has_saved_bytes(struct dgraft_storage *storage, uint64_t offset, con
     return sum.hash == state->hash;
 }
 
+/* An older version may drop all that the state has, so in that version only the whole snapshot counts. */
 bool dgraft_state_is_in_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage)
 {
     const struct dgraft_snapshot snapshot = dgraft_storage_snapshot(storage);
@@ -100,8 +101,10 @@ bool dgraft_state_is_in_snapshot(const struct dgraft_state_machine *machine, str
     is_read = is_read && snapshot.position.index != 0 && dgraft_loader_take_all(&loader) == LOADER_DONE;
     const uint32_t version =
         is_read ? dgraft_sessions_version(&loader.state.sessions) : dgraft_machine_version(machine);
-    const bool is_in = sum_state(machine, version, &sum, NULL) == DGRAFT_OK && is_read &&
-                       has_saved_bytes(storage, loader.state.front_bytes, &sum);
+    const bool is_in =
+        sum_state(machine, version, &sum, NULL) == DGRAFT_OK && is_read &&
+        (version == dgraft_machine_version(machine) || loader.state.front_bytes + sum.bytes == snapshot.size) &&
+        has_saved_bytes(storage, loader.state.front_bytes, &sum);
     dgraft_loader_end(&loader);
     return is_in;
 }
@@ -147,15 +150,22 @@ static enum dgraft_status write_draft(const struct base *base, struct dgraft_sto
     return status;
 }
 
+/* Returns the free space that a backup and the load after it need. A small state has yet to grow. */
+static uint64_t room_for_load(uint64_t bytes, uint64_t load_bytes)
+{
+    return bytes < load_bytes ? FREE_TIMES * load_bytes : bytes / 2 < load_bytes ? bytes + load_bytes : 0;
+}
+
 /* Returns whether the earlier backups leave a place for this one, and whether it leaves room for a load of that size. */
 static bool has_place(const struct base *base, struct dgraft_storage *storage, const char *name, uint64_t bytes,
                       uint64_t load_bytes)
 {
     struct dgraft_fs *fs = base->options.fs;
     struct earlier_backups earlier = {.wanted = name, .bytes_min = bytes / 2};
-    const uint64_t share = dgraft_storage_free_bytes(storage) / FREE_TIMES;
+    const uint64_t room = dgraft_storage_free_bytes(storage);
     (void)fs->ops->list(fs, base->place, note_backup, &earlier);
-    return earlier.count < BACKUPS_MAX && (earlier.count == 0 || share >= bytes) && share >= load_bytes;
+    return earlier.count < BACKUPS_MAX && (earlier.count == 0 || room / FREE_TIMES >= bytes) &&
+           room >= room_for_load(bytes, load_bytes);
 }
 
 /* The hash serves as the backup's cluster id. So no log continues it, and members that are restored from different ones
@@ -170,7 +180,7 @@ enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage
     }
     if (!find_backup(base, &sum, "", name) &&
         !(trust == SNAPSHOT_SUSPECT && find_backup(base, &sum, SUSPECT_SUFFIX, name))) {
-        if (!has_place(base, storage, name, sum.bytes, sum.bytes / 2 < load_bytes ? load_bytes : 0)) {
+        if (!has_place(base, storage, name, sum.bytes, load_bytes)) {
             return dgraft_why_set(why, DGRAFT_STATUS_BUSY,
                                   "its disk, or the files `" DGRAFT_REPLACED_PREFIX
                                   "*` in its directory, leave no room for a backup");

@@ -260,7 +260,12 @@ Test(replica_restore, clears_the_remains_of_a_load_that_is_not_atomic)
 {
     make_old("rrsr");
     db.loads_in_place = db.load_fails = true;
+    options.clear = NULL;
+    cr_assert(!try_restore(from_old) && strstr(why, "Empty the state") != NULL, "%s", why);
+    db.now.rows = db.stored.rows = 0;
+    options.clear = clear;
     cr_assert_not(try_restore(from_old));
+    cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
     db.load_fails = false;
     expect_restored(from_old, 3);
 }
@@ -466,11 +471,13 @@ Test(replica_restore, gets_back_a_state_whose_stand_in_was_lost_and_rebuilt_from
     expect_copied(real);
 }
 
-Test(replica_restore, has_no_copy_of_a_lost_state_that_cannot_be_saved)
+Test(replica_restore, replaces_a_lost_state_that_cannot_be_saved_only_without_is_empty)
 {
     const struct data lost = make_unmarked("rrs");
     cr_assert_eq(close(creat("old/lost.mark", 0600)), 0);
     db = (struct database){.stored = lost, .now = lost, .save_fails = true};
+    cr_assert(dgraft_replica_open(&options, why, sizeof why) == NULL && db.stored.rows == lost.rows);
+    options.is_empty = NULL;
     run_member("t");
     cr_assert_eq(db.stored.rows, 3);
 }
@@ -665,15 +672,22 @@ Test(replica_restore, replaces_a_fourth_half_loaded_state_only_without_is_empty)
     cr_assert_eq(db.stored.rows, ROWS);
 }
 
+static bool copies_half(uint64_t rows)
+{
+    interrupt_load(rows);
+    copy_path[0] = '\0';
+    db.saves_half = true;
+    run_member("t");
+    db.saves_half = false;
+    return copy_path[0] != '\0';
+}
+
 Test(replica_restore, has_no_copy_of_the_first_part_of_the_snapshot)
 {
     run_member("rrrs");
-    for (uint64_t rows = 3; rows <= 4; rows++) {
-        interrupt_load(rows);
-        db.saves_half = true;
-        run_member("t");
-        cr_assert_eq(copy_path[0] == '\0', rows == 3);
-    }
+    cr_assert(copies_half(3), "version 1 may have dropped the rest");
+    run_member("us");
+    cr_assert(!copies_half(3) && copies_half(4));
 }
 
 Test(replica_restore, keeps_a_state_whose_copy_is_cancelled)
