@@ -229,8 +229,8 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     replica->place = realpath(replica->program.directory, NULL);
     dgraft_node_status(replica->node, &status);
     return compare_members(replica, &status, why) &&
-           (replica->list->count <= 1 || dgraft_node_has_member(replica->node, replica->id) ||
-            dgraft_replica_join(replica, why));
+           (replica->list->count <= 1 || dgraft_node_began_as_member(replica->node) ||
+            dgraft_node_has_member(replica->node, replica->id) || dgraft_replica_join(replica, why));
 }
 
 static bool open_with_key(struct dgraft_replica *replica, struct dgraft_why *why)

@@ -519,6 +519,7 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     }
     claim_directory(options, node->loop.driver);
     watch_apply(options, node);
+    node->began_as_member = dgraft_driver_has_member(node->loop.driver, identity.node);
     node->loop.records = options->flight_path != NULL;
     status = dgraft_loop_start(&node->loop);
     if (status != DGRAFT_OK) {

@@ -111,6 +111,11 @@ bool dgraft_node_has_member(struct dgraft_node *node, dgraft_node_id id)
     return has;
 }
 
+bool dgraft_node_began_as_member(const struct dgraft_node *node)
+{
+    return node->began_as_member;
+}
+
 bool dgraft_node_lacks_first_save(struct dgraft_node *node)
 {
     (void)pthread_mutex_lock(&node->loop.turn);

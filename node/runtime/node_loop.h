@@ -84,6 +84,7 @@ struct node_loop {
 struct dgraft_node {
     struct node_loop loop;
     struct node_machine machine;
+    bool began_as_member;
 };
 
 /* As dgraft_node_open, but the caller disables cancellation. `nng` may be NULL if the transport is UDP. */

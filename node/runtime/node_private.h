@@ -27,6 +27,9 @@ void dgraft_node_warn(struct dgraft_node *node, const char *text);
 /* As dgraft_driver_has_member. */
 bool dgraft_node_has_member(struct dgraft_node *node, dgraft_node_id id);
 
+/* Returns whether this node was a member by its own files, before any leader could send it a removal. */
+bool dgraft_node_began_as_member(const struct dgraft_node *node);
+
 /* As dgraft_driver_lacks_first_save. */
 bool dgraft_node_lacks_first_save(struct dgraft_node *node);
 

@@ -67,6 +67,7 @@ foreach(name replica_guards replica_metrics replica_forwarding replica_async rep
     dgraft_threads_test(${name})
     target_link_libraries(${name} PRIVATE relayed_replicas)
 endforeach()
+target_link_options(replica_operations PRIVATE -Wl,--wrap=dgraft_node_open_replica)
 dgraft_threads_test(replica_on_disk)
 foreach(name replica_forwarding replica_operations replica_sessions replica_on_disk)
     target_include_directories(${name} PRIVATE ${DGRAFT_NODE_FOLDERS})

@@ -1,5 +1,6 @@
 /* The functions of replica.h that change the members, transfer, save, back up and restore. The members have a key, and
  * listen at other addresses than their list says. They do not answer raftctl. */
+#include "node_private.h"
 #include "relayed_replicas.h"
 #include "replica_operate.h"
 #include "temp_directory.h"
@@ -24,6 +25,22 @@ static struct dgraft_replica_result result;
     } while (0)
 #define MUST(call)               MUST_END(call, DGRAFT_REPLICA_DONE, "")
 #define MUST_REFUSE(call, words) MUST_END(call, DGRAFT_REPLICA_NOT_DONE, words)
+
+static bool opens_slowly;
+
+/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
+__typeof__(dgraft_node_open_replica) __real_dgraft_node_open_replica, __wrap_dgraft_node_open_replica;
+
+/* Gives the leader time to send a removal while the replica is still being opened. */
+enum dgraft_status __wrap_dgraft_node_open_replica(const struct dgraft_node_options *options, struct dgraft_node **out,
+                                                   struct dgraft_why *why)
+{
+    const enum dgraft_status status = __real_dgraft_node_open_replica(options, out, why);
+    for (int ms = 0; opens_slowly && status == DGRAFT_OK && ms < 1000 && dgraft_node_removed(*out) == 0; ms++) {
+        (void)usleep(1000);
+    }
+    return status;
+}
 
 static struct dgraft_replica_status status_of(const struct member *member)
 {
@@ -95,7 +112,9 @@ static void removed_member_returns_only_when_added(void)
         member_open(&members[id]); /* its snapshot covers the removal */
     }
     (void)three_replicas_leader();
+    opens_slowly = true;
     member_open(third);
+    opens_slowly = false;
     AWAIT(strstr(status_of(third).why, "member 3 was removed") != NULL);
     member_close(third);
     temp_directory_remove(third->directory);
