@@ -193,6 +193,12 @@ static void tell_target(struct step *step)
     core->lease_void = true; /* from now on the target may be elected at any time, whatever others have promised */
 }
 
+/* Returns whether this node has stepped down by itself before it told anybody to campaign, so that no election is due. */
+static bool is_abandoned(const struct dgraft_core *core)
+{
+    return core->role != DGRAFT_ROLE_LEADER && core->term == core->transfer.term && !core->lease_void;
+}
+
 /* Continues the transfer under way, or ends it. */
 void dgraft_core_transfer_progress(struct step *step)
 {
@@ -210,7 +216,7 @@ void dgraft_core_transfer_progress(struct step *step)
         end(step, DGRAFT_OUTCOME_NOT_LEADER); /* another node than the target leads */
     } else if (core->membership.index != transfer->membership) {
         end(step, DGRAFT_OUTCOME_CHANGING);
-    } else if (core->now_ns >= transfer->deadline_ns) {
+    } else if (core->now_ns >= transfer->deadline_ns || is_abandoned(core)) {
         end(step, DGRAFT_OUTCOME_EXPIRED);
     } else if (core->role == DGRAFT_ROLE_LEADER && dgraft_core_state_durable(core)) {
         tell_target(step);

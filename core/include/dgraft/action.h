@@ -114,7 +114,7 @@ enum dgraft_outcome {
     DGRAFT_OUTCOME_CHANGING = 9,     /* refused: an earlier change, or this term's first entry, is uncommitted */
     DGRAFT_OUTCOME_INVALID = 10,     /* refused: no such member, or an invalid membership */
     DGRAFT_OUTCOME_BEHIND = 11,      /* refused: only a learner that has caught up can become a voter */
-    DGRAFT_OUTCOME_EXPIRED = 12      /* a transfer did not end in time: this node still leads */
+    DGRAFT_OUTCOME_EXPIRED = 12      /* a transfer did not end in time: this node may still lead */
 };
 
 /* The kind of request that an outcome answers. */

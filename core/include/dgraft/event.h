@@ -103,7 +103,7 @@ struct dgraft_event_change {
 
 /* Ends in one OUTCOME of DGRAFT_OUTCOME_OF_TRANSFER: DONE when the target leads; at once NOT_LEADER, DISK, TRANSFERRING
  * or INVALID (no such voter, or no other voter was heard lately); CHANGING if the membership changed meanwhile; EXPIRED
- * after an election timeout: if this node still leads, it accepts proposals again. */
+ * after an election timeout at most: if this node still leads, it accepts proposals again. */
 struct dgraft_event_transfer {
     uint64_t id;           /* chosen by the host; returned in the outcome */
     dgraft_node_id target; /* a voter; 0: any voter that answers, and the next if that one does not take over */

@@ -301,3 +301,12 @@ Test(leaving, ends_after_an_election_timeout_if_no_voter_takes_over)
     cr_assert_leq(leave(leader), timeout_ms + 1);
     cr_assert_eq(departures[leader].successor, 0);
 }
+
+Test(leaving, ends_when_a_leader_that_is_cut_off_steps_down)
+{
+    cluster.cut = dgraft_node_set_of(leader);
+    rig_run(&cluster, timeout_ms / 2);
+    cr_assert_eq(rig_status(&cluster, leader).core.role, DGRAFT_ROLE_LEADER);
+    cr_assert_leq(leave(leader), timeout_ms / 2 + 2);
+    cr_assert_eq(departures[leader].successor, 0);
+}
