@@ -236,12 +236,12 @@ static void explain_no_leader(const struct assessor *assessor, struct dgraft_dri
     }
 }
 
-/* Returns whether the leader says that it does not hear this node. That is old news if this node has only just begun to
- * answer. */
+/* Returns whether the leader says that it does not hear this node. A notice is old news if this node had only just
+ * begun to answer when it arrived. */
 static bool is_unheard(const struct assessor *assessor, const struct dgraft_driver_status *status)
 {
-    return dgraft_peers_says_unheard(assessor->peers, status->core.leader) &&
-           status->at_ns - assessor->progress.led_since_ns >= dgraft_peers_silence_ns(assessor->peers) / 2;
+    return dgraft_peers_says_unheard(assessor->peers, status->core.leader,
+                                     assessor->progress.led_since_ns + dgraft_peers_silence_ns(assessor->peers) / 2);
 }
 
 static dgraft_node_set find_unfit(const struct assessor *assessor, const struct dgraft_driver_status *status)

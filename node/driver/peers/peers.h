@@ -329,7 +329,7 @@ void dgraft_peers_report_silence(const struct peers *peers, struct dgraft_driver
 /* Sends the notices that have changed, and repeats the others if that is due. */
 void dgraft_peers_send_notices(struct peers *peers, const struct own_notices *own);
 /* Return whether a node has said lately, as the leader, that it does not hear this one, or that it is no member. */
-bool dgraft_peers_says_unheard(const struct peers *peers, dgraft_node_id id);
+bool dgraft_peers_says_unheard(const struct peers *peers, dgraft_node_id id, dgraft_time_ns since_ns);
 bool dgraft_peers_says_removed(const struct peers *peers, dgraft_node_id id);
 /* Returns the other members that have said lately that they cannot store or vote. */
 dgraft_node_set dgraft_peers_unfit(const struct peers *peers);

@@ -60,9 +60,9 @@ static uint32_t standing_from(const struct peers *peers, dgraft_node_id id)
     return peers->base->now_ns < notices->received_at_ns + valid_ns(peers) ? notices->received & NOTICE_STANDING : 0;
 }
 
-bool dgraft_peers_says_unheard(const struct peers *peers, dgraft_node_id id)
+bool dgraft_peers_says_unheard(const struct peers *peers, dgraft_node_id id, dgraft_time_ns since_ns)
 {
-    return standing_from(peers, id) == NOTICE_UNHEARD;
+    return standing_from(peers, id) == NOTICE_UNHEARD && peers->of[id].notices.received_at_ns >= since_ns;
 }
 
 bool dgraft_peers_says_removed(const struct peers *peers, dgraft_node_id id)

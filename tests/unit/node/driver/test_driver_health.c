@@ -1,5 +1,6 @@
 /* When a node is healthy, and when a member is silent. The election timeout is 150 ms. */
 #include "driver_rig.h"
+#include "peers_parts.h"
 
 #include <criterion/criterion.h>
 #include <driver_private.h>
@@ -208,6 +209,20 @@ Test(health, ends_for_a_follower_that_is_not_heard_even_if_it_starts_so)
     cluster.nodes[first].transport->ops = own;
     rig_run(&cluster, 500);
     cr_assert_eq(health_of(first), DGRAFT_HEALTH_OK);
+}
+
+Test(health, does_not_end_for_a_late_notice_from_before_the_start)
+{
+    const struct dgraft_about unheard = {.understands = 0x40};
+    rig_kill(&cluster, first, NULL, NULL);
+    rig_run(&cluster, 20000);
+    restart(first);
+    rig_run(&cluster, 1000);
+    dgraft_peers_take_notices(&cluster.nodes[first].driver->peers, leader, &unheard);
+    for (unsigned ms = 0; ms < 5000; ms++) {
+        rig_run(&cluster, 1);
+        cr_assert_eq(health_of(first), DGRAFT_HEALTH_OK);
+    }
 }
 
 static void ignore_change(void *context, const struct dgraft_change_answer *answer)
