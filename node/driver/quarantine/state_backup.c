@@ -90,7 +90,9 @@ static bool has_saved_bytes(struct dgraft_storage *storage, uint64_t offset, con
     return sum.hash == state->hash;
 }
 
-/* An older version may drop all that the state has, so in that version only the whole snapshot counts. */
+/* Only a save in the program's own version shows all of the state. But a program without `is_empty` must start after a
+ * restore without room for a backup, as it did with version 0.3.0. So it saves in the snapshot's version, and if that is
+ * older, only the whole snapshot counts. */
 bool dgraft_state_is_in_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage)
 {
     const struct dgraft_snapshot snapshot = dgraft_storage_snapshot(storage);
@@ -99,8 +101,9 @@ bool dgraft_state_is_in_snapshot(const struct dgraft_state_machine *machine, str
     bool is_read = dgraft_loader_begin(&loader, NULL, &snapshot);
     loader.source = (struct loader_source){read_snapshot, storage};
     is_read = is_read && snapshot.position.index != 0 && dgraft_loader_take_all(&loader) == LOADER_DONE;
-    const uint32_t version =
-        is_read ? dgraft_sessions_version(&loader.state.sessions) : dgraft_machine_version(machine);
+    const uint32_t version = is_read && machine->extension->is_empty == NULL
+                                 ? dgraft_sessions_version(&loader.state.sessions)
+                                 : dgraft_machine_version(machine);
     const bool is_in =
         sum_state(machine, version, &sum, NULL) == DGRAFT_OK && is_read &&
         (version == dgraft_machine_version(machine) || loader.state.front_bytes + sum.bytes == snapshot.size) &&
