@@ -191,6 +191,7 @@ void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_f
 {
     for (uint32_t i = 0; i < driver->actions->count; i++) {
         dgraft_base_note_change(&driver->base);
+        dgraft_driver_note_action(driver, &driver->actions->items[i]);
         carry_out(driver, &driver->actions->items[i], frame);
     }
     dgraft_base_note_change(&driver->base);

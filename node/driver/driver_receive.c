@@ -318,6 +318,7 @@ static void take_frames(struct dgraft_driver *driver, const struct endpoint *end
             refuse_frame(driver, refusal, &datagram->source);
             return;
         }
+        dgraft_driver_note_frame(driver, &frame);
         take_frame(driver, endpoint, &frame, &rest);
         rest.bytes += frame.frame_bytes;
         rest.size -= frame.frame_bytes;

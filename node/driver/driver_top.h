@@ -5,6 +5,7 @@
  *   driver.c          open and close
  *   driver_calls.c    the functions of driver.h that one module answers
  *   driver_turn.c     the order of a turn, and when the next one is due
+ *   driver_rest.c     when an idle node skips most of a turn
  *   driver_receive.c  turns datagrams into events and clients' requests
  *   driver_reorder.c  keeps appends and forwarded commands that come early
  *   driver_forward.c  steps forwarded commands, and serves the layer above the node
@@ -109,6 +110,7 @@ struct driver_leaving {
 struct dgraft_driver {
     struct dgraft_core *core;
     struct dgraft_actions *actions;
+    dgraft_time_ns active_at_ns; /* when it last did more than routine (driver_rest.c) */
     struct driver_event_queue events;
     struct driver_recorder recorder;
     struct driver_scratch scratch;
@@ -156,6 +158,13 @@ void dgraft_driver_report_leaders(const struct dgraft_driver *driver, struct dgr
 void dgraft_driver_complete_write(struct dgraft_driver *driver);
 void dgraft_driver_begin_write(struct dgraft_driver *driver);
 void dgraft_driver_apply(struct dgraft_driver *driver);
+
+/* driver_rest.c */
+
+/* These end the rest unless the received frame, or the core's action, is routine. */
+void dgraft_driver_note_frame(struct dgraft_driver *driver, const struct dgraft_frame *frame);
+void dgraft_driver_note_action(struct dgraft_driver *driver, const struct dgraft_action *action);
+bool dgraft_driver_may_rest(const struct dgraft_driver *driver, dgraft_time_ns now_ns);
 
 /* driver_jobs.c */
 

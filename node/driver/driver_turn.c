@@ -232,10 +232,9 @@ static dgraft_time_ns earlier(dgraft_time_ns a, dgraft_time_ns b)
     return a < b ? a : b;
 }
 
-dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
+static dgraft_time_ns modules_wake_at(const struct dgraft_driver *driver)
 {
-    dgraft_time_ns at = earlier(driver->actions->wake_at_ns, driver->sender.fragments_at_ns);
-    at = earlier(at, dgraft_peers_probe_at(&driver->peers));
+    dgraft_time_ns at = earlier(driver->sender.fragments_at_ns, dgraft_peers_probe_at(&driver->peers));
     at = earlier(at, dgraft_driver_gaps_due_at(driver));
     at = earlier(at, dgraft_assessor_wake_at(&driver->assessor));
     if (driver->base.calls.machine_runs) {
@@ -258,4 +257,25 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
      * done. */
     const bool resumes = driver->assessor.stop.resume_at_ns != 0 && dgraft_driver_files_idle(driver);
     return resumes ? earlier(at, driver->assessor.stop.resume_at_ns) : at;
+}
+
+dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
+{
+    return earlier(driver->actions->wake_at_ns, modules_wake_at(driver));
+}
+
+bool dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
+{
+    if (!dgraft_driver_may_rest(driver, now_ns) || modules_wake_at(driver) <= now_ns ||
+        !dgraft_log_reserve_turn(&driver->log)) {
+        return false;
+    }
+    dgraft_base_set_time(&driver->base, now_ns, wall_ns);
+    dgraft_base_begin_turn(&driver->base);
+    dgraft_driver_flight_turn(driver);
+    dgraft_driver_receive(driver);
+    wake(driver);
+    dgraft_sender_flush_all(&driver->sender);
+    dgraft_base_end_turn(&driver->base);
+    return dgraft_driver_may_rest(driver, now_ns);
 }

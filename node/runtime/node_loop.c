@@ -81,6 +81,9 @@ uint64_t dgraft_loop_wall_clock_ns(void)
 void dgraft_loop_wake(struct node_loop *loop)
 {
     uint64_t one = 1;
+    if (!atomic_load(&loop->turn_wanted)) {
+        atomic_store(&loop->turn_wanted, true);
+    }
     /* Only the first of many threads makes the system call. */
     if (atomic_load(&loop->asleep) && atomic_exchange(&loop->asleep, false)) {
         int cancel_state; /* a thread that is cancelled here must wake the loop first */
@@ -290,6 +293,20 @@ void dgraft_loop_hurry_keys(struct node_loop *loop)
     }
 }
 
+static void run_turn(struct node_loop *loop, dgraft_time_ns now_ns)
+{
+    const uint64_t wall_ns = dgraft_loop_wall_clock_ns();
+    const bool is_wanted = atomic_load(&loop->turn_wanted) && atomic_exchange(&loop->turn_wanted, false);
+    if (!is_wanted && dgraft_driver_idle_turn(loop->driver, now_ns, wall_ns)) {
+        return;
+    }
+    if (now_ns >= loop->publish_at_ns) {
+        loop->publish_at_ns = now_ns + PUBLISH_EVERY_NS;
+        publish_status(loop);
+    }
+    dgraft_driver_turn(loop->driver, now_ns, wall_ns);
+}
+
 /* Runs one turn of the loop thread, then its sync or its sleep. */
 static void run_loop(struct node_loop *loop, uint32_t self)
 {
@@ -299,11 +316,7 @@ static void run_loop(struct node_loop *loop, uint32_t self)
         dgraft_node_take_keys(loop);
     }
     const dgraft_time_ns now_ns = dgraft_loop_now_ns();
-    if (now_ns >= loop->publish_at_ns) {
-        loop->publish_at_ns = now_ns + PUBLISH_EVERY_NS;
-        publish_status(loop);
-    }
-    dgraft_driver_turn(loop->driver, now_ns, dgraft_loop_wall_clock_ns());
+    run_turn(loop, now_ns);
     if (atomic_load(&loop->role) != OWNS(self)) {
         /* The state machine took long, and the standby thread has taken over the loop: it must continue what this turn
          * left. */

@@ -63,6 +63,7 @@ struct node_loop {
     enum dgraft_seal_side clients_side;
 
     atomic_bool stopping;
+    atomic_bool turn_wanted; /* by another thread, so an idle turn is not enough */
     atomic_bool asleep; /* the loop thread is in ppoll, or about to be: the first thread with new work clears this, and
                            wakes it */
     struct loop_thread threads[LOOP_THREADS];

@@ -1,4 +1,4 @@
-/* Looks at the node's health ten times a second, tells the other members what concerns them, and logs changes. */
+/* Looks at the node's health up to ten times a second, tells the other members what concerns them, and logs changes. */
 #include "assessor.h"
 
 #define LOOK_EVERY_NS (100 * NS_PER_MS)

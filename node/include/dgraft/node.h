@@ -183,7 +183,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_node_snapshot(struct dgraft_node *node
 DGRAFT_MUST_USE enum dgraft_status dgraft_node_change_keys(struct dgraft_node *node, const struct dgraft_key *key,
                                                            const struct dgraft_key *other_key, struct dgraft_why *why);
 
-/* Fills in the node's status after its last turn, or of some milliseconds ago while a callback of the program runs.
+/* Fills in the node's status after its last turn, or of a moment ago while a callback of the program runs.
  * It is never behind an answer that the program has received. */
 void dgraft_node_status(struct dgraft_node *node, struct dgraft_driver_status *status);
 

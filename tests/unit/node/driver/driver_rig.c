@@ -236,6 +236,14 @@ static bool work(struct rig_node *node)
     return true;
 }
 
+static void run_turn(const struct rig_cluster *cluster, struct rig_node *node)
+{
+    if (!cluster->rests || !dgraft_driver_idle_turn(node->driver, cluster->now_ns, cluster->now_ns)) {
+        dgraft_driver_turn(node->driver, cluster->now_ns, cluster->now_ns);
+        node->whole_turns++;
+    }
+}
+
 void rig_run(struct rig_cluster *cluster, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms; i++) {
@@ -244,7 +252,7 @@ void rig_run(struct rig_cluster *cluster, uint64_t ms)
             struct rig_node *node = &cluster->nodes[id];
             if (node->driver != NULL && (node->crash_at == 0 || node->steps < node->crash_at) &&
                 cluster->now_ns >= node->busy_until_ns) {
-                dgraft_driver_turn(node->driver, cluster->now_ns, cluster->now_ns);
+                run_turn(cluster, node);
                 (void)work(node);
                 if (cluster->now_ns / RIG_MS % 1000 == 0 && dgraft_driver_lacks_room(node->driver)) {
                     dgraft_driver_spare(node->driver);

@@ -34,10 +34,11 @@ struct rig_node {
     struct dgraft_driver_options options; /* of its next start */
     uint64_t steps;                       /* of writes and files' work */
     uint64_t disks;                       /* that were formatted for it */
-    bool stalls;                          /* its log's writes do not end */
-    bool files_stall;                     /* its work on other files does not begin */
-    uint64_t crash_at;                    /* stops for good before this step; 0: never */
-    dgraft_time_ns busy_until_ns;         /* it has no turn before this time */
+    uint64_t whole_turns;
+    bool stalls;                  /* its log's writes do not end */
+    bool files_stall;             /* its work on other files does not begin */
+    uint64_t crash_at;            /* stops for good before this step; 0: never */
+    dgraft_time_ns busy_until_ns; /* it has no turn before this time */
 };
 
 struct rig_cluster {
@@ -51,6 +52,7 @@ struct rig_cluster {
     uint64_t chains[RIG_COMMANDS]; /* after so many commands */
     uint64_t proposed;
     uint32_t payload_bytes;          /* of a command, at least 8 */
+    bool rests;                      /* nodes try an idle turn first */
     bool sealed;                     /* with a key, from a node's next start on */
     dgraft_memory_deliver *overhear; /* called for each datagram, whatever becomes of it; NULL: nobody listens */
     void *overhears;

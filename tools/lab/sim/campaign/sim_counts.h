@@ -181,6 +181,7 @@
     X(ACT_CLOCK, "clocks that jumped")                                                                                 \
     X(KV_OPERATED, "requests of raftctl that were done")                                                               \
     X(ACT_KV, "calls of kv.h that were done")                                                                          \
+    X(IDLE_TURN, "turns of idle nodes that only kept up the heartbeats")                                               \
     X(ACT_LEAVE, "leaders that handed over before closing")                                                            \
     X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \
     X(ACT_LAG, "clusters whose slow followers held the leader back")                                                   \

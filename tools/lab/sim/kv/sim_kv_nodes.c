@@ -231,7 +231,7 @@ void sim_kv_node_turn(struct sim_kv_node *node)
     if (node->driver == NULL) {
         return;
     }
-    dgraft_driver_turn(node->driver, world->now_ns, world->now_ns);
+    sim_turn(world->run, node->driver, world->now_ns, world->now_ns);
     if (node->slot != SIM_KV_STRANGER) {
         sim_kv_operator_watch(node);
     }

@@ -362,7 +362,7 @@ void sim_stored_step(struct sim_stored_member *member, enum sim_stored_event eve
     }
     if (event == SIM_STORED_TURN) {
         process->due_ns = UINT64_MAX;
-        dgraft_driver_turn(process->driver, world->now_ns, world->now_ns);
+        sim_turn(world->run, process->driver, world->now_ns, world->now_ns);
         process->usable = process->usable || dgraft_driver_has_member(process->driver, member->id);
         sim_stored_check_turned(member);
         plan_steps(member);

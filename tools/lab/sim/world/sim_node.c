@@ -583,6 +583,15 @@ static void note_recoveries(struct sim_node *node, const struct dgraft_driver_st
     }
 }
 
+void sim_turn(struct sim_run *run, struct dgraft_driver *driver, uint64_t now_ns, uint64_t wall_ns)
+{
+    if (dgraft_driver_idle_turn(driver, now_ns, wall_ns)) {
+        run->counts.of[SIM_COUNT_IDLE_TURN]++;
+    } else {
+        dgraft_driver_turn(driver, now_ns, wall_ns);
+    }
+}
+
 void sim_node_turn(struct sim_node *node)
 {
     struct sim_run *run = node->run;
@@ -595,8 +604,8 @@ void sim_node_turn(struct sim_node *node)
     }
     node->version_ran_ns[node->version] = run->now_ns;
     run->counts.of[SIM_COUNT_SLEPT_IN_TURN] += node->slept_at_ns != 0;
-    dgraft_driver_turn(node->driver, node->slept_at_ns != 0 ? node->slept_at_ns : sim_node_clock(node),
-                       node->wall_offset_ns + run->now_ns);
+    sim_turn(run, node->driver, node->slept_at_ns != 0 ? node->slept_at_ns : sim_node_clock(node),
+             node->wall_offset_ns + run->now_ns);
     node->slept_at_ns = 0;
     if (node->dying) {
         sim_node_crash(node, SIM_CRASH_PROCESS);
