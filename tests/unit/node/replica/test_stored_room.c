@@ -143,6 +143,13 @@ Test(stored_room, a_member_with_room_knows_whether_a_majority_has_some)
     cr_assert_not(rig_status(&cluster, third).majority_lacks_room);
 }
 
+static bool says_no_room(dgraft_node_id id)
+{
+    struct dgraft_replica_status status;
+    dgraft_replica_describe(&members[id].replica, &status);
+    return status.lacks_room;
+}
+
 Test(stored_room, a_load_without_room_is_repeated)
 {
     stored_begin(1);
@@ -152,8 +159,10 @@ Test(stored_room, a_load_without_room_is_repeated)
     dgraft_replica_state_lost(&members[1].replica, "it is damaged");
     rig_run(&cluster, 35000);
     cr_assert(rig_status(&cluster, 1).health == DGRAFT_HEALTH_STATE_LOST && members[1].replaced >= 2);
+    cr_assert(says_no_room(1));
     members[1].is_full = false;
     rig_run(&cluster, 3000);
+    cr_assert_not(says_no_room(1));
     cr_assert(rig_status(&cluster, 1).healthy && members[1].disk.count == 3);
 }
 
