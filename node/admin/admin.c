@@ -112,6 +112,9 @@ static const char *begin_snapshot(struct dgraft_driver *driver, const struct dgr
             return NULL;
         }
     }
+    if (dgraft_driver_removal_prevents_save(driver)) {
+        return REMOVAL_PREVENTS_SAVE_TEXT;
+    }
     const enum dgraft_status begun = dgraft_driver_snapshot(driver); /* BUSY: one is being made already */
     if (begun == DGRAFT_STATUS_UNSUPPORTED) {
         return dgraft_remedy(CANNOT_SAVE ": give it `snapshot` and `restore`",

@@ -231,6 +231,11 @@ dgraft_index dgraft_driver_state_index(const struct dgraft_driver *driver)
     return dgraft_applier_machine_ahead(applier) ? applier->bookmark.position.index : 0;
 }
 
+bool dgraft_driver_removal_prevents_save(const struct dgraft_driver *driver)
+{
+    return dgraft_assessor_is_removed(&driver->assessor) && dgraft_snapshotter_too_early(&driver->snapshotter);
+}
+
 bool dgraft_driver_lacks_first_save(const struct dgraft_driver *driver)
 {
     return dgraft_first_is_missing(&driver->snapshotter);

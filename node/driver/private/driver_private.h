@@ -193,6 +193,10 @@ bool dgraft_driver_rebuilds(const struct dgraft_driver *driver);
  * must reach to have all of it; 0: the state is not ahead. */
 dgraft_index dgraft_driver_state_index(const struct dgraft_driver *driver);
 
+/* Returns whether this node was removed, and cannot save its state before it has applied further entries. */
+bool dgraft_driver_removal_prevents_save(const struct dgraft_driver *driver);
+#define REMOVAL_PREVENTS_SAVE_TEXT "this member was removed before its state was ready to be saved: use another member"
+
 /* Returns whether a stored state may have data that is neither in the log nor in a snapshot. */
 bool dgraft_driver_lacks_first_save(const struct dgraft_driver *driver);
 

@@ -244,6 +244,8 @@ bool dgraft_backups_save_advances(const struct snapshotter *snapshotter);
 
 /* snapshotter_make.c */
 
+/* Returns whether no snapshot can be made until the node has applied further entries. */
+bool dgraft_snapshotter_too_early(const struct snapshotter *snapshotter);
 /* Returns how many bytes of the log justify a snapshot. */
 uint64_t dgraft_snapshotter_log_bytes(const struct snapshotter *snapshotter);
 

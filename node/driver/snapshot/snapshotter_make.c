@@ -22,11 +22,10 @@
 #define ASK_FIRST_NS NS_PER_MS
 #define ASK_EVERY_NS (50 * NS_PER_MS)
 
-/* Returns whether it is too early for a snapshot. It would replace the cluster's first entries, by which the nodes
- * recognize each other until the members' list names their disks. The first leader makes it do so. It is also too early
- * while the state machine is ahead of the sessions that the snapshot would contain, or behind them, or has lost its
- * state. */
-static bool too_early(const struct snapshotter *snapshotter)
+/* A snapshot would replace the cluster's first entries, by which the nodes recognize each other until the members' list
+ * names their disks. The first leader makes it do so. It is also too early while the state machine is ahead of the
+ * sessions that the snapshot would contain, or behind them, or has lost its state. */
+bool dgraft_snapshotter_too_early(const struct snapshotter *snapshotter)
 {
     const struct dgraft_members *members = &snapshotter->peers->members.applied;
     uint64_t any = 0;
@@ -176,10 +175,10 @@ static bool is_due(struct snapshotter *snapshotter)
 /* The state machine saves one state at a time. */
 static bool cannot_save(const struct snapshotter *snapshotter)
 {
-    return snapshotter->backups.streamed != NULL || too_early(snapshotter) || snapshotter->making.next != MAKE_NONE ||
-           files_unavailable(snapshotter) || atomic_load(&snapshotter->making.stopped) ||
-           dgraft_snapshotter_is_frozen(snapshotter) || dgraft_quarantine_holds(snapshotter->quarantine) ||
-           dgraft_retry_waits(snapshotter);
+    return snapshotter->backups.streamed != NULL || dgraft_snapshotter_too_early(snapshotter) ||
+           snapshotter->making.next != MAKE_NONE || files_unavailable(snapshotter) ||
+           atomic_load(&snapshotter->making.stopped) || dgraft_snapshotter_is_frozen(snapshotter) ||
+           dgraft_quarantine_holds(snapshotter->quarantine) || dgraft_retry_waits(snapshotter);
 }
 
 /* Returns whether to begin a snapshot in this turn. */
@@ -522,9 +521,9 @@ static void want_snapshot(struct snapshotter *snapshotter)
 
 bool dgraft_snapshotter_saves_first(struct snapshotter *snapshotter)
 {
-    const bool wants = snapshotter->applier->applied > snapshotter->making.tried && !too_early(snapshotter) &&
-                       dgraft_machine_saves(&snapshotter->base->options.machine) &&
-                       !dgraft_quarantine_holds(snapshotter->quarantine);
+    const bool wants =
+        snapshotter->applier->applied > snapshotter->making.tried && !dgraft_snapshotter_too_early(snapshotter) &&
+        dgraft_machine_saves(&snapshotter->base->options.machine) && !dgraft_quarantine_holds(snapshotter->quarantine);
     if (wants) {
         want_snapshot(snapshotter);
     }

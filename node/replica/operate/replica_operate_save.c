@@ -29,6 +29,8 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, CANNOT_SAVE_TEXT, status->poisoned_why.text);
     } else if (status->health == DGRAFT_HEALTH_STATE_LOST || status->health == DGRAFT_HEALTH_NOT_STORED) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, "%s", status->unhealthy_why);
+    } else if (dgraft_driver_removal_prevents_save(driver)) {
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, REMOVAL_PREVENTS_SAVE_TEXT);
     } else if (status->keeps_snapshot) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, KEEPS_SNAPSHOT_TEXT);
     } else if (save->save_requested && status->snapshots.failed > save->saves_failed) {

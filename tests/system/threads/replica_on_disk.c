@@ -633,6 +633,20 @@ static void a_damaged_snapshot_is_never_used(void)
     }
 }
 
+static void a_removed_member_saves_or_refuses(void)
+{
+    struct dgraft_replica_result result;
+    submit_many(&programs[3], 1);
+    stop(&programs[3]);
+    MUST(remove_member, programs[1].replica, 3);
+    submit_many(&programs[1], TAIL_ENTRIES);
+    MUST(save, programs[1].replica);
+    MUST(save, programs[2].replica);
+    restart(&programs[3]);
+    AWAIT(status_says(&programs[3], "was removed"));
+    CHECK(dgraft_replica_save(programs[3].replica, &result, PATIENCE_MS) != DGRAFT_REPLICA_UNKNOWN, "%s", result.why);
+}
+
 int main(void)
 {
     temp_directory_make(room);
@@ -650,6 +664,7 @@ int main(void)
     open_three();
     a_leader_without_a_state_hands_over_and_still_votes();
     a_damaged_snapshot_is_never_used();
+    a_removed_member_saves_or_refuses();
     for (unsigned id = 1; id <= MEMBERS; id++) {
         stop(&programs[id]);
     }

@@ -65,6 +65,12 @@ enum dgraft_status dgraft_driver_change(struct dgraft_driver *driver, struct dgr
     return driver->change_status;
 }
 
+bool dgraft_driver_removal_prevents_save(const struct dgraft_driver *driver)
+{
+    (void)driver;
+    return false;
+}
+
 enum dgraft_status dgraft_driver_snapshot(struct dgraft_driver *driver)
 {
     driver->snapshots++;
