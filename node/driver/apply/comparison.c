@@ -31,9 +31,13 @@ void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraf
     add_checkpoint(&comparison->own, checkpoint);
 }
 
+/* A rebuilt state reaches the same checkpoints again, so those must be judged again, too. */
 void dgraft_comparison_drop_own(struct comparison *comparison)
 {
-    memset(comparison->own.checkpoints, 0, sizeof comparison->own.checkpoints);
+    comparison->own = (struct compared_member){.id = 0};
+    for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
+        comparison->others[i].judged[ASPECT_STATES] = comparison->others[i].equal_state_at = 0;
+    }
     comparison->confirmed = comparison->outvoted = 0;
     comparison->needs_trusted = false;
 }
@@ -73,20 +77,6 @@ static struct compared_member *find_member(struct comparison *comparison, dgraft
     return NULL;
 }
 
-void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id id, const struct dgraft_report *report)
-{
-    struct compared_member *member = find_member(comparison, id);
-    if (member != NULL && member->instance != report->instance) {
-        forget_member(comparison, member);
-    }
-    member = member != NULL ? member : find_member(comparison, 0);
-    if (member != NULL) {
-        member->id = id;
-        member->instance = report->instance;
-        add_checkpoint(member, &report->checkpoint);
-    }
-}
-
 /* Gets a member's value for one of this node's checkpoints. Returns false if it has none that can be compared: one that
  * began with a snapshot has seen fewer results, and digests are left out if they take long. */
 static bool value_at(const struct compared_member *member, const struct dgraft_checkpoint *own,
@@ -100,6 +90,27 @@ static bool value_at(const struct compared_member *member, const struct dgraft_c
         }
     }
     return false;
+}
+
+static bool has_other_digest(const struct compared_member *member, const struct dgraft_checkpoint *checkpoint)
+{
+    uint64_t digest = 0;
+    return checkpoint->has_digest && value_at(member, checkpoint, ASPECT_STATES, &digest) &&
+           digest != checkpoint->digest;
+}
+
+void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id id, const struct dgraft_report *report)
+{
+    struct compared_member *member = find_member(comparison, id);
+    if (member != NULL && (member->instance != report->instance || has_other_digest(member, &report->checkpoint))) {
+        forget_member(comparison, member);
+    }
+    member = member != NULL ? member : find_member(comparison, 0);
+    if (member != NULL) {
+        member->id = id;
+        member->instance = report->instance;
+        add_checkpoint(member, &report->checkpoint);
+    }
 }
 
 /* One aspect of one of this node's checkpoints, and the members that it concerns. */

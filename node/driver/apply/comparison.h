@@ -33,7 +33,8 @@ struct comparison {
 
 /* Adds a checkpoint, or replaces the one with the same last entry. */
 void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraft_checkpoint *checkpoint);
-/* The same for another member. If it was started again, everything about it is forgotten first. */
+/* The same for another member. If it has restarted, or has rebuilt its state differently, everything about it is
+ * forgotten first. */
 void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id id, const struct dgraft_report *report);
 /* Forgets this node's checkpoints, because its state was replaced. */
 void dgraft_comparison_drop_own(struct comparison *comparison);

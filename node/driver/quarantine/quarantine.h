@@ -75,7 +75,8 @@ static inline dgraft_index dgraft_quarantine_newest(const struct quarantine *qua
 }
 /* Adds the snapshot that ends with this entry to the suspect ones. */
 void dgraft_quarantine_suspect(struct quarantine *quarantine, dgraft_index index);
-/* Called when the state was taken from the newest snapshot, or goes on from it: distrusts it if that is suspect. */
+/* Called when the state was cleared, was taken from the newest snapshot, or goes on from it: distrusts it if it may be
+ * wrong, or go wrong again. */
 void dgraft_quarantine_note_loaded(struct quarantine *quarantine);
 /* Returns whether no snapshot is made, because the state is wrong. */
 bool dgraft_quarantine_holds(const struct quarantine *quarantine);

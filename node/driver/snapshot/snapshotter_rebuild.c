@@ -15,7 +15,6 @@ static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_s
     dgraft_applier_resume(applier);
     if (read && dgraft_extras_load(snapshotter, &loader, &why) == DGRAFT_OK) {
         (void)dgraft_applier_restore_unlocked(applier, &loader); /* it plans the next attempt if it fails */
-        dgraft_quarantine_note_loaded(snapshotter->quarantine);
     } else {
         dgraft_applier_note_not_replaced(applier, loader.unreadable ? snapshotter->unread.text : why.text);
     }
@@ -66,4 +65,5 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
     } else {
         load_snapshot(snapshotter, &snapshot);
     }
+    dgraft_quarantine_note_loaded(snapshotter->quarantine);
 }

@@ -15,6 +15,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     (void)command, (void)size;
     member->in_batch = member->replica.program.commit != NULL;
     member->now.count++;
+    member->now.error += member->apply_is_bad;
     memcpy(result, &member->now.count, sizeof member->now.count);
     return sizeof member->now.count;
 }

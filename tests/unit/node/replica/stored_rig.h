@@ -23,6 +23,7 @@ struct stored_member {
     bool may_predate_log; /* as dgraft_replica_open sets it */
     bool in_batch;
     bool is_full; /* commits fail */
+    bool apply_is_bad;
     bool load_is_bad;
     bool load_lacks_room;
     enum stored_save save;

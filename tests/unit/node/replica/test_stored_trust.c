@@ -483,6 +483,50 @@ Test(stored_trust, a_snapshot_is_marked_when_its_state_turns_out_wrong_and_repla
     cr_assert(rig_status(&cluster, id).healthy && !snapshot_is_suspect(id), "%s", members[id].log);
 }
 
+/* Returns a follower without a snapshot, whose `apply` has made its state wrong. No further command comes. */
+static dgraft_node_id outvote_by_apply(void)
+{
+    const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
+    members[id].apply_is_bad = true;
+    stored_add(id, 1);
+    rig_run(&cluster, 5000);
+    cr_assert_neq(rig_status(&cluster, id).wrong_from, 0);
+    return id;
+}
+
+Test(stored_trust, an_outvoted_state_stays_distrusted_if_a_rebuild_repeats_its_error)
+{
+    const dgraft_node_id id = outvote_by_apply();
+    dgraft_replica_state_lost(&members[id].replica, "it differs");
+    for (int ms = 0; ms < 5000; ms++) {
+        rig_run(&cluster, 1);
+        cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[id].driver), DGRAFT_STATUS_DAMAGED, "after %d ms", ms);
+    }
+    cr_assert(members[id].replaced == 1 && rig_status(&cluster, id).health == DGRAFT_HEALTH_DIFFERS);
+}
+
+Test(stored_trust, a_state_that_is_rebuilt_rightly_is_confirmed_without_a_command)
+{
+    const dgraft_node_id rebuilt = outvote_by_apply();
+    members[rebuilt].apply_is_bad = false;
+    dgraft_replica_state_lost(&members[rebuilt].replica, "it differs");
+    rig_run(&cluster, 5000);
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        const struct dgraft_driver_status status = rig_status(&cluster, id);
+        cr_assert(status.healthy && status.comparison.states.members == 0, "%s", status.comparison.why);
+    }
+}
+
+Test(stored_trust, a_state_that_is_rebuilt_wrongly_is_outvoted_without_a_command)
+{
+    const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
+    rig_run(&cluster, 3000);
+    members[id].apply_is_bad = true;
+    dgraft_replica_state_lost(&members[id].replica, "it is damaged");
+    rig_run(&cluster, 5000);
+    cr_assert_neq(rig_status(&cluster, id).wrong_from, 0);
+}
+
 Test(stored_trust, no_wrong_snapshot_is_published_without_its_mark)
 {
     const dgraft_node_id id = outvote_one();

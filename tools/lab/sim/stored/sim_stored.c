@@ -9,6 +9,9 @@
 #define SETTLE_NS (6 * NS_PER_S)
 #define POLL_NS   (50 * NS_PER_MS)
 
+/* Idle members have compared their states by then. */
+#define JUDGED_NS (4 * NS_PER_S)
+
 /* A member that saves this often soon has to save a wrong state, too. */
 #define SPREADS_SAVING_EVERY 14u
 
@@ -232,6 +235,50 @@ static bool keeps_last_copy(struct sim_stored_world *world)
     return sim_stored_wait(world, NS_PER_S);
 }
 
+static bool has_judged(struct sim_stored_world *world, const struct sim_stored_member *rebuilt)
+{
+    const bool is_wrong = rebuilt->process->state.data.error != 0;
+    for (const struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        if ((member->status.comparison.states.members != 0) != is_wrong ||
+            (member->status.wrong_from != 0) != (is_wrong && member == rebuilt)) {
+            return sim_stored_fail(member, "I-TRUST", "has not judged the %s state of member %u",
+                                   is_wrong ? "wrong" : "right", rebuilt->id);
+        }
+    }
+    return true;
+}
+
+/* I-TRUST: a member is outvoted, and reports its state as lost when the commands have ended. The rebuild may repeat the
+ * error. */
+static bool judges_rebuilt_state(struct sim_stored_world *world)
+{
+    if (world->plan.members == 1 || !world->plan.has_digest || !world->plan.has_clear || world->errors > 0) {
+        return true;
+    }
+    struct sim_stored_member *member = &world->members[sim_random_between(world->random, 1, world->plan.members)];
+    member->wrong_place = world->applied + 1;
+    if (!recovers(world)) {
+        return false;
+    }
+    world->calling = false;
+    if (!sim_stored_wait(world, JUDGED_NS) || !has_judged(world, member)) {
+        return false;
+    }
+    member->wrong_place = sim_random_chance(world->random, 500000) ? member->wrong_place : 0;
+    sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_REBUILDS);
+    sim_stored_lose_state(member);
+    const uint64_t until_ns = world->now_ns + SETTLE_NS + REBUILD_MAX_NS;
+    do {
+        if (!sim_stored_wait(world, POLL_NS)) {
+            return false;
+        }
+    } while (sim_stored_is_lost(member) && world->now_ns < until_ns);
+    if (member->process->state.data.error != 0 && member->status.wrong_from == 0) {
+        return sim_stored_fail(member, "I-TRUST", "trusts a state that a rebuild has made wrong again");
+    }
+    return sim_stored_wait(world, JUDGED_NS) && has_judged(world, member);
+}
+
 /* While one member is down, the others load wrongly, and have to save that. So it needs a suspect snapshot. */
 static bool spread_error(struct sim_stored_world *world)
 {
@@ -275,9 +322,11 @@ static bool survives(struct sim_stored_world *world)
         return false;
     }
     sim_stored_end_faults(world);
-    return recovers(world) && (sim_random_chance(world->random, 500000) ? keeps_states(world)
-                               : world->plan.members == 1               ? keeps_last_copy(world)
-                                                                        : commits_with_full_members(world));
+    return recovers(world) &&
+           (sim_random_chance(world->random, 500000) ? keeps_states(world)
+            : world->plan.members == 1               ? keeps_last_copy(world)
+                                                     : commits_with_full_members(world)) &&
+           judges_rebuilt_state(world);
 }
 
 bool sim_stored(struct sim_run *run)

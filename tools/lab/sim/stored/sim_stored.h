@@ -21,7 +21,8 @@
  *   I-ERASE    `load` and `clear` take commands from a state only if it is not trusted, and the log has them undamaged.
  *              They never take an only member's data from before its first start, and take unknown data only
  *              after a backup of it.
- *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted.
+ *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted,
+ *              also if a rebuild repeats its error. A state that is rebuilt rightly is confirmed without a command.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
@@ -109,6 +110,7 @@ struct sim_stored_member {
     bool stays_down;
     bool doubted;         /* a start may replace the state, because it was lost or replaced before */
     uint64_t known_error; /* an error that its marks must remember; 0: none */
+    uint64_t wrong_place; /* the command at this place always makes its state wrong; 0: none does */
     dgraft_index damaged; /* the entry that was last damaged in its log; 0: none was */
 };
 

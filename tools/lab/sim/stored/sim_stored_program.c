@@ -132,7 +132,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
         report_no_room(member, SIM_COUNT_STORED_FULL_IN_APPLY);
         return sizeof(uint64_t);
     }
-    if (happens(member, member->world->plan.wrong_applies)) {
+    if (happens(member, member->world->plan.wrong_applies) || data->count == member->wrong_place) {
         sim_stored_note(member, SIM_COUNT_STORED_WRONG_APPLY);
         data->error = ++member->world->errors;
     }
