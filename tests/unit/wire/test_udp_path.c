@@ -1,6 +1,7 @@
 /* How large datagrams to peers are when nobody configured a size: see wire/transport/udp/udp_path.c. What narrower links do
  * to it is tested in network namespaces, by tests/system/cluster/narrow_ways.c. */
 #include "udp_ends.h"
+#include "udp_parts.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>
@@ -159,17 +160,36 @@ static int bare_answers(struct bare *bare, size_t largest)
     return count;
 }
 
-/* Lets so many rounds of probes pass; answers come up to a size. */
-static void pass_rounds(struct dgraft_transport *transport, struct bare *bare, int rounds, size_t largest)
+/* Lets so many rounds of probes pass; answers come up to a size. Returns how many further ones were left out. */
+static int pass_rounds(struct dgraft_transport *transport, struct bare *bare, int rounds, size_t largest)
 {
     struct pollfd ready = {.fd = bare->socket, .events = POLLIN};
+    int skipped = 0;
     for (int i = 0; i < rounds; i++) {
         clock_advance_ms(UDP_CLOCK, ROUND_MS);
         transport->ops->flush(transport);
+        if (dgraft_udp_of(transport)->skipped_round) {
+            skipped++;
+            clock_advance_ms(UDP_CLOCK, ROUND_MS);
+            transport->ops->flush(transport);
+        }
         cr_assert_eq(poll(&ready, 1, HANG_MS), 1);
         cr_assert_eq(bare_answers(bare, largest), 1);
         expect_nothing(transport);
     }
+    return skipped;
+}
+
+Test(udp_path, small_probes_are_rarer_only_while_they_are_answered)
+{
+    struct dgraft_transport *transport = open_any();
+    struct bare bare = bare_open();
+    cr_assert_eq(transport->ops->peer_add(transport, 2, bare.text), DGRAFT_OK);
+    cr_assert_eq(pass_rounds(transport, &bare, 2, LARGEST), 0);
+    cr_assert_eq(pass_rounds(transport, &bare, 2, LARGEST), 2);
+    cr_assert_eq(pass_rounds(transport, &bare, 6, 0), 1);
+    close(bare.socket);
+    transport->ops->close(transport);
 }
 
 Test(udp_path, large_probes_are_rare_unless_large_datagrams_are_sent)
@@ -179,7 +199,7 @@ Test(udp_path, large_probes_are_rare_unless_large_datagrams_are_sent)
     struct dgraft_transport *transport = open_any();
     struct bare bare = bare_open();
     cr_assert_eq(transport->ops->peer_add(transport, 2, bare.text), DGRAFT_OK);
-    pass_rounds(transport, &bare, 22, LARGEST);
+    cr_assert_eq(12 + pass_rounds(transport, &bare, 12, LARGEST), 22);
     cr_assert_eq(bare.large_count, 3);
     cr_assert_eq(send_bytes(transport, dgraft_node_set_of(2), large, sizeof large, 0), DGRAFT_OK);
     cr_assert_eq(recv(bare.socket, sink, sizeof sink, 0), (ssize_t)sizeof sink);

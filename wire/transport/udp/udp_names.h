@@ -24,8 +24,8 @@ dgraft_node_set dgraft_udp_names_unresolved(struct dgraft_udp_names *names);
 /* A name may have several addresses, in an order that changes with every lookup. The one in use is kept while the peer
  * answers there; otherwise the others are tried in turn. */
 
-/* Says which peers have answered at their addresses since the last call, which was half a second ago. Those in `held`
- * have not, but are connected, and need not have anything to say: their addresses are kept as long as the names have
+/* Says which peers have answered at their addresses since the last call, which was at most a second ago. Those in
+ * `held` have not, but are connected, and need not have anything to say: their addresses are kept as long as the names have
  * them. */
 void dgraft_udp_names_judge(struct dgraft_udp_names *names, dgraft_node_set answered, dgraft_node_set held);
 

@@ -177,6 +177,7 @@ struct dgraft_udp {
     bool follows_paths; /* no size was configured: the paths determine it */
     struct dgraft_udp_path paths[DGRAFT_NODE_ID_MAX];
     dgraft_time_ns path_round_ns; /* when to send the next probes */
+    bool skipped_round;           /* the last round of probes was left out */
     uint64_t path_tokens[2];      /* of this round and the one before, because an answer may take longer than a round */
     dgraft_time_ns path_sent_ns[2];
     struct dgraft_udp_port_probe port_probe;

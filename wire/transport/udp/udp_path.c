@@ -5,7 +5,8 @@
  * sent two probes that must not be fragmented: a small one and one of the route's size. A peer normally answers each of
  * them before the next round.
  *
- *   - A size that was answered is used. While no large datagrams are sent, it is checked only every five seconds.
+ *   - A size that was answered is used. While no large datagrams are sent, it is checked only every five seconds, and
+ *     if all peers answer, the small probes are sent once a second.
  *   - If a peer answers only small probes, its path loses larger ones, and it is sent datagrams of the size that always
  *     arrives.
  *   - If a peer answers none, it is away, which says nothing about its path. It is then sent only small probes: the
@@ -223,6 +224,23 @@ static bool may_rest(const struct dgraft_udp *udp, const struct dgraft_udp_path 
     return path->small_came && is_confirmed && !udp->out.sent_large && path->rested < RESTS_MAX;
 }
 
+/* Leaves out every second round while all paths rest: the answers to the last one then count for both. Returns whether it
+ * has left out this one. */
+static bool skip_round(struct dgraft_udp *udp)
+{
+    bool skips = !udp->skipped_round && udp->group.descriptor < 0 && udp->closed == 0;
+    for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX && skips; i++) {
+        skips = udp->peers[i].size == 0 || may_rest(udp, &udp->paths[i]);
+    }
+    for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX && skips; i++) {
+        if (udp->peers[i].size != 0) {
+            udp->paths[i].rested++;
+        }
+    }
+    udp->skipped_round = skips;
+    return skips;
+}
+
 /* Sends a probe to the group. Peers that answer receive its datagrams; the others are sent them directly, at least
  * until the next round. The probe may be fragmented, as all datagrams to the group may be. */
 static void ask_group(struct dgraft_udp *udp)
@@ -241,7 +259,12 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
     const dgraft_time_ns now_ns = asks ? clock_now() : 0;
     dgraft_node_set answered = 0;
     uint64_t drawn[2];
-    if (!asks || now_ns < udp->path_round_ns || getrandom(drawn, sizeof drawn, GRND_NONBLOCK) != sizeof drawn) {
+    if (!asks || now_ns < udp->path_round_ns) {
+        return;
+    }
+    udp->path_round_ns = now_ns + ROUND_NS;
+    dgraft_udp_listen_check(udp);
+    if (skip_round(udp) || getrandom(drawn, sizeof drawn, GRND_NONBLOCK) != sizeof drawn) {
         return;
     }
     udp->path_tokens[1] = udp->path_tokens[0];
@@ -249,7 +272,6 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
     udp->path_tokens[0] = drawn[0];
     udp->path_sent_ns[0] = now_ns;
     udp->group.token = drawn[1]; /* the whole group learns it, so it must not be valid for the paths */
-    udp->path_round_ns = now_ns + ROUND_NS;
     udp->segment_bytes_max = UDP_DATAGRAM_BYTES_MAX; /* sizes that were refused may be possible now */
     dgraft_udp_cutting_set(udp, DGRAFT_UDP_CUT_NOWHERE);
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
@@ -287,7 +309,6 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
     dgraft_udp_names_judge(udp->names, answered | udp->named_heard, 0);
     udp->named_heard = 0;
     udp->out.sent_large = false;
-    dgraft_udp_listen_check(udp);
     dgraft_udp_cutting_set(udp, DGRAFT_UDP_CUT_ANYWHERE);
     if (udp->group.descriptor >= 0) {
         ask_group(udp);
