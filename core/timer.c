@@ -44,7 +44,8 @@ void dgraft_core_timers(struct step *step)
     struct dgraft_core *core = step->core;
     dgraft_core_disk_watch(step);
     if (core->role == DGRAFT_ROLE_LEADER) {
-        if (core->now_ns >= core->quorum_check_ns) {
+        /* Also with each heartbeat, so that the check's own timer wakes only a leader that is about to step down. */
+        if (core->now_ns >= dgraft_core_min(core->quorum_check_ns, core->heartbeat_due_ns)) {
             check_quorum(step);
         }
         if (core->role == DGRAFT_ROLE_LEADER &&

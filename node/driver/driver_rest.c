@@ -12,7 +12,7 @@ void dgraft_driver_note_frame(struct dgraft_driver *driver, const struct dgraft_
 {
     const unsigned type = frame->header.type;
     if (type != DGRAFT_MESSAGE_APPEND && type != DGRAFT_MESSAGE_APPEND_ACK && type != DGRAFT_FRAME_REPORT) {
-        driver->active_at_ns = driver->base.now_ns;
+        driver->rest.active_at_ns = driver->base.now_ns;
     }
 }
 
@@ -25,7 +25,7 @@ static bool is_heartbeat_or_answer(const struct dgraft_action_send *send)
 void dgraft_driver_note_action(struct dgraft_driver *driver, const struct dgraft_action *action)
 {
     if (action->kind != DGRAFT_ACTION_SEND || !is_heartbeat_or_answer(&action->u.send)) {
-        driver->active_at_ns = driver->base.now_ns;
+        driver->rest.active_at_ns = driver->base.now_ns;
     }
 }
 
@@ -33,7 +33,8 @@ bool dgraft_driver_may_rest(const struct dgraft_driver *driver, dgraft_time_ns n
 {
     const dgraft_time_ns timeout_ns = driver->base.options.core.election_timeout_ns;
     const struct assessor_watch *watch = &driver->assessor.watch;
-    return now_ns >= driver->active_at_ns + QUIET_TIMEOUTS * timeout_ns && watch->cause == HEALTH_CAUSE_NONE &&
+    return now_ns >= driver->rest.active_at_ns + QUIET_TIMEOUTS * timeout_ns && watch->cause == HEALTH_CAUSE_NONE &&
            now_ns < watch->looked_at_ns + (timeout_ns < REST_MAX_NS ? timeout_ns : REST_MAX_NS) &&
-           !driver->base.calls.machine_runs && !atomic_load(&driver->leaving.asked);
+           now_ns < driver->applier.checkpoints.report_at_ns && !driver->base.calls.machine_runs &&
+           !atomic_load(&driver->leaving.asked);
 }

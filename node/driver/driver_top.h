@@ -107,10 +107,15 @@ struct driver_leaving {
     bool preferred;          /* it has begun one to a member of `leaders` */
 };
 
+struct driver_rest {
+    dgraft_time_ns active_at_ns;   /* when the node last did more than routine */
+    dgraft_time_ns work_due_at_ns; /* as the first idle turn after a whole one has found it; 0: unknown */
+};
+
 struct dgraft_driver {
     struct dgraft_core *core;
     struct dgraft_actions *actions;
-    dgraft_time_ns active_at_ns; /* when it last did more than routine (driver_rest.c) */
+    struct driver_rest rest;
     struct driver_event_queue events;
     struct driver_recorder recorder;
     struct driver_scratch scratch;

@@ -216,6 +216,7 @@ static void whole_turn(struct dgraft_driver *driver)
 
 void dgraft_driver_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
 {
+    driver->rest.work_due_at_ns = 0;
     dgraft_base_set_time(&driver->base, now_ns, wall_ns);
     if (driver->base.calls.machine_runs) {
         brief_turn(driver);
@@ -232,19 +233,14 @@ static dgraft_time_ns earlier(dgraft_time_ns a, dgraft_time_ns b)
     return a < b ? a : b;
 }
 
-static dgraft_time_ns modules_wake_at(const struct dgraft_driver *driver)
+/* For the modules that only a whole turn or another thread gives work to. */
+static dgraft_time_ns work_due_at(const struct dgraft_driver *driver)
 {
-    dgraft_time_ns at = earlier(driver->sender.fragments_at_ns, dgraft_peers_probe_at(&driver->peers));
-    at = earlier(at, dgraft_driver_gaps_due_at(driver));
-    at = earlier(at, dgraft_assessor_wake_at(&driver->assessor));
+    dgraft_time_ns at = dgraft_assessor_wake_at(&driver->assessor);
     if (driver->base.calls.machine_runs) {
         return at;
     }
-    if (driver->base.more_waits || dgraft_base_has_lines(&driver->base)) {
-        return 0;
-    }
     at = earlier(at, dgraft_log_wake_at(&driver->log));
-    at = earlier(at, driver->peers.admission.handshake_at_ns);
     at = earlier(at, dgraft_requests_wake_at(&driver->requests));
     at = earlier(at, dgraft_forwarder_wake_at(&driver->forwarder));
     at = earlier(at, dgraft_applier_wake_at(&driver->applier));
@@ -259,16 +255,35 @@ static dgraft_time_ns modules_wake_at(const struct dgraft_driver *driver)
     return resumes ? earlier(at, driver->assessor.stop.resume_at_ns) : at;
 }
 
-dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
+/* For the work that any datagram may bring. */
+static dgraft_time_ns traffic_due_at(const struct dgraft_driver *driver)
 {
-    return earlier(driver->actions->wake_at_ns, modules_wake_at(driver));
+    dgraft_time_ns at = earlier(driver->sender.fragments_at_ns, dgraft_peers_probe_at(&driver->peers));
+    at = earlier(at, dgraft_driver_gaps_due_at(driver));
+    if (driver->base.calls.machine_runs) {
+        return at;
+    }
+    const bool has_more = driver->base.more_waits || dgraft_base_has_lines(&driver->base);
+    return has_more ? 0 : earlier(at, driver->peers.admission.handshake_at_ns);
 }
 
-bool dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
+dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
 {
-    if (!dgraft_driver_may_rest(driver, now_ns) || modules_wake_at(driver) <= now_ns ||
-        !dgraft_log_reserve_turn(&driver->log)) {
-        return false;
+    const dgraft_time_ns at = earlier(driver->actions->wake_at_ns, traffic_due_at(driver));
+    return at == 0 ? 0 : earlier(at, work_due_at(driver));
+}
+
+dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
+{
+    struct driver_rest *rest = &driver->rest;
+    if (!dgraft_driver_may_rest(driver, now_ns) || traffic_due_at(driver) <= now_ns) {
+        return 0;
+    }
+    if (rest->work_due_at_ns == 0) {
+        rest->work_due_at_ns = dgraft_log_reserve_turn(&driver->log) ? work_due_at(driver) : 0;
+    }
+    if (rest->work_due_at_ns <= now_ns) {
+        return 0;
     }
     dgraft_base_set_time(&driver->base, now_ns, wall_ns);
     dgraft_base_begin_turn(&driver->base);
@@ -277,5 +292,7 @@ bool dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns
     wake(driver);
     dgraft_sender_flush_all(&driver->sender);
     dgraft_base_end_turn(&driver->base);
-    return dgraft_driver_may_rest(driver, now_ns);
+    return dgraft_driver_may_rest(driver, now_ns)
+               ? earlier(earlier(driver->actions->wake_at_ns, traffic_due_at(driver)), rest->work_due_at_ns)
+               : 0;
 }

@@ -293,18 +293,31 @@ void dgraft_loop_hurry_keys(struct node_loop *loop)
     }
 }
 
-static void run_turn(struct node_loop *loop, dgraft_time_ns now_ns)
+/* Ends a turn, and releases its lock. Returns when to wake up. */
+static dgraft_time_ns end_turn(struct node_loop *loop, dgraft_time_ns begun_ns, dgraft_time_ns wake_at)
 {
-    const uint64_t wall_ns = dgraft_loop_wall_clock_ns();
+    const dgraft_time_ns at = wake_at < begun_ns + LONGEST_SLEEP_NS ? wake_at : begun_ns + LONGEST_SLEEP_NS;
+    const dgraft_time_ns ended_ns = dgraft_loop_now_ns();
+    loop->turn_due_at_ns = at > ended_ns ? at : ended_ns;
+    (void)pthread_mutex_unlock(&loop->turn);
+    return at;
+}
+
+/* Runs an idle turn, and sleeps. Returns false, with the lock still held, if a whole turn is needed. */
+static bool rest(struct node_loop *loop, dgraft_time_ns now_ns, uint64_t wall_ns)
+{
     const bool is_wanted = atomic_load(&loop->turn_wanted) && atomic_exchange(&loop->turn_wanted, false);
-    if (!is_wanted && dgraft_driver_idle_turn(loop->driver, now_ns, wall_ns)) {
-        return;
+    const dgraft_time_ns wake_at = is_wanted ? 0 : dgraft_driver_idle_turn(loop->driver, now_ns, wall_ns);
+    if (wake_at == 0) {
+        return false;
     }
-    if (now_ns >= loop->publish_at_ns) {
-        loop->publish_at_ns = now_ns + PUBLISH_EVERY_NS;
-        publish_status(loop);
+    const dgraft_time_ns at = end_turn(loop, now_ns, wake_at);
+    atomic_store(&loop->asleep, true); /* from here on a request wakes the loop; `turn_wanted` shows earlier ones */
+    if (!atomic_load(&loop->turn_wanted)) {
+        sleep_until(loop, 0, at);
     }
-    dgraft_driver_turn(loop->driver, now_ns, wall_ns);
+    atomic_store(&loop->asleep, false);
+    return true;
 }
 
 /* Runs one turn of the loop thread, then its sync or its sleep. */
@@ -316,7 +329,15 @@ static void run_loop(struct node_loop *loop, uint32_t self)
         dgraft_node_take_keys(loop);
     }
     const dgraft_time_ns now_ns = dgraft_loop_now_ns();
-    run_turn(loop, now_ns);
+    const uint64_t wall_ns = dgraft_loop_wall_clock_ns();
+    if (rest(loop, now_ns, wall_ns)) {
+        return;
+    }
+    if (now_ns >= loop->publish_at_ns) {
+        loop->publish_at_ns = now_ns + PUBLISH_EVERY_NS;
+        publish_status(loop);
+    }
+    dgraft_driver_turn(loop->driver, now_ns, wall_ns);
     if (atomic_load(&loop->role) != OWNS(self)) {
         /* The state machine took long, and the standby thread has taken over the loop: it must continue what this turn
          * left. */
@@ -328,12 +349,8 @@ static void run_loop(struct node_loop *loop, uint32_t self)
     bool files = dgraft_driver_file_work_ready(loop->driver);
     /* From here on a proposal wakes the loop; wake_at notices earlier ones. */
     atomic_store(&loop->asleep, !write);
-    const dgraft_time_ns wake_at = write ? 0 : dgraft_driver_wake_at(loop->driver);
-    const dgraft_time_ns at = wake_at < now_ns + LONGEST_SLEEP_NS ? wake_at : now_ns + LONGEST_SLEEP_NS;
-    const dgraft_time_ns ended_ns = dgraft_loop_now_ns();
-    loop->turn_due_at_ns = at > ended_ns ? at : ended_ns;
     const dgraft_time_ns busy_until = dgraft_driver_busy_until(loop->driver);
-    (void)pthread_mutex_unlock(&loop->turn);
+    const dgraft_time_ns at = end_turn(loop, now_ns, write ? 0 : dgraft_driver_wake_at(loop->driver));
     if (files) {
         dgraft_background_wake(&loop->background);
     }

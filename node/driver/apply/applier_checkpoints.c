@@ -23,6 +23,9 @@
 #define IDLE_NS        NS_PER_S
 #define JUDGE_EVERY_NS (REPORT_EVERY_NS / 4)
 
+/* How long a report waits for a turn that comes anyway, as with a heartbeat, before it wakes the node itself. */
+#define REPORT_SLACK_NS (REPORT_EVERY_NS / 8)
+
 static bool has_others(const struct applier *applier)
 {
     return applier->peers->members.now.count > 1;
@@ -291,7 +294,7 @@ void dgraft_applier_take_report(struct applier *applier, const struct dgraft_fra
 
 dgraft_time_ns dgraft_applier_compare_at(const struct applier *applier)
 {
-    return has_others(applier) ? applier->checkpoints.report_at_ns : UINT64_MAX;
+    return has_others(applier) ? applier->checkpoints.report_at_ns + REPORT_SLACK_NS : UINT64_MAX;
 }
 
 void dgraft_applier_report_comparison(const struct applier *applier, struct dgraft_comparison *out)

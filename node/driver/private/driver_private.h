@@ -121,8 +121,9 @@ void dgraft_driver_log(struct dgraft_driver *driver, enum dgraft_log_level level
 /* Returns whether another thread runs a turn, in which it may answer many proposals. */
 bool dgraft_driver_answers_many(const struct dgraft_driver *driver);
 
-/* A cheap turn for an idle node that a timer or a datagram has woken. Returns false if dgraft_driver_turn must follow. */
-bool dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns);
+/* A cheap turn for an idle node that a timer or a datagram has woken. It does not notice other threads' requests, and
+ * leaves no write or work on files. Returns when the next turn is due; 0: dgraft_driver_turn must follow now. */
+dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns);
 
 /* Returns until when the loop should poll for work instead of sleeping. */
 dgraft_time_ns dgraft_driver_busy_until(const struct dgraft_driver *driver);

@@ -238,7 +238,8 @@ static bool work(struct rig_node *node)
 
 static void run_turn(const struct rig_cluster *cluster, struct rig_node *node)
 {
-    if (!cluster->rests || !dgraft_driver_idle_turn(node->driver, cluster->now_ns, cluster->now_ns)) {
+    const bool is_wanted = !cluster->rests || dgraft_driver_wake_at(node->driver) == 0;
+    if (is_wanted || dgraft_driver_idle_turn(node->driver, cluster->now_ns, cluster->now_ns) == 0) {
         dgraft_driver_turn(node->driver, cluster->now_ns, cluster->now_ns);
         node->whole_turns++;
     }
