@@ -123,6 +123,7 @@ void dgraft_applier_omit_results(struct applier *applier, dgraft_index index)
 void dgraft_applier_restart_checkpoints(struct applier *applier)
 {
     applier->checkpoints.loaded = applier->sessions.saved;
+    applier->checkpoints.was_wrong = applier->checkpoints.was_wrong || applier->checkpoints.wrong_from != 0;
     applier->checkpoints.load_differs = 0;
     applier->checkpoints.wrong_from = 0;
     applier->sessions.saved = (struct saved_digest){.index = 0};
@@ -165,6 +166,8 @@ void dgraft_applier_check_loaded(struct applier *applier)
     if (dgraft_saved_digest_covers(&saved, applier->applied) && can_digest(applier) &&
         dgraft_saved_digest_differs(&saved, compute_digest(applier))) {
         checkpoints->load_differs = saved.index;
+        /* The others must hear that this state is wrong before they get its digests. */
+        checkpoints->judge_at_ns = checkpoints->report_at_ns = applier->base->now_ns + JUDGE_EVERY_NS;
         checkpoints->wrong_from = checkpoints->wrong_from != 0 ? checkpoints->wrong_from : saved.index + 1;
         if (extension != NULL && extension->distrust != NULL) {
             extension->distrust(applier->base->options.machine.context);
@@ -220,11 +223,12 @@ static void judge_own_state(struct applier *applier)
     if (checkpoints->load_differs != 0) {
         return;
     }
-    if (comparison->confirmed > comparison->outvoted || applier->peers->members.now.count == 1) {
+    const struct dgraft_members *members = &applier->peers->members.now;
+    const bool is_alone = members->count == 1 && members->items[0].id == applier->base->identity.node;
+    if (comparison->confirmed > comparison->outvoted || is_alone) {
         if (checkpoints->wrong_from != 0) {
             dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state of node %u counts as right again, because %s",
-                            applier->base->identity.node,
-                            has_others(applier) ? "a majority has the same" : "it is the only one");
+                            applier->base->identity.node, is_alone ? "it is the only one" : "a majority has the same");
         }
         checkpoints->comparison.outvoted = checkpoints->wrong_from = 0;
         checkpoints->comparison.needs_trusted = false;
@@ -238,13 +242,17 @@ static void judge(struct applier *applier)
     struct comparison *comparison = &applier->checkpoints.comparison;
     const dgraft_node_id self = applier->base->identity.node;
     dgraft_node_set members = dgraft_node_set_of(self);
-    comparison->discredited = applier->checkpoints.wrong_from != 0 ? members : 0;
+    dgraft_node_set discredited = applier->checkpoints.wrong_from != 0 ? members : 0;
     comparison->learners = dgraft_core_membership(applier->base->core)->learners;
     for (uint32_t i = 0; i < applier->peers->members.now.count; i++) {
         const dgraft_node_id id = applier->peers->members.now.items[i].id;
         members |= dgraft_node_set_of(id);
-        comparison->discredited |= dgraft_peers_says_wrong(applier->peers, id) ? dgraft_node_set_of(id) : 0;
+        discredited |= dgraft_peers_says_wrong(applier->peers, id) ? dgraft_node_set_of(id) : 0;
     }
+    if (!dgraft_applier_rebuilds(applier) && applier->checkpoints.loaded.index == 0) {
+        applier->checkpoints.was_wrong = false;
+    }
+    dgraft_comparison_discredit(comparison, discredited);
     dgraft_comparison_keep_members(comparison, members);
     dgraft_comparison_judge(comparison, self, members, applier->base->now_ns);
     judge_own_state(applier);

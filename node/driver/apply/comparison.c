@@ -31,13 +31,30 @@ void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraf
     add_checkpoint(&comparison->own, checkpoint);
 }
 
-/* A rebuilt state reaches the same checkpoints again, so those must be judged again, too. */
+/* In an idle cluster, a rebuilt state ends at a checkpoint that was already judged. */
+static void judge_again(struct compared_member *member, dgraft_index last)
+{
+    if (last != 0 && member->judged[ASPECT_STATES] >= last) {
+        member->judged[ASPECT_STATES] = last - 1;
+    }
+}
+
+static void drop_digests(struct compared_member *member)
+{
+    for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
+        member->checkpoints[i].has_digest = false;
+    }
+    judge_again(member, member->checkpoints[0].last);
+}
+
 void dgraft_comparison_drop_own(struct comparison *comparison)
 {
-    comparison->own = (struct compared_member){.id = 0};
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
-        comparison->others[i].judged[ASPECT_STATES] = comparison->others[i].equal_state_at = 0;
+        judge_again(&comparison->others[i], comparison->own.checkpoints[0].last);
+        comparison->others[i].equal_state_at = 0;
     }
+    comparison->own = (struct compared_member){.id = 0};
+    comparison->differences[ASPECT_STATES] = (struct dgraft_difference){.members = 0};
     comparison->confirmed = comparison->outvoted = 0;
     comparison->needs_trusted = false;
 }
@@ -65,6 +82,17 @@ void dgraft_comparison_keep_members(struct comparison *comparison, dgraft_node_s
             forget_member(comparison, &comparison->others[i]);
         }
     }
+}
+
+void dgraft_comparison_discredit(struct comparison *comparison, dgraft_node_set members)
+{
+    for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
+        struct compared_member *member = &comparison->others[i];
+        if (member->id != 0 && dgraft_node_set_has(comparison->discredited & ~members, member->id)) {
+            drop_digests(member);
+        }
+    }
+    comparison->discredited = members;
 }
 
 static struct compared_member *find_member(struct comparison *comparison, dgraft_node_id id)
@@ -102,8 +130,10 @@ static bool has_other_digest(const struct compared_member *member, const struct 
 void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id id, const struct dgraft_report *report)
 {
     struct compared_member *member = find_member(comparison, id);
-    if (member != NULL && (member->instance != report->instance || has_other_digest(member, &report->checkpoint))) {
+    if (member != NULL && member->instance != report->instance) {
         forget_member(comparison, member);
+    } else if (member != NULL && has_other_digest(member, &report->checkpoint)) {
+        drop_digests(member);
     }
     member = member != NULL ? member : find_member(comparison, 0);
     if (member != NULL) {

@@ -68,3 +68,16 @@ Test(comparison, names_no_minority_for_a_difference_that_has_ended)
     cr_assert_eq(comparison.differences[ASPECT_STATES].members, 0);
     cr_assert_eq(comparison.differences[ASPECT_STATES].minority, 0);
 }
+
+Test(comparison, trusts_no_digest_that_a_member_has_reported_while_it_was_wrong)
+{
+    dgraft_comparison_discredit(&comparison, dgraft_node_set_of(2) | dgraft_node_set_of(3) | dgraft_node_set_of(4));
+    for (dgraft_node_id id = 2; id <= 4; id++) {
+        add(id, 20, FLAWED);
+    }
+    dgraft_comparison_discredit(&comparison, dgraft_node_set_of(3) | dgraft_node_set_of(4));
+    add(1, 20, SOUND);
+    cr_assert_eq(comparison.outvoted, 0);
+    add(2, 20, FLAWED);
+    cr_assert_eq(comparison.outvoted, 20);
+}

@@ -527,6 +527,53 @@ Test(stored_trust, a_state_that_is_rebuilt_wrongly_is_outvoted_without_a_command
     cr_assert_neq(rig_status(&cluster, id).wrong_from, 0);
 }
 
+static void lose_state(dgraft_node_id id, unsigned ms)
+{
+    dgraft_replica_state_lost(&members[id].replica, "it is damaged");
+    rig_run(&cluster, ms);
+}
+
+/* Members 1 and 2 have the same wrong state, and know it. */
+static void share_a_wrong_load(void)
+{
+    stored_begin(3);
+    for (dgraft_node_id id = 1; id <= 2; id++) {
+        stored_save(id);
+        members[id].load_is_bad = true;
+        lose_state(id, 1000);
+    }
+    stored_add(3, 1);
+    rig_run(&cluster, 5000);
+}
+
+Test(stored_trust, a_wrong_member_outvotes_nobody_while_it_is_rebuilt)
+{
+    share_a_wrong_load();
+    members[1].load_lacks_room = true;
+    lose_state(1, 1000);
+    cr_assert(dgraft_peers_says_wrong(&cluster.nodes[3].driver->peers, 1));
+    lose_state(3, 5000);
+    cr_assert_eq(rig_status(&cluster, 3).wrong_from, 0, "%s", members[3].log);
+}
+
+static void ignore_change(void *context, const struct dgraft_change_answer *answer)
+{
+    (void)context, (void)answer;
+}
+
+Test(stored_trust, a_wrong_member_that_is_removed_last_is_not_the_only_one)
+{
+    const dgraft_node_id wrong = outvote_by_apply();
+    const dgraft_node_id leader = rig_lead(&cluster);
+    const dgraft_node_id removed[] = {1 + 2 + 3 - wrong - leader, wrong};
+    for (unsigned i = 0; i < 2; i++) {
+        struct dgraft_change change = {.kind = DGRAFT_CHANGE_REMOVE, .member = removed[i], .answered = ignore_change};
+        cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &change), DGRAFT_OK);
+        rig_run(&cluster, 3000);
+    }
+    cr_assert(rig_status(&cluster, wrong).members.count == 1 && rig_status(&cluster, wrong).wrong_from != 0);
+}
+
 Test(stored_trust, no_wrong_snapshot_is_published_without_its_mark)
 {
     const dgraft_node_id id = outvote_one();
