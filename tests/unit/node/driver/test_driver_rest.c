@@ -46,12 +46,10 @@ Test(rest, keeps_the_leader_and_the_health_with_few_whole_turns)
 Test(rest, needs_no_timer_but_that_for_heartbeats)
 {
     for (unsigned ms = 0; ms < 5000; ms++) {
-        rig_run(&cluster, 1);
-        const struct dgraft_driver *driver = cluster.nodes[leader].driver;
-        const dgraft_time_ns at_ns = dgraft_driver_wake_at(driver);
+        const dgraft_time_ns at_ns = cluster.nodes[leader].driver->actions->wake_at_ns;
         const uint64_t sent = rig_status(&cluster, leader).frames_sent;
-        if (at_ns <= cluster.now_ns + RIG_MS && at_ns > cluster.now_ns) {
-            rig_run(&cluster, 1);
+        rig_run(&cluster, 1);
+        if (at_ns <= cluster.now_ns) {
             cr_assert_gt(rig_status(&cluster, leader).frames_sent, sent, "a wake-up after %u ms sends nothing", ms);
         }
     }
