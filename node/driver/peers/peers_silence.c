@@ -7,8 +7,8 @@
 
 #include <remedy_table.h>
 
-/* A member is silent after ten rounds of probes, which loss alone hardly explains. With a long election timeout an idle
- * node seldom wakes to send them, so it gets longer. */
+/* A member is silent after about ten rounds of probes, which loss alone hardly explains. With a long election timeout an
+ * idle node seldom wakes to send them, so it gets longer. */
 #define SILENT_NS       (5 * NS_PER_S)
 #define SILENT_TIMEOUTS 4u
 
