@@ -45,6 +45,7 @@ static void drop_digests(struct compared_member *member)
         member->checkpoints[i].has_digest = false;
     }
     judge_again(member, member->checkpoints[0].last);
+    member->equal_state_at = 0;
 }
 
 void dgraft_comparison_drop_own(struct comparison *comparison)

@@ -81,3 +81,13 @@ Test(comparison, trusts_no_digest_that_a_member_has_reported_while_it_was_wrong)
     add(2, 20, FLAWED);
     cr_assert_eq(comparison.outvoted, 20);
 }
+
+Test(comparison, follows_a_member_that_rebuilds_its_state_at_the_same_entry)
+{
+    const struct dgraft_difference *states = &comparison.differences[ASPECT_STATES];
+    add(3, 10, SOUND);
+    add(4, 10, SOUND);
+    cr_assert_eq(states->members, 0);
+    add(4, 10, FLAWED);
+    cr_assert(states->members == dgraft_node_set_of(4) && states->first <= states->last);
+}
