@@ -97,6 +97,7 @@ void dgraft_driver_abandon(struct dgraft_driver *driver)
     dgraft_log_close(&driver->log); /* its records may be in the memory of fragments */
     dgraft_sender_close(&driver->sender);
     dgraft_flight_abandon(driver->recorder.flight);
+    dgraft_base_drop_lines(&driver->base);
     free(driver->events.before);
     free(driver->core);
     free(driver->actions);

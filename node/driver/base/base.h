@@ -191,6 +191,8 @@ static inline bool dgraft_base_in_callback(const struct base *base)
 void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const char *text);
 /* Logs the queued lines. Returns whether another thread could run brief turns meanwhile. */
 bool dgraft_base_write_lines(struct base *base);
+/* Frees the lines that wait, without logging them. */
+void dgraft_base_drop_lines(struct base *base);
 
 static inline bool dgraft_base_has_lines(const struct base *base)
 {

@@ -62,3 +62,12 @@ bool dgraft_base_write_lines(struct base *base)
     }
     return unlocked;
 }
+
+void dgraft_base_drop_lines(struct base *base)
+{
+    for (struct queued_line *line = base->lines.first, *next; line != NULL; line = next) {
+        next = line->next;
+        free(line);
+    }
+    base->lines = (struct base_lines){.first = NULL};
+}
