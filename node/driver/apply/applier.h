@@ -48,7 +48,6 @@ struct apply_checkpoints {
     struct saved_digest loaded; /* of the snapshot that was just loaded, until it is checked */
     dgraft_index load_differs;
     dgraft_index wrong_from; /* as in the status */
-    bool was_wrong;          /* the state that is being replaced was wrong, and the new one is not checked yet */
     struct dgraft_difference logged[ASPECT_TOTAL];
     struct comparison comparison;
 };

@@ -123,7 +123,6 @@ void dgraft_applier_omit_results(struct applier *applier, dgraft_index index)
 void dgraft_applier_restart_checkpoints(struct applier *applier)
 {
     applier->checkpoints.loaded = applier->sessions.saved;
-    applier->checkpoints.was_wrong = applier->checkpoints.was_wrong || applier->checkpoints.wrong_from != 0;
     applier->checkpoints.load_differs = 0;
     applier->checkpoints.wrong_from = 0;
     applier->sessions.saved = (struct saved_digest){.index = 0};
@@ -166,8 +165,6 @@ void dgraft_applier_check_loaded(struct applier *applier)
     if (dgraft_saved_digest_covers(&saved, applier->applied) && can_digest(applier) &&
         dgraft_saved_digest_differs(&saved, compute_digest(applier))) {
         checkpoints->load_differs = saved.index;
-        /* The others must hear that this state is wrong before they get its digests. */
-        checkpoints->judge_at_ns = checkpoints->report_at_ns = applier->base->now_ns + JUDGE_EVERY_NS;
         checkpoints->wrong_from = checkpoints->wrong_from != 0 ? checkpoints->wrong_from : saved.index + 1;
         if (extension != NULL && extension->distrust != NULL) {
             extension->distrust(applier->base->options.machine.context);
@@ -249,10 +246,8 @@ static void judge(struct applier *applier)
         members |= dgraft_node_set_of(id);
         discredited |= dgraft_peers_says_wrong(applier->peers, id) ? dgraft_node_set_of(id) : 0;
     }
-    if (!dgraft_applier_rebuilds(applier) && applier->checkpoints.loaded.index == 0) {
-        applier->checkpoints.was_wrong = false;
-    }
-    dgraft_comparison_discredit(comparison, discredited);
+    /* Only a report ends the distrust of another member's checkpoints. */
+    comparison->discredited = (comparison->discredited & members & ~dgraft_node_set_of(self)) | discredited;
     dgraft_comparison_keep_members(comparison, members);
     dgraft_comparison_judge(comparison, self, members, applier->base->now_ns);
     judge_own_state(applier);
@@ -263,11 +258,12 @@ static void judge(struct applier *applier)
 static void report(struct applier *applier)
 {
     struct apply_checkpoints *checkpoints = &applier->checkpoints;
-    const struct dgraft_checkpoint *own = checkpoints->comparison.own.checkpoints;
-    uint32_t count = 1;
-    while (count < REPORT_CHECKPOINTS_MAX && own[count].last != 0) {
-        count++;
-    }
+    struct dgraft_checkpoint own[REPORT_CHECKPOINTS_MAX];
+    uint32_t count = 0;
+    do {
+        own[count] = checkpoints->comparison.own.checkpoints[count];
+        own[count].first = checkpoints->wrong_from != 0 ? CHECKPOINT_DISTRUSTED : own[count].first;
+    } while (++count < REPORT_CHECKPOINTS_MAX && checkpoints->comparison.own.checkpoints[count].last != 0);
     dgraft_peers_send_reports(applier->peers, own, count);
     checkpoints->unreported = false;
     checkpoints->report_at_ns = applier->base->now_ns + REPORT_EVERY_NS;
@@ -284,7 +280,7 @@ void dgraft_applier_compare(struct applier *applier)
     if (applier->applied != checkpoints->idle_at) {
         checkpoints->idle_at = applier->applied;
         checkpoints->idle_since_ns = now_ns;
-    } else if (now_ns - checkpoints->idle_since_ns >= IDLE_NS) {
+    } else if (now_ns - checkpoints->idle_since_ns >= IDLE_NS && checkpoints->loaded.index == 0) {
         take_checkpoint(applier, WITH_DIGEST);
     }
     if (checkpoints->unreported || now_ns >= checkpoints->report_at_ns) {
@@ -295,8 +291,12 @@ void dgraft_applier_compare(struct applier *applier)
 
 void dgraft_applier_take_report(struct applier *applier, const struct dgraft_frame *frame)
 {
+    struct dgraft_report report = frame->report;
+    if (dgraft_peers_says_wrong(applier->peers, frame->header.from)) { /* version 0.3.0 says it only in a notice */
+        report.checkpoint.first = CHECKPOINT_DISTRUSTED;
+    }
     if (dgraft_peers_take_report(applier->peers, frame)) {
-        dgraft_comparison_add_report(&applier->checkpoints.comparison, frame->header.from, &frame->report);
+        dgraft_comparison_add_report(&applier->checkpoints.comparison, frame->header.from, &report);
     }
 }
 

@@ -85,17 +85,6 @@ void dgraft_comparison_keep_members(struct comparison *comparison, dgraft_node_s
     }
 }
 
-void dgraft_comparison_discredit(struct comparison *comparison, dgraft_node_set members)
-{
-    for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
-        struct compared_member *member = &comparison->others[i];
-        if (member->id != 0 && dgraft_node_set_has(comparison->discredited & ~members, member->id)) {
-            drop_digests(member);
-        }
-    }
-    comparison->discredited = members;
-}
-
 static struct compared_member *find_member(struct comparison *comparison, dgraft_node_id id)
 {
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
@@ -131,9 +120,15 @@ static bool has_other_digest(const struct compared_member *member, const struct 
 void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id id, const struct dgraft_report *report)
 {
     struct compared_member *member = find_member(comparison, id);
+    const dgraft_node_set before = comparison->discredited;
+    if (report->checkpoint.last != 0) {
+        const bool is_wrong = report->checkpoint.first == CHECKPOINT_DISTRUSTED;
+        comparison->discredited = is_wrong ? before | dgraft_node_set_of(id) : before & ~dgraft_node_set_of(id);
+    }
+    const bool is_trusted_again = (before & ~comparison->discredited) != 0;
     if (member != NULL && member->instance != report->instance) {
         forget_member(comparison, member);
-    } else if (member != NULL && has_other_digest(member, &report->checkpoint)) {
+    } else if (member != NULL && (is_trusted_again || has_other_digest(member, &report->checkpoint))) {
         drop_digests(member);
     }
     member = member != NULL ? member : find_member(comparison, 0);

@@ -7,6 +7,10 @@
 /* Members are compared while they are fewer checkpoints apart than this. */
 #define CHECKPOINTS_KEPT 16u
 
+/* In a report, `first` has this value if the sender knows its state to be wrong. No checkpoint begins there, so all
+ * versions leave out its results. */
+#define CHECKPOINT_DISTRUSTED 0u
+
 enum comparison_aspect { ASPECT_RESULTS, ASPECT_STATES, ASPECT_TOTAL };
 
 /* What is known of one member. */
@@ -34,13 +38,10 @@ struct comparison {
 /* Adds a checkpoint, or replaces the one with the same last entry. */
 void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraft_checkpoint *checkpoint);
 /* The same for another member. If it has restarted, everything about it is forgotten first; if it has rebuilt its state
- * differently, its digests are. */
+ * differently, or trusts it again, its digests are. */
 void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id id, const struct dgraft_report *report);
 /* Forgets this node's checkpoints, because its state was replaced. */
 void dgraft_comparison_drop_own(struct comparison *comparison);
-/* Sets the members that know their state to be wrong. The digests that one has reported meanwhile are forgotten when it
- * stops saying so, because they would otherwise count as trusted. */
-void dgraft_comparison_discredit(struct comparison *comparison, dgraft_node_set members);
 /* Forgets all nodes but these. */
 void dgraft_comparison_keep_members(struct comparison *comparison, dgraft_node_set members);
 /* Compares what has not been compared yet, and updates `differences`. `members` includes this node. */

@@ -72,7 +72,7 @@ void dgraft_assessor_end_look(struct assessor *assessor, const struct dgraft_dri
     dgraft_assessor_watch_stalls(assessor, &status->core, passed_ns);
     const struct own_notices notices = {.unheard = assessor->stalls.unheard,
                                         .unfit = dgraft_node_set_has(status->unfit, status->identity.node),
-                                        .wrong = status->wrong_from != 0 || assessor->applier->checkpoints.was_wrong};
+                                        .wrong = status->wrong_from != 0};
     dgraft_peers_send_notices(assessor->peers, &notices);
     log_health(assessor, status, passed_ns);
 }

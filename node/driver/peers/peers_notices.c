@@ -31,6 +31,14 @@ uint32_t dgraft_peers_notices_for(const struct peers *peers, dgraft_node_id id)
     return standing | (own->wrong ? NOTICE_WRONG : 0);
 }
 
+/* Returns whether a member has stopped repeating that its state is wrong. It must be asked, because it is either down or
+ * right again. */
+static bool may_be_withdrawn(const struct peers *peers, dgraft_node_id id)
+{
+    return dgraft_peers_says_wrong(peers, id) &&
+           peers->base->now_ns >= peers->of[id].notices.received_at_ns + valid_ns(peers) / 2;
+}
+
 /* They are sent as questions, because routes and round trips take any other ABOUT for an answer. */
 void dgraft_peers_send_notices(struct peers *peers, const struct own_notices *own)
 {
@@ -40,7 +48,8 @@ void dgraft_peers_send_notices(struct peers *peers, const struct own_notices *ow
         const dgraft_node_id id = peers->members.now.items[i].id;
         struct peer_notices *notices = &peers->of[id].notices;
         const uint32_t due = id != base->identity.node ? dgraft_peers_notices_for(peers, id) : 0;
-        if (due != notices->sent || (due != 0 && base->now_ns >= notices->sent_at_ns + valid_ns(peers) / REPEATS)) {
+        const bool repeats = due != 0 || may_be_withdrawn(peers, id);
+        if (due != notices->sent || (repeats && base->now_ns >= notices->sent_at_ns + valid_ns(peers) / REPEATS)) {
             notices->sent = due;
             notices->sent_at_ns = base->now_ns;
             dgraft_peers_send_about(peers, id, NULL, ABOUT_QUESTION);
@@ -80,7 +89,7 @@ dgraft_node_set dgraft_peers_unfit(const struct peers *peers)
     return unfit;
 }
 
-/* This notice does not expire, because the member's checkpoints are kept, too. Its next ABOUT replaces it. */
+/* This notice does not expire, because a member that is down keeps its state. Its next ABOUT replaces it. */
 bool dgraft_peers_says_wrong(const struct peers *peers, dgraft_node_id id)
 {
     return (peers->of[id].notices.received & NOTICE_WRONG) != 0;

@@ -76,10 +76,10 @@ struct dgraft_about {
 
 /* What a member got from applying the entries `first` to `last`. Members with the same log must get the same. */
 struct dgraft_checkpoint {
-    dgraft_index first;
-    dgraft_index last; /* 0: the member has no checkpoint yet */
-    uint64_t results;  /* checksum of the answers to the commands among them */
-    uint64_t digest;   /* of the state after entry `last` */
+    dgraft_index first; /* 0: the member knows that its state is wrong */
+    dgraft_index last;  /* 0: the member has no checkpoint yet */
+    uint64_t results;   /* checksum of the answers to the commands among them */
+    uint64_t digest;    /* of the state after entry `last` */
     bool has_digest;
 };
 

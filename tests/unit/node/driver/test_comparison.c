@@ -71,11 +71,14 @@ Test(comparison, names_no_minority_for_a_difference_that_has_ended)
 
 Test(comparison, trusts_no_digest_that_a_member_has_reported_while_it_was_wrong)
 {
-    dgraft_comparison_discredit(&comparison, dgraft_node_set_of(2) | dgraft_node_set_of(3) | dgraft_node_set_of(4));
+    const struct dgraft_report distrusted = {
+        .checkpoint = {.first = CHECKPOINT_DISTRUSTED, .last = 20, .digest = FLAWED, .has_digest = true},
+        .instance = 1};
     for (dgraft_node_id id = 2; id <= 4; id++) {
-        add(id, 20, FLAWED);
+        dgraft_comparison_add_report(&comparison, id, &distrusted);
     }
-    dgraft_comparison_discredit(&comparison, dgraft_node_set_of(3) | dgraft_node_set_of(4));
+    dgraft_comparison_add_report(&comparison, 3, &(struct dgraft_report){.instance = 1}); /* it is being rebuilt */
+    add(2, 10, SOUND);                                                                    /* a late report */
     add(1, 20, SOUND);
     cr_assert_eq(comparison.outvoted, 0);
     add(2, 20, FLAWED);

@@ -551,9 +551,21 @@ Test(stored_trust, a_wrong_member_outvotes_nobody_while_it_is_rebuilt)
     share_a_wrong_load();
     members[1].load_lacks_room = true;
     lose_state(1, 1000);
-    cr_assert(dgraft_peers_says_wrong(&cluster.nodes[3].driver->peers, 1));
     lose_state(3, 5000);
     cr_assert_eq(rig_status(&cluster, 3).wrong_from, 0, "%s", members[3].log);
+}
+
+Test(stored_trust, a_member_is_trusted_again_although_the_withdrawal_of_its_notice_is_lost)
+{
+    const dgraft_node_id rebuilt = outvote_by_apply();
+    struct dgraft_driver *other = cluster.nodes[rebuilt % RIG_NODES + 1].driver;
+    const uint32_t notice = other->peers.of[rebuilt].notices.received;
+    members[rebuilt].apply_is_bad = false;
+    lose_state(rebuilt, 5000);
+    other->peers.of[rebuilt].notices.received = notice;
+    cr_assert(dgraft_peers_says_wrong(&other->peers, rebuilt));
+    rig_run(&cluster, 5000);
+    cr_assert_eq(other->applier.checkpoints.comparison.discredited, 0);
 }
 
 static void ignore_change(void *context, const struct dgraft_change_answer *answer)

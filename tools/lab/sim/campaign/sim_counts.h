@@ -211,6 +211,7 @@
     X(STORED_WRONG_LOAD, "stored states that were loaded wrongly")                                                     \
     X(STORED_WRONG_APPLY, "stored states that a command made wrong")                                                   \
     X(STORED_OUTVOTED_REBUILDS, "rebuilds of an outvoted state in an idle cluster")                                    \
+    X(STORED_SHARED_ERRORS, "right states beside two that share a wrong load")                                         \
     X(STORED_OUTVOTED_STARTS, "starts with a stored state that was outvoted")                                          \
     X(STORED_SUSPECT_LOADED, "suspect snapshots that their members loaded again")                                      \
     X(STORED_SUSPECT_RECEIVED, "suspect snapshots that were received")                                                 \

@@ -5,19 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BEGIN_NS  (1000 * NS_PER_S) /* the same with and without the other acts */
-#define SETTLE_NS (6 * NS_PER_S)
-#define POLL_NS   (50 * NS_PER_MS)
-
-/* Idle members have compared their states by then. */
-#define JUDGED_NS (4 * NS_PER_S)
+#define BEGIN_NS (1000 * NS_PER_S) /* the same with and without the other acts */
 
 /* A member that saves this often soon has to save a wrong state, too. */
 #define SPREADS_SAVING_EVERY 14u
 
-/* The pauses of replica.h between two attempts to rebuild a state. */
+/* The first pause of replica.h between two attempts to rebuild a state. */
 #define REBUILD_FIRST_NS (250 * NS_PER_MS)
-#define REBUILD_MAX_NS   (30 * NS_PER_S)
 
 /* The longest pause of a leader between two attempts to hand over. */
 #define HANDOVER_MAX_NS (50 * NS_PER_S)
@@ -107,11 +101,11 @@ static uint64_t longest_pause_ns(struct sim_stored_world *world)
     }
     return has_wrong_leader && has_right_voter ? HANDOVER_MAX_NS
            : world->losses < 7                 ? REBUILD_FIRST_NS << world->losses
-                                               : REBUILD_MAX_NS;
+                                               : SIM_STORED_REBUILD_MAX_NS;
 }
 
 /* L-ROOM. */
-static bool recovers(struct sim_stored_world *world)
+bool sim_stored_recovers(struct sim_stored_world *world)
 {
     const uint64_t since_ns = world->now_ns;
     const uint64_t applied = world->applied;
@@ -124,13 +118,13 @@ static bool recovers(struct sim_stored_world *world)
         const char *lack = find_lack(member, since_ns, applied);
         if (lack == NULL || world->is_unsaved) {
             id++;
-        } else if (world->now_ns - since_ns > SETTLE_NS + limit_ns) {
+        } else if (world->now_ns - since_ns > SIM_STORED_SETTLE_NS + limit_ns) {
             return sim_stored_fail(member, "L-ROOM", "%s, %llu s after it has got room: %s", lack,
                                    (unsigned long long)((world->now_ns - since_ns) / NS_PER_S),
                                    member->status.unhealthy_why);
         } else {
             world->calling = member->status.health != DGRAFT_HEALTH_STATE_LOST; /* a pause would use up the calls */
-            if (!sim_stored_wait(world, POLL_NS)) {
+            if (!sim_stored_wait(world, SIM_STORED_POLL_NS)) {
                 return false;
             }
         }
@@ -161,16 +155,16 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     other->map_bytes = 0;
     const uint64_t since_ns = world->now_ns + NS_PER_S;
     while (world->done_ns[whole->id] < since_ns) {
-        if (world->now_ns > since_ns + SETTLE_NS + (whole->status.wrong_from != 0 ? SILENT_NS : 0)) {
+        if (world->now_ns > since_ns + SIM_STORED_SETTLE_NS + (whole->status.wrong_from != 0 ? SILENT_NS : 0)) {
             return sim_stored_fail(whole, "L-NEEDED", "does no command while member %u is full: %s", full->id,
                                    whole->status.unhealthy_why);
         }
-        if (!sim_stored_wait(world, POLL_NS)) {
+        if (!sim_stored_wait(world, SIM_STORED_POLL_NS)) {
             return false;
         }
     }
     sim_stored_end_faults(world);
-    return recovers(world);
+    return sim_stored_recovers(world);
 }
 
 /* I-ERASE: a database that the cluster has never seen takes the place of a state. The first starts with it meet a full
@@ -199,14 +193,14 @@ static bool keeps_foreign_data(struct sim_stored_world *world)
     sim_stored_start(member);
     sim_stored_crash(member, SIM_CRASH_POWER);
     sim_stored_end_faults(world);
-    return recovers(world) &&
+    return sim_stored_recovers(world) &&
            (sim_stored_has_copy(member) || sim_stored_fail(member, "I-ERASE", "has no backup of the foreign data"));
 }
 
 /* I-ERASE: the marks of a member that has recovered make no start replace its state. */
 static bool keeps_states(struct sim_stored_world *world)
 {
-    if (!sim_stored_wait(world, NS_PER_S) || !recovers(world)) {
+    if (!sim_stored_wait(world, NS_PER_S) || !sim_stored_recovers(world)) {
         return false;
     }
     if (world->is_unsaved) {
@@ -216,7 +210,7 @@ static bool keeps_states(struct sim_stored_world *world)
         member->doubted = member->process->state.misloaded_in != 0 || sim_stored_is_lost(member);
         sim_stored_crash(member, SIM_CRASH_PROCESS);
     }
-    return recovers(world) && keeps_foreign_data(world);
+    return sim_stored_recovers(world) && keeps_foreign_data(world);
 }
 
 /* I-ERASE: the state of an only member is the last copy of the entries that its log has lost. */
@@ -233,50 +227,6 @@ static bool keeps_last_copy(struct sim_stored_world *world)
     sim_stored_crash(member, SIM_CRASH_PROCESS);
     sim_stored_start(member);
     return sim_stored_wait(world, NS_PER_S);
-}
-
-static bool has_judged(struct sim_stored_world *world, const struct sim_stored_member *rebuilt)
-{
-    const bool is_wrong = rebuilt->process->state.data.error != 0;
-    for (const struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
-        if ((member->status.comparison.states.members != 0) != is_wrong ||
-            (member->status.wrong_from != 0) != (is_wrong && member == rebuilt)) {
-            return sim_stored_fail(member, "I-TRUST", "has not judged the %s state of member %u",
-                                   is_wrong ? "wrong" : "right", rebuilt->id);
-        }
-    }
-    return true;
-}
-
-/* I-TRUST: a member is outvoted, and reports its state as lost when the commands have ended. The rebuild may repeat the
- * error. */
-static bool judges_rebuilt_state(struct sim_stored_world *world)
-{
-    if (world->plan.members == 1 || !world->plan.has_digest || !world->plan.has_clear || world->errors > 0) {
-        return true;
-    }
-    struct sim_stored_member *member = &world->members[sim_random_between(world->random, 1, world->plan.members)];
-    member->wrong_place = world->applied + 1;
-    if (!recovers(world)) {
-        return false;
-    }
-    world->calling = false;
-    if (!sim_stored_wait(world, JUDGED_NS) || !has_judged(world, member)) {
-        return false;
-    }
-    member->wrong_place = sim_random_chance(world->random, 500000) ? member->wrong_place : 0;
-    sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_REBUILDS);
-    sim_stored_lose_state(member);
-    const uint64_t until_ns = world->now_ns + SETTLE_NS + REBUILD_MAX_NS;
-    do {
-        if (!sim_stored_wait(world, POLL_NS)) {
-            return false;
-        }
-    } while (sim_stored_is_lost(member) && world->now_ns < until_ns);
-    if (member->process->state.data.error != 0 && member->status.wrong_from == 0) {
-        return sim_stored_fail(member, "I-TRUST", "trusts a state that a rebuild has made wrong again");
-    }
-    return sim_stored_wait(world, JUDGED_NS) && has_judged(world, member);
 }
 
 /* While one member is down, the others load wrongly, and have to save that. So it needs a suspect snapshot. */
@@ -322,11 +272,11 @@ static bool survives(struct sim_stored_world *world)
         return false;
     }
     sim_stored_end_faults(world);
-    return recovers(world) &&
+    return sim_stored_recovers(world) &&
            (sim_random_chance(world->random, 500000) ? keeps_states(world)
             : world->plan.members == 1               ? keeps_last_copy(world)
                                                      : commits_with_full_members(world)) &&
-           judges_rebuilt_state(world);
+           sim_stored_try_trust(world);
 }
 
 bool sim_stored(struct sim_run *run)

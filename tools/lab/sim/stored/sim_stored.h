@@ -5,6 +5,7 @@
  * and so is the making of a directory, which uses real files.
  *
  *   sim_stored.c          what a seed draws, the trials after the faults, and the rules L-*
+ *   sim_stored_trust.c    the trials of the rule I-TRUST
  *   sim_stored_world.c    events and the network
  *   sim_stored_faults.c   the faults that come from outside
  *   sim_stored_member.c   a member's process and disk
@@ -23,6 +24,7 @@
  *              after a backup of it.
  *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted,
  *              also if a rebuild repeats its error. A state that is rebuilt rightly is confirmed without a command.
+ *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
@@ -39,6 +41,10 @@
 #define SIM_STORED_VERSIONS_MAX  32u            /* commits that the program may leave unsynced */
 #define SIM_STORED_FOREIGN_BYTES "foreign data" /* how a copy of such a state ends */
 #define SIM_STORED_CALLS_MAX     4096u
+
+#define SIM_STORED_SETTLE_NS      (6 * NS_PER_S)
+#define SIM_STORED_POLL_NS        (50 * NS_PER_MS)
+#define SIM_STORED_REBUILD_MAX_NS (30 * NS_PER_S) /* the longest pause of replica.h before it rebuilds a state */
 
 /* The state, as `save` writes it after its padding. */
 struct sim_stored_data {
@@ -111,6 +117,7 @@ struct sim_stored_member {
     bool doubted;         /* a start may replace the state, because it was lost or replaced before */
     uint64_t known_error; /* an error that its marks must remember; 0: none */
     uint64_t wrong_place; /* the command at this place always makes its state wrong; 0: none does */
+    uint64_t load_error;  /* every `load` gives its state this error; 0: none does */
     dgraft_index damaged; /* the entry that was last damaged in its log; 0: none was */
 };
 
@@ -199,6 +206,14 @@ static inline bool sim_stored_is_dead(const struct sim_stored_member *member)
 {
     return member->disk->crashed;
 }
+
+/* sim_stored.c */
+/* Starts the members, and waits until all are healthy and have done a command. Returns false after a finding. */
+bool sim_stored_recovers(struct sim_stored_world *world);
+
+/* sim_stored_trust.c */
+/* Runs one trial, if no state has been wrong so far. Returns false after a finding. */
+bool sim_stored_try_trust(struct sim_stored_world *world);
 
 /* sim_stored_world.c */
 bool sim_stored_world_open(struct sim_stored_world *world);

@@ -251,9 +251,9 @@ static bool load(void *state, const void *bytes, size_t size)
     }
     process->took_suspect = data.known != 0 && data.error != member->world->confirmed;
     process->state.misloaded_in = data.misloaded != 0 ? member->starts : 0;
-    if (happens(member, member->world->plan.wrong_loads)) {
+    if (member->load_error != 0 || happens(member, member->world->plan.wrong_loads)) {
         sim_stored_note(member, SIM_COUNT_STORED_WRONG_LOAD);
-        process->state.data.error = ++member->world->errors;
+        process->state.data.error = member->load_error != 0 ? member->load_error : ++member->world->errors;
         process->state.misloaded_in = member->starts;
     }
     return true;

@@ -1,0 +1,90 @@
+/* The trials of the rule I-TRUST, which end the act "stored" (sim_stored.h). */
+#include "sim_stored.h"
+
+/* Idle members have compared their states by then. */
+#define JUDGED_NS (4 * NS_PER_S)
+
+#define SHARED_ERROR_RESTARTS 4u
+#define SHARED_ERROR_LOSS     300000u /* datagrams per million */
+
+static bool has_judged(struct sim_stored_world *world, const struct sim_stored_member *rebuilt)
+{
+    const bool is_wrong = rebuilt->process->state.data.error != 0;
+    for (const struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        if ((member->status.comparison.states.members != 0) != is_wrong ||
+            (member->status.wrong_from != 0) != (is_wrong && member == rebuilt)) {
+            return sim_stored_fail(member, "I-TRUST", "has not judged the %s state of member %u",
+                                   is_wrong ? "wrong" : "right", rebuilt->id);
+        }
+    }
+    return true;
+}
+
+/* A member is outvoted, and reports its state as lost when the commands have ended. The rebuild may repeat the
+ * error. */
+static bool judges_rebuilt_state(struct sim_stored_world *world)
+{
+    if (!world->plan.has_clear) {
+        return true;
+    }
+    struct sim_stored_member *member = &world->members[sim_random_between(world->random, 1, world->plan.members)];
+    member->wrong_place = world->applied + 1;
+    if (!sim_stored_recovers(world)) {
+        return false;
+    }
+    world->calling = false;
+    if (!sim_stored_wait(world, JUDGED_NS) || !has_judged(world, member)) {
+        return false;
+    }
+    member->wrong_place = sim_random_chance(world->random, 500000) ? member->wrong_place : 0;
+    sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_REBUILDS);
+    sim_stored_lose_state(member);
+    const uint64_t until_ns = world->now_ns + SIM_STORED_SETTLE_NS + SIM_STORED_REBUILD_MAX_NS;
+    do {
+        if (!sim_stored_wait(world, SIM_STORED_POLL_NS)) {
+            return false;
+        }
+    } while (sim_stored_is_lost(member) && world->now_ns < until_ns);
+    if (member->process->state.data.error != 0 && member->status.wrong_from == 0) {
+        return sim_stored_fail(member, "I-TRUST", "trusts a state that a rebuild has made wrong again");
+    }
+    return sim_stored_wait(world, JUDGED_NS) && has_judged(world, member);
+}
+
+/* Two members have the same bug in `load`. They are rebuilt and restarted while many datagrams are lost. The third may
+ * fall behind, and then has to take their state. */
+static bool keeps_right_member(struct sim_stored_world *world)
+{
+    struct sim_stored_member *right = world->last;
+    const uint64_t error = ++world->errors;
+    const uint64_t installed = right->status.snapshots.installed;
+    for (struct sim_stored_member *member = &world->members[1]; member < right; member++) {
+        if (member->status.core.snapshot.size == 0) {
+            return true;
+        }
+        member->load_error = error;
+        sim_stored_lose_state(member);
+    }
+    sim_stored_note(right, SIM_COUNT_STORED_SHARED_ERRORS);
+    world->network.rates.lost = SHARED_ERROR_LOSS;
+    for (uint32_t i = 0; i < SHARED_ERROR_RESTARTS; i++) {
+        if (!sim_stored_wait(world, sim_stored_draw_ms(world, 500, 2500))) {
+            return false;
+        }
+        if (right->status.wrong_from != 0 && right->status.snapshots.installed == installed) {
+            return sim_stored_fail(right, "I-TRUST", "is outvoted by members that know their state to be wrong");
+        }
+        struct sim_stored_member *member = &world->members[sim_random_between(world->random, 1, right->id - 1)];
+        sim_stored_crash(member, SIM_CRASH_PROCESS);
+        sim_stored_start(member);
+    }
+    return true;
+}
+
+bool sim_stored_try_trust(struct sim_stored_world *world)
+{
+    if (world->plan.members == 1 || !world->plan.has_digest || world->errors > 0) {
+        return true;
+    }
+    return sim_random_chance(world->random, 500000) ? judges_rebuilt_state(world) : keeps_right_member(world);
+}
