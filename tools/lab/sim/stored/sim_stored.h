@@ -177,7 +177,8 @@ struct sim_stored_world {
     uint64_t errors;    /* how many states were made wrong */
     uint64_t confirmed; /* the last of those errors that a majority has turned out to share during a save */
     uint32_t losses;
-    uint64_t short_ns;                                            /* when a member was last seen without room */
+    uint64_t digests_from_ns; /* when no member pauses after a slow digest any more */
+    uint64_t short_ns;        /* when a member was last seen without room */
     struct sim_stored_member members[SIM_STORED_MEMBERS_MAX + 1]; /* by id */
     struct sim_stored_member *last;
     struct sim_stored_member *busy; /* the one whose turn waits for its program; NULL: none */

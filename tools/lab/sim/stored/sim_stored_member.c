@@ -88,6 +88,9 @@ static void leave_turn(void *context)
     (void)context;
 }
 
+/* After a digest, a member takes no other for this many times as long. */
+#define DIGEST_PAUSE_TIMES 10u
+
 /* Lets one of the program's functions take long, while the member runs brief turns and all else goes on. */
 static void reenter_turn(void *context)
 {
@@ -98,7 +101,10 @@ static void reenter_turn(void *context)
         sim_stored_note(member, SIM_COUNT_STORED_SLOW_CALL);
         world->busy = member;
         sim_stored_wake(member, world->now_ns);
-        (void)sim_stored_wait(world, sim_stored_draw_ms(world, 1, sim_random_chance(world->random, 100000) ? 900 : 30));
+        const uint64_t takes_ns = sim_stored_draw_ms(world, 1, sim_random_chance(world->random, 100000) ? 900 : 30);
+        (void)sim_stored_wait(world, takes_ns);
+        const uint64_t pause_end_ns = world->now_ns + DIGEST_PAUSE_TIMES * takes_ns;
+        world->digests_from_ns = pause_end_ns > world->digests_from_ns ? pause_end_ns : world->digests_from_ns;
         world->busy = NULL;
     }
 }

@@ -33,7 +33,8 @@ static bool judges_rebuilt_state(struct sim_stored_world *world)
         return false;
     }
     world->calling = false;
-    if (!sim_stored_wait(world, JUDGED_NS) || !has_judged(world, member)) {
+    const uint64_t pause_ns = world->digests_from_ns > world->now_ns ? world->digests_from_ns - world->now_ns : 0;
+    if (!sim_stored_wait(world, pause_ns + JUDGED_NS) || !has_judged(world, member)) {
         return false;
     }
     member->wrong_place = sim_random_chance(world->random, 500000) ? member->wrong_place : 0;
