@@ -292,8 +292,6 @@ void dgraft_applier_restart_checkpoints(struct applier *applier);
 void dgraft_applier_check_loaded(struct applier *applier);
 /* Takes the state for wrong from `first` on, until a majority confirms it at `last` or later. */
 void dgraft_applier_distrust(struct applier *applier, dgraft_index first, dgraft_index last);
-/* Notes that such a state has come from another member: that majority must then have a trusted one. */
-void dgraft_applier_note_inherited(struct applier *applier);
 /* Returns the digest for a snapshot of the current state, if there is one. Version 0.1 ignores it. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */

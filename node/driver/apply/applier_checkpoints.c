@@ -206,11 +206,6 @@ void dgraft_applier_distrust(struct applier *applier, dgraft_index first, dgraft
     dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "%s", text);
 }
 
-void dgraft_applier_note_inherited(struct applier *applier)
-{
-    applier->checkpoints.comparison.needs_trusted = applier->checkpoints.wrong_from != 0;
-}
-
 /* A state that was outvoted stays wrong although the other members restart or leave, until a majority has it, or it is
  * the only one. No majority clears a state that was loaded wrongly: all members may have the same bug. */
 static void judge_own_state(struct applier *applier)
@@ -228,7 +223,6 @@ static void judge_own_state(struct applier *applier)
                             applier->base->identity.node, is_alone ? "it is the only one" : "a majority has the same");
         }
         checkpoints->comparison.outvoted = checkpoints->wrong_from = 0;
-        checkpoints->comparison.needs_trusted = false;
     } else if (comparison->outvoted != 0 && checkpoints->wrong_from == 0) {
         checkpoints->wrong_from = comparison->confirmed + 1;
     }

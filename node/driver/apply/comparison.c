@@ -57,7 +57,6 @@ void dgraft_comparison_drop_own(struct comparison *comparison)
     comparison->own = (struct compared_member){.id = 0};
     comparison->differences[ASPECT_STATES] = (struct dgraft_difference){.members = 0};
     comparison->confirmed = comparison->outvoted = 0;
-    comparison->needs_trusted = false;
 }
 
 static void end_difference(struct dgraft_difference *difference, dgraft_node_id id)
@@ -170,13 +169,12 @@ static struct answers answers_with(const struct comparison *comparison, const st
     return answers;
 }
 
-/* Learners count only if they have a value. Members that know their state to be wrong may share a bug, so they outvote
- * nobody by themselves. */
+/* Learners count only if they have a value. Members that know their state to be wrong may share a bug, or have copied it
+ * from each other, so by themselves they neither outvote nor confirm anybody. */
 static bool is_majority(const struct comparison *comparison, const struct question *question, struct answers answers)
 {
     const dgraft_node_set asked = (question->members & ~comparison->learners) | answers.all;
-    return answers.same == asked ||
-           ((answers.same & ~comparison->discredited) != 0 && dgraft_node_set_majority(answers.same, asked));
+    return (answers.same & ~comparison->discredited) != 0 && dgraft_node_set_majority(answers.same, asked);
 }
 
 /* Returns the members that differ from a majority; 0 if no majority has the same value. */
@@ -226,9 +224,6 @@ static void note_majority(struct comparison *comparison, const struct question *
 {
     const dgraft_index last = question->own->last;
     const struct answers own = answers_with(comparison, question, question->own_value);
-    if (comparison->needs_trusted && own.same == own.all && (own.same & ~comparison->discredited) == 0) {
-        return;
-    }
     if (is_majority(comparison, question, own)) {
         comparison->confirmed = last > comparison->confirmed ? last : comparison->confirmed;
     } else if (find_minority(comparison, question) != 0) {

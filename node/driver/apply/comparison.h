@@ -29,7 +29,6 @@ struct comparison {
     struct dgraft_difference differences[ASPECT_TOTAL];
     dgraft_index compared;
     dgraft_node_set discredited; /* members that know their state to be wrong */
-    bool needs_trusted; /* their agreement does not confirm this node's state, which has come from one of them */
     dgraft_node_set learners;
     dgraft_index confirmed; /* the newest checkpoint at which a majority had this node's digest; 0: none */
     dgraft_index outvoted;  /* the same for another digest */

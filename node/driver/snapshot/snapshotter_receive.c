@@ -264,7 +264,6 @@ static bool end_step(void *owner, struct dgraft_why *why)
     if (receiving->installed) {
         receiving->installed = false;
         dgraft_quarantine_note_loaded(snapshotter->quarantine);
-        dgraft_applier_note_inherited(snapshotter->applier);
     }
     const enum loader_step restored = receiving->restored;
     const bool unreadable = receiving->loader.unreadable;

@@ -85,6 +85,23 @@ Test(comparison, trusts_no_digest_that_a_member_has_reported_while_it_was_wrong)
     cr_assert_eq(comparison.outvoted, 20);
 }
 
+Test(comparison, members_that_know_their_state_to_be_wrong_do_not_confirm_each_other)
+{
+    const struct dgraft_report distrusted = {
+        .checkpoint = {.first = CHECKPOINT_DISTRUSTED, .last = 20, .digest = FLAWED, .has_digest = true},
+        .instance = 1};
+    comparison.learners = dgraft_node_set_of(4);
+    comparison.discredited = dgraft_node_set_of(1);
+    add(1, 20, FLAWED);
+    for (dgraft_node_id id = 2; id <= 4; id++) {
+        dgraft_comparison_add_report(&comparison, id, &distrusted);
+        dgraft_comparison_judge(&comparison, 1, 0xf, now_ns);
+        cr_assert_lt(comparison.confirmed, 20, "with member %u", id);
+    }
+    add(2, 20, FLAWED);
+    cr_assert_eq(comparison.confirmed, 20);
+}
+
 Test(comparison, follows_a_member_that_rebuilds_its_state_at_the_same_entry)
 {
     const struct dgraft_difference *states = &comparison.differences[ASPECT_STATES];
