@@ -17,7 +17,8 @@ void dgraft_backup_file_discard(struct dgraft_storage *storage);
 void dgraft_backup_file_close(struct dgraft_storage *storage, int file);
 
 /* Renames the snapshot in use, so that it is not deleted. Call it after a later one was published, and before that is
- * adopted. A directory keeps the first and the last of such files. Returns the new name; NULL on failure. */
+ * adopted. A directory keeps two such files, and the newest trusted one is among them. Returns the new name; NULL on
+ * failure. */
 const char *dgraft_backup_file_set_aside(struct dgraft_storage *storage);
 
 enum snapshot_trust { SNAPSHOT_TRUSTED, SNAPSHOT_SUSPECT };

@@ -587,17 +587,31 @@ static int older_name(void *context, const char *name)
     return 0;
 }
 
-static bool is_suspect(struct dgraft_disk *disk, const char *name)
+/* Returns a header with a refusal if the file cannot be read. */
+static struct dgraft_snapshot_header header_of(struct dgraft_disk *disk, const char *name)
 {
-    struct dgraft_snapshot_header header = {.chunk_bytes = 0};
+    struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_SHORT};
     const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
-    const bool read = file >= 0 && read_block(disk, file, &header) >= 0;
+    if (file >= 0) {
+        (void)read_block(disk, file, &header);
+    }
     dgraft_disk_close(disk, file);
-    return read && header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
+    return header;
 }
 
+static bool is_suspect(struct dgraft_disk *disk, const char *name)
+{
+    return header_of(disk, name).chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
+}
+
+/* The next snapshot that is set aside replaces aside.last. So a trusted one takes the place of aside.first, which may be
+ * left from an earlier fault. */
 const char *dgraft_snapshot_set_aside(struct dgraft_disk *disk, const char *name)
 {
+    const struct dgraft_snapshot_header header = header_of(disk, name);
+    if (header.refusal == DGRAFT_ACCEPT && header.chunk_bytes != DGRAFT_SNAPSHOT_SUSPECT) {
+        (void)dgraft_disk_rename(disk, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_ASIDE_LAST_FILE);
+    }
     const int first = dgraft_disk_open(disk, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_FS_READ);
     const char *aside = first == -ENOENT ? DGRAFT_ASIDE_FIRST_FILE : DGRAFT_ASIDE_LAST_FILE;
     dgraft_disk_close(disk, first);
