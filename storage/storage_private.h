@@ -50,6 +50,7 @@ struct dgraft_draft {
     uint64_t checked; /* bytes read back */
     void *hash;
     bool published;
+    bool keeps_older;            /* the snapshot that it replaces is not deleted */
     struct dgraft_direct direct; /* active while a large snapshot of this node bypasses the page cache */
 };
 
@@ -187,6 +188,13 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *
                                                          const struct dgraft_snapshot_header *newest,
                                                          struct dgraft_why *why);
 void dgraft_snapshots_close(struct dgraft_storage *storage);
+
+/* At a start: deletes the snapshots before the newest, or sets them aside. */
+void dgraft_snapshots_clear_older(struct dgraft_disk *disk, const struct dgraft_snapshot_header *newest);
+
+/* Renames the snapshot at this position. Returns as dgraft_backup_file_set_aside. */
+int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position,
+                              char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 
 /* Closes the old snapshot that is being shortened, if there is one. */
 void dgraft_dropping_close(struct dgraft_storage *storage);

@@ -122,8 +122,7 @@ bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const stru
     enum dgraft_status status = DGRAFT_OK;
     const char *name = is_file(fs, path) ? split_path(fs, path, directory) : NULL;
     if (summary->snapshot.index != 0 &&
-        (name == NULL || dgraft_name_resembles_snapshot(name) || strcmp(name, DGRAFT_ASIDE_FIRST_FILE) == 0 ||
-         strcmp(name, DGRAFT_ASIDE_LAST_FILE) == 0)) {
+        (name == NULL || dgraft_name_resembles_snapshot(name) || dgraft_name_is_aside(name))) {
         status = dgraft_suspects_read(fs, name != NULL ? directory : path, summary->identity.store, &suspects, &unread);
     }
     *why = (struct dgraft_why){.code = DGRAFT_OK};

@@ -33,11 +33,11 @@ void dgraft_backup_file_close(struct dgraft_storage *storage, int file)
     }
 }
 
-const char *dgraft_backup_file_set_aside(struct dgraft_storage *storage)
+int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
+                                 char name[DGRAFT_SNAPSHOT_NAME_BYTES])
 {
-    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
-    dgraft_snapshot_name(storage->snapshot.position, name);
-    return dgraft_snapshot_set_aside(&storage->disk, name);
+    storage->drafts[which].keeps_older = true;
+    return dgraft_snapshot_set_aside(&storage->disk, storage->snapshot.position, name);
 }
 
 void dgraft_backup_file_header(const struct dgraft_identity *identity, const struct dgraft_snapshot *snapshot,

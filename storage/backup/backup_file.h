@@ -2,6 +2,8 @@
 #ifndef DGRAFT_STORAGE_BACKUP_FILE_H
 #define DGRAFT_STORAGE_BACKUP_FILE_H
 
+#include "file_names.h"
+
 #include <dgraft/storage.h>
 
 /* Opens the newest snapshot's file for reading. Until the caller closes it with the storage's `fs`, it keeps its bytes,
@@ -16,10 +18,11 @@ void dgraft_backup_file_discard(struct dgraft_storage *storage);
  * steps. */
 void dgraft_backup_file_close(struct dgraft_storage *storage, int file);
 
-/* Renames the snapshot in use, so that it is not deleted. Call it after a later one was published, and before that is
- * adopted. A directory keeps two such files, and the newest trusted one is among them. Returns the new name; NULL on
- * failure. */
-const char *dgraft_backup_file_set_aside(struct dgraft_storage *storage);
+/* Keeps the snapshot in use, under a name that holds nothing but a suspect one. Call it after this draft was published,
+ * and before that is adopted. Returns 0; -ENOENT if there is no snapshot; or another negative errno if the file keeps
+ * its name until the next start. `name` is set to the one that the file has. */
+int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
+                                 char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 
 enum snapshot_trust { SNAPSHOT_TRUSTED, SNAPSHOT_SUSPECT };
 

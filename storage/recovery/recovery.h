@@ -104,9 +104,6 @@ dgraft_recover_snapshot(struct dgraft_disk *disk, const struct dgraft_identity *
 DGRAFT_MUST_USE enum dgraft_status dgraft_snapshot_examine(struct dgraft_disk *disk, const char *name,
                                                            struct dgraft_snapshot_header *out, struct dgraft_why *why);
 
-/* Renames a snapshot's file, so that it is not deleted. Returns the new name; NULL on failure. */
-const char *dgraft_snapshot_set_aside(struct dgraft_disk *disk, const char *name);
-
 /* Lists the sequences of all segments in ascending order. The caller frees *out. Returns 0 or a negative errno. */
 DGRAFT_MUST_USE int dgraft_recover_list(struct dgraft_disk *disk, uint64_t **out, size_t *count);
 

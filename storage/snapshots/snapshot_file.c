@@ -315,7 +315,7 @@ void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_s
     const bool same_place = dgraft_position_equal(snapshot.position, storage->snapshot.position);
     if (snapshot.position.index > storage->snapshot.position.index ||
         (same_place && which == DGRAFT_SNAPSHOT_OWN)) { /* it has replaced a damaged one, and has its name */
-        if (!same_place) {
+        if (!same_place && !draft->keeps_older) {
             drop_later(storage, &storage->snapshot);
         }
         dgraft_disk_close(&storage->disk, storage->snapshot_file);
@@ -571,76 +571,6 @@ static void take_part(struct dgraft_storage *storage)
     }
 }
 
-/* The names of snapshots that are older than the newest. */
-struct older {
-    struct dgraft_position newest;
-    struct dgraft_position found;
-};
-
-static int older_name(void *context, const char *name)
-{
-    struct older *older = context;
-    const struct dgraft_position position = dgraft_snapshot_named(name);
-    if (position.index != 0 && position.index < older->newest.index) { /* a newer one is damaged */
-        older->found = position;
-    }
-    return 0;
-}
-
-/* Returns a header with a refusal if the file cannot be read. */
-static struct dgraft_snapshot_header header_of(struct dgraft_disk *disk, const char *name)
-{
-    struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_SHORT};
-    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
-    if (file >= 0) {
-        (void)read_block(disk, file, &header);
-    }
-    dgraft_disk_close(disk, file);
-    return header;
-}
-
-static bool is_suspect(struct dgraft_disk *disk, const char *name)
-{
-    return header_of(disk, name).chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
-}
-
-/* The next snapshot that is set aside replaces aside.last. So a trusted one takes the place of aside.first, which may be
- * left from an earlier fault. */
-const char *dgraft_snapshot_set_aside(struct dgraft_disk *disk, const char *name)
-{
-    const struct dgraft_snapshot_header header = header_of(disk, name);
-    if (header.refusal == DGRAFT_ACCEPT && header.chunk_bytes != DGRAFT_SNAPSHOT_SUSPECT) {
-        (void)dgraft_disk_rename(disk, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_ASIDE_LAST_FILE);
-    }
-    const int first = dgraft_disk_open(disk, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_FS_READ);
-    const char *aside = first == -ENOENT ? DGRAFT_ASIDE_FIRST_FILE : DGRAFT_ASIDE_LAST_FILE;
-    dgraft_disk_close(disk, first);
-    if (dgraft_disk_rename(disk, name, aside) < 0) {
-        return NULL;
-    }
-    (void)dgraft_disk_sync_directory(disk); /* the file has its name even if this fails */
-    return aside;
-}
-
-/* A trusted snapshot beside a newer, suspect one was about to be set aside. */
-static void remove_older(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest)
-{
-    struct older older = {.newest = storage->snapshot.position};
-    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
-    for (int i = 0; i < 16; i++) {
-        older.found = (struct dgraft_position){0, 0};
-        if (dgraft_disk_list(&storage->disk, older_name, &older) < 0 || older.found.index == 0) {
-            return;
-        }
-        dgraft_snapshot_name(older.found, name);
-        const bool keeps = newest->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT && !is_suspect(&storage->disk, name);
-        if (keeps ? dgraft_snapshot_set_aside(&storage->disk, name) == NULL
-                  : dgraft_disk_unlink(&storage->disk, name) < 0) {
-            return;
-        }
-    }
-}
-
 enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest,
                                          struct dgraft_why *why)
 {
@@ -669,7 +599,7 @@ enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *storage, const s
         dgraft_disk_close(&storage->disk, own);
         (void)dgraft_disk_unlink(&storage->disk, DGRAFT_SNAPSHOT_DRAFT);
     }
-    remove_older(storage, newest);
+    dgraft_snapshots_clear_older(&storage->disk, newest);
     return DGRAFT_OK;
 }
 

@@ -1,6 +1,9 @@
 /* Decides which snapshots are suspect, and when a node with a wrong state must save it (quarantine.h). */
 #include "quarantine.h"
 
+#include <errno.h>
+#include <string.h>
+
 /* The log is too long at this many times the length at which a snapshot is usually made. */
 #define LONG_LOG_TIMES 4u
 
@@ -121,55 +124,73 @@ void dgraft_quarantine_begin_save(struct quarantine *quarantine, dgraft_index in
     }
 }
 
-void dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index)
+/* A suspect snapshot sets the older one aside, except in the routine saves that follow the first. */
+static void prepare_publish(struct quarantine *quarantine, dgraft_index index, bool suspect, bool received)
 {
-    quarantine->publish = (struct quarantine_publish){
-        .suspect = wrong_from(quarantine) != 0 && index >= wrong_from(quarantine),
-        .sets_aside = quarantine->stage == QUARANTINE_YIELDS && index > dgraft_quarantine_newest(quarantine)};
-    if (quarantine->publish.suspect) {
-        dgraft_quarantine_suspect(quarantine, index);
-        quarantine->marks.suspects = quarantine->suspects;
-    }
-}
-
-void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust)
-{
-    const bool suspect = trust == SNAPSHOT_SUSPECT && index > dgraft_quarantine_newest(quarantine);
-    quarantine->publish = (struct quarantine_publish){.suspect = suspect, .sets_aside = suspect};
-    quarantine->received_at_ns = quarantine->base->now_ns;
+    const bool is_routine = !received && quarantine->stage == QUARANTINE_SAVES;
+    quarantine->publish = (struct quarantine_publish){.suspect = suspect,
+                                                      .received = received,
+                                                      .sets_aside = suspect && !is_routine &&
+                                                                    index > dgraft_quarantine_newest(quarantine)};
     if (suspect) {
         dgraft_quarantine_suspect(quarantine, index);
         quarantine->marks.suspects = quarantine->suspects;
     }
 }
 
-void dgraft_quarantine_set_aside(struct quarantine *quarantine)
+void dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index)
+{
+    prepare_publish(quarantine, index, wrong_from(quarantine) != 0 && index >= wrong_from(quarantine), false);
+}
+
+void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust)
+{
+    quarantine->received_at_ns = quarantine->base->now_ns;
+    prepare_publish(quarantine, index, trust == SNAPSHOT_SUSPECT && index > dgraft_quarantine_newest(quarantine), true);
+}
+
+void dgraft_quarantine_set_aside(struct quarantine *quarantine, enum dgraft_snapshot_draft which)
 {
     struct quarantine_publish *publish = &quarantine->publish;
-    publish->set_aside_as = publish->sets_aside ? dgraft_backup_file_set_aside(quarantine->log->storage) : NULL;
+    if (publish->sets_aside) {
+        publish->aside_result = dgraft_backup_file_set_aside(quarantine->log->storage, which, publish->aside_name);
+    }
+}
+
+static void log_set_aside(const struct quarantine *quarantine, dgraft_index replaced)
+{
+    struct base *base = quarantine->base;
+    const struct quarantine_publish *publish = &quarantine->publish;
+    const char *cause = publish->received ? "had to take a snapshot that may hold a wrong state to catch up"
+                                          : "had to save its wrong state to drop its log";
+    if (publish->aside_result == -ENOENT) {
+        dgraft_base_log(base, DGRAFT_LOG_ERROR, "node %u %s, and has set no older snapshot aside", base->identity.node,
+                        cause);
+        return;
+    }
+    dgraft_base_log(base, DGRAFT_LOG_ERROR,
+                    "the snapshot of entry %llu was set aside as %s/%s, because node %u %s. That file is a backup "
+                    "without the later commands%s",
+                    (unsigned long long)replaced, base->options.directory, publish->aside_name, base->identity.node,
+                    cause,
+                    dgraft_suspects_have(&quarantine->suspects, replaced) ? ", and its state may be wrong, too" : "");
+    if (publish->aside_result < 0) {
+        dgraft_base_log(base, DGRAFT_LOG_WARNING, "cannot rename %s/%s: %s. The next start tries again",
+                        base->options.directory, publish->aside_name, strerror(-publish->aside_result));
+    }
 }
 
 void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced)
 {
-    struct base *base = quarantine->base;
     const struct quarantine_publish *publish = &quarantine->publish;
-    const bool yields = quarantine->stage == QUARANTINE_YIELDS;
-    const char *cause = yields ? "had to save its wrong state to drop its log"
-                               : "had to take a snapshot that may hold a wrong state to catch up";
     quarantine->marks.header = publish->suspect ? dgraft_quarantine_newest(quarantine) : 0;
     if (!publish->suspect && wrong_from(quarantine) == 0) {
         quarantine->suspects = (struct suspect_snapshots){0, 0};
     }
-    quarantine->stage = yields ? QUARANTINE_SAVES : quarantine->stage;
-    if (publish->set_aside_as != NULL) {
-        dgraft_base_log(
-            base, DGRAFT_LOG_ERROR,
-            "the snapshot of entry %llu was set aside as %s/%s, because node %u %s. That file is a backup "
-            "without the later commands%s",
-            (unsigned long long)replaced, base->options.directory, publish->set_aside_as, base->identity.node, cause,
-            dgraft_suspects_have(&quarantine->suspects, replaced) ? ", and its state may be wrong, too" : "");
-    } else if (yields || publish->sets_aside) {
-        dgraft_base_log(base, DGRAFT_LOG_ERROR, "node %u %s, and has set no older snapshot aside", base->identity.node,
-                        cause);
+    if (quarantine->stage >= QUARANTINE_YIELDS) { /* a trusted snapshot is the new one to keep */
+        quarantine->stage = publish->suspect ? QUARANTINE_SAVES : QUARANTINE_KEEPS;
+    }
+    if (publish->sets_aside) {
+        log_set_aside(quarantine, replaced);
     }
 }

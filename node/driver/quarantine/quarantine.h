@@ -21,7 +21,7 @@ enum quarantine_stage {
     QUARANTINE_NONE = 0,
     QUARANTINE_KEEPS,  /* the state is wrong, and no snapshot is made */
     QUARANTINE_YIELDS, /* one may be made, and the kept one is then set aside */
-    QUARANTINE_SAVES   /* that is done */
+    QUARANTINE_SAVES   /* that is done, and the newest one is suspect */
 };
 
 /* What the files say, or are about to. It changes only while no job is under way. */
@@ -35,8 +35,10 @@ struct quarantine_marks {
 /* For the job that publishes a snapshot. */
 struct quarantine_publish {
     bool suspect;
-    bool sets_aside;          /* the job is to keep the older snapshot, */
-    const char *set_aside_as; /* and has given it this name; NULL: it has not */
+    bool received;
+    bool sets_aside;  /* the job is to keep the older snapshot */
+    int aside_result; /* from dgraft_backup_file_set_aside, like the name */
+    char aside_name[DGRAFT_SNAPSHOT_NAME_BYTES];
 };
 
 struct quarantine {
@@ -92,7 +94,7 @@ void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct 
 void dgraft_quarantine_begin_save(struct quarantine *quarantine, dgraft_index index);
 void dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index);
 void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust);
-void dgraft_quarantine_set_aside(struct quarantine *quarantine);
+void dgraft_quarantine_set_aside(struct quarantine *quarantine, enum dgraft_snapshot_draft which);
 void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced);
 
 /* quarantine_copy.c */

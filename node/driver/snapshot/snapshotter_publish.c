@@ -39,7 +39,7 @@ enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, e
         status = dgraft_storage_snapshot_publish(snapshotter->log->storage, which, why);
     }
     if (status == DGRAFT_OK) {
-        dgraft_quarantine_set_aside(snapshotter->quarantine);
+        dgraft_quarantine_set_aside(snapshotter->quarantine, which);
     }
     return status;
 }

@@ -13,7 +13,8 @@ add_library(simulator STATIC
     checks/sim_linear.c checks/sim_members.c checks/sim_tree.c
     kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_world.c
     stored/sim_stored.c stored/sim_stored_calls.c stored/sim_stored_check.c stored/sim_stored_faults.c
-    stored/sim_stored_member.c stored/sim_stored_program.c stored/sim_stored_trust.c stored/sim_stored_world.c
+    stored/sim_stored_files.c stored/sim_stored_member.c stored/sim_stored_program.c stored/sim_stored_trust.c
+    stored/sim_stored_world.c
     world/sim_disk.c world/sim_disk_crash.c world/sim_machine.c world/sim_network.c world/sim_node.c world/sim_program.c
     world/sim_queue.c world/sim_random.c world/sim_snapshots.c)
 dgraft_compile_options(simulator)

@@ -2,8 +2,6 @@
 #include "backup_file.h"
 #include "stored_rig.h"
 
-#include <dgraft/inspect.h>
-
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <stdio.h>
@@ -603,42 +601,6 @@ Test(stored_trust, no_wrong_snapshot_is_published_without_its_mark)
     rig_run(&cluster, 6000);
     cr_assert(rig_status(&cluster, id).core.snapshot.position.index > kept && snapshot_is_suspect(id));
     cr_assert(stored_has_file(id, "suspect.mark") && stored_has_file(id, "aside.first"));
-}
-
-static dgraft_index index_of_aside_first(dgraft_node_id id)
-{
-    const struct dgraft_inspect_visitor visitor = {.context = NULL};
-    struct dgraft_inspect_summary summary;
-    struct dgraft_why why;
-    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[id].disk);
-    cr_assert_eq(dgraft_inspect(fs, "node/aside.first", &visitor, &summary, &why), DGRAFT_OK, "%s", why.text);
-    return summary.snapshot.index;
-}
-
-static void force_save(dgraft_node_id id)
-{
-    cluster.nodes[id].driver->base.options.snapshot_every = 10;
-    stored_add(id, 50);
-    rig_run(&cluster, 2000);
-    cr_assert(snapshot_is_suspect(id));
-}
-
-Test(stored_trust, a_file_from_an_earlier_fault_does_not_cost_the_right_snapshot)
-{
-    const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
-    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[id].disk);
-    cr_assert_eq(fs->ops->close(fs, fs->ops->open(fs, "node/aside.first", DGRAFT_FS_CREATE)), 0);
-    stored_save(id);
-    const dgraft_index right = rig_status(&cluster, id).core.snapshot.position.index;
-    members[id].load_is_bad = true;
-    lose_state(id, 1000);
-    force_save(id);
-    cr_assert(index_of_aside_first(id) == right && stored_has_file(id, "aside.last"));
-    stored_kill(id);
-    stored_start(id);
-    rig_run(&cluster, 1000);
-    force_save(id);
-    cr_assert_eq(index_of_aside_first(id), right);
 }
 
 Test(stored_trust, a_damaged_mark_is_reported_and_erases_nothing)

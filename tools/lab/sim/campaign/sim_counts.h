@@ -207,6 +207,7 @@
     X(STORED_NOT_EMPTY, "first starts that were refused for their data")                                               \
     X(STORED_LOG_DAMAGED, "logs that were damaged before a rebuild")                                                   \
     X(STORED_MARK_UNWRITTEN, "marks of a loss that could not be written")                                              \
+    X(STORED_RENAME_FAILED, "renames that found no room")                                                              \
     X(STORED_MARK_DAMAGED, "marks that were damaged")                                                                  \
     X(STORED_WRONG_LOAD, "stored states that were loaded wrongly")                                                     \
     X(STORED_WRONG_APPLY, "stored states that a command made wrong")                                                   \

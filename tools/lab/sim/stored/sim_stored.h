@@ -9,6 +9,7 @@
  *   sim_stored_world.c    events and the network
  *   sim_stored_faults.c   the faults that come from outside
  *   sim_stored_member.c   a member's process and disk
+ *   sim_stored_files.c    renames that fail, and the rule I-ASIDE
  *   sim_stored_program.c  the program's functions, and the faults within them
  *   sim_stored_calls.c    commands, retries and reads
  *   sim_stored_check.c    the rules for states and snapshots
@@ -27,6 +28,7 @@
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
+ *   I-ASIDE    A snapshot that is not suspect is not deleted for a suspect one, and never overwritten once set aside.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
  *   L-NEEDED   A member whose state has no room votes and stores, if the others need it. */
@@ -102,7 +104,8 @@ struct sim_stored_member {
     struct sim_stored_world *world;
     dgraft_node_id id;
     struct sim_disk *disk;
-    struct dgraft_fs_ops disk_ops;      /* the disk's, and `free_bytes` */
+    const struct dgraft_fs_ops *plain_ops;
+    struct dgraft_fs_ops disk_ops;      /* those, with `free_bytes` and the checks of sim_stored_files.c */
     uint64_t disk_bytes;                /* UINT64_MAX: no limit, as in the next */
     uint64_t map_bytes;                 /* the state's own limit */
     struct sim_stored_process *process; /* NULL: down */
@@ -119,6 +122,9 @@ struct sim_stored_member {
     uint64_t wrong_place; /* the command at this place always makes its state wrong; 0: none does */
     uint64_t load_error;  /* every `load` gives its state this error; 0: none does */
     dgraft_index damaged; /* the entry that was last damaged in its log; 0: none was */
+
+    char last_trusted[SIM_DISK_PATH_BYTES]; /* the snapshot that only suspect ones have followed; empty: none */
+    bool aside_failed;                      /* a snapshot could not be renamed */
 };
 
 enum sim_stored_call_kind { SIM_STORED_COMMAND, SIM_STORED_READ, SIM_STORED_LOCAL_READ };
@@ -249,6 +255,9 @@ void sim_stored_step(struct sim_stored_member *member, enum sim_stored_event eve
 bool sim_stored_is_lost(const struct sim_stored_member *member);
 /* Returns how much of the disk the files and the committed state take, and sets its free space by that. */
 uint64_t sim_stored_measure(struct sim_stored_member *member);
+
+/* sim_stored_files.c */
+void sim_stored_watch_files(struct sim_stored_member *member);
 
 /* sim_stored_program.c */
 struct dgraft_replica_options sim_stored_program(struct sim_stored_member *member);

@@ -48,7 +48,9 @@ bool sim_stored_format(struct sim_stored_member *member)
     if (member->disk == NULL) {
         return false;
     }
-    member->disk_ops = *member->disk->fs.ops;
+    member->plain_ops = member->disk->fs.ops;
+    member->disk_ops = *member->plain_ops;
+    sim_stored_watch_files(member);
     member->disk_ops.free_bytes = read_free_bytes;
     member->disk->fs.ops = &member->disk_ops;
     member->disk->context = member;

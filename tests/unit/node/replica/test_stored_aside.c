@@ -1,0 +1,152 @@
+/* A member that must save a wrong state keeps the snapshot that may be the last right one. */
+#include "backup_file.h"
+#include "stored_rig.h"
+
+#include <dgraft/inspect.h>
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+TestSuite(stored_aside, .fini = stored_close);
+
+static dgraft_node_id wrong;
+static const struct dgraft_fs_ops *real_ops;
+static bool renames_fail;
+
+static struct dgraft_fs *disk(void)
+{
+    return memory_fs_seam(cluster.nodes[wrong].disk);
+}
+
+static struct dgraft_position newest(void)
+{
+    return rig_status(&cluster, wrong).core.snapshot.position;
+}
+
+static dgraft_index index_in(const char *name)
+{
+    const struct dgraft_inspect_visitor visitor = {.context = NULL};
+    struct dgraft_inspect_summary summary;
+    struct dgraft_why why;
+    char path[MEMORY_PATH_BYTES];
+    (void)snprintf(path, sizeof path, "node/%s", name);
+    cr_assert_eq(dgraft_inspect(disk(), path, &visitor, &summary, &why), DGRAFT_OK, "%s", why.text);
+    return summary.snapshot.index;
+}
+
+/* Returns the position of the right snapshot. */
+static struct dgraft_position save_and_load_wrongly(void)
+{
+    stored_save(wrong);
+    members[wrong].load_is_bad = true;
+    dgraft_replica_state_lost(&members[wrong].replica, "it is damaged");
+    rig_run(&cluster, 1000);
+    return newest();
+}
+
+static void force_save(void)
+{
+    const dgraft_index before = newest().index;
+    cluster.nodes[wrong].driver->base.options.snapshot_every = 10;
+    stored_add(wrong, 50);
+    rig_run(&cluster, 2000);
+    cr_assert(newest().index > before);
+    cr_assert_eq(dgraft_backup_file_trust(cluster.nodes[wrong].driver->log.storage), SNAPSHOT_SUSPECT);
+}
+
+static void restart(void)
+{
+    stored_start(wrong);
+    rig_run(&cluster, 1000);
+}
+
+/* The others drop the entries that the member lacks, so that it gets their snapshot. */
+static void fall_behind(void)
+{
+    const dgraft_node_id other = wrong % RIG_NODES + 1;
+    const uint64_t installed = rig_status(&cluster, wrong).snapshots.installed;
+    cluster.cut = dgraft_node_set_of(wrong);
+    stored_add(other, 50);
+    stored_save(other);
+    stored_save(other % RIG_NODES + 1);
+    cluster.cut = 0;
+    rig_run(&cluster, 5000);
+    cr_assert_gt(rig_status(&cluster, wrong).snapshots.installed, installed);
+}
+
+static int rename_or_refuse(struct dgraft_fs *fs, const char *from, const char *to)
+{
+    return renames_fail && strstr(to, "aside.") != NULL ? -ENOSPC : real_ops->rename(fs, from, to);
+}
+
+static void refuse_renames(void)
+{
+    static struct dgraft_fs_ops ops;
+    real_ops = disk()->ops;
+    ops = *real_ops;
+    ops.rename = rename_or_refuse;
+    disk()->ops = &ops;
+    renames_fail = true;
+}
+
+Test(stored_aside, each_start_replaces_only_the_suspect_file)
+{
+    wrong = stored_begin(3) % RIG_NODES + 1;
+    const dgraft_index right = save_and_load_wrongly().index;
+    force_save();
+    force_save();
+    cr_assert_not(stored_has_file(wrong, "aside.last"));
+    for (int starts = 0; starts < 2; starts++) {
+        const dgraft_index suspect = newest().index;
+        restart();
+        force_save();
+        cr_assert(index_in("aside.first") == right && index_in("aside.last") == suspect);
+    }
+    cr_assert_not(stored_has_file(wrong, "aside.3"));
+}
+
+/* With a bug in `save`, the older one is the only right one. */
+Test(stored_aside, each_trusted_snapshot_stays)
+{
+    wrong = stored_begin(3) % RIG_NODES + 1;
+    const dgraft_index first = save_and_load_wrongly().index;
+    force_save();
+    fall_behind();
+    const dgraft_index second = newest().index;
+    cr_assert(rig_status(&cluster, wrong).keeps_snapshot);
+    force_save();
+    restart();
+    force_save();
+    cr_assert(index_in("aside.first") == first && index_in("aside.last") == second && index_in("aside.3") > second);
+}
+
+Test(stored_aside, files_that_cannot_be_read_stay)
+{
+    wrong = stored_begin(3) % RIG_NODES + 1;
+    memory_fs_put(cluster.nodes[wrong].disk, "node", "node/aside.first", (const uint8_t *)"junk", 4);
+    memory_fs_put(cluster.nodes[wrong].disk, "node", "node/aside.last", (const uint8_t *)"junk", 4);
+    const dgraft_index right = save_and_load_wrongly().index;
+    force_save();
+    cr_assert_eq(index_in("aside.3"), right);
+}
+
+Test(stored_aside, a_snapshot_that_cannot_be_renamed_stays_until_a_start_can)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    wrong = stored_begin(3) % RIG_NODES + 1;
+    const struct dgraft_position right = save_and_load_wrongly();
+    (void)snprintf(name, sizeof name, DGRAFT_SNAPSHOT_FORMAT, right.index, right.term);
+    refuse_renames();
+    force_save();
+    force_save();
+    cr_assert(index_in(name) == right.index && stored_has_logged(wrong, "cannot rename"), "%s", members[wrong].log);
+    stored_kill(wrong);
+    refuse_renames();
+    restart();
+    cr_assert(index_in(name) == right.index && !stored_has_file(wrong, "aside.first"));
+    renames_fail = false;
+    restart();
+    cr_assert(index_in("aside.first") == right.index && !stored_has_file(wrong, name));
+}

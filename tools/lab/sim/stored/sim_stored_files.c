@@ -1,0 +1,90 @@
+/* Lets renames fail on a short disk, and checks which snapshots a rename or a removal destroys (sim_stored.h). */
+#include "disk_format.h"
+#include "file_names.h"
+#include "sim_stored.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define SNAPSHOT_PREFIX SIM_STORED_DIRECTORY "/snapshot-"
+#define ASIDE_PREFIX    SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_PREFIX
+
+/* A new name may need a new block of the directory. Per million renames on a disk with a limit. */
+#define RENAME_LACKS_ROOM 100000u
+
+enum file_kind { NO_SNAPSHOT, TRUSTED_SNAPSHOT, SUSPECT_SNAPSHOT };
+
+static struct sim_stored_member *member_of(struct dgraft_fs *fs)
+{
+    return ((struct sim_disk *)fs)->context;
+}
+
+static bool has_prefix(const char *path, const char *prefix)
+{
+    return strncmp(path, prefix, strlen(prefix)) == 0;
+}
+
+static enum file_kind kind_of(const struct sim_stored_member *member, const char *path)
+{
+    struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_EMPTY};
+    uint64_t size = 0;
+    const uint8_t *bytes = sim_disk_peek(member->disk, path, &size);
+    if (bytes != NULL) {
+        dgraft_snapshot_decode(bytes, size, &header);
+    }
+    if (header.refusal != DGRAFT_ACCEPT) {
+        return NO_SNAPSHOT;
+    }
+    return header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ? SUSPECT_SNAPSHOT : TRUSTED_SNAPSHOT;
+}
+
+/* Notes the trusted snapshot that a suspect one succeeds. The numbers in the names have a fixed width. */
+static void note_published(struct sim_stored_member *member, const char *path)
+{
+    const char *previous = "";
+    for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
+        if (name->now >= 0 && has_prefix(name->path, SNAPSHOT_PREFIX) && strcmp(name->path, path) < 0 &&
+            strcmp(name->path, previous) > 0) {
+            previous = name->path;
+        }
+    }
+    if (kind_of(member, path) == TRUSTED_SNAPSHOT) {
+        member->last_trusted[0] = '\0';
+    } else if (previous[0] != '\0' && kind_of(member, previous) == TRUSTED_SNAPSHOT) {
+        memcpy(member->last_trusted, previous, sizeof member->last_trusted);
+    }
+}
+
+static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
+{
+    struct sim_stored_member *member = member_of(fs);
+    if (member->disk_bytes != UINT64_MAX && member->process != NULL && !sim_stored_is_dead(member) &&
+        sim_random_chance(&member->disk->random, RENAME_LACKS_ROOM)) {
+        sim_stored_note(member, SIM_COUNT_STORED_RENAME_FAILED);
+        member->aside_failed = member->aside_failed || has_prefix(to, ASIDE_PREFIX);
+        return -ENOSPC;
+    }
+    if (has_prefix(to, ASIDE_PREFIX) && kind_of(member, to) == TRUSTED_SNAPSHOT) {
+        sim_stored_fail(member, "I-ASIDE", "overwrites %s, which is not suspect", to);
+    }
+    const int result = member->plain_ops->rename(fs, from, to);
+    if (result == 0 && has_prefix(to, SNAPSHOT_PREFIX)) {
+        note_published(member, to);
+    }
+    return result;
+}
+
+static int unlink_file(struct dgraft_fs *fs, const char *path)
+{
+    const struct sim_stored_member *member = member_of(fs);
+    if (strcmp(path, member->last_trusted) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT) {
+        sim_stored_fail(member, "I-ASIDE", "deletes %s, although only suspect snapshots follow it", path);
+    }
+    return member->plain_ops->unlink(fs, path);
+}
+
+void sim_stored_watch_files(struct sim_stored_member *member)
+{
+    member->disk_ops.rename = rename_file;
+    member->disk_ops.unlink = unlink_file;
+}
