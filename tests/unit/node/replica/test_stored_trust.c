@@ -555,6 +555,22 @@ Test(stored_trust, a_wrong_member_outvotes_nobody_while_it_is_rebuilt)
     cr_assert_eq(rig_status(&cluster, 3).wrong_from, 0, "%s", members[3].log);
 }
 
+/* A follower that has entries to write puts off applying for a turn, and with it the check of what it has loaded. */
+Test(stored_trust, a_load_is_checked_before_its_digest_is_reported)
+{
+    stored_begin(3);
+    rig_run(&cluster, 3000);
+    struct applier *applier = &cluster.nodes[1].driver->applier;
+    struct apply_checkpoints *checkpoints = &applier->checkpoints;
+    applier->sessions.saved = dgraft_saved_digest(applier->applied, 1);
+    dgraft_applier_restart_checkpoints(applier);
+    checkpoints->judge_at_ns = 0;
+    dgraft_applier_compare(applier);
+    cr_assert_not(checkpoints->comparison.own.checkpoints[0].has_digest);
+    rig_run(&cluster, 1000);
+    cr_assert(checkpoints->load_differs != 0 && checkpoints->comparison.own.checkpoints[0].has_digest);
+}
+
 Test(stored_trust, a_member_is_trusted_again_although_the_withdrawal_of_its_notice_is_lost)
 {
     const dgraft_node_id rebuilt = outvote_by_apply();
