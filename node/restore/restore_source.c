@@ -112,7 +112,8 @@ static const char *split_path(struct dgraft_fs *fs, const char *path, char direc
     return name + 1;
 }
 
-/* Versions before 0.4.0 mark no header. Their suspect.mark speaks of the files that the node has named. */
+/* Versions before 0.4.0 mark no header. Their suspect.mark speaks of the files that the node has named, but no longer
+ * of aside.last, which they usually saved while the state was wrong. */
 bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
                               struct dgraft_why *why)
 {
@@ -122,11 +123,13 @@ bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const stru
     enum dgraft_status status = DGRAFT_OK;
     const char *name = is_file(fs, path) ? split_path(fs, path, directory) : NULL;
     if (summary->snapshot.index != 0 &&
-        (name == NULL || dgraft_name_resembles_snapshot(name) || dgraft_name_is_aside(name))) {
+        (name == NULL || dgraft_name_resembles_snapshot(name) || strcmp(name, DGRAFT_ASIDE_FIRST_FILE) == 0 ||
+         strcmp(name, DGRAFT_ASIDE_TRUSTED_FILE) == 0)) {
         status = dgraft_suspects_read(fs, name != NULL ? directory : path, summary->identity.store, &suspects, &unread);
     }
     *why = (struct dgraft_why){.code = DGRAFT_OK};
-    if (summary->suspect || dgraft_suspects_have(&suspects, summary->snapshot.index)) {
+    if (summary->suspect || dgraft_suspects_have(&suspects, summary->snapshot.index) ||
+        (name != NULL && strcmp(name, DGRAFT_ASIDE_LAST_FILE) == 0)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                              "%.160s is suspect: node %u had a wrong state, which %s may hold", path,
                              summary->identity.node, name != NULL ? "this file" : "its snapshot");

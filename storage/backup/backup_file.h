@@ -18,7 +18,7 @@ void dgraft_backup_file_discard(struct dgraft_storage *storage);
  * steps. */
 void dgraft_backup_file_close(struct dgraft_storage *storage, int file);
 
-/* Keeps the snapshot in use, under a name that holds nothing but a suspect one. Call it after this draft was published,
+/* Renames the snapshot in use, so that it is not deleted. Call it after this draft was published,
  * and before that is adopted. Returns 0; -ENOENT if there is no snapshot; or another negative errno if the file keeps
  * its name until the next start. `name` is set to the one that the file has. */
 int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,

@@ -9,11 +9,12 @@
 #define POSITION_MAX  UINT64_C(9999999999999999999) /* for index and term in a snapshot's name */
 
 static const char *const METADATA_FILES[] = {
-    DGRAFT_MOVED_FILE,    DGRAFT_MOVED_DRAFT,  DGRAFT_PROGRAM_FILE,  DGRAFT_ORIGIN_FILE,  DGRAFT_CLUSTER_FILE,
-    DGRAFT_APPLY_FILE,    DGRAFT_EXTRAS_FILE,  DGRAFT_EXTRAS_DRAFT,  DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT,
-    DGRAFT_KEPT_FOLDER,   DGRAFT_MEMBERS_FILE, DGRAFT_SESSIONS_FILE, DGRAFT_LOST_FILE,    DGRAFT_REBUILT_FILE,
-    DGRAFT_REBUILT_DRAFT, DGRAFT_UNSAVED_FILE, DGRAFT_EMPTY_FILE,    DGRAFT_ASSUMED_FILE, DGRAFT_ASSUMED_DRAFT,
-    DGRAFT_COPYING_FILE};
+    DGRAFT_MOVED_FILE,   DGRAFT_MOVED_DRAFT,   DGRAFT_PROGRAM_FILE,     DGRAFT_ORIGIN_FILE,
+    DGRAFT_CLUSTER_FILE, DGRAFT_APPLY_FILE,    DGRAFT_EXTRAS_FILE,      DGRAFT_EXTRAS_DRAFT,
+    DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_ASIDE_LAST_FILE,
+    DGRAFT_KEPT_FOLDER,  DGRAFT_MEMBERS_FILE,  DGRAFT_SESSIONS_FILE,    DGRAFT_LOST_FILE,
+    DGRAFT_REBUILT_FILE, DGRAFT_REBUILT_DRAFT, DGRAFT_UNSAVED_FILE,     DGRAFT_EMPTY_FILE,
+    DGRAFT_ASSUMED_FILE, DGRAFT_ASSUMED_DRAFT, DGRAFT_COPYING_FILE,     DGRAFT_ASIDE_TRUSTED_FILE};
 
 static bool has_prefix(const char *name, const char *prefix)
 {
@@ -53,16 +54,6 @@ void dgraft_gap_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES])
 void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES])
 {
     (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, DGRAFT_SNAPSHOT_FORMAT, position.index, position.term);
-}
-
-/* The first two have the names of version 0.3.0. */
-void dgraft_aside_name(unsigned number, char name[DGRAFT_SNAPSHOT_NAME_BYTES])
-{
-    if (number <= 2) {
-        (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, DGRAFT_ASIDE_PREFIX "%s", number == 1 ? "first" : "last");
-    } else {
-        (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, DGRAFT_ASIDE_PREFIX "%u", number);
-    }
 }
 
 void dgraft_spare_name(uint64_t number, char name[DGRAFT_SPARE_NAME_BYTES])
@@ -117,11 +108,6 @@ bool dgraft_name_is_segment(const char *name)
     return is_numbered(name, "log-");
 }
 
-bool dgraft_name_is_aside(const char *name)
-{
-    return has_prefix(name, DGRAFT_ASIDE_PREFIX);
-}
-
 static bool equals(const char *name, const char *other)
 {
     return strcmp(name, other) == 0;
@@ -139,7 +125,7 @@ static bool matches_metadata(const char *name, bool (*matches)(const char *, con
 
 bool dgraft_name_is_metadata(const char *name)
 {
-    return matches_metadata(name, equals) || has_prefix(name, DGRAFT_REPLACED_PREFIX) || dgraft_name_is_aside(name);
+    return matches_metadata(name, equals) || has_prefix(name, DGRAFT_REPLACED_PREFIX);
 }
 
 bool dgraft_name_resembles_segment(const char *name)
@@ -162,5 +148,5 @@ bool dgraft_name_is_reserved(const char *name)
 {
     return dgraft_name_is_restored(name) || has_prefix(name, "snapshot") || has_prefix(name, DGRAFT_STATE_FILE) ||
            has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_RESTORE_FOLDER) ||
-           has_prefix(name, DGRAFT_REPLACED_PREFIX) || dgraft_name_is_aside(name) || matches_metadata(name, has_prefix);
+           has_prefix(name, DGRAFT_REPLACED_PREFIX) || matches_metadata(name, has_prefix);
 }

@@ -31,8 +31,10 @@
 #define DGRAFT_EXTRAS_DRAFT       "extras.mark.new"
 #define DGRAFT_SUSPECT_FILE       "suspect.mark"
 #define DGRAFT_SUSPECT_DRAFT      "suspect.mark.new"
-#define DGRAFT_REPLACED_PREFIX    "replaced-" /* backups of states that a start has replaced */
-#define DGRAFT_ASIDE_PREFIX       "aside."    /* snapshots that a node with a wrong state has set aside */
+#define DGRAFT_REPLACED_PREFIX    "replaced-"   /* backups of states that a start has replaced */
+#define DGRAFT_ASIDE_FIRST_FILE   "aside.first" /* snapshots that a node with a wrong state has set aside */
+#define DGRAFT_ASIDE_TRUSTED_FILE "aside.trusted"
+#define DGRAFT_ASIDE_LAST_FILE    "aside.last"
 #define DGRAFT_ASSUMED_FILE       "assumed.mark"
 #define DGRAFT_ASSUMED_DRAFT      "assumed.mark.new"
 #define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */
@@ -51,7 +53,6 @@ void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES]
 void dgraft_kept_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES]); /* with its folder */
 void dgraft_gap_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES]);  /* the same */
 void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
-void dgraft_aside_name(unsigned number, char name[DGRAFT_SNAPSHOT_NAME_BYTES]); /* from 1 */
 void dgraft_spare_name(uint64_t number, char name[DGRAFT_SPARE_NAME_BYTES]);
 
 /* Returns the sequence in a segment's name; 0 if it is not one. */
@@ -68,8 +69,7 @@ struct dgraft_position dgraft_snapshot_named_loosely(const char *name);
 uint64_t dgraft_spare_number(const char *name);
 
 bool dgraft_spare_name_is_old(const char *name);
-bool dgraft_name_is_segment(const char *name); /* of any sequence, even 0 */
-bool dgraft_name_is_aside(const char *name);
+bool dgraft_name_is_segment(const char *name);  /* of any sequence, even 0 */
 bool dgraft_name_is_metadata(const char *name); /* a marker file, `moved`, their drafts, copies, `kept` */
 
 /* These compare only how a name begins, so they also accept a copy with a suffix. */

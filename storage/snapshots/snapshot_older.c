@@ -3,43 +3,47 @@
 #include "storage_private.h"
 
 #include <errno.h>
-#include <string.h>
+#include <stdio.h>
 
-enum { ASIDE_MAX = 1000, OLDER_MAX = 16 };
+enum { OLDER_MAX = 16 };
 
-/* A file that cannot be read is kept, too. The first one is kept even if it is suspect, because its state may be from
- * just before the fault. */
-static bool may_replace(struct dgraft_disk *disk, const char *name, bool is_first)
+/* Chooses one of three names, so that the files take a bounded space. The first file is never replaced, and a trusted
+ * one only by a newer trusted one. Returns 0 or a negative errno. */
+static int choose_name(struct dgraft_disk *disk, const char *name, const char **aside)
 {
     uint8_t block[DGRAFT_BLOCK_BYTES];
     struct dgraft_snapshot_header header;
+    const int first = dgraft_disk_open(disk, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_FS_READ);
+    dgraft_disk_close(disk, first);
+    if (first == -ENOENT) {
+        *aside = DGRAFT_ASIDE_FIRST_FILE;
+        return 0;
+    }
     const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
     const int64_t got = file < 0 ? file : dgraft_disk_read(disk, file, block, sizeof block, 0);
     dgraft_disk_close(disk, file);
-    if (got < 0 || is_first) {
-        return file == -ENOENT;
+    if (got < 0) {
+        return (int)got;
     }
     dgraft_snapshot_decode(block, (size_t)got, &header);
-    return header.refusal == DGRAFT_ACCEPT && header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
+    const bool is_trusted = header.refusal == DGRAFT_ACCEPT && header.chunk_bytes != DGRAFT_SNAPSHOT_SUSPECT;
+    *aside = is_trusted ? DGRAFT_ASIDE_TRUSTED_FILE : DGRAFT_ASIDE_LAST_FILE;
+    return 0;
 }
 
 int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position,
                               char name[DGRAFT_SNAPSHOT_NAME_BYTES])
 {
-    char aside[DGRAFT_SNAPSHOT_NAME_BYTES];
+    const char *aside = NULL;
     dgraft_snapshot_name(position, name);
-    for (unsigned number = 1; number <= ASIDE_MAX; number++) {
-        dgraft_aside_name(number, aside);
-        if (may_replace(disk, aside, number == 1)) {
-            const int result = dgraft_disk_rename(disk, name, aside);
-            if (result >= 0) {
-                (void)dgraft_disk_sync_directory(disk); /* a start repeats a rename that was lost */
-                memcpy(name, aside, sizeof aside);
-            }
-            return result;
-        }
+    int result = choose_name(disk, name, &aside);
+    result = result < 0 ? result : dgraft_disk_rename(disk, name, aside);
+    if (result < 0) {
+        return result;
     }
-    return -EEXIST;
+    (void)dgraft_disk_sync_directory(disk); /* a start repeats a rename that was lost */
+    (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, "%s", aside);
+    return 0;
 }
 
 static int find_oldest(void *context, const char *name)

@@ -14,6 +14,7 @@ TestSuite(stored_aside, .fini = stored_close);
 static dgraft_node_id wrong;
 static const struct dgraft_fs_ops *real_ops;
 static bool renames_fail;
+static const char *unreadable;
 
 static struct dgraft_fs *disk(void)
 {
@@ -81,14 +82,20 @@ static int rename_or_refuse(struct dgraft_fs *fs, const char *from, const char *
     return renames_fail && strstr(to, "aside.") != NULL ? -ENOSPC : real_ops->rename(fs, from, to);
 }
 
-static void refuse_renames(void)
+static int open_or_refuse(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
+{
+    return unreadable != NULL && strstr(path, unreadable) != NULL ? -EIO : real_ops->open(fs, path, mode);
+}
+
+/* Until the member is killed. */
+static void use_faulty_disk(void)
 {
     static struct dgraft_fs_ops ops;
     real_ops = disk()->ops;
     ops = *real_ops;
     ops.rename = rename_or_refuse;
+    ops.open = open_or_refuse;
     disk()->ops = &ops;
-    renames_fail = true;
 }
 
 Test(stored_aside, each_start_replaces_only_the_suspect_file)
@@ -104,32 +111,24 @@ Test(stored_aside, each_start_replaces_only_the_suspect_file)
         force_save();
         cr_assert(index_in("aside.first") == right && index_in("aside.last") == suspect);
     }
-    cr_assert_not(stored_has_file(wrong, "aside.3"));
 }
 
-/* With a bug in `save`, the older one is the only right one. */
-Test(stored_aside, each_trusted_snapshot_stays)
+/* With a bug in `save`, the first one is the only right one. */
+Test(stored_aside, the_first_and_the_newest_trusted_snapshot_stay)
 {
     wrong = stored_begin(3) % RIG_NODES + 1;
     const dgraft_index first = save_and_load_wrongly().index;
     force_save();
-    fall_behind();
-    const dgraft_index second = newest().index;
-    cr_assert(rig_status(&cluster, wrong).keeps_snapshot);
-    force_save();
-    restart();
-    force_save();
-    cr_assert(index_in("aside.first") == first && index_in("aside.last") == second && index_in("aside.3") > second);
-}
-
-Test(stored_aside, files_that_cannot_be_read_stay)
-{
-    wrong = stored_begin(3) % RIG_NODES + 1;
-    memory_fs_put(cluster.nodes[wrong].disk, "node", "node/aside.first", (const uint8_t *)"junk", 4);
-    memory_fs_put(cluster.nodes[wrong].disk, "node", "node/aside.last", (const uint8_t *)"junk", 4);
-    const dgraft_index right = save_and_load_wrongly().index;
-    force_save();
-    cr_assert_eq(index_in("aside.3"), right);
+    for (int rounds = 0; rounds < 3; rounds++) {
+        fall_behind();
+        const dgraft_index received = newest().index;
+        cr_assert(rig_status(&cluster, wrong).keeps_snapshot);
+        force_save();
+        restart();
+        force_save();
+        cr_assert(index_in("aside.first") == first && index_in("aside.trusted") == received);
+        cr_assert_gt(index_in("aside.last"), received);
+    }
 }
 
 Test(stored_aside, a_snapshot_that_cannot_be_renamed_stays_until_a_start_can)
@@ -138,15 +137,31 @@ Test(stored_aside, a_snapshot_that_cannot_be_renamed_stays_until_a_start_can)
     wrong = stored_begin(3) % RIG_NODES + 1;
     const struct dgraft_position right = save_and_load_wrongly();
     (void)snprintf(name, sizeof name, DGRAFT_SNAPSHOT_FORMAT, right.index, right.term);
-    refuse_renames();
+    use_faulty_disk();
+    renames_fail = true;
     force_save();
     force_save();
     cr_assert(index_in(name) == right.index && stored_has_logged(wrong, "cannot rename"), "%s", members[wrong].log);
     stored_kill(wrong);
-    refuse_renames();
+    use_faulty_disk();
     restart();
     cr_assert(index_in(name) == right.index && !stored_has_file(wrong, "aside.first"));
     renames_fail = false;
     restart();
     cr_assert(index_in("aside.first") == right.index && !stored_has_file(wrong, name));
+}
+
+Test(stored_aside, a_snapshot_that_cannot_be_read_overwrites_nothing_and_stays)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    wrong = stored_begin(3) % RIG_NODES + 1;
+    memory_fs_put(cluster.nodes[wrong].disk, "node", "node/aside.first", (const uint8_t *)"junk", 4);
+    const struct dgraft_position right = save_and_load_wrongly();
+    (void)snprintf(name, sizeof name, DGRAFT_SNAPSHOT_FORMAT, right.index, right.term);
+    use_faulty_disk();
+    unreadable = name;
+    force_save();
+    cr_assert_not(stored_has_file(wrong, "aside.trusted") || stored_has_file(wrong, "aside.last"));
+    restart();
+    cr_assert_eq(index_in("aside.trusted"), right.index);
 }

@@ -247,18 +247,28 @@ Test(restore_source, is_suspect_only_if_it_begins_with_the_suspect_backup)
     cr_assert_not(is_refused(SOURCE(.path = "n1", .backup = "wrong")));
 }
 
+/* Version 0.3.0 marks no header, and its mark has moved on to the newest snapshot. */
+Test(restore_source, aside_last_is_suspect_without_a_mark)
+{
+    make_history();
+    copy_snapshot("good", "n1/aside.first", SNAPSHOT_TRUSTED);
+    copy_snapshot("good", "n1/aside.last", SNAPSHOT_TRUSTED);
+    cr_assert(is_refused(SOURCE(.path = "n1/aside.last")));
+    cr_assert_not(is_refused(SOURCE(.path = "n1/aside.first")));
+}
+
 Test(restore_source, is_suspect_if_the_mark_names_it_or_is_damaged)
 {
     make_history();
     copy_snapshot("good", "n1/aside.first", SNAPSHOT_TRUSTED);
-    copy_snapshot(NEWER, "n1/aside.last", SNAPSHOT_TRUSTED);
+    copy_snapshot(NEWER, "n1/aside.trusted", SNAPSHOT_TRUSTED);
     copy_snapshot("good", "n1/backup", SNAPSHOT_TRUSTED);
     cr_assert_eq(
         dgraft_suspects_write(dgraft_fs_posix(), "n1", summary.identity.store, &(struct suspect_snapshots){3, 3}, &why),
         DGRAFT_OK);
     cr_assert(is_refused(SOURCE(.path = "n1")));
     cr_assert(is_refused(SOURCE(.path = NEWER)));
-    cr_assert(is_refused(SOURCE(.path = "n1/aside.last")));
+    cr_assert(is_refused(SOURCE(.path = "n1/aside.trusted")));
     cr_assert_not(is_refused(SOURCE(.path = "n1/aside.first")));
     cr_assert_eq(truncate("n1/" DGRAFT_SUSPECT_FILE, 9), 0);
     cr_assert(is_refused(SOURCE(.path = "n1")));

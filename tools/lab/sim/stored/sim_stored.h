@@ -28,10 +28,11 @@
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
- *   I-ASIDE    A snapshot that is not suspect is not deleted for a suspect one, and never overwritten once set aside.
+ *   I-ASIDE    A suspect snapshot never deletes or overwrites a trusted one, and a trusted aside.first stays.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
- *   L-NEEDED   A member whose state has no room votes and stores, if the others need it. */
+ *   L-NEEDED   A member whose state has no room votes and stores, if the others need it. It need not lead, even if
+ *              only it has a trusted snapshot for a member that is behind. */
 #ifndef SIM_STORED_H
 #define SIM_STORED_H
 
@@ -93,6 +94,7 @@ struct sim_stored_process {
     uint32_t losses;      /* reported by this process */
     uint64_t seen;        /* commands that a local read must see */
     bool copy_put_off;    /* by `save`, during the start */
+    bool digested;        /* in the call that has just ended */
     bool took_suspect;    /* `load` has, in this turn */
     uint64_t saved_error; /* in its last save, if it knew of it; otherwise 0 */
     uint64_t knows_ns;    /* since when it has known of its error, and has had room for a mark; 0: it has not */

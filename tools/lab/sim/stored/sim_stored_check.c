@@ -149,7 +149,7 @@ static void check_suspect_taken(struct sim_stored_member *member)
         if (status->wrong_from == 0) {
             sim_stored_fail(member, "I-SUSPECT", "trusts the state of a suspect snapshot");
         } else if (is_new && process->snapshot != 0 && !member->aside_failed &&
-                   sim_disk_peek(member->disk, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_PREFIX "first", &size) == NULL) {
+                   sim_disk_peek(member->disk, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_FIRST_FILE, &size) == NULL) {
             sim_stored_fail(member, "I-SUSPECT", "has taken a suspect snapshot, and has not set its own aside");
         }
     }

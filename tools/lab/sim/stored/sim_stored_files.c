@@ -7,9 +7,10 @@
 #include <string.h>
 
 #define SNAPSHOT_PREFIX SIM_STORED_DIRECTORY "/snapshot-"
-#define ASIDE_PREFIX    SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_PREFIX
+#define ASIDE_PREFIX    SIM_STORED_DIRECTORY "/aside."
 
-/* A new name may need a new block of the directory. Per million renames on a disk with a limit. */
+/* A new name may need a new block of the directory. Per million renames on a disk with a limit, and of those that set a
+ * snapshot aside, which seldom meet one. */
 #define RENAME_LACKS_ROOM 100000u
 
 enum file_kind { NO_SNAPSHOT, TRUSTED_SNAPSHOT, SUSPECT_SNAPSHOT };
@@ -58,14 +59,17 @@ static void note_published(struct sim_stored_member *member, const char *path)
 static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
 {
     struct sim_stored_member *member = member_of(fs);
-    if (member->disk_bytes != UINT64_MAX && member->process != NULL && !sim_stored_is_dead(member) &&
+    const bool may_fail = member->disk_bytes != UINT64_MAX || (member->world->faulty && has_prefix(to, ASIDE_PREFIX));
+    if (may_fail && member->process != NULL && !sim_stored_is_dead(member) &&
         sim_random_chance(&member->disk->random, RENAME_LACKS_ROOM)) {
         sim_stored_note(member, SIM_COUNT_STORED_RENAME_FAILED);
         member->aside_failed = member->aside_failed || has_prefix(to, ASIDE_PREFIX);
         return -ENOSPC;
     }
-    if (has_prefix(to, ASIDE_PREFIX) && kind_of(member, to) == TRUSTED_SNAPSHOT) {
-        sim_stored_fail(member, "I-ASIDE", "overwrites %s, which is not suspect", to);
+    if (has_prefix(to, ASIDE_PREFIX) && kind_of(member, to) == TRUSTED_SNAPSHOT &&
+        (kind_of(member, from) != TRUSTED_SNAPSHOT ||
+         strcmp(to, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_FIRST_FILE) == 0)) {
+        sim_stored_fail(member, "I-ASIDE", "overwrites the trusted %s with %s", to, from);
     }
     const int result = member->plain_ops->rename(fs, from, to);
     if (result == 0 && has_prefix(to, SNAPSHOT_PREFIX)) {

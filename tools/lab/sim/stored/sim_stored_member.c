@@ -98,6 +98,8 @@ static void reenter_turn(void *context)
 {
     struct sim_stored_member *member = context;
     struct sim_stored_world *world = member->world;
+    const uint64_t pause_times = member->process->digested ? DIGEST_PAUSE_TIMES : 0;
+    member->process->digested = false;
     if (world->faulty && world->busy == NULL && !sim_stored_is_dead(member) &&
         sim_random_chance(world->random, world->plan.slow_calls)) {
         sim_stored_note(member, SIM_COUNT_STORED_SLOW_CALL);
@@ -105,7 +107,7 @@ static void reenter_turn(void *context)
         sim_stored_wake(member, world->now_ns);
         const uint64_t takes_ns = sim_stored_draw_ms(world, 1, sim_random_chance(world->random, 100000) ? 900 : 30);
         (void)sim_stored_wait(world, takes_ns);
-        const uint64_t pause_end_ns = world->now_ns + DIGEST_PAUSE_TIMES * takes_ns;
+        const uint64_t pause_end_ns = world->now_ns + pause_times * takes_ns;
         world->digests_from_ns = pause_end_ns > world->digests_from_ns ? pause_end_ns : world->digests_from_ns;
         world->busy = NULL;
     }

@@ -283,6 +283,7 @@ static uint64_t digest(void *state, unsigned version)
     struct sim_stored_member *member = state;
     const struct sim_stored_data *data = &member->process->state.data;
     (void)version;
+    member->process->digested = true;
     return sim_stored_use_state(member, "digest") ? data->error << 32 | data->count : DGRAFT_REPLICA_NO_DIGEST;
 }
 
