@@ -299,8 +299,14 @@ enum dgraft_status dgraft_storage_snapshot_publish(struct dgraft_storage *storag
     return DGRAFT_OK;
 }
 
+/* Only one snapshot can wait, so an earlier one is removed at once. */
 static void drop_later(struct dgraft_storage *storage, const struct dgraft_snapshot *snapshot)
 {
+    if (storage->dropping.snapshot.index != 0) {
+        char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+        dgraft_snapshot_name(storage->dropping.snapshot, name);
+        (void)dgraft_disk_unlink(&storage->disk, name); /* or else at the next start */
+    }
     storage->dropping.snapshot = snapshot->position;
     storage->dropping.snapshot_bytes = snapshot->size;
 }

@@ -139,6 +139,15 @@ static void assert_whole(int file)
     cr_assert_eq(close(file), 0);
 }
 
+Test(large_snapshots, are_removed_although_the_next_one_is_replaced_before_that)
+{
+    make(1, 0);
+    make(2, 0);
+    cr_assert_eq(access(first_name, F_OK), 0);
+    make(3, 0);
+    cr_assert_neq(access(first_name, F_OK), 0);
+}
+
 Test(large_snapshots, are_written_and_checked_past_the_cache_and_read_through_it)
 {
     uint8_t bytes[2];
