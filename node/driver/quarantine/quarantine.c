@@ -169,10 +169,10 @@ static void log_set_aside(const struct quarantine *quarantine, dgraft_index repl
         return;
     }
     dgraft_base_log(base, DGRAFT_LOG_ERROR,
-                    "the snapshot of entry %llu was set aside as %s/%s, because node %u %s. That file is a backup "
+                    "the snapshot of entry %llu %s %s/%s, because node %u %s. That file is a backup "
                     "without the later commands%s",
-                    (unsigned long long)replaced, base->options.directory, publish->aside_name, base->identity.node,
-                    cause,
+                    (unsigned long long)replaced, publish->aside_result == 0 ? "was set aside as" : "stays in",
+                    base->options.directory, publish->aside_name, base->identity.node, cause,
                     dgraft_suspects_have(&quarantine->suspects, replaced) ? ", and its state may be wrong, too" : "");
     if (publish->aside_result < 0) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "cannot rename %s/%s: %s. The next start tries again",
