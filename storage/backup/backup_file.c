@@ -4,6 +4,8 @@
 #include "recovery.h"
 #include "storage_private.h"
 
+#include <errno.h>
+
 int dgraft_backup_file_open(struct dgraft_storage *storage)
 {
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
@@ -36,8 +38,9 @@ void dgraft_backup_file_close(struct dgraft_storage *storage, int file)
 int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
                                  char name[DGRAFT_SNAPSHOT_NAME_BYTES])
 {
-    storage->drafts[which].keeps_older = true;
-    return dgraft_snapshot_set_aside(&storage->disk, storage->snapshot.position, name);
+    const int result = dgraft_snapshot_set_aside(&storage->disk, storage->snapshot.position, name);
+    storage->drafts[which].keeps_older = result != -EALREADY;
+    return result;
 }
 
 void dgraft_backup_file_header(const struct dgraft_identity *identity, const struct dgraft_snapshot *snapshot,

@@ -1,5 +1,6 @@
 /* What becomes of the snapshots before the newest. They are deleted, unless the newest is suspect: then one of them may
  * be the only right state, so they are set aside. */
+#include "recovery.h"
 #include "storage_private.h"
 
 #include <errno.h>
@@ -7,28 +8,53 @@
 
 enum { OLDER_MAX = 16 };
 
-/* Chooses one of three names, so that the files take a bounded space. The first file is never replaced, and a trusted
- * one only by a newer trusted one. Returns 0 or a negative errno. */
+/* In the order of their worth. */
+enum condition { MISSING, DAMAGED, SUSPECT, TRUSTED };
+
+static int open_and_close(struct dgraft_disk *disk, const char *name)
+{
+    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
+    dgraft_disk_close(disk, file);
+    return file < 0 ? file : 0;
+}
+
+/* Reads all of a file. Returns its condition, or a negative errno. */
+static int examine(struct dgraft_disk *disk, const char *name, dgraft_index *index)
+{
+    struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_EMPTY};
+    struct dgraft_why why;
+    const int opened = open_and_close(disk, name);
+    if (opened < 0) {
+        return opened == -ENOENT ? MISSING : opened;
+    }
+    const enum dgraft_status status = dgraft_snapshot_examine(disk, name, &header, &why);
+    *index = header.snapshot.position.index;
+    if (status != DGRAFT_OK) {
+        return status == DGRAFT_STATUS_DAMAGED ? DAMAGED : -EIO;
+    }
+    return header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ? SUSPECT : TRUSTED;
+}
+
+/* Chooses one of three names, so that the files take a bounded space. The first file is never replaced, and the others
+ * only by a better one, or an equally good one that is newer. Returns as dgraft_snapshot_set_aside. */
 static int choose_name(struct dgraft_disk *disk, const char *name, const char **aside)
 {
-    uint8_t block[DGRAFT_BLOCK_BYTES];
-    struct dgraft_snapshot_header header;
-    const int first = dgraft_disk_open(disk, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_FS_READ);
-    dgraft_disk_close(disk, first);
-    if (first == -ENOENT) {
-        *aside = DGRAFT_ASIDE_FIRST_FILE;
+    dgraft_index index = 0;
+    dgraft_index held_index = 0;
+    *aside = DGRAFT_ASIDE_FIRST_FILE;
+    if (open_and_close(disk, *aside) == -ENOENT) {
         return 0;
     }
-    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
-    const int64_t got = file < 0 ? file : dgraft_disk_read(disk, file, block, sizeof block, 0);
-    dgraft_disk_close(disk, file);
-    if (got < 0) {
-        return (int)got;
+    const int condition = examine(disk, name, &index);
+    if (condition <= MISSING) {
+        return condition == MISSING ? -ENOENT : condition;
     }
-    dgraft_snapshot_decode(block, (size_t)got, &header);
-    const bool is_trusted = header.refusal == DGRAFT_ACCEPT && header.chunk_bytes != DGRAFT_SNAPSHOT_SUSPECT;
-    *aside = is_trusted ? DGRAFT_ASIDE_TRUSTED_FILE : DGRAFT_ASIDE_LAST_FILE;
-    return 0;
+    *aside = condition == TRUSTED ? DGRAFT_ASIDE_TRUSTED_FILE : DGRAFT_ASIDE_LAST_FILE;
+    const int held = examine(disk, *aside, &held_index); /* version 0.3.0 may have left a right aside.last */
+    if (held < 0) {
+        return held;
+    }
+    return condition > held || (condition == held && index >= held_index) ? 0 : -EALREADY;
 }
 
 int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position,
@@ -65,9 +91,11 @@ void dgraft_snapshots_clear_older(struct dgraft_disk *disk, const struct dgraft_
             return;
         }
         dgraft_snapshot_name(oldest, name);
-        const int result = newest->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT
-                               ? dgraft_snapshot_set_aside(disk, oldest, name)
-                               : dgraft_disk_unlink(disk, name);
+        int result = -EALREADY;
+        if (newest->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT) {
+            result = dgraft_snapshot_set_aside(disk, oldest, name);
+        }
+        result = result == -EALREADY ? dgraft_disk_unlink(disk, name) : result;
         if (result < 0) {
             return;
         }

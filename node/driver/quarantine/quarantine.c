@@ -163,7 +163,7 @@ static void log_set_aside(const struct quarantine *quarantine, dgraft_index repl
     const struct quarantine_publish *publish = &quarantine->publish;
     const char *cause = publish->received ? "had to take a snapshot that may hold a wrong state to catch up"
                                           : "had to save its wrong state to drop its log";
-    if (publish->aside_result == -ENOENT) {
+    if (publish->aside_result == -ENOENT || publish->aside_result == -EALREADY) {
         dgraft_base_log(base, DGRAFT_LOG_ERROR, "node %u %s, and has set no older snapshot aside", base->identity.node,
                         cause);
         return;

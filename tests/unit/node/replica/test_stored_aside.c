@@ -26,6 +26,11 @@ static struct dgraft_position newest(void)
     return rig_status(&cluster, wrong).core.snapshot.position;
 }
 
+static void newest_name(char name[DGRAFT_SNAPSHOT_NAME_BYTES])
+{
+    (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, DGRAFT_SNAPSHOT_FORMAT, newest().index, newest().term);
+}
+
 static dgraft_index index_in(const char *name)
 {
     const struct dgraft_inspect_visitor visitor = {.context = NULL};
@@ -136,7 +141,7 @@ Test(stored_aside, a_snapshot_that_cannot_be_renamed_stays_until_a_start_can)
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     wrong = stored_begin(3) % RIG_NODES + 1;
     const struct dgraft_position right = save_and_load_wrongly();
-    (void)snprintf(name, sizeof name, DGRAFT_SNAPSHOT_FORMAT, right.index, right.term);
+    newest_name(name);
     use_faulty_disk();
     renames_fail = true;
     force_save();
@@ -157,11 +162,67 @@ Test(stored_aside, a_snapshot_that_cannot_be_read_overwrites_nothing_and_stays)
     wrong = stored_begin(3) % RIG_NODES + 1;
     memory_fs_put(cluster.nodes[wrong].disk, "node", "node/aside.first", (const uint8_t *)"junk", 4);
     const struct dgraft_position right = save_and_load_wrongly();
-    (void)snprintf(name, sizeof name, DGRAFT_SNAPSHOT_FORMAT, right.index, right.term);
+    newest_name(name);
     use_faulty_disk();
     unreadable = name;
     force_save();
     cr_assert_not(stored_has_file(wrong, "aside.trusted") || stored_has_file(wrong, "aside.last"));
     restart();
     cr_assert_eq(index_in("aside.trusted"), right.index);
+}
+
+/* Returns the index of aside.trusted. The member's newest snapshot is a later trusted one. */
+static dgraft_index set_two_aside(void)
+{
+    wrong = stored_begin(3) % RIG_NODES + 1;
+    (void)save_and_load_wrongly();
+    force_save();
+    fall_behind();
+    force_save();
+    fall_behind();
+    return index_in("aside.trusted");
+}
+
+Test(stored_aside, a_rename_that_is_repeated_overwrites_no_newer_file)
+{
+    char left[DGRAFT_SNAPSHOT_NAME_BYTES];
+    (void)set_two_aside();
+    newest_name(left);
+    use_faulty_disk();
+    renames_fail = true;
+    force_save();
+    renames_fail = false;
+    fall_behind();
+    const dgraft_index newer = newest().index;
+    force_save();
+    cr_assert(stored_has_file(wrong, left));
+    restart();
+    cr_assert(index_in("aside.trusted") == newer && !stored_has_file(wrong, left));
+}
+
+Test(stored_aside, a_damaged_snapshot_overwrites_no_whole_one)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    char path[MEMORY_PATH_BYTES];
+    uint64_t size = 0;
+    const dgraft_index whole = set_two_aside();
+    newest_name(name);
+    (void)snprintf(path, sizeof path, "node/%s", name);
+    uint8_t *bytes = memory_fs_bytes(cluster.nodes[wrong].disk, path, &size);
+    bytes[size - 1] ^= 1;
+    force_save();
+    cr_assert_eq(index_in("aside.trusted"), whole);
+}
+
+/* Version 0.3.0 gave that name to any second snapshot. */
+Test(stored_aside, a_suspect_snapshot_does_not_overwrite_an_unmarked_aside_last)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    const dgraft_index right = set_two_aside();
+    cr_assert_eq(disk()->ops->rename(disk(), "node/aside.trusted", "node/aside.last"), 0);
+    force_save();
+    restart();
+    newest_name(name);
+    force_save();
+    cr_assert(index_in("aside.last") == right && !stored_has_file(wrong, name));
 }

@@ -28,7 +28,7 @@
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
- *   I-ASIDE    A suspect snapshot never deletes or overwrites a trusted one, and a trusted aside.first stays.
+ *   I-ASIDE    Only a newer trusted snapshot deletes or overwrites a trusted one, and a trusted aside.first stays.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
  *   L-NEEDED   A member whose state has no room votes and stores, if the others need it. It need not lead, even if

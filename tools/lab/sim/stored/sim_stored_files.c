@@ -25,7 +25,7 @@ static bool has_prefix(const char *path, const char *prefix)
     return strncmp(path, prefix, strlen(prefix)) == 0;
 }
 
-static enum file_kind kind_of(const struct sim_stored_member *member, const char *path)
+static struct dgraft_snapshot_header header_of(const struct sim_stored_member *member, const char *path)
 {
     struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_EMPTY};
     uint64_t size = 0;
@@ -33,10 +33,21 @@ static enum file_kind kind_of(const struct sim_stored_member *member, const char
     if (bytes != NULL) {
         dgraft_snapshot_decode(bytes, size, &header);
     }
+    return header;
+}
+
+static enum file_kind kind_of(const struct sim_stored_member *member, const char *path)
+{
+    const struct dgraft_snapshot_header header = header_of(member, path);
     if (header.refusal != DGRAFT_ACCEPT) {
         return NO_SNAPSHOT;
     }
     return header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ? SUSPECT_SNAPSHOT : TRUSTED_SNAPSHOT;
+}
+
+static dgraft_index index_of(const struct sim_stored_member *member, const char *path)
+{
+    return header_of(member, path).snapshot.position.index;
 }
 
 /* Notes the trusted snapshot that a suspect one succeeds. The numbers in the names have a fixed width. */
@@ -67,7 +78,7 @@ static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
         return -ENOSPC;
     }
     if (has_prefix(to, ASIDE_PREFIX) && kind_of(member, to) == TRUSTED_SNAPSHOT &&
-        (kind_of(member, from) != TRUSTED_SNAPSHOT ||
+        (kind_of(member, from) != TRUSTED_SNAPSHOT || index_of(member, from) < index_of(member, to) ||
          strcmp(to, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_FIRST_FILE) == 0)) {
         sim_stored_fail(member, "I-ASIDE", "overwrites the trusted %s with %s", to, from);
     }
