@@ -142,7 +142,8 @@ enum dgraft_replica_end dgraft_replica_upgrade(struct dgraft_replica *replica, u
 
 /* Saves this member's state with `save` now, so that the next start need not apply the commands before it. Returns when
  * the state is on the disk. Needs no other member, except that a start with a `bookmark` must have found a leader. It
- * is refused if the state is wrong (see `digest`), and on a removed member that cannot catch up with its bookmark. */
+ * is refused if the state is wrong (see `digest`), and on a removed member that cannot catch up with its bookmark. If
+ * nothing was applied since the last save, it is DONE without another. */
 enum dgraft_replica_end dgraft_replica_save(struct dgraft_replica *replica, struct dgraft_replica_result *result,
                                             unsigned timeout_ms);
 
