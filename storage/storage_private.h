@@ -140,6 +140,7 @@ struct dgraft_storage {
     _Atomic uint64_t snapshot_bytes; /* its size, for other threads */
     atomic_bool offers_spare;        /* see dgraft_storage_offer_spare */
     int snapshot_file;
+    bool snapshot_is_damaged; /* as found by a verification */
     struct dgraft_draft drafts[2];
     struct dgraft_dropping dropping;
     struct kept_segments kept;
@@ -190,10 +191,10 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *
 void dgraft_snapshots_close(struct dgraft_storage *storage);
 
 /* At a start: deletes the snapshots before the newest, or sets them aside. */
-void dgraft_snapshots_clear_older(struct dgraft_disk *disk, const struct dgraft_snapshot_header *newest);
+void dgraft_snapshots_clear_older(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest);
 
 /* Renames the snapshot at this position. Returns as dgraft_backup_file_set_aside. */
-int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position,
+int dgraft_snapshot_set_aside(struct dgraft_storage *storage, struct dgraft_position position,
                               char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 
 /* Closes the old snapshot that is being shortened, if there is one. */

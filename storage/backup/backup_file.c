@@ -38,7 +38,7 @@ void dgraft_backup_file_close(struct dgraft_storage *storage, int file)
 int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
                                  char name[DGRAFT_SNAPSHOT_NAME_BYTES])
 {
-    const int result = dgraft_snapshot_set_aside(&storage->disk, storage->snapshot.position, name);
+    const int result = dgraft_snapshot_set_aside(storage, storage->snapshot.position, name);
     storage->drafts[which].keeps_older = result != -EALREADY;
     return result;
 }

@@ -328,6 +328,7 @@ void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_s
         dgraft_verification_end(&storage->verification, &storage->disk); /* they would keep its space */
         dgraft_verification_end(&storage->scrub.verification, &storage->disk);
         storage->snapshot = snapshot;
+        storage->snapshot_is_damaged = false;
         atomic_store(&storage->snapshot_bytes, snapshot.size);
         storage->snapshot_file = draft->file;
         draft->file = -1;
@@ -425,9 +426,11 @@ enum dgraft_status dgraft_verification_step(struct dgraft_verification *verifica
     }
     dgraft_verification_end(verification, &storage->disk);
     if (*done) {
+        storage->snapshot_is_damaged = false;
         return DGRAFT_OK;
     }
     if (got >= 0 || got == -EBADMSG || got == -ENODATA || got == -ENOENT) {
+        storage->snapshot_is_damaged = true;
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.250s/%s: %s", storage->directory, name,
                               got == -ENOENT ? "the file is missing" : "its bytes are not those that were written");
     }
@@ -605,7 +608,7 @@ enum dgraft_status dgraft_snapshots_open(struct dgraft_storage *storage, const s
         dgraft_disk_close(&storage->disk, own);
         (void)dgraft_disk_unlink(&storage->disk, DGRAFT_SNAPSHOT_DRAFT);
     }
-    dgraft_snapshots_clear_older(&storage->disk, newest);
+    dgraft_snapshots_clear_older(storage, newest);
     return DGRAFT_OK;
 }
 

@@ -1,6 +1,5 @@
 /* What becomes of the snapshots before the newest. They are deleted, unless the newest is suspect: then one of them may
  * be the only right state, so they are set aside. */
-#include "recovery.h"
 #include "storage_private.h"
 
 #include <errno.h>
@@ -11,44 +10,41 @@ enum { OLDER_MAX = 16 };
 /* In the order of their worth. */
 enum condition { MISSING, DAMAGED, SUSPECT, TRUSTED };
 
-static int open_and_close(struct dgraft_disk *disk, const char *name)
-{
-    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
-    dgraft_disk_close(disk, file);
-    return file < 0 ? file : 0;
-}
-
-/* Reads all of a file. Returns its condition, or a negative errno. */
+/* Reads only the header, because other jobs wait meanwhile. Returns the file's condition, or a negative errno. */
 static int examine(struct dgraft_disk *disk, const char *name, dgraft_index *index)
 {
-    struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_EMPTY};
-    struct dgraft_why why;
-    const int opened = open_and_close(disk, name);
-    if (opened < 0) {
-        return opened == -ENOENT ? MISSING : opened;
+    uint8_t block[DGRAFT_BLOCK_BYTES];
+    struct dgraft_snapshot_header header;
+    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
+    const int64_t got = file < 0 ? file : dgraft_disk_read(disk, file, block, sizeof block, 0);
+    dgraft_disk_close(disk, file);
+    if (got < 0) {
+        return file == -ENOENT ? MISSING : (int)got;
     }
-    const enum dgraft_status status = dgraft_snapshot_examine(disk, name, &header, &why);
+    dgraft_snapshot_decode(block, (size_t)got, &header);
+    if (header.refusal != DGRAFT_ACCEPT) {
+        return DAMAGED;
+    }
     *index = header.snapshot.position.index;
-    if (status != DGRAFT_OK) {
-        return status == DGRAFT_STATUS_DAMAGED ? DAMAGED : -EIO;
-    }
     return header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ? SUSPECT : TRUSTED;
 }
 
 /* Chooses one of three names, so that the files take a bounded space. The first file is never replaced, and the others
  * only by a better one, or an equally good one that is newer. Returns as dgraft_snapshot_set_aside. */
-static int choose_name(struct dgraft_disk *disk, const char *name, const char **aside)
+static int choose_name(struct dgraft_storage *storage, const char *name, const char **aside)
 {
+    struct dgraft_disk *disk = &storage->disk;
     dgraft_index index = 0;
     dgraft_index held_index = 0;
     *aside = DGRAFT_ASIDE_FIRST_FILE;
-    if (open_and_close(disk, *aside) == -ENOENT) {
+    if (examine(disk, *aside, &index) == MISSING) {
         return 0;
     }
-    const int condition = examine(disk, name, &index);
+    int condition = examine(disk, name, &index);
     if (condition <= MISSING) {
         return condition == MISSING ? -ENOENT : condition;
     }
+    condition = storage->snapshot_is_damaged ? DAMAGED : condition;
     *aside = condition == TRUSTED ? DGRAFT_ASIDE_TRUSTED_FILE : DGRAFT_ASIDE_LAST_FILE;
     const int held = examine(disk, *aside, &held_index); /* version 0.3.0 may have left a right aside.last */
     if (held < 0) {
@@ -57,12 +53,13 @@ static int choose_name(struct dgraft_disk *disk, const char *name, const char **
     return condition > held || (condition == held && index >= held_index) ? 0 : -EALREADY;
 }
 
-int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position,
+int dgraft_snapshot_set_aside(struct dgraft_storage *storage, struct dgraft_position position,
                               char name[DGRAFT_SNAPSHOT_NAME_BYTES])
 {
+    struct dgraft_disk *disk = &storage->disk;
     const char *aside = NULL;
     dgraft_snapshot_name(position, name);
-    int result = choose_name(disk, name, &aside);
+    int result = choose_name(storage, name, &aside);
     result = result < 0 ? result : dgraft_disk_rename(disk, name, aside);
     if (result < 0) {
         return result;
@@ -82,8 +79,9 @@ static int find_oldest(void *context, const char *name)
     return 0;
 }
 
-void dgraft_snapshots_clear_older(struct dgraft_disk *disk, const struct dgraft_snapshot_header *newest)
+void dgraft_snapshots_clear_older(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest)
 {
+    struct dgraft_disk *disk = &storage->disk;
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     for (int i = 0; i < OLDER_MAX; i++) {
         struct dgraft_position oldest = newest->snapshot.position; /* a newer one is damaged */
@@ -93,7 +91,7 @@ void dgraft_snapshots_clear_older(struct dgraft_disk *disk, const struct dgraft_
         dgraft_snapshot_name(oldest, name);
         int result = -EALREADY;
         if (newest->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT) {
-            result = dgraft_snapshot_set_aside(disk, oldest, name);
+            result = dgraft_snapshot_set_aside(storage, oldest, name);
         }
         result = result == -EALREADY ? dgraft_disk_unlink(disk, name) : result;
         if (result < 0) {

@@ -200,7 +200,7 @@ Test(stored_aside, a_rename_that_is_repeated_overwrites_no_newer_file)
     cr_assert(index_in("aside.trusted") == newer && !stored_has_file(wrong, left));
 }
 
-Test(stored_aside, a_damaged_snapshot_overwrites_no_whole_one)
+Test(stored_aside, a_snapshot_that_was_found_damaged_overwrites_no_whole_one)
 {
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     char path[MEMORY_PATH_BYTES];
@@ -210,6 +210,10 @@ Test(stored_aside, a_damaged_snapshot_overwrites_no_whole_one)
     (void)snprintf(path, sizeof path, "node/%s", name);
     uint8_t *bytes = memory_fs_bytes(cluster.nodes[wrong].disk, path, &size);
     bytes[size - 1] ^= 1;
+    bool done = false;
+    struct dgraft_why why;
+    cr_assert_eq(dgraft_storage_snapshot_prove(cluster.nodes[wrong].driver->log.storage, &done, &why),
+                 DGRAFT_STATUS_DAMAGED);
     force_save();
     cr_assert_eq(index_in("aside.trusted"), whole);
 }
