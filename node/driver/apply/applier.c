@@ -1,6 +1,8 @@
 /* Opens and closes the applier, and replaces the state as a whole (applier.h). */
 #include "applier.h"
 
+#include "backup_file.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -74,9 +76,12 @@ void dgraft_applier_note_removed(struct applier *applier, dgraft_node_set known)
 }
 
 /* Takes the node's own part of a snapshot, after the state machine has taken its part. */
-static void adopt_snapshot(struct applier *applier, struct snapshot_loader *loader)
+static void adopt_snapshot(struct applier *applier, struct snapshot_loader *loader, bool is_loaded)
 {
     struct snapshot_state *state = &loader->state;
+    if (!is_loaded && dgraft_backup_file_trust(applier->log->storage) == SNAPSHOT_SUSPECT) {
+        state->sessions.saved.index = 0; /* its digest cannot show that the member's own state is wrong */
+    }
     const dgraft_index index = loader->snapshot.position.index;
     const dgraft_node_set known = applier->sessions.removed | dgraft_peers_applied_ids(applier->peers);
     state->sessions.stats = applier->sessions.stats;
@@ -116,7 +121,7 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
         return step; /* a start fails, unless the state only waits for room */
     }
     dgraft_applier_await_restore(applier, loader);
-    adopt_snapshot(applier, loader);
+    adopt_snapshot(applier, loader, newer);
     if (newer && step == LOADER_DONE) {
         dgraft_applier_note_replaced(applier);
         dgraft_applier_set_bookmark(applier, loader->snapshot.position);
@@ -136,7 +141,7 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
     dgraft_applier_end_snapshot_call(applier);
     const bool tries_again = step != LOADER_DONE && dgraft_applier_notice_loss(applier);
     if (step == LOADER_DONE || tries_again) {
-        adopt_snapshot(applier, loader);
+        adopt_snapshot(applier, loader, newer);
     } else {
         applier->again_at_ns = UINT64_MAX; /* the entries committed meanwhile do not fit the machine's state */
     }
