@@ -69,6 +69,7 @@ struct sim_calls {
     struct sim_call *first;
     struct sim_call *last;
     struct sim_call *operations[SIM_NODES_MAX]; /* the newest of each node */
+    uint64_t may_take_effect_ns; /* until then, an operation that has ended as UNKNOWN may wait at the leader */
     uint64_t every_ns;
     bool flooded;
     uint64_t backlog_until_ns;

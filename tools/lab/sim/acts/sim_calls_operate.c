@@ -27,7 +27,7 @@ bool sim_calls_operating(const struct sim_run *run)
             return true;
         }
     }
-    return false;
+    return run->calls != NULL && run->phase != SIM_PHASE_FAULTS && run->now_ns < run->calls->may_take_effect_ns;
 }
 
 static void operate(struct sim_replica *replica, enum operation_kind kind, uint32_t subject)
@@ -112,6 +112,9 @@ void sim_calls_operation_turned(struct sim_run *run, dgraft_node_id id)
         return;
     }
     run->calls->operations[id] = NULL;
+    if (call->end == DGRAFT_REPLICA_UNKNOWN) {
+        run->calls->may_take_effect_ns = run->now_ns + run->election_timeout_ns;
+    }
     call->ended_commit = run->check.committed_last;
     run->counts.of[SIM_COUNT_CALLS_OPERATED] += call->end == DGRAFT_REPLICA_DONE;
     run->counts.of[SIM_COUNT_CALLS_LEARNERS] += call->end == DGRAFT_REPLICA_DONE && concerns_learner(call->what);
