@@ -140,7 +140,6 @@ struct dgraft_storage {
     _Atomic uint64_t snapshot_bytes; /* its size, for other threads */
     atomic_bool offers_spare;        /* see dgraft_storage_offer_spare */
     int snapshot_file;
-    bool snapshot_is_damaged; /* as found by a verification */
     struct dgraft_draft drafts[2];
     struct dgraft_dropping dropping;
     struct kept_segments kept;
@@ -193,8 +192,9 @@ void dgraft_snapshots_close(struct dgraft_storage *storage);
 /* At a start: deletes the snapshots before the newest, or sets them aside. */
 void dgraft_snapshots_clear_older(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest);
 
-/* Renames the snapshot at this position. Returns as dgraft_backup_file_set_aside. */
-int dgraft_snapshot_set_aside(struct dgraft_storage *storage, struct dgraft_position position,
+/* As dgraft_backup_file_would_overwrite and dgraft_backup_file_set_aside, for the snapshot at this position. */
+bool dgraft_snapshot_would_overwrite(struct dgraft_disk *disk, struct dgraft_position position);
+int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position, enum dgraft_status verified,
                               char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 
 /* Closes the old snapshot that is being shortened, if there is one. */

@@ -23,12 +23,12 @@ static bool plan_history(struct dgraft_driver *driver)
 }
 
 /* Plans the most urgent job that is due, if any. A leader's snapshot comes early, because only a node that is behind
- * receives one. The suspect snapshots are marked before this node's next one can get its name. */
+ * receives one. The suspect snapshots are marked before the next one can get its name. */
 static bool plan_job(struct dgraft_driver *driver)
 {
     struct snapshotter *snapshotter = &driver->snapshotter;
-    return plan_history(driver) || dgraft_snapshotter_plan_received(snapshotter) ||
-           dgraft_quarantine_plan_mark(&driver->quarantine) || dgraft_compactor_plan_drop(&driver->compactor) ||
+    return plan_history(driver) || dgraft_quarantine_plan_mark(&driver->quarantine) ||
+           dgraft_snapshotter_plan_received(snapshotter) || dgraft_compactor_plan_drop(&driver->compactor) ||
            dgraft_applier_plan_cache(&driver->applier, &driver->jobs) || dgraft_snapshotter_plan_made(snapshotter) ||
            dgraft_snapshotter_plan_verify(snapshotter) || dgraft_snapshotter_plan_fingerprint(snapshotter) ||
            dgraft_scrubber_plan(&driver->scrubber);

@@ -1,7 +1,6 @@
 /* Gives a backup access to the snapshot's file and its format (backup_file.h). */
 #include "backup_file.h"
 
-#include "recovery.h"
 #include "storage_private.h"
 
 #include <errno.h>
@@ -35,10 +34,15 @@ void dgraft_backup_file_close(struct dgraft_storage *storage, int file)
     }
 }
 
-int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
-                                 char name[DGRAFT_SNAPSHOT_NAME_BYTES])
+bool dgraft_backup_file_would_overwrite(struct dgraft_storage *storage)
 {
-    const int result = dgraft_snapshot_set_aside(storage, storage->snapshot.position, name);
+    return dgraft_snapshot_would_overwrite(&storage->disk, storage->snapshot.position);
+}
+
+int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
+                                 enum dgraft_status verified, char name[DGRAFT_SNAPSHOT_NAME_BYTES])
+{
+    const int result = dgraft_snapshot_set_aside(&storage->disk, storage->snapshot.position, verified, name);
     storage->drafts[which].keeps_older = result != -EALREADY;
     return result;
 }

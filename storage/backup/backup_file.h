@@ -18,11 +18,15 @@ void dgraft_backup_file_discard(struct dgraft_storage *storage);
  * steps. */
 void dgraft_backup_file_close(struct dgraft_storage *storage, int file);
 
+/* Returns whether the snapshot in use would overwrite a file if it were set aside. */
+bool dgraft_backup_file_would_overwrite(struct dgraft_storage *storage);
+
 /* Renames the snapshot in use, so that it is not deleted. Call it after this draft was published, and before that is
- * adopted. Returns 0; -ENOENT if there is no snapshot; -EALREADY if a better one was set aside before, so that this one
- * is deleted; or another negative errno if the file keeps its name until the next start. Sets `name` to the file's. */
+ * adopted. It overwrites a file only if `verified`, the final result of dgraft_storage_snapshot_prove, is OK. Returns
+ * 0; -ENOENT if there is no snapshot; -EALREADY if a better one was set aside before, so that this one is deleted; or
+ * another negative errno if the file keeps its name until the next start. Sets `name` to the file's. */
 int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
-                                 char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
+                                 enum dgraft_status verified, char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 
 enum snapshot_trust { SNAPSHOT_TRUSTED, SNAPSHOT_SUSPECT };
 

@@ -328,7 +328,6 @@ void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_s
         dgraft_verification_end(&storage->verification, &storage->disk); /* they would keep its space */
         dgraft_verification_end(&storage->scrub.verification, &storage->disk);
         storage->snapshot = snapshot;
-        storage->snapshot_is_damaged = false;
         atomic_store(&storage->snapshot_bytes, snapshot.size);
         storage->snapshot_file = draft->file;
         draft->file = -1;
@@ -426,11 +425,9 @@ enum dgraft_status dgraft_verification_step(struct dgraft_verification *verifica
     }
     dgraft_verification_end(verification, &storage->disk);
     if (*done) {
-        storage->snapshot_is_damaged = false;
         return DGRAFT_OK;
     }
     if (got >= 0 || got == -EBADMSG || got == -ENODATA || got == -ENOENT) {
-        storage->snapshot_is_damaged = true;
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.250s/%s: %s", storage->directory, name,
                               got == -ENOENT ? "the file is missing" : "its bytes are not those that were written");
     }

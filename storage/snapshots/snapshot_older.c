@@ -1,5 +1,6 @@
 /* What becomes of the snapshots before the newest. They are deleted, unless the newest is suspect: then one of them may
  * be the only right state, so they are set aside. */
+#include "recovery.h"
 #include "storage_private.h"
 
 #include <errno.h>
@@ -9,6 +10,8 @@ enum { OLDER_MAX = 16 };
 
 /* In the order of their worth. */
 enum condition { MISSING, DAMAGED, SUSPECT, TRUSTED };
+
+enum name_use { NAME_FREE, NAME_TAKEN };
 
 /* Reads only the header, because other jobs wait meanwhile. Returns the file's condition, or a negative errno. */
 static int examine(struct dgraft_disk *disk, const char *name, dgraft_index *index)
@@ -30,36 +33,45 @@ static int examine(struct dgraft_disk *disk, const char *name, dgraft_index *ind
 }
 
 /* Chooses one of three names, so that the files take a bounded space. The first file is never replaced, and the others
- * only by a better one, or an equally good one that is newer. Returns as dgraft_snapshot_set_aside. */
-static int choose_name(struct dgraft_storage *storage, const char *name, const char **aside)
+ * only by a better one, or an equally good one that is newer. Returns an enum name_use, or an error of
+ * dgraft_snapshot_set_aside. */
+static int choose_name(struct dgraft_disk *disk, const char *name, const char **aside)
 {
-    struct dgraft_disk *disk = &storage->disk;
     dgraft_index index = 0;
     dgraft_index held_index = 0;
     *aside = DGRAFT_ASIDE_FIRST_FILE;
     if (examine(disk, *aside, &index) == MISSING) {
-        return 0;
+        return NAME_FREE;
     }
-    int condition = examine(disk, name, &index);
+    const int condition = examine(disk, name, &index);
     if (condition <= MISSING) {
         return condition == MISSING ? -ENOENT : condition;
     }
-    condition = storage->snapshot_is_damaged ? DAMAGED : condition;
     *aside = condition == TRUSTED ? DGRAFT_ASIDE_TRUSTED_FILE : DGRAFT_ASIDE_LAST_FILE;
     const int held = examine(disk, *aside, &held_index); /* version 0.3.0 may have left a right aside.last */
-    if (held < 0) {
-        return held;
+    if (held <= MISSING) {
+        return held == MISSING ? NAME_FREE : held;
     }
-    return condition > held || (condition == held && index >= held_index) ? 0 : -EALREADY;
+    return condition > held || (condition == held && index >= held_index) ? NAME_TAKEN : -EALREADY;
 }
 
-int dgraft_snapshot_set_aside(struct dgraft_storage *storage, struct dgraft_position position,
-                              char name[DGRAFT_SNAPSHOT_NAME_BYTES])
+bool dgraft_snapshot_would_overwrite(struct dgraft_disk *disk, struct dgraft_position position)
 {
-    struct dgraft_disk *disk = &storage->disk;
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     const char *aside = NULL;
     dgraft_snapshot_name(position, name);
-    int result = choose_name(storage, name, &aside);
+    return choose_name(disk, name, &aside) == NAME_TAKEN;
+}
+
+int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position, enum dgraft_status verified,
+                              char name[DGRAFT_SNAPSHOT_NAME_BYTES])
+{
+    const char *aside = NULL;
+    dgraft_snapshot_name(position, name);
+    int result = choose_name(disk, name, &aside);
+    if (result == NAME_TAKEN && verified != DGRAFT_OK) {
+        return verified == DGRAFT_STATUS_DAMAGED ? -EALREADY : -EIO;
+    }
     result = result < 0 ? result : dgraft_disk_rename(disk, name, aside);
     if (result < 0) {
         return result;
@@ -79,6 +91,18 @@ static int find_oldest(void *context, const char *name)
     return 0;
 }
 
+/* A start may read a whole file at once. */
+static int verify_and_set_aside(struct dgraft_disk *disk, struct dgraft_position position,
+                                char name[DGRAFT_SNAPSHOT_NAME_BYTES])
+{
+    struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_EMPTY};
+    struct dgraft_why why;
+    const enum dgraft_status verified = dgraft_snapshot_would_overwrite(disk, position)
+                                            ? dgraft_snapshot_examine(disk, name, &header, &why)
+                                            : DGRAFT_STATUS_BUSY;
+    return dgraft_snapshot_set_aside(disk, position, verified, name);
+}
+
 void dgraft_snapshots_clear_older(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest)
 {
     struct dgraft_disk *disk = &storage->disk;
@@ -91,7 +115,7 @@ void dgraft_snapshots_clear_older(struct dgraft_storage *storage, const struct d
         dgraft_snapshot_name(oldest, name);
         int result = -EALREADY;
         if (newest->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT) {
-            result = dgraft_snapshot_set_aside(storage, oldest, name);
+            result = verify_and_set_aside(disk, oldest, name);
         }
         result = result == -EALREADY ? dgraft_disk_unlink(disk, name) : result;
         if (result < 0) {

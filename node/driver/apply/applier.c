@@ -91,6 +91,7 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
     state->sessions = (struct sessions){.items = NULL};
     dgraft_peers_set_applied(applier->peers, state->members_index, &state->members);
     dgraft_applier_note_removed(applier, known); /* the snapshot may be of a version that does not record them */
+    applier->loaded_from = is_loaded ? index : applier->loaded_from;
     applier->applied = index;
     applier->stall.taken_to = 0;
     atomic_store(&applier->machine_at, index);

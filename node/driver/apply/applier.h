@@ -133,6 +133,7 @@ struct applier {
     struct bytes scratch;
     uint64_t disk_id;                /* the disk id when the directory was made, for bookmarks */
     struct dgraft_bookmark bookmark; /* the newest one of a machine that is durable by itself; otherwise all zero */
+    dgraft_index loaded_from;        /* the last entry of the snapshot that the machine was last given; 0: none */
     struct dgraft_position doubted;  /* the machine may have applied up to here before the start; index 0: it has not */
     dgraft_time_ns again_at_ns;      /* entries could not be read: do not try before this time */
     struct apply_backpressure backpressure;

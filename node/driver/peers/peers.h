@@ -128,6 +128,7 @@ struct peer_record {
     struct peer_consent pause_answer;
     struct peer_consent suspect;
     struct peer_consent room;
+    struct peer_consent lead;
     struct peer_wish wish;
     struct configured_address configured;
     uint64_t lag_bytes; /* as last reported */

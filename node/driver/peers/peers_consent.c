@@ -28,7 +28,8 @@ bool dgraft_peers_take_consent(struct peers *peers, const struct dgraft_frame *f
     struct peer_consent *kept = kind == DGRAFT_CONSENT_PAUSE_ASKED        ? &peer->pause_request
                                 : kind <= DGRAFT_CONSENT_PAUSE_REFUSED    ? &peer->pause_answer
                                 : kind <= DGRAFT_CONSENT_SUSPECT_ACCEPTED ? &peer->suspect
-                                                                          : &peer->room;
+                                : kind <= DGRAFT_CONSENT_ROOM_AGAIN       ? &peer->room
+                                                                          : &peer->lead;
     *kept = (struct peer_consent){.consent = frame->consent, .at_ns = peers->base->now_ns};
     return true;
 }

@@ -6,7 +6,8 @@
  *   reported as lost   loads again          the same, or it is cleared            lost.mark, then rebuilt.mark
  *
  * A snapshot is suspect if it may hold a wrong state. Its header says so, and for older versions suspect.mark does. It
- * is not backed up, and is sent only if no voter has a better one.
+ * is not backed up, and is sent only if no voter can send a better one. A snapshot from a trusted member says nothing
+ * about a state that was not loaded from it, and the other way round.
  *
  * The snapshot that was the newest when the fault became known is kept, with the log after it: from these a corrected
  * program gets the right state. Only when the log grows too long is another one made, and the kept one set aside. */
@@ -34,11 +35,19 @@ struct quarantine_marks {
 
 /* For the job that publishes a snapshot. */
 struct quarantine_publish {
+    enum dgraft_snapshot_draft which;
     bool suspect;
-    bool received;
-    bool sets_aside;  /* the job is to keep the older snapshot */
-    int aside_result; /* from dgraft_backup_file_set_aside, like the name */
+    struct suspect_snapshots suspects; /* for the marker file; all zero: it stays as it is */
+    bool sets_aside;                   /* the job is to keep the older snapshot */
+    int aside_result;                  /* from dgraft_backup_file_set_aside, like the name */
     char aside_name[DGRAFT_SNAPSHOT_NAME_BYTES];
+};
+
+/* The verification of the snapshot that is about to be set aside. */
+struct quarantine_older {
+    dgraft_index draft; /* the last entry of the snapshot that waits for it; 0: none does */
+    bool is_done;
+    enum dgraft_status status;
 };
 
 struct quarantine {
@@ -51,6 +60,11 @@ struct quarantine {
     struct suspect_snapshots suspects;
     struct quarantine_marks marks;
     struct quarantine_publish publish;
+    struct quarantine_older older;
+    dgraft_index unloaded; /* the newest snapshot, if a trusted member has sent it and it was not loaded; otherwise 0 */
+    dgraft_time_ns
+        avoids_since_ns; /* since when this node has avoided leading, although it is trusted; 0: it does not */
+    dgraft_time_ns declined_at_ns;                         /* when it last told the others so */
     dgraft_time_ns look_at_ns;                             /* when to measure the log again */
     dgraft_time_ns received_at_ns;                         /* when a snapshot last arrived */
     dgraft_time_ns withheld_at_ns[DGRAFT_NODE_ID_MAX + 1]; /* when each node last needed the suspect snapshot */
@@ -89,12 +103,15 @@ enum quarantine_demand dgraft_quarantine_tend(struct quarantine *quarantine, con
 /* Follows it, when its demand is met: allows a snapshot of the wrong state if there is no other way. */
 void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct quarantine_saves *saves);
 
-/* The steps of a snapshot that ends with entry `index`, in order: this node begins it; the job that publishes it is
- * planned; that job has succeeded, and still runs; it has replaced the snapshot that ends with `replaced`. */
+/* quarantine_publish.c */
+
+/* The steps of a snapshot that ends with entry `index`, in order: this node begins it; the job that publishes it is to
+ * be planned, which must wait if the answer is false, because they have planned another; that job has succeeded, and
+ * still runs; it has replaced the snapshot that ends with `replaced`. */
 void dgraft_quarantine_begin_save(struct quarantine *quarantine, dgraft_index index);
-void dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index);
-void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust);
-void dgraft_quarantine_set_aside(struct quarantine *quarantine, enum dgraft_snapshot_draft which);
+bool dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index);
+bool dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust);
+void dgraft_quarantine_set_aside(struct quarantine *quarantine);
 void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced);
 
 /* quarantine_copy.c */
@@ -114,12 +131,13 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
 void dgraft_quarantine_confirm(struct quarantine *quarantine);
 /* Plans a job that writes the marks of the suspect snapshots, if they have changed. Returns whether it has. */
 bool dgraft_quarantine_plan_mark(struct quarantine *quarantine);
-/* In the job that publishes a snapshot, before that: marks it if it is suspect. Returns OK, FULL or IO. */
-enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, enum dgraft_snapshot_draft which,
-                                                struct dgraft_why *why);
+/* In the job that publishes a snapshot, before that: notes whether it is suspect. Returns OK, FULL or IO. */
+enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, struct dgraft_why *why);
 
 /* quarantine_peers.c */
 
+/* Once a turn: tells the members with a wrong state if they need not wait for this node to take over. */
+void dgraft_quarantine_decline_to_lead(struct quarantine *quarantine);
 /* Call it when a node needs the suspect snapshot. Returns whether to send it; otherwise tells the node why not. */
 bool dgraft_quarantine_may_send(struct quarantine *quarantine, dgraft_node_id id);
 /* Return the members from which this node withholds its snapshot, and one that withholds its own from this node. */

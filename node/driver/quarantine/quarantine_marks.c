@@ -158,11 +158,11 @@ void dgraft_quarantine_confirm(struct quarantine *quarantine)
     dgraft_applier_resume(applier);
 }
 
-static enum dgraft_status write_suspects(const struct quarantine *quarantine, struct dgraft_why *why)
+static enum dgraft_status write_suspects(const struct quarantine *quarantine, const struct suspect_snapshots *suspects,
+                                         struct dgraft_why *why)
 {
     const struct base *base = quarantine->base;
-    return dgraft_suspects_write(base->options.fs, base->place, quarantine->applier->disk_id,
-                                 &quarantine->marks.suspects, why);
+    return dgraft_suspects_write(base->options.fs, base->place, quarantine->applier->disk_id, suspects, why);
 }
 
 /* The header comes first, because it needs no free space. */
@@ -173,7 +173,7 @@ static void write_marks(void *owner, struct job_result *result)
     if (quarantine->marks.header != 0 && dgraft_backup_file_trust(storage) != SNAPSHOT_SUSPECT) {
         result->status = dgraft_backup_file_mark(storage, &result->why);
     }
-    const enum dgraft_status status = write_suspects(quarantine, &result->why);
+    const enum dgraft_status status = write_suspects(quarantine, &quarantine->marks.suspects, &result->why);
     result->status = status != DGRAFT_OK ? status : result->status;
 }
 
@@ -208,12 +208,14 @@ bool dgraft_quarantine_plan_mark(struct quarantine *quarantine)
     return true;
 }
 
-enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, enum dgraft_snapshot_draft which,
-                                                struct dgraft_why *why)
+/* A trusted snapshot may be what mends the member, so it does not wait for a mark that cannot be written. */
+enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, struct dgraft_why *why)
 {
-    if (!quarantine->publish.suspect) {
+    const struct quarantine_publish *publish = &quarantine->publish;
+    const enum dgraft_status status =
+        publish->suspects.first != 0 ? write_suspects(quarantine, &publish->suspects, why) : DGRAFT_OK;
+    if (!publish->suspect) {
         return DGRAFT_OK;
     }
-    const enum dgraft_status status = write_suspects(quarantine, why);
-    return status == DGRAFT_OK ? dgraft_backup_file_mark_draft(quarantine->log->storage, which, why) : status;
+    return status == DGRAFT_OK ? dgraft_backup_file_mark_draft(quarantine->log->storage, publish->which, why) : status;
 }

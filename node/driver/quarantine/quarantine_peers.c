@@ -2,6 +2,36 @@
  * and if it has accepted the offer. An older version never does, and would take the state for right. */
 #include "quarantine.h"
 
+#define DECLINE_EVERY_NS NS_PER_S
+
+/* A trusted node that avoids leading gets as long to recover as one that is silent. */
+static bool declines(const struct quarantine *quarantine)
+{
+    return quarantine->avoids_since_ns != 0 &&
+           quarantine->base->now_ns - quarantine->avoids_since_ns >= dgraft_peers_silence_ns(quarantine->peers);
+}
+
+void dgraft_quarantine_decline_to_lead(struct quarantine *quarantine)
+{
+    const struct base *base = quarantine->base;
+    const struct dgraft_members *members = &quarantine->peers->members.now;
+    if (quarantine->applier->checkpoints.wrong_from != 0 || !(base->health.reluctant || base->health.reported_full)) {
+        quarantine->avoids_since_ns = 0;
+    } else if (quarantine->avoids_since_ns == 0) {
+        quarantine->avoids_since_ns = base->now_ns;
+    }
+    if (!declines(quarantine) || base->now_ns - quarantine->declined_at_ns < DECLINE_EVERY_NS) {
+        return;
+    }
+    for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
+        if (dgraft_peers_says_wrong(quarantine->peers, member->id)) {
+            quarantine->declined_at_ns = base->now_ns;
+            dgraft_peers_send_consent(quarantine->peers, member->id,
+                                      (struct dgraft_consent){.kind = DGRAFT_CONSENT_LEAD_DECLINED});
+        }
+    }
+}
+
 static dgraft_node_set needed_lately(const struct quarantine *quarantine)
 {
     const struct dgraft_members *members = &quarantine->peers->members.now;
@@ -23,11 +53,12 @@ static bool has_trusted_voter(const struct quarantine *quarantine)
                                    ~dgraft_peers_unfit(peers) & ~dgraft_node_set_of(quarantine->base->identity.node);
     for (dgraft_node_set left = others; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
-        if (!dgraft_peers_says_wrong(peers, id) && peers->of[id].contact.quiet_ns < dgraft_peers_silence_ns(peers)) {
+        if (!dgraft_peers_says_wrong(peers, id) && peers->of[id].contact.quiet_ns < dgraft_peers_silence_ns(peers) &&
+            dgraft_peers_consent_kind(peers, id, &peers->of[id].lead) != DGRAFT_CONSENT_LEAD_DECLINED) {
             return true;
         }
     }
-    return quarantine->applier->checkpoints.wrong_from == 0;
+    return quarantine->applier->checkpoints.wrong_from == 0 && !declines(quarantine);
 }
 
 static bool has_accepted(const struct quarantine *quarantine, dgraft_node_id id)

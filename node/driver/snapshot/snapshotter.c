@@ -65,6 +65,7 @@ static void follow_quarantine(struct snapshotter *snapshotter)
 void dgraft_snapshotter_tend(struct snapshotter *snapshotter)
 {
     dgraft_quarantine_confirm(snapshotter->quarantine);
+    dgraft_quarantine_decline_to_lead(snapshotter->quarantine);
     follow_quarantine(snapshotter);
     dgraft_backups_tend(snapshotter);
     dgraft_snapshotter_make(snapshotter);

@@ -398,7 +398,6 @@ static void made(struct snapshotter *snapshotter, struct dgraft_event *event)
     if (snapshotter->base->health.poisoned) { /* the core no longer compacts */
         dgraft_log_compact(snapshotter->log, making->snapshot.position.index);
     }
-    dgraft_snapshotter_trust(snapshotter);
     dgraft_health_snapshot_made(snapshotter->base);
     dgraft_snapshotter_rest(snapshotter, making->begun_ns);
     snapshotter->newest_lacks = snapshotter->marks.extras;
@@ -477,11 +476,14 @@ static bool finish_step(void *owner, const struct job_result *result, struct dgr
     return false;
 }
 
-/* The quarantine no longer knows whether such a state was wrong. */
-static bool is_of_replaced_state(const struct snapshotter *snapshotter)
+/* Returns whether the state is being replaced, or a snapshot has arrived that is at least as new. The quarantine then
+ * no longer knows whether the saved state was wrong. */
+static bool is_overtaken(const struct snapshotter *snapshotter)
 {
-    return dgraft_applier_rebuilds(snapshotter->applier) ||
-           snapshotter->making.snapshot.position.index < dgraft_quarantine_newest(snapshotter->quarantine);
+    const dgraft_index index = snapshotter->making.snapshot.position.index;
+    const dgraft_index newest = dgraft_quarantine_newest(snapshotter->quarantine);
+    return dgraft_applier_rebuilds(snapshotter->applier) || index < newest ||
+           (index == newest && !snapshotter->making.replace);
 }
 
 bool dgraft_snapshotter_plan_made(struct snapshotter *snapshotter)
@@ -495,13 +497,15 @@ bool dgraft_snapshotter_plan_made(struct snapshotter *snapshotter)
         dgraft_backups_plan_discard(snapshotter);
         return true;
     }
-    if (making->next == MAKE_PUBLISH && is_of_replaced_state(snapshotter)) {
+    if (making->next == MAKE_PUBLISH && is_overtaken(snapshotter)) {
         dgraft_snapshotter_drop_made(snapshotter);
         return false;
     }
     if (making->next == MAKE_PUBLISH) {
+        if (!dgraft_quarantine_prepare_own(snapshotter->quarantine, making->snapshot.position.index)) {
+            return true;
+        }
         dgraft_snapshotter_prepare_publish(snapshotter, &making->lacks, making->members_sum);
-        dgraft_quarantine_prepare_own(snapshotter->quarantine, making->snapshot.position.index);
     }
     making->job = making->next;
     dgraft_jobs_plan(snapshotter->jobs, &make_job, snapshotter);

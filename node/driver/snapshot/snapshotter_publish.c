@@ -33,13 +33,13 @@ enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, e
         status = dgraft_extras_write(options->fs, snapshotter->base->place, disk_id, &marks->extras, why);
     }
     if (status == DGRAFT_OK) {
-        status = dgraft_quarantine_mark_draft(snapshotter->quarantine, which, why);
+        status = dgraft_quarantine_mark_draft(snapshotter->quarantine, why);
     }
     if (status == DGRAFT_OK) {
         status = dgraft_storage_snapshot_publish(snapshotter->log->storage, which, why);
     }
     if (status == DGRAFT_OK) {
-        dgraft_quarantine_set_aside(snapshotter->quarantine, which);
+        dgraft_quarantine_set_aside(snapshotter->quarantine);
     }
     return status;
 }
@@ -52,6 +52,7 @@ void dgraft_snapshotter_adopt(struct snapshotter *snapshotter, enum dgraft_snaps
     if (which == DGRAFT_SNAPSHOT_OWN || dgraft_quarantine_newest(snapshotter->quarantine) > replaced) {
         dgraft_quarantine_end_publish(snapshotter->quarantine, replaced);
         dgraft_retry_note_stored(snapshotter);
+        dgraft_snapshotter_trust(snapshotter);
     }
 }
 

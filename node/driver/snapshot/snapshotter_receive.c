@@ -309,16 +309,17 @@ static bool may_take(const struct snapshotter *snapshotter)
     return status.durable_term == status.term && status.term >= snapshotter->receiving.snapshot.position.term;
 }
 
-static void prepare_take(struct snapshotter *snapshotter)
+/* Returns false if the quarantine has planned a job that comes first. */
+static bool prepare_take(struct snapshotter *snapshotter)
 {
     const struct snapshot_state *state = &snapshotter->receiving.loader.state;
     const struct snapshot_extras extras = dgraft_extras_of_received(snapshotter);
     const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
-    dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index,
-                                       snapshot->digest == snapshotter->receiving.suspect ? SNAPSHOT_SUSPECT
-                                                                                          : SNAPSHOT_TRUSTED);
+    const bool is_suspect = snapshot->digest == snapshotter->receiving.suspect;
     dgraft_snapshotter_prepare_publish(snapshotter, &extras,
                                        dgraft_snapshot_members_sum(state->members_index, &state->members));
+    return dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index,
+                                              is_suspect ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED);
 }
 
 bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
@@ -343,8 +344,8 @@ bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
         (receiving->next == RECEIVE_TAKE && !may_take(snapshotter))) {
         return false;
     }
-    if (receiving->next == RECEIVE_TAKE) {
-        prepare_take(snapshotter);
+    if (receiving->next == RECEIVE_TAKE && !prepare_take(snapshotter)) {
+        return true;
     }
     receiving->job = receiving->next;
     dgraft_jobs_plan(snapshotter->jobs, &step_job, snapshotter);

@@ -146,7 +146,7 @@ Test(stored_aside, a_snapshot_that_cannot_be_renamed_stays_until_a_start_can)
     renames_fail = true;
     force_save();
     force_save();
-    cr_assert(index_in(name) == right.index && stored_has_logged(wrong, "cannot rename"), "%s", members[wrong].log);
+    cr_assert(index_in(name) == right.index && stored_has_logged(wrong, "aside: No space"), "%s", members[wrong].log);
     stored_kill(wrong);
     use_faulty_disk();
     restart();
@@ -200,20 +200,57 @@ Test(stored_aside, a_rename_that_is_repeated_overwrites_no_newer_file)
     cr_assert(index_in("aside.trusted") == newer && !stored_has_file(wrong, left));
 }
 
-Test(stored_aside, a_snapshot_that_was_found_damaged_overwrites_no_whole_one)
+/* Nobody knows of the damage, and the header is whole. */
+static void damage(const char *name)
 {
-    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     char path[MEMORY_PATH_BYTES];
     uint64_t size = 0;
-    const dgraft_index whole = set_two_aside();
-    newest_name(name);
     (void)snprintf(path, sizeof path, "node/%s", name);
     uint8_t *bytes = memory_fs_bytes(cluster.nodes[wrong].disk, path, &size);
     bytes[size - 1] ^= 1;
-    bool done = false;
-    struct dgraft_why why;
-    cr_assert_eq(dgraft_storage_snapshot_prove(cluster.nodes[wrong].driver->log.storage, &done, &why),
-                 DGRAFT_STATUS_DAMAGED);
+}
+
+Test(stored_aside, a_damaged_snapshot_overwrites_no_whole_one)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    const dgraft_index whole = set_two_aside();
+    newest_name(name);
+    damage(name);
+    force_save();
+    cr_assert(index_in("aside.trusted") == whole && !stored_has_file(wrong, name));
+    cr_assert(stored_has_logged(wrong, "not those that were written"), "%s", members[wrong].log);
+}
+
+Test(stored_aside, a_start_verifies_a_snapshot_before_it_overwrites_one)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    const dgraft_index whole = set_two_aside();
+    newest_name(name);
+    use_faulty_disk();
+    renames_fail = true;
+    force_save();
+    renames_fail = false;
+    stored_kill(wrong);
+    damage(name);
+    restart();
+    cr_assert(index_in("aside.trusted") == whole && !stored_has_file(wrong, name));
+}
+
+Test(stored_aside, a_large_snapshot_is_verified_to_its_end)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    (void)set_two_aside();
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        members[id].padding = id == wrong ? 0 : 5 * 512 * 1024;
+    }
+    force_save();
+    fall_behind();
+    const dgraft_index whole = newest().index;
+    force_save();
+    cr_assert_eq(index_in("aside.trusted"), whole);
+    fall_behind();
+    newest_name(name);
+    damage(name);
     force_save();
     cr_assert_eq(index_in("aside.trusted"), whole);
 }

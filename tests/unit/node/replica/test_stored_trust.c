@@ -720,6 +720,76 @@ Test(stored_trust, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_those
     cr_assert(rig_status(&cluster, 3).wrong_from != 0 && rig_status(&cluster, 3).comparison.load_differs == 0);
 }
 
+/* Member 1 leads with a suspect snapshot, which 3 needs. Member 2 is right, and has no room. */
+static void leave_only_a_full_voter_right(void)
+{
+    stored_begin(3);
+    stored_save(1);
+    stored_kill(3);
+    members[1].load_is_bad = true;
+    members[2].is_full = true;
+    cluster.nodes[1].driver->base.options.snapshot_every = 5;
+    dgraft_replica_state_lost(&members[1].replica, "it is damaged");
+    rig_run(&cluster, 3000);
+    stored_add(1, 30);
+    for (int tries = 0; tries < 20 && rig_status(&cluster, 1).core.leader != 1; tries++) {
+        stored_start(2);
+        rig_run(&cluster, 3000);
+    }
+    cr_assert(rig_status(&cluster, 1).core.leader == 1 && snapshot_is_suspect(1));
+    stored_start(2);
+    stored_start(3);
+    rig_run(&cluster, 3000);
+    cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "withholds"));
+}
+
+Test(stored_trust, a_member_that_is_behind_does_not_wait_for_a_voter_that_stays_full)
+{
+    leave_only_a_full_voter_right();
+    stored_await_count(3, 31, 5000);
+    cr_assert(snapshot_is_suspect(3) && rig_status(&cluster, 3).wrong_from != 0);
+}
+
+Test(stored_trust, a_voter_that_is_full_for_a_moment_lets_no_wrong_state_spread)
+{
+    leave_only_a_full_voter_right();
+    members[2].is_full = false;
+    stored_await_count(3, 31, 60000);
+    cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).wrong_from == 0);
+}
+
+/* An outvoted member gets a snapshot in place of damaged entries that its state has already applied. */
+static dgraft_node_id receive_without_loading(void)
+{
+    const dgraft_node_id leader = stored_begin(3);
+    const dgraft_node_id id = leader % RIG_NODES + 1;
+    stored_save(id);
+    members[id].apply_is_bad = true;
+    stored_add(leader, 10);
+    rig_run(&cluster, 4000);
+    members[id].apply_is_bad = false;
+    stored_add(leader, 10);
+    rig_run(&cluster, 1000);
+    stored_save(leader);
+    stored_save(id % RIG_NODES + 1);
+    stored_kill(id);
+    damage_last_command(id);
+    stored_start(id);
+    rig_run(&cluster, 5000);
+    cr_assert(rig_status(&cluster, id).snapshots.received == 1 && members[id].replaced == 0, "%s", members[id].log);
+    return id;
+}
+
+Test(stored_trust, a_wrong_state_does_not_make_a_snapshot_suspect_that_it_has_not_loaded)
+{
+    const dgraft_node_id id = receive_without_loading();
+    cr_assert(!snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
+    cluster.cut = dgraft_node_set_of(id);
+    stored_start(id);
+    rig_run(&cluster, 1000);
+    cr_assert(!snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
+}
+
 Test(stored_trust, both_ends_say_that_a_snapshot_is_withheld)
 {
     load_two_wrongly();

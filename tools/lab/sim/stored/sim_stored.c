@@ -133,14 +133,6 @@ bool sim_stored_recovers(struct sim_stored_world *world)
     return true;
 }
 
-/* A voter without room does not take over, and the leader does not spread its wrong state while that one is right. */
-static bool waits_for_trusted_voter(const struct sim_stored_member *behind, const struct sim_stored_member *full)
-{
-    return full->process != NULL && full->status.wrong_from == 0 &&
-           behind->status.health == DGRAFT_HEALTH_CATCHING_UP &&
-           strstr(behind->status.unhealthy_why, "withholds") != NULL;
-}
-
 /* L-NEEDED: one member's state is full, and the member may stop storing. Then another one fills up, or dies. */
 static bool commits_with_full_members(struct sim_stored_world *world)
 {
@@ -162,8 +154,7 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     }
     other->map_bytes = 0;
     const uint64_t since_ns = world->now_ns + NS_PER_S;
-    while (world->done_ns[whole->id] < since_ns && !waits_for_trusted_voter(whole, full) &&
-           !waits_for_trusted_voter(whole, other)) {
+    while (world->done_ns[whole->id] < since_ns) {
         if (world->now_ns > since_ns + SIM_STORED_SETTLE_NS + (whole->status.wrong_from != 0 ? SILENT_NS : 0)) {
             return sim_stored_fail(whole, "L-NEEDED", "does no command while member %u is full: %s", full->id,
                                    whole->status.unhealthy_why);

@@ -5,11 +5,11 @@
  * and so is the making of a directory, which uses real files.
  *
  *   sim_stored.c          what a seed draws, the trials after the faults, and the rules L-*
- *   sim_stored_trust.c    the trials of the rule I-TRUST
+ *   sim_stored_trust.c    the trials of the rules I-TRUST and L-SENT
  *   sim_stored_world.c    events and the network
  *   sim_stored_faults.c   the faults that come from outside
  *   sim_stored_member.c   a member's process and disk
- *   sim_stored_files.c    renames that fail, and the rule I-ASIDE
+ *   sim_stored_files.c    renames that fail, snapshots that rot, and the rule I-ASIDE
  *   sim_stored_program.c  the program's functions, and the faults within them
  *   sim_stored_calls.c    commands, retries and reads
  *   sim_stored_check.c    the rules for states and snapshots
@@ -28,11 +28,12 @@
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside.
- *   I-ASIDE    Only a newer trusted snapshot deletes or overwrites a trusted one, and a trusted aside.first stays.
+ *   I-ASIDE    Only a newer trusted snapshot deletes or overwrites a trusted one, and a trusted aside.first stays. A
+ *              damaged one overwrites none. A wrong state does not make a snapshot suspect that it has only received.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
- *   L-NEEDED   A member whose state has no room votes and stores, if the others need it. It need not lead, even if
- *              only it has a trusted snapshot for a member that is behind. */
+ *   L-NEEDED   A member whose state has no room votes and stores, if the others need it.
+ *   L-SENT     A member that is behind gets a snapshot, even if the only trusted voter has no room and does not lead. */
 #ifndef SIM_STORED_H
 #define SIM_STORED_H
 
@@ -126,7 +127,8 @@ struct sim_stored_member {
     dgraft_index damaged; /* the entry that was last damaged in its log; 0: none was */
 
     char last_trusted[SIM_DISK_PATH_BYTES]; /* the snapshot that only suspect ones have followed; empty: none */
-    bool aside_failed;                      /* a snapshot could not be renamed */
+    char unloaded[SIM_DISK_PATH_BYTES];     /* a trusted one that arrived beside the present wrong state; empty: none */
+    bool aside_failed; /* since the last snapshot got its name, a rename to aside.first has failed */
 };
 
 enum sim_stored_call_kind { SIM_STORED_COMMAND, SIM_STORED_READ, SIM_STORED_LOCAL_READ };
@@ -260,6 +262,9 @@ uint64_t sim_stored_measure(struct sim_stored_member *member);
 
 /* sim_stored_files.c */
 void sim_stored_watch_files(struct sim_stored_member *member);
+void sim_stored_check_unloaded(struct sim_stored_member *member);
+/* Damages the newest snapshot, if it may soon replace a file that was set aside. */
+void sim_stored_damage_snapshot(struct sim_stored_member *member);
 
 /* sim_stored_program.c */
 struct dgraft_replica_options sim_stored_program(struct sim_stored_member *member);

@@ -205,6 +205,7 @@ static void check_status(struct sim_stored_member *member)
     check_room(member);
     check_kept(member);
     check_suspect_taken(member);
+    sim_stored_check_unloaded(member);
     watch_error(member);
     watch_saved_error(member);
 }

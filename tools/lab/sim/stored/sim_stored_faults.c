@@ -67,6 +67,7 @@ static void damage_marks(struct sim_stored_member *member)
     }
     sim_stored_note(member, SIM_COUNT_STORED_MARK_DAMAGED);
     sim_disk_rot(member->disk, path, sim_random_below(member->world->random, size), 1);
+    member->unloaded[0] = '\0'; /* the mark may have named any snapshot */
     for (struct sim_stored_state *state = member->versions; is_rebuilt && state <= &member->versions[member->newest];
          state++) {
         state->damage = state->damage == SIM_STORED_MARKED ? SIM_STORED_UNMARKED : state->damage;
@@ -146,6 +147,9 @@ void sim_stored_cause_fault(struct sim_stored_world *world)
     struct sim_stored_member *member = &world->members[sim_random_between(world->random, 1, world->plan.members)];
     const uint64_t kind = sim_random_below(world->random, 20);
     const bool runs = member->process != NULL && !sim_stored_is_dead(member);
+    if (world->plan.rotting != 0) {
+        sim_stored_damage_snapshot(&world->members[world->plan.rotting]);
+    }
     if (kind < 8) {
         change_room(member);
     } else if (kind < 11) {

@@ -1,4 +1,4 @@
-/* Lets renames fail on a short disk, and checks which snapshots a rename or a removal destroys (sim_stored.h). */
+/* Lets renames fail and snapshots rot, and checks which snapshots a member destroys or marks (sim_stored.h). */
 #include "disk_format.h"
 #include "file_names.h"
 #include "sim_stored.h"
@@ -7,7 +7,9 @@
 #include <string.h>
 
 #define SNAPSHOT_PREFIX SIM_STORED_DIRECTORY "/snapshot-"
+#define RECEIVED_DRAFT  SIM_STORED_DIRECTORY "/" DGRAFT_SNAPSHOT_PART_FILE
 #define ASIDE_PREFIX    SIM_STORED_DIRECTORY "/aside."
+#define ASIDE_FIRST     SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_FIRST_FILE
 
 /* A new name may need a new block of the directory. Per million renames on a disk with a limit, and of those that set a
  * snapshot aside, which seldom meet one. */
@@ -50,10 +52,23 @@ static dgraft_index index_of(const struct sim_stored_member *member, const char 
     return header_of(member, path).snapshot.position.index;
 }
 
-/* Notes the trusted snapshot that a suspect one succeeds. The numbers in the names have a fixed width. */
-static void note_published(struct sim_stored_member *member, const char *path)
+static bool is_whole(const struct sim_stored_member *member, const char *path)
 {
+    const struct dgraft_snapshot_header header = header_of(member, path);
+    uint64_t size = 0;
+    const uint8_t *bytes = sim_disk_peek(member->disk, path, &size);
+    return header.refusal == DGRAFT_ACCEPT && size == DGRAFT_BLOCK_BYTES + header.snapshot.size &&
+           dgraft_snapshot_digest(bytes + DGRAFT_BLOCK_BYTES, header.snapshot.size) == header.snapshot.digest;
+}
+
+/* Notes the trusted snapshot that a suspect one succeeds. The numbers in the names have a fixed width. */
+static void note_published(struct sim_stored_member *member, const char *draft, const char *path)
+{
+    const bool is_unloaded = strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT &&
+                             member->status.wrong_from != 0;
     const char *previous = "";
+    member->aside_failed = false;
+    (void)snprintf(member->unloaded, sizeof member->unloaded, "%s", is_unloaded ? path : "");
     for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
         if (name->now >= 0 && has_prefix(name->path, SNAPSHOT_PREFIX) && strcmp(name->path, path) < 0 &&
             strcmp(name->path, previous) > 0) {
@@ -62,7 +77,7 @@ static void note_published(struct sim_stored_member *member, const char *path)
     }
     if (kind_of(member, path) == TRUSTED_SNAPSHOT) {
         member->last_trusted[0] = '\0';
-    } else if (previous[0] != '\0' && kind_of(member, previous) == TRUSTED_SNAPSHOT) {
+    } else if (previous[0] != '\0' && kind_of(member, previous) == TRUSTED_SNAPSHOT && is_whole(member, previous)) {
         memcpy(member->last_trusted, previous, sizeof member->last_trusted);
     }
 }
@@ -74,17 +89,20 @@ static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
     if (may_fail && member->process != NULL && !sim_stored_is_dead(member) &&
         sim_random_chance(&member->disk->random, RENAME_LACKS_ROOM)) {
         sim_stored_note(member, SIM_COUNT_STORED_RENAME_FAILED);
-        member->aside_failed = member->aside_failed || has_prefix(to, ASIDE_PREFIX);
+        member->aside_failed = member->aside_failed || strcmp(to, ASIDE_FIRST) == 0;
         return -ENOSPC;
     }
     if (has_prefix(to, ASIDE_PREFIX) && kind_of(member, to) == TRUSTED_SNAPSHOT &&
         (kind_of(member, from) != TRUSTED_SNAPSHOT || index_of(member, from) < index_of(member, to) ||
-         strcmp(to, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_FIRST_FILE) == 0)) {
+         strcmp(to, ASIDE_FIRST) == 0)) {
         sim_stored_fail(member, "I-ASIDE", "overwrites the trusted %s with %s", to, from);
+    }
+    if (has_prefix(to, ASIDE_PREFIX) && is_whole(member, to) && !is_whole(member, from)) {
+        sim_stored_fail(member, "I-ASIDE", "overwrites %s with the damaged %s", to, from);
     }
     const int result = member->plain_ops->rename(fs, from, to);
     if (result == 0 && has_prefix(to, SNAPSHOT_PREFIX)) {
-        note_published(member, to);
+        note_published(member, from, to);
     }
     return result;
 }
@@ -96,6 +114,32 @@ static int unlink_file(struct dgraft_fs *fs, const char *path)
         sim_stored_fail(member, "I-ASIDE", "deletes %s, although only suspect snapshots follow it", path);
     }
     return member->plain_ops->unlink(fs, path);
+}
+
+void sim_stored_check_unloaded(struct sim_stored_member *member)
+{
+    if (member->status.wrong_from == 0) {
+        member->unloaded[0] = '\0';
+    } else if (kind_of(member, member->unloaded) == SUSPECT_SNAPSHOT && is_whole(member, member->unloaded)) {
+        sim_stored_fail(member, "I-ASIDE", "has marked %s, which came from a trusted member", member->unloaded);
+    }
+}
+
+/* Damage that came between the verification and the rename could not be noticed. */
+void sim_stored_damage_snapshot(struct sim_stored_member *member)
+{
+    const struct dgraft_position newest = member->status.core.snapshot.position;
+    char path[SIM_DISK_PATH_BYTES];
+    (void)snprintf(path, sizeof path, SIM_STORED_DIRECTORY "/" DGRAFT_SNAPSHOT_FORMAT, newest.index, newest.term);
+    const char *aside = kind_of(member, path) == TRUSTED_SNAPSHOT ? SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_TRUSTED_FILE
+                                                                  : SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_LAST_FILE;
+    uint64_t size = 0;
+    const bool receives = sim_disk_peek(member->disk, RECEIVED_DRAFT, &size) != NULL;
+    if (member->process != NULL && member->status.keeps_snapshot && !receives && is_whole(member, aside) &&
+        is_whole(member, path)) {
+        sim_stored_note(member, SIM_COUNT_STORED_SNAPSHOT_DAMAGED);
+        sim_disk_rot(member->disk, path, DGRAFT_BLOCK_BYTES, 0);
+    }
 }
 
 void sim_stored_watch_files(struct sim_stored_member *member)

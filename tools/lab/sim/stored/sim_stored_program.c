@@ -249,6 +249,7 @@ static bool load(void *state, const void *bytes, size_t size)
     if (!replace_state(member, &data)) {
         return false;
     }
+    member->unloaded[0] = '\0';
     process->took_suspect = data.known != 0 && data.error != member->world->confirmed;
     process->state.misloaded_in = data.misloaded != 0 ? member->starts : 0;
     if (member->load_error != 0 || happens(member, member->world->plan.wrong_loads)) {

@@ -1,8 +1,11 @@
-/* The trials of the rule I-TRUST, which end the act "stored" (sim_stored.h). */
+/* The trials of the rules I-TRUST and L-SENT, which end the act "stored" (sim_stored.h). */
 #include "sim_stored.h"
 
 /* Idle members have compared their states by then. */
 #define JUDGED_NS (4 * NS_PER_S)
+
+/* A member that saves this often has to save a wrong state within the trial. */
+#define SAVES_SOON_EVERY 25u
 
 #define SHARED_ERROR_RESTARTS 4u
 #define SHARED_ERROR_LOSS     300000u /* datagrams per million */
@@ -82,10 +85,54 @@ static bool keeps_right_member(struct sim_stored_world *world)
     return true;
 }
 
+/* L-SENT: one member is down, one is wrong and has to save that, and the third is right but does not lead, because its
+ * state has no room. */
+static bool serves_member_behind(struct sim_stored_world *world)
+{
+    struct sim_stored_member *wrong = &world->members[1];
+    struct sim_stored_member *full = &world->members[2];
+    struct sim_stored_member *behind = world->last;
+    if (wrong->status.core.snapshot.size == 0) {
+        return true;
+    }
+    behind->stays_down = true;
+    sim_stored_crash(behind, SIM_CRASH_PROCESS);
+    wrong->load_error = ++world->errors;
+    sim_stored_lose_state(wrong);
+    world->plan.has_map = true;
+    full->map_bytes = 0;
+    sim_trace_line(&world->run->trace, behind->id, "stored: falls behind");
+    for (uint64_t seconds = sim_random_between(world->random, 5, 10); seconds > 0; seconds--) {
+        if (!sim_stored_wait(world, NS_PER_S)) {
+            return false;
+        }
+        if (full->status.core.role == DGRAFT_ROLE_LEADER) {
+            sim_stored_crash(full, SIM_CRASH_PROCESS);
+            sim_stored_start(full);
+        }
+    }
+    behind->stays_down = false;
+    sim_stored_start(behind);
+    const uint64_t since_ns = world->now_ns;
+    const uint64_t limit_ns = SIM_STORED_SETTLE_NS + (sim_stored_is_lost(wrong) ? SIM_STORED_REBUILD_MAX_NS : 0);
+    while (world->done_ns[behind->id] <= since_ns) {
+        if (world->now_ns - since_ns > limit_ns) {
+            return sim_stored_fail(behind, "L-SENT", "does no command: %s", behind->status.unhealthy_why);
+        }
+        if (!sim_stored_wait(world, SIM_STORED_POLL_NS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool sim_stored_try_trust(struct sim_stored_world *world)
 {
     if (world->plan.members == 1 || !world->plan.has_digest || world->errors > 0) {
         return true;
+    }
+    if (world->plan.snapshot_every <= SAVES_SOON_EVERY && sim_random_chance(world->random, 500000)) {
+        return serves_member_behind(world);
     }
     return sim_random_chance(world->random, 500000) ? judges_rebuilt_state(world) : keeps_right_member(world);
 }
