@@ -1,5 +1,6 @@
 /* Members of a program with a state on a disk (stored_rig.h). */
 #include "stored_rig.h"
+#include "backup_file.h"
 #include "replica_save.h"
 
 #include <criterion/criterion.h>
@@ -284,4 +285,25 @@ bool stored_has_file(dgraft_node_id id, const char *name)
 bool stored_has_logged(dgraft_node_id id, const char *words)
 {
     return strstr(members[id].log, words) != NULL;
+}
+
+bool stored_snapshot_is_suspect(dgraft_node_id id)
+{
+    return dgraft_backup_file_trust(cluster.nodes[id].driver->log.storage) == SNAPSHOT_SUSPECT;
+}
+
+void stored_damage_last_command(dgraft_node_id id)
+{
+    uint8_t *last = NULL;
+    for (uint64_t sequence = 1; sequence < 10; sequence++) {
+        char path[MEMORY_PATH_BYTES];
+        uint64_t size = 0;
+        (void)snprintf(path, sizeof path, "node/" DGRAFT_SEGMENT_FORMAT, sequence);
+        uint8_t *segment = memory_fs_bytes(cluster.nodes[id].disk, path, &size);
+        for (uint64_t at = 0; segment != NULL && at + 8 <= size; at++) {
+            last = memcmp(segment + at, "ADD ONE", 8) == 0 ? segment + at : last;
+        }
+    }
+    cr_assert_not_null(last);
+    *last ^= 1;
 }

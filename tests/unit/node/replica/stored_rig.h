@@ -67,5 +67,7 @@ void stored_save(dgraft_node_id id);
 void stored_await_count(dgraft_node_id id, uint64_t count, unsigned ms);
 bool stored_has_file(dgraft_node_id id, const char *name);
 bool stored_has_logged(dgraft_node_id id, const char *words);
+bool stored_snapshot_is_suspect(dgraft_node_id id);
+void stored_damage_last_command(dgraft_node_id id);
 
 #endif

@@ -1,5 +1,4 @@
 /* A state on a disk is not erased unless it can be rebuilt, and is not trusted once it was lost or wrong. */
-#include "backup_file.h"
 #include "stored_rig.h"
 
 #include <criterion/criterion.h>
@@ -8,11 +7,6 @@
 #include <string.h>
 
 TestSuite(stored_trust, .fini = stored_close);
-
-static bool snapshot_is_suspect(dgraft_node_id id)
-{
-    return dgraft_backup_file_trust(cluster.nodes[id].driver->log.storage) == SNAPSHOT_SUSPECT;
-}
 
 static const char *refused_name;
 static const struct dgraft_fs_ops *real_ops;
@@ -33,22 +27,6 @@ static void refuse_file(dgraft_node_id id, const char *name)
     ops.open = open_or_refuse;
     fs->ops = &ops;
     refused_name = name;
-}
-
-static void damage_last_command(dgraft_node_id id)
-{
-    uint8_t *last = NULL;
-    for (uint64_t sequence = 1; sequence < 10; sequence++) {
-        char path[MEMORY_PATH_BYTES];
-        uint64_t size = 0;
-        (void)snprintf(path, sizeof path, "node/" DGRAFT_SEGMENT_FORMAT, sequence);
-        uint8_t *segment = memory_fs_bytes(cluster.nodes[id].disk, path, &size);
-        for (uint64_t at = 0; segment != NULL && at + 8 <= size; at++) {
-            last = memcmp(segment + at, "ADD ONE", 8) == 0 ? segment + at : last;
-        }
-    }
-    cr_assert_not_null(last);
-    *last ^= 1;
 }
 
 Test(stored_trust, data_from_before_the_first_start_is_refused_or_left_alone)
@@ -314,7 +292,7 @@ Test(stored_trust, a_state_without_a_bookmark_is_kept_while_the_log_is_damaged)
     rig_run(&cluster, 1000);
     cluster.cut = dgraft_node_set_of(id);
     stored_kill(id);
-    damage_last_command(id);
+    stored_damage_last_command(id);
     memset(members[id].disk.bookmark, 0, sizeof members[id].disk.bookmark);
     stored_start(id);
     rig_run(&cluster, 2000);
@@ -330,7 +308,7 @@ Test(stored_trust, an_only_member_keeps_its_state_if_its_log_is_damaged)
     stored_save(1);
     stored_add(1, 2);
     rig_run(&cluster, 1000);
-    damage_last_command(1);
+    stored_damage_last_command(1);
     dgraft_replica_state_lost(&members[1].replica, "a commit has failed");
     rig_run(&cluster, 5000);
     cr_assert(members[1].replaced == 0 && members[1].disk.count == 3);
@@ -343,7 +321,7 @@ Test(stored_trust, a_lost_state_is_replaced_only_after_the_log_is_repaired)
     stored_add(id, 2);
     rig_run(&cluster, 1000);
     cluster.cut = dgraft_node_set_of(id);
-    damage_last_command(id);
+    stored_damage_last_command(id);
     dgraft_replica_state_lost(&members[id].replica, "a commit has failed");
     rig_run(&cluster, 2000);
     stored_start(id);
@@ -441,7 +419,7 @@ Test(stored_trust, a_wrong_load_that_had_to_be_saved_stays_wrong_until_a_start_w
     stored_start(1);
     stored_add(1, 30);
     rig_run(&cluster, 1000);
-    cr_assert(snapshot_is_suspect(1));
+    cr_assert(stored_snapshot_is_suspect(1));
     members[1].load_is_bad = false;
     stored_start(1);
     rig_run(&cluster, 5000);
@@ -455,7 +433,7 @@ Test(stored_trust, a_wrong_load_that_had_to_be_saved_stays_wrong_until_a_start_w
     members[1].program = with_digest;
     stored_start(1);
     rig_run(&cluster, 5000);
-    cr_assert(rig_status(&cluster, 1).healthy && !snapshot_is_suspect(1), "%s", members[1].log);
+    cr_assert(rig_status(&cluster, 1).healthy && !stored_snapshot_is_suspect(1), "%s", members[1].log);
 }
 
 /* As if the state had been right all along, and the snapshot had come from another member. */
@@ -464,7 +442,7 @@ Test(stored_trust, a_state_is_not_judged_by_a_suspect_snapshot_that_it_has_not_l
     load_wrongly();
     cluster.nodes[1].options.snapshot_every = 5;
     stored_start(1);
-    for (int commands = 0; commands < 50 && !snapshot_is_suspect(1); commands++) {
+    for (int commands = 0; commands < 50 && !stored_snapshot_is_suspect(1); commands++) {
         stored_add(1, 1);
         rig_run(&cluster, 200);
     }
@@ -487,7 +465,7 @@ static dgraft_node_id outvote_one(void)
     members[id].disk.error = members[id].now.error = 1;
     stored_add(id, 1);
     stored_save(id);
-    cr_assert_not(snapshot_is_suspect(id));
+    cr_assert_not(stored_snapshot_is_suspect(id));
     return id;
 }
 
@@ -495,14 +473,14 @@ Test(stored_trust, a_snapshot_is_marked_when_its_state_turns_out_wrong_and_repla
 {
     const dgraft_node_id id = outvote_one();
     rig_run(&cluster, 5000);
-    cr_assert(snapshot_is_suspect(id));
+    cr_assert(stored_snapshot_is_suspect(id));
     stored_start(id);
     cr_assert(rig_status(&cluster, id).wrong_from != 0 && members[id].replaced == 0);
     rig_run(&cluster, 10);
     members[id].disk.error = members[id].now.error = 0;
     stored_add(id, 1);
     rig_run(&cluster, 10000);
-    cr_assert(rig_status(&cluster, id).healthy && !snapshot_is_suspect(id), "%s", members[id].log);
+    cr_assert(rig_status(&cluster, id).healthy && !stored_snapshot_is_suspect(id), "%s", members[id].log);
 }
 
 /* Returns a follower without a snapshot, whose `apply` has made its state wrong. No further command comes. */
@@ -634,10 +612,10 @@ Test(stored_trust, no_wrong_snapshot_is_published_without_its_mark)
     stored_add(id, 50);
     rig_run(&cluster, 1000);
     cr_assert(stored_has_logged(id, "cannot note") && rig_status(&cluster, id).snapshots.failed > 0);
-    cr_assert(rig_status(&cluster, id).core.snapshot.position.index == kept && snapshot_is_suspect(id));
+    cr_assert(rig_status(&cluster, id).core.snapshot.position.index == kept && stored_snapshot_is_suspect(id));
     refused_name = NULL;
     rig_run(&cluster, 6000);
-    cr_assert(rig_status(&cluster, id).core.snapshot.position.index > kept && snapshot_is_suspect(id));
+    cr_assert(rig_status(&cluster, id).core.snapshot.position.index > kept && stored_snapshot_is_suspect(id));
     cr_assert(stored_has_file(id, "suspect.mark") && stored_has_file(id, "aside.first"));
 }
 
@@ -652,7 +630,7 @@ Test(stored_trust, a_damaged_mark_is_reported_and_erases_nothing)
     cr_assert(stored_has_logged(id, "suspect.mark is damaged") && stored_has_logged(id, "rebuilt.mark is damaged"));
     cr_assert_neq(rig_status(&cluster, id).wrong_from, 0);
     rig_run(&cluster, 10000);
-    cr_assert(rig_status(&cluster, id).healthy && members[id].replaced == 0 && !snapshot_is_suspect(id));
+    cr_assert(rig_status(&cluster, id).healthy && members[id].replaced == 0 && !stored_snapshot_is_suspect(id));
 }
 
 Test(stored_trust, a_program_without_a_digest_says_that_it_ignores_the_mark)
@@ -662,144 +640,4 @@ Test(stored_trust, a_program_without_a_digest_says_that_it_ignores_the_mark)
     members[id].program.digest = NULL;
     stored_start(id);
     cr_assert(stored_has_logged(id, "no `digest`") && rig_status(&cluster, id).wrong_from == 0);
-}
-
-static uint64_t no_digest(void *state, unsigned version)
-{
-    (void)state, (void)version;
-    return DGRAFT_REPLICA_NO_DIGEST;
-}
-
-/* Members 1 and 2 load wrongly while 3 is down. */
-static void load_two_wrongly(void)
-{
-    stored_begin(3);
-    stored_kill(3);
-    for (dgraft_node_id id = 1; id <= 2; id++) {
-        stored_save(id);
-        members[id].disk = (struct stored_data){.count = 0};
-        members[id].load_is_bad = true;
-        cluster.nodes[id].options.snapshot_every = 5;
-        stored_start(id);
-    }
-}
-
-/* They then have only suspect snapshots. */
-static void strand_the_third(void)
-{
-    stored_add(1, 30);
-    rig_run(&cluster, 1000);
-    cr_assert(snapshot_is_suspect(1) && snapshot_is_suspect(2));
-}
-
-Test(stored_trust, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_is_no_other)
-{
-    load_two_wrongly();
-    strand_the_third();
-    stored_start(3);
-    stored_await_count(3, 31, 5000);
-    stored_add(1, 1);
-    rig_run(&cluster, 10000); /* the others have the same state, and know it to be wrong */
-    cr_assert(snapshot_is_suspect(3) && stored_has_file(3, "aside.first") && rig_status(&cluster, 3).wrong_from != 0);
-    cluster.cut = dgraft_node_set_of(3);
-    stored_start(3);
-    cr_assert_neq(rig_status(&cluster, 3).wrong_from, 0);
-}
-
-Test(stored_trust, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_those_that_it_came_from)
-{
-    load_two_wrongly();
-    rig_run(&cluster, 1000);
-    members[1].replica.program.digest = members[2].replica.program.digest = no_digest;
-    strand_the_third();
-    members[1].replica.program.digest = members[2].replica.program.digest = members[3].program.digest;
-    stored_start(3);
-    stored_await_count(3, 31, 5000);
-    stored_add(1, 1);
-    rig_run(&cluster, 10000);
-    cr_assert(rig_status(&cluster, 3).wrong_from != 0 && rig_status(&cluster, 3).comparison.load_differs == 0);
-}
-
-/* Member 1 leads with a suspect snapshot, which 3 needs. Member 2 is right, and has no room. */
-static void leave_only_a_full_voter_right(void)
-{
-    stored_begin(3);
-    stored_save(1);
-    stored_kill(3);
-    members[1].load_is_bad = true;
-    members[2].is_full = true;
-    cluster.nodes[1].driver->base.options.snapshot_every = 5;
-    dgraft_replica_state_lost(&members[1].replica, "it is damaged");
-    rig_run(&cluster, 3000);
-    stored_add(1, 30);
-    for (int tries = 0; tries < 20 && rig_status(&cluster, 1).core.leader != 1; tries++) {
-        stored_start(2);
-        rig_run(&cluster, 3000);
-    }
-    cr_assert(rig_status(&cluster, 1).core.leader == 1 && snapshot_is_suspect(1));
-    stored_start(2);
-    stored_start(3);
-    rig_run(&cluster, 3000);
-    cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "withholds"));
-}
-
-Test(stored_trust, a_member_that_is_behind_does_not_wait_for_a_voter_that_stays_full)
-{
-    leave_only_a_full_voter_right();
-    stored_await_count(3, 31, 5000);
-    cr_assert(snapshot_is_suspect(3) && rig_status(&cluster, 3).wrong_from != 0);
-}
-
-Test(stored_trust, a_voter_that_is_full_for_a_moment_lets_no_wrong_state_spread)
-{
-    leave_only_a_full_voter_right();
-    members[2].is_full = false;
-    stored_await_count(3, 31, 60000);
-    cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).wrong_from == 0);
-}
-
-/* An outvoted member gets a snapshot in place of damaged entries that its state has already applied. */
-static dgraft_node_id receive_without_loading(void)
-{
-    const dgraft_node_id leader = stored_begin(3);
-    const dgraft_node_id id = leader % RIG_NODES + 1;
-    stored_save(id);
-    members[id].apply_is_bad = true;
-    stored_add(leader, 10);
-    rig_run(&cluster, 4000);
-    members[id].apply_is_bad = false;
-    stored_add(leader, 10);
-    rig_run(&cluster, 1000);
-    stored_save(leader);
-    stored_save(id % RIG_NODES + 1);
-    stored_kill(id);
-    damage_last_command(id);
-    stored_start(id);
-    rig_run(&cluster, 5000);
-    cr_assert(rig_status(&cluster, id).snapshots.received == 1 && members[id].replaced == 0, "%s", members[id].log);
-    return id;
-}
-
-Test(stored_trust, a_wrong_state_does_not_make_a_snapshot_suspect_that_it_has_not_loaded)
-{
-    const dgraft_node_id id = receive_without_loading();
-    cr_assert(!snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
-    cluster.cut = dgraft_node_set_of(id);
-    stored_start(id);
-    rig_run(&cluster, 1000);
-    cr_assert(!snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
-}
-
-Test(stored_trust, both_ends_say_that_a_snapshot_is_withheld)
-{
-    load_two_wrongly();
-    strand_the_third();
-    members[3].program.digest = NULL;
-    stored_start(3);
-    rig_run(&cluster, 20000);
-    const struct dgraft_driver_status behind = rig_status(&cluster, 3);
-    cr_assert(members[3].replaced == 0 && strstr(behind.unhealthy_why, "withholds") != NULL, "%s",
-              behind.unhealthy_why);
-    cr_assert_not_null(
-        strstr(rig_status(&cluster, behind.core.leader).unhealthy_why, "withholds its snapshot from node 3"));
 }

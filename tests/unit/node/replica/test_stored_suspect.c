@@ -1,0 +1,148 @@
+/* Which snapshots a member that is behind gets while others have a wrong state, and which of them it trusts. */
+#include "stored_rig.h"
+
+#include <criterion/criterion.h>
+#include <string.h>
+
+TestSuite(stored_suspect, .fini = stored_close);
+
+static uint64_t no_digest(void *state, unsigned version)
+{
+    (void)state, (void)version;
+    return DGRAFT_REPLICA_NO_DIGEST;
+}
+
+/* Members 1 and 2 load wrongly while 3 is down. */
+static void load_two_wrongly(void)
+{
+    stored_begin(3);
+    stored_kill(3);
+    for (dgraft_node_id id = 1; id <= 2; id++) {
+        stored_save(id);
+        members[id].disk = (struct stored_data){.count = 0};
+        members[id].load_is_bad = true;
+        cluster.nodes[id].options.snapshot_every = 5;
+        stored_start(id);
+    }
+}
+
+/* They then have only suspect snapshots. */
+static void strand_the_third(void)
+{
+    stored_add(1, 30);
+    rig_run(&cluster, 1000);
+    cr_assert(stored_snapshot_is_suspect(1) && stored_snapshot_is_suspect(2));
+}
+
+Test(stored_suspect, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_is_no_other)
+{
+    load_two_wrongly();
+    strand_the_third();
+    stored_start(3);
+    stored_await_count(3, 31, 5000);
+    stored_add(1, 1);
+    rig_run(&cluster, 10000); /* the others have the same state, and know it to be wrong */
+    cr_assert(stored_snapshot_is_suspect(3) && stored_has_file(3, "aside.first") &&
+              rig_status(&cluster, 3).wrong_from != 0);
+    cluster.cut = dgraft_node_set_of(3);
+    stored_start(3);
+    cr_assert_neq(rig_status(&cluster, 3).wrong_from, 0);
+}
+
+Test(stored_suspect, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_those_that_it_came_from)
+{
+    load_two_wrongly();
+    rig_run(&cluster, 1000);
+    members[1].replica.program.digest = members[2].replica.program.digest = no_digest;
+    strand_the_third();
+    members[1].replica.program.digest = members[2].replica.program.digest = members[3].program.digest;
+    stored_start(3);
+    stored_await_count(3, 31, 5000);
+    stored_add(1, 1);
+    rig_run(&cluster, 10000);
+    cr_assert(rig_status(&cluster, 3).wrong_from != 0 && rig_status(&cluster, 3).comparison.load_differs == 0);
+}
+
+/* Member 1 leads with a suspect snapshot, which 3 needs. Member 2 is right, and has no room. */
+static void leave_only_a_full_voter_right(void)
+{
+    stored_begin(3);
+    stored_save(1);
+    stored_kill(3);
+    members[1].load_is_bad = true;
+    members[2].is_full = true;
+    cluster.nodes[1].driver->base.options.snapshot_every = 5;
+    dgraft_replica_state_lost(&members[1].replica, "it is damaged");
+    rig_run(&cluster, 3000);
+    stored_add(1, 30);
+    for (int tries = 0; tries < 20 && rig_status(&cluster, 1).core.leader != 1; tries++) {
+        stored_start(2);
+        rig_run(&cluster, 3000);
+    }
+    cr_assert(rig_status(&cluster, 1).core.leader == 1 && stored_snapshot_is_suspect(1));
+    stored_start(2);
+    stored_start(3);
+    rig_run(&cluster, 3000);
+    cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "withholds"));
+}
+
+Test(stored_suspect, a_member_that_is_behind_does_not_wait_for_a_voter_that_stays_full)
+{
+    leave_only_a_full_voter_right();
+    stored_await_count(3, 31, 5000);
+    cr_assert(stored_snapshot_is_suspect(3) && rig_status(&cluster, 3).wrong_from != 0);
+}
+
+Test(stored_suspect, a_voter_that_is_full_for_a_moment_lets_no_wrong_state_spread)
+{
+    leave_only_a_full_voter_right();
+    members[2].is_full = false;
+    stored_await_count(3, 31, 60000);
+    cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).wrong_from == 0);
+}
+
+/* An outvoted member gets a snapshot in place of damaged entries that its state has already applied. */
+static dgraft_node_id receive_without_loading(void)
+{
+    const dgraft_node_id leader = stored_begin(3);
+    const dgraft_node_id id = leader % RIG_NODES + 1;
+    stored_save(id);
+    members[id].apply_is_bad = true;
+    stored_add(leader, 10);
+    rig_run(&cluster, 4000);
+    members[id].apply_is_bad = false;
+    stored_add(leader, 10);
+    rig_run(&cluster, 1000);
+    stored_save(leader);
+    stored_save(id % RIG_NODES + 1);
+    stored_kill(id);
+    stored_damage_last_command(id);
+    stored_start(id);
+    rig_run(&cluster, 5000);
+    cr_assert(rig_status(&cluster, id).snapshots.received == 1 && members[id].replaced == 0, "%s", members[id].log);
+    return id;
+}
+
+Test(stored_suspect, a_wrong_state_does_not_make_a_snapshot_suspect_that_it_has_not_loaded)
+{
+    const dgraft_node_id id = receive_without_loading();
+    cr_assert(!stored_snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
+    cluster.cut = dgraft_node_set_of(id);
+    stored_start(id);
+    rig_run(&cluster, 1000);
+    cr_assert(!stored_snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
+}
+
+Test(stored_suspect, both_ends_say_that_a_snapshot_is_withheld)
+{
+    load_two_wrongly();
+    strand_the_third();
+    members[3].program.digest = NULL;
+    stored_start(3);
+    rig_run(&cluster, 20000);
+    const struct dgraft_driver_status behind = rig_status(&cluster, 3);
+    cr_assert(members[3].replaced == 0 && strstr(behind.unhealthy_why, "withholds") != NULL, "%s",
+              behind.unhealthy_why);
+    cr_assert_not_null(
+        strstr(rig_status(&cluster, behind.core.leader).unhealthy_why, "withholds its snapshot from node 3"));
+}
