@@ -224,6 +224,9 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
         outgoing.to = 0;
         outgoing.address = *address;
     }
+    if (about.asks && (address != NULL || peers->of[id].route.uses_other)) {
+        dgraft_peers_asked_elsewhere(peers, id);
+    }
     peers->frames_sent++;
     const enum dgraft_status status = transport->ops->send(transport, &outgoing);
     (void)status; /* a failure counts as lost: it asks again */
@@ -234,9 +237,6 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
 static void send_question(struct peers *peers, dgraft_node_id id)
 {
     const struct peer_handshake *peer = &peers->of[id].handshake;
-    if (peer->heard || peers->of[id].route.uses_other) {
-        dgraft_peers_asked_elsewhere(peers, id);
-    }
     dgraft_peers_send_about(peers, id, peer->heard ? &peer->source : NULL, ABOUT_QUESTION);
 }
 

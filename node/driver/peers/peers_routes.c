@@ -254,7 +254,6 @@ static void investigate_source(struct peers *peers, dgraft_node_id id, struct ro
     }
     if (!source->identified) {
         source->answers = route->answers;
-        dgraft_peers_asked_elsewhere(peers, id);
         dgraft_peers_send_about(peers, id, &source->address, ABOUT_QUESTION);
     } else if (!route->copy_logged) {
         route->copy_logged = true;
@@ -365,6 +364,19 @@ static void look_at_trips(struct peers *peers)
     }
 }
 
+/* Two followers exchange only reports, which nobody answers. So a member that still reports is asked at the listed
+ * address, or else half of the reports would go to the other one for ever. */
+static void try_next_route(struct peers *peers, dgraft_node_id id)
+{
+    if (!peers->of[id].route.uses_other) {
+        send_to(peers, id, ROUTE_OTHER);
+    } else if (dgraft_peers_version_of(peers, id) != 0) {
+        ask_listed(peers, id);
+    } else {
+        send_to(peers, id, ROUTE_LISTED);
+    }
+}
+
 void dgraft_peers_probe_routes(struct peers *peers)
 {
     struct route_state *routes = &peers->routes;
@@ -377,7 +389,7 @@ void dgraft_peers_probe_routes(struct peers *peers)
     for (dgraft_node_set left = routes->rerouted; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         if (silent_since(peers, peers->of[id].route.heard_at_ns)) {
-            send_to(peers, id, peers->of[id].route.uses_other ? ROUTE_LISTED : ROUTE_OTHER);
+            try_next_route(peers, id);
         }
     }
 }

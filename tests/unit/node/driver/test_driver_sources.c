@@ -19,6 +19,7 @@ static enum translation translation;
 static dgraft_node_id untranslated; /* 0: none is exempt */
 static bool as_version_0_1_1;
 static unsigned copies_reported;
+static unsigned reports_lost;
 static unsigned copy_answered; /* replies to pre-votes of node 3 */
 
 static struct dgraft_address address_of(const char *host, dgraft_node_id id)
@@ -60,6 +61,7 @@ static void carry(void *context, const struct dgraft_address *from, const struct
     }
     copy_answered += decoded && frame.header.type == DGRAFT_MESSAGE_PRE_VOTE_REFUSE && id_at(to) == 3;
     if (reply && translation == TRANSLATION_ONE_WAY) {
+        reports_lost += decoded && frame.header.type == DGRAFT_FRAME_REPORT;
         return;
     }
     const char *host = context == &twin                                         ? "copy"
@@ -143,6 +145,21 @@ Test(driver_sources, that_cannot_be_reached_do_not_replace_a_listed_address_that
 {
     translation = TRANSLATION_ONE_WAY;
     restart_all_in_turn();
+}
+
+/* One follower was sent to at such a source during an election. Since then the two have exchanged only reports. */
+Test(driver_sources, that_have_expired_do_not_go_on_taking_reports)
+{
+    const dgraft_node_id sender = rig_lead(&cluster) % 3 + 1;
+    const dgraft_node_id receiver = sender % 3 + 1;
+    struct peers *peers = &cluster.nodes[sender].driver->peers;
+    translation = TRANSLATION_ONE_WAY;
+    peers->of[receiver].route.source = address_of("nat", receiver);
+    peers->routes.rerouted = dgraft_node_set_of(receiver);
+    rig_run(&cluster, 2000);
+    reports_lost = 0;
+    rig_run(&cluster, 30000);
+    cr_assert_eq(reports_lost, 0u);
 }
 
 static void note_left(void *context, dgraft_node_id successor)
