@@ -14,7 +14,6 @@
 /* The fragments of a message on its way from one node to another. */
 struct sim_message {
     dgraft_node_id from;
-    dgraft_node_id to;
     uint64_t stream;
     uint64_t number;
     uint32_t size;
@@ -363,8 +362,8 @@ static size_t check_frames(struct sim_check *check, dgraft_node_id from, dgraft_
     return payload_bytes;
 }
 
-static struct sim_message *message_of(struct sim_check *check, dgraft_node_id from, dgraft_node_id to,
-                                      const uint8_t *piece)
+/* The stream stands for the destination, which may be a translated address whose node moves during the message. */
+static struct sim_message *message_of(struct sim_check *check, dgraft_node_id from, const uint8_t *piece)
 {
     const uint64_t stream = dgraft_get_u64(piece + 24);
     const uint64_t number = dgraft_get_u64(piece + 32);
@@ -375,7 +374,7 @@ static struct sim_message *message_of(struct sim_check *check, dgraft_node_id fr
     check->pieces++;
     for (uint32_t i = 0; i < MESSAGES_MAX; i++) {
         struct sim_message *other = &check->messages[i];
-        if (other->from == from && other->to == to && other->stream == stream && other->number == number) {
+        if (other->from == from && other->stream == stream && other->number == number) {
             other->used = check->pieces;
             return other;
         }
@@ -386,13 +385,8 @@ static struct sim_message *message_of(struct sim_check *check, dgraft_node_id fr
         return NULL;
     }
     const uint32_t pieces = (size + piece_bytes - 1) / piece_bytes;
-    *message = (struct sim_message){.from = from,
-                                    .to = to,
-                                    .stream = stream,
-                                    .number = number,
-                                    .size = size,
-                                    .begun = check->pieces,
-                                    .used = check->pieces};
+    *message = (struct sim_message){
+        .from = from, .stream = stream, .number = number, .size = size, .begun = check->pieces, .used = check->pieces};
     message->pieces_left = pieces;
     message->bytes = calloc(1, size);
     message->seen = calloc(1, pieces);
@@ -408,7 +402,7 @@ static void check_piece(struct sim_check *check, dgraft_node_id from, dgraft_nod
         return;
     }
     check->payload_bytes += size - DGRAFT_FRAGMENT_HEADER_BYTES;
-    struct sim_message *message = message_of(check, from, to, bytes);
+    struct sim_message *message = message_of(check, from, bytes);
     if (message == NULL || message->bytes == NULL) {
         return;
     }
