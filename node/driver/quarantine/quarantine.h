@@ -50,6 +50,14 @@ struct quarantine_older {
     enum dgraft_status status;
 };
 
+/* Whether this node, if it is trusted, would take over from a leader with a wrong state. */
+struct quarantine_lead {
+    bool declines;
+    dgraft_time_ns avoids_since_ns; /* 0: it does not avoid leading */
+    dgraft_time_ns told_at_ns;
+    dgraft_time_ns repeat_until_ns;
+};
+
 struct quarantine {
     struct base *base;
     struct log *log;
@@ -61,10 +69,8 @@ struct quarantine {
     struct quarantine_marks marks;
     struct quarantine_publish publish;
     struct quarantine_older older;
+    struct quarantine_lead lead;
     dgraft_index unloaded; /* the newest snapshot, if a trusted member has sent it and it was not loaded; otherwise 0 */
-    dgraft_time_ns
-        avoids_since_ns; /* since when this node has avoided leading, although it is trusted; 0: it does not */
-    dgraft_time_ns declined_at_ns;                         /* when it last told the others so */
     dgraft_time_ns look_at_ns;                             /* when to measure the log again */
     dgraft_time_ns received_at_ns;                         /* when a snapshot last arrived */
     dgraft_time_ns withheld_at_ns[DGRAFT_NODE_ID_MAX + 1]; /* when each node last needed the suspect snapshot */

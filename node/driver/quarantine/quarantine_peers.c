@@ -2,33 +2,36 @@
  * and if it has accepted the offer. An older version never does, and would take the state for right. */
 #include "quarantine.h"
 
-#define DECLINE_EVERY_NS NS_PER_S
+#define REPEAT_NS NS_PER_S
 
-/* A trusted node that avoids leading gets as long to recover as one that is silent. */
-static bool declines(const struct quarantine *quarantine)
+static void tell_wrong_members(struct peers *peers, enum dgraft_consent_kind kind)
 {
-    return quarantine->avoids_since_ns != 0 &&
-           quarantine->base->now_ns - quarantine->avoids_since_ns >= dgraft_peers_silence_ns(quarantine->peers);
+    const struct dgraft_members *members = &peers->members.now;
+    for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
+        if (dgraft_peers_says_wrong(peers, member->id)) {
+            dgraft_peers_send_consent(peers, member->id, (struct dgraft_consent){.kind = kind});
+        }
+    }
 }
 
+/* A trusted node that avoids leading gets as long to recover as one that is silent. The withdrawal is repeated for as
+ * long as the notice would hold. */
 void dgraft_quarantine_decline_to_lead(struct quarantine *quarantine)
 {
     const struct base *base = quarantine->base;
-    const struct dgraft_members *members = &quarantine->peers->members.now;
-    if (quarantine->applier->checkpoints.wrong_from != 0 || !(base->health.reluctant || base->health.reported_full)) {
-        quarantine->avoids_since_ns = 0;
-    } else if (quarantine->avoids_since_ns == 0) {
-        quarantine->avoids_since_ns = base->now_ns;
-    }
-    if (!declines(quarantine) || base->now_ns - quarantine->declined_at_ns < DECLINE_EVERY_NS) {
-        return;
-    }
-    for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
-        if (dgraft_peers_says_wrong(quarantine->peers, member->id)) {
-            quarantine->declined_at_ns = base->now_ns;
-            dgraft_peers_send_consent(quarantine->peers, member->id,
-                                      (struct dgraft_consent){.kind = DGRAFT_CONSENT_LEAD_DECLINED});
-        }
+    struct quarantine_lead *lead = &quarantine->lead;
+    const dgraft_time_ns silence_ns = dgraft_peers_silence_ns(quarantine->peers);
+    const bool avoids =
+        quarantine->applier->checkpoints.wrong_from == 0 && (base->health.reluctant || base->health.reported_full);
+    const bool declined = lead->declines;
+    lead->avoids_since_ns = !avoids ? 0 : lead->avoids_since_ns != 0 ? lead->avoids_since_ns : base->now_ns;
+    lead->declines = avoids && base->now_ns - lead->avoids_since_ns >= silence_ns;
+    lead->repeat_until_ns = lead->declines ? base->now_ns + silence_ns : lead->repeat_until_ns;
+    if (lead->declines != declined ||
+        (base->now_ns < lead->repeat_until_ns && base->now_ns - lead->told_at_ns >= REPEAT_NS)) {
+        lead->told_at_ns = base->now_ns;
+        tell_wrong_members(quarantine->peers,
+                           lead->declines ? DGRAFT_CONSENT_LEAD_DECLINED : DGRAFT_CONSENT_LEAD_AGAIN);
     }
 }
 
@@ -58,7 +61,7 @@ static bool has_trusted_voter(const struct quarantine *quarantine)
             return true;
         }
     }
-    return quarantine->applier->checkpoints.wrong_from == 0 && !declines(quarantine);
+    return quarantine->applier->checkpoints.wrong_from == 0 && !quarantine->lead.declines;
 }
 
 static bool has_accepted(const struct quarantine *quarantine, dgraft_node_id id)

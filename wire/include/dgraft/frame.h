@@ -107,7 +107,8 @@ enum dgraft_consent_kind {
     DGRAFT_CONSENT_ROOM_SHORT = 7, /* the sender's state has no room, or its disk has less than a segment */
     DGRAFT_CONSENT_ROOM_ENDS = 8,  /* its log is in the last segment that it has room for */
     DGRAFT_CONSENT_ROOM_AGAIN = 9,
-    DGRAFT_CONSENT_LEAD_DECLINED = 10 /* the sender's state is trusted, but it does not take over to send a snapshot */
+    DGRAFT_CONSENT_LEAD_DECLINED = 10, /* the sender's state is trusted, but it does not take over to send a snapshot */
+    DGRAFT_CONSENT_LEAD_AGAIN = 11
 };
 
 struct dgraft_consent {

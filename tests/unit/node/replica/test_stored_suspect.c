@@ -81,6 +81,10 @@ static void leave_only_a_full_voter_right(void)
     }
     cr_assert(rig_status(&cluster, 1).core.leader == 1 && stored_snapshot_is_suspect(1));
     stored_start(2);
+}
+
+static void start_the_third_and_see_it_wait(void)
+{
     stored_start(3);
     rig_run(&cluster, 3000);
     cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "withholds"));
@@ -89,6 +93,7 @@ static void leave_only_a_full_voter_right(void)
 Test(stored_suspect, a_member_that_is_behind_does_not_wait_for_a_voter_that_stays_full)
 {
     leave_only_a_full_voter_right();
+    start_the_third_and_see_it_wait();
     stored_await_count(3, 31, 5000);
     cr_assert(stored_snapshot_is_suspect(3) && rig_status(&cluster, 3).wrong_from != 0);
 }
@@ -96,7 +101,20 @@ Test(stored_suspect, a_member_that_is_behind_does_not_wait_for_a_voter_that_stay
 Test(stored_suspect, a_voter_that_is_full_for_a_moment_lets_no_wrong_state_spread)
 {
     leave_only_a_full_voter_right();
+    start_the_third_and_see_it_wait();
     members[2].is_full = false;
+    stored_await_count(3, 31, 60000);
+    cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).wrong_from == 0);
+}
+
+Test(stored_suspect, a_voter_that_has_room_again_lets_no_wrong_state_spread)
+{
+    leave_only_a_full_voter_right();
+    rig_run(&cluster, 8000);
+    members[2].is_full = false;
+    stored_await_count(2, 31, 3000);
+    rig_run(&cluster, 50);
+    stored_start(3);
     stored_await_count(3, 31, 60000);
     cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).wrong_from == 0);
 }
