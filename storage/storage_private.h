@@ -192,6 +192,9 @@ void dgraft_snapshots_close(struct dgraft_storage *storage);
 /* At a start: deletes the snapshots before the newest, or sets them aside. */
 void dgraft_snapshots_clear_older(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest);
 
+/* Returns whether aside.trusted has a trusted snapshot of a later entry. */
+bool dgraft_snapshot_has_newer_aside(struct dgraft_disk *disk, dgraft_index index);
+
 /* As dgraft_backup_file_would_overwrite and dgraft_backup_file_set_aside, for the snapshot at this position. */
 bool dgraft_snapshot_would_overwrite(struct dgraft_disk *disk, struct dgraft_position position);
 int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position, enum dgraft_status verified,

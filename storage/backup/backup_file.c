@@ -94,6 +94,16 @@ enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const
     return result < 0 ? dgraft_why_running(why, &storage->disk, "write", name, result) : DGRAFT_OK;
 }
 
+enum dgraft_status dgraft_backup_file_keep_aside(struct dgraft_storage *storage, struct dgraft_why *why)
+{
+    const struct dgraft_snapshot *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN].header.snapshot;
+    if (dgraft_snapshot_has_newer_aside(&storage->disk, draft->position.index)) {
+        dgraft_backup_file_discard(storage);
+        return DGRAFT_OK;
+    }
+    return dgraft_backup_file_keep(storage, DGRAFT_ASIDE_TRUSTED_FILE, draft->digest | 1, SNAPSHOT_TRUSTED, why);
+}
+
 static enum dgraft_status write_mark(struct dgraft_storage *storage, const char *name,
                                      const struct dgraft_snapshot *snapshot, struct dgraft_why *why)
 {

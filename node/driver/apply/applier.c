@@ -1,8 +1,6 @@
 /* Opens and closes the applier, and replaces the state as a whole (applier.h). */
 #include "applier.h"
 
-#include "backup_file.h"
-
 #include <assert.h>
 #include <stdlib.h>
 
@@ -79,8 +77,9 @@ void dgraft_applier_note_removed(struct applier *applier, dgraft_node_set known)
 static void adopt_snapshot(struct applier *applier, struct snapshot_loader *loader, bool is_loaded)
 {
     struct snapshot_state *state = &loader->state;
-    if (!is_loaded && dgraft_backup_file_trust(applier->log->storage) == SNAPSHOT_SUSPECT) {
-        state->sessions.saved.index = 0; /* its digest cannot show that the member's own state is wrong */
+    if (!is_loaded && state->members.count > 1) {
+        state->sessions.saved.index =
+            0; /* it may be another member's digest, and only a majority can tell who is right */
     }
     const dgraft_index index = loader->snapshot.position.index;
     const dgraft_node_set known = applier->sessions.removed | dgraft_peers_applied_ids(applier->peers);

@@ -350,7 +350,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member needs a snapshot, and member %u withholds its own, which may hold a wrong state: if this "
-                 "lasts, start a voter whose state is right",
+                 "lasts, start a voter whose state is right, or make room on its disk",
                  core->leader);
     } else if (core->repairing) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "this member's log is damaged: %s%s",

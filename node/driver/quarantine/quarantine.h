@@ -6,8 +6,8 @@
  *   reported as lost   loads again          the same, or it is cleared            lost.mark, then rebuilt.mark
  *
  * A snapshot is suspect if it may hold a wrong state. Its header says so, and for older versions suspect.mark does. It
- * is not backed up, and is sent only if no voter can send a better one. A snapshot from a trusted member says nothing
- * about a state that was not loaded from it, and the other way round.
+ * is not backed up, and is sent only if no voter can send a better one. One from a trusted member stays trusted beside
+ * a wrong state that was not loaded from it. A suspect one makes any state suspect, because it has the sessions, too.
  *
  * The snapshot that was the newest when the fault became known is kept, with the log after it: from these a corrected
  * program gets the right state. Only when the log grows too long is another one made, and the kept one set aside. */
@@ -53,9 +53,9 @@ struct quarantine_older {
 /* Whether this node, if it is trusted, would take over from a leader with a wrong state. */
 struct quarantine_lead {
     bool declines;
-    dgraft_time_ns avoids_since_ns; /* 0: it does not avoid leading */
+    dgraft_time_ns first_ns; /* when it began to avoid leading, */
+    dgraft_time_ns last_ns;  /* and when it last did; 0: never */
     dgraft_time_ns told_at_ns;
-    dgraft_time_ns repeat_until_ns;
 };
 
 struct quarantine {

@@ -14,8 +14,8 @@ static void tell_wrong_members(struct peers *peers, enum dgraft_consent_kind kin
     }
 }
 
-/* A trusted node that avoids leading gets as long to recover as one that is silent. The withdrawal is repeated for as
- * long as the notice would hold. */
+/* A trusted node that avoids leading gets as long to recover as one that is silent. Shorter breaks do not begin that time
+ * anew, because the leader may not ask during them. The notice is withdrawn for as long as it would hold. */
 void dgraft_quarantine_decline_to_lead(struct quarantine *quarantine)
 {
     const struct base *base = quarantine->base;
@@ -24,11 +24,14 @@ void dgraft_quarantine_decline_to_lead(struct quarantine *quarantine)
     const bool avoids =
         quarantine->applier->checkpoints.wrong_from == 0 && (base->health.reluctant || base->health.reported_full);
     const bool declined = lead->declines;
-    lead->avoids_since_ns = !avoids ? 0 : lead->avoids_since_ns != 0 ? lead->avoids_since_ns : base->now_ns;
-    lead->declines = avoids && base->now_ns - lead->avoids_since_ns >= silence_ns;
-    lead->repeat_until_ns = lead->declines ? base->now_ns + silence_ns : lead->repeat_until_ns;
-    if (lead->declines != declined ||
-        (base->now_ns < lead->repeat_until_ns && base->now_ns - lead->told_at_ns >= REPEAT_NS)) {
+    if (avoids) {
+        lead->first_ns =
+            lead->last_ns != 0 && base->now_ns - lead->last_ns < silence_ns ? lead->first_ns : base->now_ns;
+        lead->last_ns = base->now_ns;
+    }
+    const bool lasts = lead->last_ns - lead->first_ns >= silence_ns && base->now_ns - lead->last_ns < silence_ns;
+    lead->declines = avoids && lasts;
+    if (lead->declines != declined || (lasts && base->now_ns - lead->told_at_ns >= REPEAT_NS)) {
         lead->told_at_ns = base->now_ns;
         tell_wrong_members(quarantine->peers,
                            lead->declines ? DGRAFT_CONSENT_LEAD_DECLINED : DGRAFT_CONSENT_LEAD_AGAIN);

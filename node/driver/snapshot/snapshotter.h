@@ -3,6 +3,7 @@
  *
  *   made here      begin -> write ... -> seal -> check ... -> publish -> the core hears SNAPSHOT
  *   for a backup   begin -> write ... -> seal -> check ... -> the backup opens the file -> discard
+ *   to set aside   begin -> write ... -> seal -> check ... -> keep
  *   a leader's     write chunk ... -> recheck ... -> load ... -> take -> the core hears SNAPSHOT_RECEIVED
  *
  * Between two writes the state machine fills the buffer again; after each load it receives the bytes that were read.
@@ -36,7 +37,8 @@ enum make_step {
     MAKE_SEAL,
     MAKE_CHECK,
     MAKE_PUBLISH,
-    MAKE_DISCARD /* instead of publishing it, if it was made for a backup */
+    MAKE_DISCARD, /* instead of publishing it, if it was made for a backup */
+    MAKE_KEEP     /* or if it is a copy */
 };
 
 /* The steps of another member's snapshot, after all its chunks are stored. */
@@ -73,6 +75,9 @@ struct snapshot_making {
     struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed; only turns change it */
     struct dgraft_snapshot sealed;      /* the result of the job that seals it */
     bool for_backup;                    /* it will not be published, so it changes nothing in the directory */
+    bool is_copy;                       /* the same, but it is set aside (snapshotter_offer.c) */
+    bool copy_wanted;
+    dgraft_index copied; /* position of the last copy that was made or has failed */
     uint64_t members_sum;
     dgraft_time_ns begun_ns;
     uint64_t written;
@@ -267,9 +272,12 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
 /* Queues a part of a snapshot to be stored. It keeps a reference to the buffer. */
 void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
                                    const struct log_records *chunk);
+void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install);
+
+/* snapshotter_offer.c */
+
 /* Takes a leader's offer of a suspect snapshot, and accepts it if this node is ready. */
 void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_id from, uint64_t digest);
-void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install);
 
 /* snapshotter_early.c */
 

@@ -175,10 +175,10 @@ static bool is_due(struct snapshotter *snapshotter)
 /* The state machine saves one state at a time. */
 static bool cannot_save(const struct snapshotter *snapshotter)
 {
-    return snapshotter->backups.streamed != NULL || dgraft_snapshotter_too_early(snapshotter) ||
-           snapshotter->making.next != MAKE_NONE || files_unavailable(snapshotter) ||
-           atomic_load(&snapshotter->making.stopped) || dgraft_snapshotter_is_frozen(snapshotter) ||
-           dgraft_quarantine_holds(snapshotter->quarantine) || dgraft_retry_waits(snapshotter);
+    return snapshotter->backups.streamed != NULL || snapshotter->making.next != MAKE_NONE ||
+           files_unavailable(snapshotter) || atomic_load(&snapshotter->making.stopped) ||
+           dgraft_snapshotter_is_frozen(snapshotter) || dgraft_quarantine_holds(snapshotter->quarantine) ||
+           dgraft_retry_waits(snapshotter);
 }
 
 /* Returns whether to begin a snapshot in this turn. */
@@ -198,6 +198,8 @@ static bool begins_now(struct snapshotter *snapshotter)
 
 static void fail_snapshot(struct snapshotter *snapshotter, enum dgraft_status status)
 {
+    struct snapshot_making *making = &snapshotter->making;
+    making->copied = making->is_copy ? snapshotter->applier->bookmark.position.index : making->copied;
     snapshotter->stats.failed++;
     dgraft_health_note_save(snapshotter->base, false);
     dgraft_snapshotter_drop_made(snapshotter);
@@ -243,6 +245,14 @@ static void save_in_one_call(struct snapshotter *snapshotter)
     }
 }
 
+static struct dgraft_position position_to_save(const struct snapshotter *snapshotter)
+{
+    const struct applier *applier = snapshotter->applier;
+    const struct dgraft_position applied = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
+    const bool is_unknown = dgraft_applier_machine_ahead(applier) || applied.term == 0;
+    return snapshotter->making.is_copy && is_unknown ? applier->bookmark.position : applied;
+}
+
 /* Makes the state machine begin to write its state after the newest applied entry. */
 static void make(struct snapshotter *snapshotter)
 {
@@ -250,7 +260,7 @@ static void make(struct snapshotter *snapshotter)
     const struct base *base = snapshotter->base;
     const struct applier *applier = snapshotter->applier;
     const struct dgraft_state_machine *machine = &base->options.machine;
-    const struct dgraft_position position = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
+    const struct dgraft_position position = position_to_save(snapshotter);
     const dgraft_index newest = dgraft_storage_snapshot(snapshotter->log->storage).position.index;
     if (!dgraft_machine_saves(machine) || position.term == 0 || position.index < newest ||
         (position.index == newest && !making->replace)) {
@@ -262,7 +272,7 @@ static void make(struct snapshotter *snapshotter)
     }
     making->begun_ns = base->now_ns;
     /* Without the bookmark, the next start would find the snapshot newer. */
-    if (!dgraft_applier_save_bookmark(snapshotter->applier, position)) {
+    if (!making->is_copy && !dgraft_applier_save_bookmark(snapshotter->applier, position)) {
         not_stored(snapshotter, DGRAFT_STATUS_FULL, &applier->stall.why);
         return;
     }
@@ -448,6 +458,9 @@ static void do_step(void *owner, struct job_result *result)
     case MAKE_PUBLISH:
         result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_OWN, why);
         break;
+    case MAKE_KEEP:
+        result->status = dgraft_backup_file_keep_aside(storage, why);
+        break;
     }
 }
 
@@ -464,6 +477,10 @@ static bool finish_step(void *owner, const struct job_result *result, struct dgr
     } else if (making->job == MAKE_SEAL) {
         making->snapshot = making->sealed;
         making->next = MAKE_CHECK;
+    } else if (making->job == MAKE_KEEP) {
+        dgraft_offer_note_copied(snapshotter);
+    } else if (making->job == MAKE_CHECK && result->complete && making->is_copy) {
+        making->next = MAKE_KEEP;
     } else if (making->job == MAKE_CHECK && result->complete && making->for_backup) {
         dgraft_backups_open_draft(snapshotter);
         making->next = MAKE_DISCARD;
@@ -512,7 +529,7 @@ bool dgraft_snapshotter_plan_made(struct snapshotter *snapshotter)
     return true;
 }
 
-static void want_snapshot(struct snapshotter *snapshotter)
+void dgraft_snapshotter_want(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
     if (!making->wanted) {
@@ -523,36 +540,30 @@ static void want_snapshot(struct snapshotter *snapshotter)
     }
 }
 
-bool dgraft_snapshotter_saves_first(struct snapshotter *snapshotter)
-{
-    const bool wants =
-        snapshotter->applier->applied > snapshotter->making.tried && !dgraft_snapshotter_too_early(snapshotter) &&
-        dgraft_machine_saves(&snapshotter->base->options.machine) && !dgraft_quarantine_holds(snapshotter->quarantine);
-    if (wants) {
-        want_snapshot(snapshotter);
-    }
-    return wants || snapshotter->making.next != MAKE_NONE;
-}
-
 /* Takes a request from the inbox, and sets the answer to the next one. */
 static void take_request(struct snapshotter *snapshotter)
 {
     if (dgraft_inbox_take_snapshot(snapshotter->requests, may_begin(snapshotter))) {
-        want_snapshot(snapshotter);
+        dgraft_snapshotter_want(snapshotter);
     }
 }
 
 static void begin_if_due(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
-    if (begins_now(snapshotter)) {
+    making->is_copy = making->copy_wanted && dgraft_offer_needs_copy(snapshotter);
+    making->copy_wanted = false;
+    if (dgraft_snapshotter_too_early(snapshotter) && !making->is_copy) {
+        return;
+    }
+    if (!making->is_copy && begins_now(snapshotter)) {
         making->for_backup = making->wanted = false;
         making->tried = snapshotter->applier->applied;
         making->replace_at_ns = snapshotter->base->now_ns + REPLACE_AGAIN_NS;
         make(snapshotter);
         take_request(snapshotter);
-    } else if (snapshotter->backups.need_file &&
-               !(dgraft_extras_lack_room(snapshotter) && dgraft_extras_make_room(snapshotter))) {
+    } else if (making->is_copy || (snapshotter->backups.need_file &&
+                                   !(dgraft_extras_lack_room(snapshotter) && dgraft_extras_make_room(snapshotter)))) {
         making->for_backup = true;
         make(snapshotter);
     }

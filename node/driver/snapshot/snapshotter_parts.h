@@ -115,8 +115,7 @@ void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter);
 
 /* Begins a snapshot if one is requested or due, or continues one that has paused. */
 void dgraft_snapshotter_make(struct snapshotter *snapshotter);
-/* Requests a snapshot unless one of the applied state was tried, or cannot be. Returns whether one is yet to end. */
-bool dgraft_snapshotter_saves_first(struct snapshotter *snapshotter);
+void dgraft_snapshotter_want(struct snapshotter *snapshotter);
 void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter);
 
 /* snapshotter_retry.c */
@@ -168,6 +167,14 @@ void dgraft_snapshotter_end_saves(struct snapshotter *snapshotter);
 struct loader_source dgraft_snapshotter_source(struct snapshotter *snapshotter);
 /* As dgraft_applier_restore. A snapshot being made is older, and is given up. */
 enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, struct snapshot_loader *loader);
+
+/* snapshotter_offer.c */
+
+/* Requests a save of the present state, unless one was made or has failed. Returns whether one is yet to end. */
+bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
+/* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
+bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
+void dgraft_offer_note_copied(struct snapshotter *snapshotter);
 
 /* snapshotter_postpone.c */
 

@@ -291,13 +291,22 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
                       "start this node with a program that can load a saved state");
 }
 
+static bool is_suspect(const struct snapshotter *snapshotter)
+{
+    return snapshotter->receiving.snapshot.digest == snapshotter->receiving.suspect;
+}
+
 /* Returns whether a snapshot may get its name. The sender's term must be durable as this node's own first. Otherwise a
  * crash could leave a log that begins in a term unknown to the state file, or an older leader could contradict it. Only
- * one snapshot at a time replaces the log. If its version of the commands was raised, `state` must say so first. */
-static bool may_take(const struct snapshotter *snapshotter)
+ * one snapshot at a time replaces the log. If its version of the commands was raised, `state` must say so first.
+ * A suspect one waits until the node's own state is saved, which may have changed since the offer. */
+static bool may_take(struct snapshotter *snapshotter)
 {
     struct dgraft_core_status status;
-    if (snapshotter->log->pending.restart != 0) {
+    const bool is_newer =
+        snapshotter->receiving.snapshot.position.index > dgraft_quarantine_newest(snapshotter->quarantine);
+    if (snapshotter->log->pending.restart != 0 ||
+        (is_suspect(snapshotter) && is_newer && dgraft_offer_saves_first(snapshotter))) {
         return false;
     }
     if (snapshotter->receiving.loader.state.sessions.upgraded_to != 0 &&
@@ -315,11 +324,10 @@ static bool prepare_take(struct snapshotter *snapshotter)
     const struct snapshot_state *state = &snapshotter->receiving.loader.state;
     const struct snapshot_extras extras = dgraft_extras_of_received(snapshotter);
     const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
-    const bool is_suspect = snapshot->digest == snapshotter->receiving.suspect;
     dgraft_snapshotter_prepare_publish(snapshotter, &extras,
                                        dgraft_snapshot_members_sum(state->members_index, &state->members));
     return dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index,
-                                              is_suspect ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED);
+                                              is_suspect(snapshotter) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED);
 }
 
 bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
@@ -350,20 +358,6 @@ bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
     receiving->job = receiving->next;
     dgraft_jobs_plan(snapshotter->jobs, &step_job, snapshotter);
     return true;
-}
-
-/* This node first saves its own state, which is then set aside. Without a digest, it could never trust the new one.
- * The offer also follows each chunk. That of the next snapshot may arrive while this one is still being checked. */
-void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_id from, uint64_t digest)
-{
-    if (digest == snapshotter->receiving.storing.digest) {
-        snapshotter->receiving.suspect = digest;
-    }
-    if (dgraft_snapshotter_saves_first(snapshotter) || snapshotter->base->options.machine.digest == NULL) {
-        return;
-    }
-    dgraft_peers_send_consent(snapshotter->peers, from,
-                              (struct dgraft_consent){.snapshot = digest, .kind = DGRAFT_CONSENT_SUSPECT_ACCEPTED});
 }
 
 void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install)

@@ -1,6 +1,8 @@
 /* Which snapshots a member that is behind gets while others have a wrong state, and which of them it trusts. */
 #include "stored_rig.h"
 
+#include <dgraft/inspect.h>
+
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -15,7 +17,6 @@ static uint64_t no_digest(void *state, unsigned version)
 /* Members 1 and 2 load wrongly while 3 is down. */
 static void load_two_wrongly(void)
 {
-    stored_begin(3);
     stored_kill(3);
     for (dgraft_node_id id = 1; id <= 2; id++) {
         stored_save(id);
@@ -36,6 +37,7 @@ static void strand_the_third(void)
 
 Test(stored_suspect, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_is_no_other)
 {
+    stored_begin(3);
     load_two_wrongly();
     strand_the_third();
     stored_start(3);
@@ -51,6 +53,7 @@ Test(stored_suspect, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_i
 
 Test(stored_suspect, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_those_that_it_came_from)
 {
+    stored_begin(3);
     load_two_wrongly();
     rig_run(&cluster, 1000);
     members[1].replica.program.digest = members[2].replica.program.digest = no_digest;
@@ -61,6 +64,59 @@ Test(stored_suspect, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_tho
     stored_add(1, 1);
     rig_run(&cluster, 10000);
     cr_assert(rig_status(&cluster, 3).wrong_from != 0 && rig_status(&cluster, 3).comparison.load_differs == 0);
+}
+
+/* Member 3 is killed before it has stored that its last command is committed, so it cannot make a snapshot. */
+Test(stored_suspect, a_right_state_that_is_ahead_of_its_log_is_saved_before_it_is_replaced)
+{
+    struct dgraft_inspect_summary summary;
+    stored_add(stored_begin(3), 20);
+    stored_await_count(3, 21, 1000);
+    const dgraft_index applied = rig_status(&cluster, 3).core.applied;
+    load_two_wrongly();
+    strand_the_third();
+    stored_start(3);
+    cr_assert(dgraft_applier_machine_ahead(&cluster.nodes[3].driver->applier));
+    stored_await_count(3, 51, 5000);
+    cr_assert_eq(dgraft_inspect(memory_fs_seam(cluster.nodes[3].disk), "node/aside.trusted",
+                                &(struct dgraft_inspect_visitor){.context = NULL}, &summary, NULL),
+                 DGRAFT_OK);
+    cr_assert_eq(summary.snapshot.index, applied);
+}
+
+Test(stored_suspect, a_save_that_is_put_off_is_made_before_the_state_is_replaced)
+{
+    stored_begin(3);
+    rig_run(&cluster, 1000);
+    load_two_wrongly();
+    strand_the_third();
+    members[3].save = SAVE_LATER;
+    stored_start(3);
+    rig_run(&cluster, 10000);
+    cr_assert_eq(members[3].replaced, 0);
+    members[3].save = SAVE_WORKS;
+    stored_await_count(3, 31, 5000);
+    cr_assert(stored_has_file(3, "aside.first"));
+}
+
+/* As if the member had accepted while `save` ran, which then put itself off. */
+Test(stored_suspect, a_snapshot_that_has_arrived_waits_for_the_save)
+{
+    stored_begin(3);
+    rig_run(&cluster, 1000);
+    load_two_wrongly();
+    strand_the_third();
+    members[3].save = SAVE_LATER;
+    stored_start(3);
+    rig_run(&cluster, 1000);
+    const dgraft_node_id leader = rig_status(&cluster, 3).core.leader;
+    dgraft_peers_send_consent(&cluster.nodes[3].driver->peers, leader,
+                              (struct dgraft_consent){.snapshot = rig_status(&cluster, leader).core.snapshot.digest,
+                                                      .kind = DGRAFT_CONSENT_SUSPECT_ACCEPTED});
+    rig_run(&cluster, 5000);
+    cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).snapshots.chunks_stored > 0);
+    members[3].save = SAVE_WORKS;
+    stored_await_count(3, 31, 10000);
 }
 
 /* Member 1 leads with a suspect snapshot, which 3 needs. Member 2 is right, and has no room. */
@@ -119,6 +175,27 @@ Test(stored_suspect, a_voter_that_has_room_again_lets_no_wrong_state_spread)
     cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).wrong_from == 0);
 }
 
+/* By then the leader asks only about once a minute whether it would take over. */
+Test(stored_suspect, a_member_that_is_behind_does_not_wait_for_a_voter_that_has_room_only_for_moments)
+{
+    leave_only_a_full_voter_right();
+    rig_run(&cluster, 50000);
+    members[2].is_full = false;
+    rig_run(&cluster, 6000);
+    cr_assert_eq(rig_status(&cluster, 1).core.leader, 1u);
+    for (int rounds = 0; rounds < 3; rounds++) {
+        members[2].is_full = true;
+        stored_add(1, 1);
+        if (rounds == 0) {
+            stored_start(3);
+        }
+        rig_run(&cluster, 3000);
+        members[2].is_full = false;
+        stored_await_count(2, members[1].now.count, 2000);
+    }
+    cr_assert_eq(members[3].replaced, 1u);
+}
+
 /* An outvoted member gets a snapshot in place of damaged entries that its state has already applied. */
 static dgraft_node_id receive_without_loading(void)
 {
@@ -144,6 +221,7 @@ static dgraft_node_id receive_without_loading(void)
 Test(stored_suspect, a_wrong_state_does_not_make_a_snapshot_suspect_that_it_has_not_loaded)
 {
     const dgraft_node_id id = receive_without_loading();
+    cr_assert_eq(rig_status(&cluster, id).comparison.load_differs, 0u);
     cr_assert(!stored_snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
     cluster.cut = dgraft_node_set_of(id);
     stored_start(id);
@@ -151,8 +229,52 @@ Test(stored_suspect, a_wrong_state_does_not_make_a_snapshot_suspect_that_it_has_
     cr_assert(!stored_snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
 }
 
+/* Member 3 gets it in place of a damaged entry, and it ends at that member's bookmark. */
+Test(stored_suspect, a_state_is_not_judged_by_a_suspect_snapshot_that_it_has_not_loaded)
+{
+    stored_begin(3);
+    load_two_wrongly();
+    stored_start(3);
+    rig_run(&cluster, 3000);
+    struct dgraft_core_status wrong;
+    do {
+        stored_add(3, 1);
+        rig_run(&cluster, 300);
+        wrong = rig_status(&cluster, 1).core;
+    } while (wrong.snapshot.position.index != wrong.applied && wrong.applied < 100);
+    stored_kill(3);
+    stored_damage_last_command(3);
+    stored_start(3);
+    rig_run(&cluster, 10000);
+    cr_assert(stored_snapshot_is_suspect(3) && rig_status(&cluster, 3).core.snapshot.position.index == wrong.applied);
+    cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).comparison.load_differs == 0, "%s", members[3].log);
+}
+
+/* The others have the same error, and do not know it. */
+Test(stored_suspect, a_right_state_is_not_judged_by_a_wrong_snapshot_that_it_has_not_loaded)
+{
+    const dgraft_node_id leader = stored_begin(3);
+    const dgraft_node_id id = leader % RIG_NODES + 1;
+    stored_add(leader, 10);
+    rig_run(&cluster, 1000);
+    stored_kill(id);
+    for (dgraft_node_id other = id % RIG_NODES + 1; other != id; other = other % RIG_NODES + 1) {
+        members[other].now.error = members[other].disk.error = 1;
+        stored_save(other);
+    }
+    stored_damage_last_command(id);
+    for (int starts = 0; starts < 2; starts++) {
+        stored_start(id);
+        rig_run(&cluster, 3000);
+        cr_assert_eq(rig_status(&cluster, id).core.snapshot.position.index,
+                     rig_status(&cluster, leader).core.snapshot.position.index);
+        cr_assert(rig_status(&cluster, id).comparison.load_differs == 0 && members[id].replaced == 0);
+    }
+}
+
 Test(stored_suspect, both_ends_say_that_a_snapshot_is_withheld)
 {
+    stored_begin(3);
     load_two_wrongly();
     strand_the_third();
     members[3].program.digest = NULL;

@@ -436,28 +436,6 @@ Test(stored_trust, a_wrong_load_that_had_to_be_saved_stays_wrong_until_a_start_w
     cr_assert(rig_status(&cluster, 1).healthy && !stored_snapshot_is_suspect(1), "%s", members[1].log);
 }
 
-/* As if the state had been right all along, and the snapshot had come from another member. */
-Test(stored_trust, a_state_is_not_judged_by_a_suspect_snapshot_that_it_has_not_loaded)
-{
-    load_wrongly();
-    cluster.nodes[1].options.snapshot_every = 5;
-    stored_start(1);
-    for (int commands = 0; commands < 50 && !stored_snapshot_is_suspect(1); commands++) {
-        stored_add(1, 1);
-        rig_run(&cluster, 200);
-    }
-    cr_assert_eq(rig_status(&cluster, 1).core.snapshot.position.index, rig_status(&cluster, 1).core.applied);
-    stored_kill(1);
-    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[1].disk);
-    cr_assert_eq(fs->ops->unlink(fs, "node/lost.mark"), 0);
-    members[1].disk.error = 0;
-    const unsigned replaced = members[1].replaced;
-    stored_start(1);
-    rig_run(&cluster, 1000);
-    cr_assert(members[1].replaced == replaced && rig_status(&cluster, 1).comparison.load_differs == 0, "%s",
-              members[1].log);
-}
-
 /* Returns a follower, which has saved a wrong state before that was known. */
 static dgraft_node_id outvote_one(void)
 {

@@ -27,7 +27,7 @@
  *              also if a rebuild repeats its error. A state that is rebuilt rightly is confirmed without a command.
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
- *              sets its own snapshot aside.
+ *              sets its own snapshot aside. If it was trusted and no save has failed, a file has all that it started with.
  *   I-ASIDE    Only a newer trusted snapshot deletes or overwrites a trusted one, and a trusted aside.first stays. A
  *              damaged one overwrites none. A wrong state does not make a snapshot suspect that it has only received.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
@@ -92,14 +92,15 @@ struct sim_stored_process {
 
     struct sim_stored_state state; /* with the open batch */
     enum sim_stored_batch batch;
-    uint32_t losses;      /* reported by this process */
-    uint64_t seen;        /* commands that a local read must see */
-    bool copy_put_off;    /* by `save`, during the start */
-    bool digested;        /* in the call that has just ended */
-    bool took_suspect;    /* `load` has, in this turn */
-    uint64_t saved_error; /* in its last save, if it knew of it; otherwise 0 */
-    uint64_t knows_ns;    /* since when it has known of its error, and has had room for a mark; 0: it has not */
-    uint64_t installed;   /* as in the last status, like the next */
+    uint64_t started_with; /* commands in the state after the start */
+    uint32_t losses;       /* reported by this process */
+    uint64_t seen;         /* commands that a local read must see */
+    bool copy_put_off;     /* by `save`, during the start */
+    bool digested;         /* in the call that has just ended */
+    bool took_suspect;     /* `load` has, in this turn */
+    uint64_t saved_error;  /* in its last save, if it knew of it; otherwise 0 */
+    uint64_t knows_ns;     /* since when it has known of its error, and has had room for a mark; 0: it has not */
+    uint64_t installed;    /* as in the last status, like the next */
     dgraft_index snapshot;
 };
 
@@ -263,6 +264,8 @@ uint64_t sim_stored_measure(struct sim_stored_member *member);
 /* sim_stored_files.c */
 void sim_stored_watch_files(struct sim_stored_member *member);
 void sim_stored_check_unloaded(struct sim_stored_member *member);
+/* Returns the last entry of the newest file that has a trusted snapshot. */
+dgraft_index sim_stored_trusted_to(const struct sim_stored_member *member);
 /* Damages the newest snapshot, if it may soon replace a file that was set aside. */
 void sim_stored_damage_snapshot(struct sim_stored_member *member);
 

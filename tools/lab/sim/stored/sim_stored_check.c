@@ -59,6 +59,16 @@ bool sim_stored_has_copy(const struct sim_stored_member *member)
     return false;
 }
 
+/* The status is still that from before the snapshot got its name. Later commands may arrive after the save. */
+static bool gives_up_unsaved_state(const struct sim_stored_member *member, const struct sim_stored_data *data)
+{
+    const struct sim_stored_process *process = member->process;
+    return process->usable && data->known != 0 && data->error != member->world->confirmed &&
+           member->status.wrong_from == 0 && member->status.snapshots.failed == 0 && !sim_stored_is_lost(member) &&
+           process->state.damage == SIM_STORED_WHOLE &&
+           sim_stored_trusted_to(member) < index_at(member->world, process->started_with);
+}
+
 void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data)
 {
     const struct sim_stored_process *process = member->process;
@@ -75,6 +85,8 @@ void sim_stored_check_replacing(struct sim_stored_member *member, const struct s
                sim_stored_log_is_damaged(member)) {
         sim_stored_fail(member, "I-ERASE", "erases it, although entry %llu is damaged in the log",
                         (unsigned long long)member->damaged);
+    } else if (gives_up_unsaved_state(member, data)) {
+        sim_stored_fail(member, "I-SUSPECT", "replaces it by a suspect one, and has not saved it");
     }
 }
 
@@ -213,6 +225,7 @@ static void check_status(struct sim_stored_member *member)
 void sim_stored_check_started(struct sim_stored_member *member)
 {
     dgraft_driver_status(member->process->driver, &member->status);
+    member->process->started_with = member->process->state.data.count;
     if (member->known_error != 0 && member->known_error == member->process->state.data.error &&
         !sim_stored_is_lost(member)) {
         sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_STARTS);

@@ -110,10 +110,23 @@ static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
 static int unlink_file(struct dgraft_fs *fs, const char *path)
 {
     const struct sim_stored_member *member = member_of(fs);
-    if (strcmp(path, member->last_trusted) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT) {
+    if (strcmp(path, member->last_trusted) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT &&
+        index_of(member, path) == sim_stored_trusted_to(member)) {
         sim_stored_fail(member, "I-ASIDE", "deletes %s, although only suspect snapshots follow it", path);
     }
     return member->plain_ops->unlink(fs, path);
+}
+
+dgraft_index sim_stored_trusted_to(const struct sim_stored_member *member)
+{
+    dgraft_index newest = 0;
+    for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
+        if (name->now >= 0 && (has_prefix(name->path, SNAPSHOT_PREFIX) || has_prefix(name->path, ASIDE_PREFIX)) &&
+            kind_of(member, name->path) == TRUSTED_SNAPSHOT && index_of(member, name->path) > newest) {
+            newest = index_of(member, name->path);
+        }
+    }
+    return newest;
 }
 
 void sim_stored_check_unloaded(struct sim_stored_member *member)
