@@ -176,6 +176,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .distrust = dgraft_replica_distrust,
         .trust = dgraft_replica_trust,
         .is_past_bookmark = replica->extras.is_past_bookmark,
+        .keeper = {replica->extras.keep, replica->extras.keeper},
         .reserve = replica->extras.reserve.lend != NULL ? &replica->extras.reserve : NULL};
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);

@@ -7,6 +7,13 @@
 
 struct snapshot_loader;
 
+/* For a machine that cannot save before it has caught up. `keep` is called before a suspect snapshot replaces its state,
+ * possibly more than once. A save that it puts off is then not waited for. */
+struct dgraft_machine_keeper {
+    void (*keep)(void *context);
+    void *context;
+};
+
 /* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
  * function may be NULL. Those that may take long are called like `apply`. */
 struct dgraft_machine_extension {
@@ -36,6 +43,7 @@ struct dgraft_machine_extension {
     void (*trust)(void *context);
 
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
+    struct dgraft_machine_keeper keeper;          /* all zero: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;

@@ -364,13 +364,16 @@ static void look_at_trips(struct peers *peers)
     }
 }
 
-/* Two followers exchange only reports, which nobody answers. So a member that still reports is asked at the listed
+/* Two followers exchange only reports, which nobody answers. So a member that is still alive is asked at the listed
  * address, or else half of the reports would go to the other one for ever. */
 static void try_next_route(struct peers *peers, dgraft_node_id id)
 {
-    if (!peers->of[id].route.uses_other) {
+    const struct peer_record *peer = &peers->of[id];
+    const dgraft_time_ns about_at_ns = peer->handshake.about_at_ns;
+    const dgraft_time_ns heard_ns = peer->report.at_ns > about_at_ns ? peer->report.at_ns : about_at_ns;
+    if (!peer->route.uses_other) {
         send_to(peers, id, ROUTE_OTHER);
-    } else if (dgraft_peers_version_of(peers, id) != 0) {
+    } else if (heard_ns != 0 && peers->base->now_ns - heard_ns < dgraft_peers_silence_ns(peers)) {
         ask_listed(peers, id);
     } else {
         send_to(peers, id, ROUTE_LISTED);

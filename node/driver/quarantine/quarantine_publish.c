@@ -97,8 +97,7 @@ bool dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index i
 bool dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust)
 {
     quarantine->received_at_ns = quarantine->base->now_ns;
-    return prepare_publish(quarantine, DGRAFT_SNAPSHOT_RECEIVED, index,
-                           trust == SNAPSHOT_SUSPECT && index > dgraft_quarantine_newest(quarantine));
+    return prepare_publish(quarantine, DGRAFT_SNAPSHOT_RECEIVED, index, trust == SNAPSHOT_SUSPECT);
 }
 
 void dgraft_quarantine_set_aside(struct quarantine *quarantine)

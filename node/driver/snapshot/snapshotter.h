@@ -78,6 +78,7 @@ struct snapshot_making {
     bool is_copy;                       /* the same, but it is set aside (snapshotter_offer.c) */
     bool copy_wanted;
     dgraft_index copied; /* position of the last copy that was made or has failed */
+    uint32_t version;    /* of the commands, in which the state machine saves */
     uint64_t members_sum;
     dgraft_time_ns begun_ns;
     uint64_t written;
@@ -101,6 +102,7 @@ struct snapshot_making {
 /* A snapshot that was begun, and has not been made (snapshotter_retry.c). */
 struct snapshot_retry {
     bool owed;
+    bool lacked_room;        /* at its last failure */
     dgraft_time_ns at_ns;    /* when to try again */
     dgraft_time_ns pause_ns; /* the last wait after a failure */
     uint64_t room_bytes;     /* or as soon as the disk has so much space; 0: space was not the cause */

@@ -1,5 +1,6 @@
 /* Makes this node's snapshots: decides when one is due, and has the state machine write it piece by piece. */
 #include "snapshotter_parts.h"
+#include "state_backup.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -199,7 +200,9 @@ static bool begins_now(struct snapshotter *snapshotter)
 static void fail_snapshot(struct snapshotter *snapshotter, enum dgraft_status status)
 {
     struct snapshot_making *making = &snapshotter->making;
-    making->copied = making->is_copy ? snapshotter->applier->bookmark.position.index : making->copied;
+    if (making->is_copy && status != DGRAFT_STATUS_FULL) {
+        making->copied = snapshotter->applier->bookmark.position.index;
+    }
     snapshotter->stats.failed++;
     dgraft_health_note_save(snapshotter->base, false);
     dgraft_snapshotter_drop_made(snapshotter);
@@ -245,12 +248,25 @@ static void save_in_one_call(struct snapshotter *snapshotter)
     }
 }
 
-static struct dgraft_position position_to_save(const struct snapshotter *snapshotter)
+/* Writes the members and sessions. Returns false if there is no memory. */
+static bool begin_contents(struct snapshotter *snapshotter, struct saved_digest digest)
 {
-    const struct applier *applier = snapshotter->applier;
-    const struct dgraft_position applied = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
-    const bool is_unknown = dgraft_applier_machine_ahead(applier) || applied.term == 0;
-    return snapshotter->making.is_copy && is_unknown ? applier->bookmark.position : applied;
+    struct snapshot_making *making = &snapshotter->making;
+    const struct peers_members *members = &snapshotter->peers->members;
+    if (making->is_copy) {
+        const struct state_backup_front front = dgraft_state_backup_front(snapshotter->base);
+        making->version = dgraft_sessions_version(&front.sessions);
+        return dgraft_snapshot_state_begin(&making->made, 1, &front.members, &front.sessions);
+    }
+    struct sessions sessions = snapshotter->applier->sessions; /* a view */
+    sessions.saved = digest;
+    making->version = dgraft_sessions_version(&sessions);
+    making->members_sum = dgraft_snapshot_members_sum(members->applied_index, &members->applied);
+    making->lacks = (struct snapshot_extras){.removed = 0};
+    if (!dgraft_sessions_have_room(&sessions)) {
+        making->lacks = (struct snapshot_extras){sessions.removed, digest};
+    }
+    return dgraft_snapshot_state_begin(&making->made, members->applied_index, &members->applied, &sessions);
 }
 
 /* Makes the state machine begin to write its state after the newest applied entry. */
@@ -260,14 +276,15 @@ static void make(struct snapshotter *snapshotter)
     const struct base *base = snapshotter->base;
     const struct applier *applier = snapshotter->applier;
     const struct dgraft_state_machine *machine = &base->options.machine;
-    const struct dgraft_position position = position_to_save(snapshotter);
+    const struct dgraft_position applied = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
+    const struct dgraft_position position = making->is_copy ? applier->bookmark.position : applied;
     const dgraft_index newest = dgraft_storage_snapshot(snapshotter->log->storage).position.index;
     if (!dgraft_machine_saves(machine) || position.term == 0 || position.index < newest ||
         (position.index == newest && !making->replace)) {
         dgraft_retry_note_stored(snapshotter);
         return;
     }
-    if (!making->for_backup) {
+    if (!making->for_backup || making->is_copy) {
         dgraft_retry_note_begun(snapshotter);
     }
     making->begun_ns = base->now_ns;
@@ -285,18 +302,9 @@ static void make(struct snapshotter *snapshotter)
     const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
     dgraft_quarantine_begin_save(snapshotter->quarantine, position.index);
-    making->members_sum =
-        dgraft_snapshot_members_sum(snapshotter->peers->members.applied_index, &snapshotter->peers->members.applied);
     making->written = 0;
     making->made_written = 0;
-    struct sessions sessions = applier->sessions; /* a view */
-    sessions.saved = digest;
-    making->lacks = (struct snapshot_extras){.removed = 0};
-    if (!dgraft_sessions_have_room(&sessions)) {
-        making->lacks = (struct snapshot_extras){sessions.removed, digest};
-    }
-    if (!dgraft_snapshot_state_begin(&making->made, snapshotter->peers->members.applied_index,
-                                     &snapshotter->peers->members.applied, &sessions)) {
+    if (!begin_contents(snapshotter, digest)) {
         not_made(snapshotter);
         return;
     }
@@ -304,7 +312,7 @@ static void make(struct snapshotter *snapshotter)
         save_in_one_call(snapshotter);
         return;
     }
-    making->saving = dgraft_snapshotter_begin_saving(snapshotter);
+    making->saving = dgraft_snapshotter_begin_saving(snapshotter, making->version);
     if (applier->in_snapshot_call) {
         dgraft_applier_resume(snapshotter->applier);
     }

@@ -2,33 +2,61 @@
  * is about to be replaced. So it first makes a snapshot, which is then set aside.
  *
  * A stored state can be ahead of the sessions after a start, or behind them for lack of room, and a node that needs a
- * snapshot cannot change that. Such a state is saved like a backup, and that file becomes aside.trusted. Its sessions do
- * not fit its state, so it gets a cluster id of its own, and no log continues it. */
+ * snapshot cannot change that. Such a state is copied by itself, as in state_backup.h, and becomes aside.trusted. */
 #include "snapshotter_parts.h"
+
+static bool is_trusted(const struct applier *applier)
+{
+    return applier->checkpoints.wrong_from == 0 && !applier->state_lost && !dgraft_applier_rebuilds(applier);
+}
+
+static const struct dgraft_machine_keeper *keeper_of(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_machine_extension *extension = snapshotter->base->options.machine.extension;
+    return extension != NULL && extension->keeper.keep != NULL ? &extension->keeper : NULL;
+}
 
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter)
 {
     const struct applier *applier = snapshotter->applier;
     const dgraft_index index = applier->bookmark.position.index;
-    return (dgraft_applier_is_stalled(applier) || dgraft_applier_may_be_ahead(applier)) && !applier->state_lost &&
-           !dgraft_applier_rebuilds(applier) && applier->checkpoints.wrong_from == 0 &&
-           index > dgraft_quarantine_newest(snapshotter->quarantine) && index > snapshotter->making.copied &&
-           snapshotter->peers->members.applied.count > 0;
+    return (dgraft_applier_is_stalled(applier) || dgraft_applier_may_be_ahead(applier)) && is_trusted(applier) &&
+           index > dgraft_quarantine_newest(snapshotter->quarantine) && index > snapshotter->making.copied;
 }
 
+/* A save that was put off or lacked room has not failed for good: snapshotter_retry.c repeats it. */
 bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
-    if (!dgraft_machine_saves(&snapshotter->base->options.machine)) {
+    const struct snapshot_retry *retry = &snapshotter->retry;
+    const bool is_put_off = retry->put_off_since_ns != 0;
+    if (!dgraft_machine_saves(&snapshotter->base->options.machine) || !is_trusted(snapshotter->applier) ||
+        (is_put_off && keeper_of(snapshotter) != NULL)) {
         return false;
     }
-    const bool wants = (snapshotter->applier->applied > making->tried || snapshotter->retry.put_off_since_ns != 0) &&
-                       !dgraft_snapshotter_too_early(snapshotter) && !dgraft_quarantine_holds(snapshotter->quarantine);
+    const bool is_repeated = retry->owed && (is_put_off || retry->lacked_room);
+    if (is_repeated && retry->lacked_room) {
+        dgraft_retry_hasten(snapshotter);
+    }
+    if (dgraft_snapshotter_too_early(snapshotter)) {
+        const bool needs_copy = dgraft_offer_needs_copy(snapshotter);
+        making->copy_wanted = making->copy_wanted || (needs_copy && making->next == MAKE_NONE &&
+                                                      (!is_repeated || dgraft_retry_is_due(snapshotter)));
+        return needs_copy || making->next != MAKE_NONE;
+    }
+    const bool wants = snapshotter->applier->applied > making->tried;
     if (wants) {
         dgraft_snapshotter_want(snapshotter);
     }
-    making->copy_wanted = dgraft_offer_needs_copy(snapshotter);
-    return wants || making->copy_wanted || making->next != MAKE_NONE;
+    return wants || is_repeated || making->next != MAKE_NONE;
+}
+
+void dgraft_offer_keep_unsaved(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_machine_keeper *keeper = keeper_of(snapshotter);
+    if (keeper != NULL && is_trusted(snapshotter->applier)) {
+        keeper->keep(keeper->context);
+    }
 }
 
 /* Without a digest, this node could never trust the new state. The offer also follows each chunk. That of the next
@@ -54,4 +82,5 @@ void dgraft_offer_note_copied(struct snapshotter *snapshotter)
                     "because node %u needs a snapshot that may hold a wrong state to catch up",
                     base->options.directory, (unsigned long long)snapshotter->making.copied, base->identity.node);
     dgraft_snapshotter_drop_made(snapshotter);
+    dgraft_retry_note_stored(snapshotter);
 }

@@ -109,7 +109,7 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
 
 /* As dgraft_machine_save_begin, for the applied state. If `in_snapshot_call` is set then, dgraft_applier_resume must
  * follow. */
-void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter);
+void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter, uint32_t version);
 
 /* snapshotter_make.c */
 
@@ -134,6 +134,8 @@ void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_statu
 bool dgraft_retry_puts_off(struct snapshotter *snapshotter);
 /* Returns whether the state machine must not be asked yet. */
 bool dgraft_retry_waits(const struct snapshotter *snapshotter);
+/* Shortens the pause after a failure, because the node cannot catch up without this save. */
+void dgraft_retry_hasten(struct snapshotter *snapshotter);
 /* Returns whether a snapshot is due because the last one was not made, or because it would free needed space. */
 bool dgraft_retry_is_due(struct snapshotter *snapshotter);
 bool dgraft_retry_frees_space(struct snapshotter *snapshotter);
@@ -175,6 +177,8 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
 /* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
 void dgraft_offer_note_copied(struct snapshotter *snapshotter);
+/* Call it just before a suspect snapshot gets its name. */
+void dgraft_offer_keep_unsaved(const struct snapshotter *snapshotter);
 
 /* snapshotter_postpone.c */
 

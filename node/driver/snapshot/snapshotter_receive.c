@@ -291,9 +291,12 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
                       "start this node with a program that can load a saved state");
 }
 
+/* One that is not newer than the node's own will not be used. */
 static bool is_suspect(const struct snapshotter *snapshotter)
 {
-    return snapshotter->receiving.snapshot.digest == snapshotter->receiving.suspect;
+    const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
+    return snapshot->digest == snapshotter->receiving.suspect &&
+           snapshot->position.index > dgraft_quarantine_newest(snapshotter->quarantine);
 }
 
 /* Returns whether a snapshot may get its name. The sender's term must be durable as this node's own first. Otherwise a
@@ -303,10 +306,7 @@ static bool is_suspect(const struct snapshotter *snapshotter)
 static bool may_take(struct snapshotter *snapshotter)
 {
     struct dgraft_core_status status;
-    const bool is_newer =
-        snapshotter->receiving.snapshot.position.index > dgraft_quarantine_newest(snapshotter->quarantine);
-    if (snapshotter->log->pending.restart != 0 ||
-        (is_suspect(snapshotter) && is_newer && dgraft_offer_saves_first(snapshotter))) {
+    if (snapshotter->log->pending.restart != 0 || (is_suspect(snapshotter) && dgraft_offer_saves_first(snapshotter))) {
         return false;
     }
     if (snapshotter->receiving.loader.state.sessions.upgraded_to != 0 &&
@@ -326,6 +326,9 @@ static bool prepare_take(struct snapshotter *snapshotter)
     const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
     dgraft_snapshotter_prepare_publish(snapshotter, &extras,
                                        dgraft_snapshot_members_sum(state->members_index, &state->members));
+    if (is_suspect(snapshotter)) {
+        dgraft_offer_keep_unsaved(snapshotter);
+    }
     return dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index,
                                               is_suspect(snapshotter) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED);
 }

@@ -77,7 +77,7 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
     struct save_call call = {.snapshotter = snapshotter, .written = written};
     struct dgraft_snapshot_writer writer = {
-        .pass_on = take_bytes, .context = &call, .version = dgraft_sessions_version(&snapshotter->applier->sessions)};
+        .pass_on = take_bytes, .context = &call, .version = snapshotter->making.version};
     assert(dgraft_jobs_idle(snapshotter->jobs));
     written->status = DGRAFT_OK;
     dgraft_applier_begin_snapshot_call(snapshotter->applier);
@@ -93,10 +93,9 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
     return call.has_file ? MAKE_WRITE : MAKE_BEGIN;
 }
 
-void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter)
+void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter, uint32_t version)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    const uint32_t version = dgraft_sessions_version(&snapshotter->applier->sessions);
     if (dgraft_machine_freezes(machine)) {
         dgraft_applier_begin_snapshot_call(snapshotter->applier);
     }

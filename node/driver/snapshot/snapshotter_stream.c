@@ -67,7 +67,8 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter, struct s
     (void)XXH3_64bits_reset(stream->hash);
     (void)XXH3_64bits_update(stream->hash, stream->buffer.bytes, stream->buffer.size);
     const bool in_pieces = machine->stream != NULL || dgraft_machine_freezes(machine);
-    stream->saving = in_pieces ? dgraft_snapshotter_begin_saving(snapshotter) : NULL;
+    stream->saving =
+        in_pieces ? dgraft_snapshotter_begin_saving(snapshotter, dgraft_sessions_version(&sessions)) : NULL;
     if (in_pieces ? stream->saving == NULL : !save_whole(snapshotter)) {
         dgraft_backups_stop_stream(snapshotter, BACKUP_NOT_SAVED);
     }

@@ -17,6 +17,9 @@ struct replica_extras {
     enum replica_past past;
     struct dgraft_storage_reserve reserve; /* for the log; all zero: none */
     bool is_past_bookmark; /* the state may have later commands than its bookmark says, as after a crash */
+    /* Called with `keeper` before a suspect snapshot replaces the state, which may have put its save off; NULL: none. */
+    void (*keep)(void *keeper);
+    void *keeper;
 };
 
 /* As dgraft_replica_open. After a failure, the code in `why` is FULL if a file has found no room. */

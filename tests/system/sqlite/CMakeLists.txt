@@ -23,14 +23,15 @@ set_tests_properties(sqlite/signals sqlite/card_sync sqlite/shim PROPERTIES LABE
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
-    foreach(preloaded stopped_log_time fast_watcher hindered_writes held_start killed_midway)
+    foreach(preloaded stopped_log_time fast_watcher hindered_writes held_start killed_midway wrong_digest)
         add_library(${preloaded} MODULE preloaded/${preloaded}.c)
         dgraft_compile_options(${preloaded})
         target_compile_definitions(${preloaded} PRIVATE _GNU_SOURCE)
     endforeach()
+    target_include_directories(wrong_digest PRIVATE "${PROJECT_SOURCE_DIR}/tools/sqlite/state")
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
     foreach(name bank members outcomes waits disks tool scripts processes pager codes lost stale cards readme
-                 getting_in import serve guide)
+                 getting_in import serve guide suspect)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
                  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
         set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}

@@ -273,6 +273,13 @@ FAKE(enum draft_end, dgraft_draft_publish, int file, const char *draft, const ch
                                                         : DRAFT_PUBLISHED;
 }
 
+/* Only a suspect snapshot leads to this call, and no simulated member has one. */
+FAKE(int, link, const char *from, const char *to)
+{
+    sqlsim_fail("links %s to %s", from, to);
+    return (int)set_errno(-ENOTSUP);
+}
+
 FAKE(int, unlink, const char *path)
 {
     take_time(SQLSIM_SYNCS, 50000);

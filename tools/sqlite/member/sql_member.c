@@ -285,6 +285,23 @@ static bool has_run(const struct sql_card *card, const char *directory)
                : has_bytes(directory, SQL_DATA_NAME) || has_bytes(directory, SQL_LOST_DATA_NAME);
 }
 
+/* After a crash, the file may be ahead of the ledger, so it cannot be saved. */
+static void keep_unsaved(void *context)
+{
+    struct sql_cluster *cluster = context;
+    struct sql_why why;
+    (void)pthread_mutex_lock(&cluster->machine.lock);
+    const bool unconfirmed = cluster->machine.unconfirmed;
+    (void)pthread_mutex_unlock(&cluster->machine.lock);
+    if (unconfirmed && sql_directory_link_lost(cluster->machine.directory)) {
+        sql_explain(&why,
+                    "this member needs a snapshot that may hold a wrong state to catch up. Its database file is kept "
+                    "as %s/" SQL_LOST_DATA_NAME,
+                    cluster->machine.directory);
+        sql_log(SQLITE_WARNING, cluster->path, why.text);
+    }
+}
+
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
 static void open_replica(struct sql_cluster *cluster, struct dgraft_replica_options options, enum replica_past past,
                          struct sql_why *why)
@@ -292,7 +309,9 @@ static void open_replica(struct sql_cluster *cluster, struct dgraft_replica_opti
     struct sql_machine *machine = &cluster->machine;
     const struct replica_extras extras = {.past = past,
                                           .reserve = {sql_machine_lend_room, machine},
-                                          .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file};
+                                          .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
+                                          .keep = keep_unsaved,
+                                          .keeper = cluster};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
     unsigned attempt = 0;

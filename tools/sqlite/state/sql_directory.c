@@ -60,23 +60,40 @@ int sql_directory_set_aside(const char *directory)
     return 0;
 }
 
-void sql_directory_keep_lost(const char *directory, const char *file)
+/* Gives `data.lost` a number. Returns whether that name is free. */
+static bool free_lost_name(const char *directory, char lost[PATH_MAX])
 {
-    char path[PATH_MAX];
-    char lost[PATH_MAX];
     char earlier[PATH_MAX];
     char name[sizeof SQL_LOST_DATA_NAME + 12];
-    struct stat facts;
-    if (stat(sql_directory_path(directory, file, path), &facts) != 0 || facts.st_size == 0) {
-        return;
-    }
     unsigned number = 0;
     do {
         (void)snprintf(name, sizeof name, SQL_LOST_DATA_NAME ".%u", ++number);
     } while (access(sql_directory_path(directory, name, earlier), F_OK) == 0);
-    if (rename(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), earlier) == 0 || errno == ENOENT) {
+    return rename(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), earlier) == 0 || errno == ENOENT;
+}
+
+void sql_directory_keep_lost(const char *directory, const char *file)
+{
+    char path[PATH_MAX];
+    char lost[PATH_MAX];
+    struct stat facts;
+    if (stat(sql_directory_path(directory, file, path), &facts) == 0 && facts.st_size > 0 &&
+        free_lost_name(directory, lost)) {
         (void)rename(path, lost);
     }
+}
+
+bool sql_directory_link_lost(const char *directory)
+{
+    char path[PATH_MAX];
+    char lost[PATH_MAX];
+    struct stat facts;
+    struct stat kept;
+    if (stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) != 0 || facts.st_size == 0 ||
+        (stat(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), &kept) == 0 && kept.st_ino == facts.st_ino)) {
+        return false;
+    }
+    return free_lost_name(directory, lost) && link(path, lost) == 0 && sql_directory_sync(directory) == 0;
 }
 
 int sql_directory_discard_data(const char *directory)

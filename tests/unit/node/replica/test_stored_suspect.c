@@ -4,6 +4,7 @@
 #include <dgraft/inspect.h>
 
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
 TestSuite(stored_suspect, .fini = stored_close);
@@ -66,10 +67,18 @@ Test(stored_suspect, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_tho
     cr_assert(rig_status(&cluster, 3).wrong_from != 0 && rig_status(&cluster, 3).comparison.load_differs == 0);
 }
 
+static dgraft_index copied_index(dgraft_node_id id)
+{
+    struct dgraft_inspect_summary summary;
+    cr_assert_eq(dgraft_inspect(memory_fs_seam(cluster.nodes[id].disk), "node/aside.trusted",
+                                &(struct dgraft_inspect_visitor){.context = NULL}, &summary, NULL),
+                 DGRAFT_OK);
+    return summary.snapshot.index;
+}
+
 /* Member 3 is killed before it has stored that its last command is committed, so it cannot make a snapshot. */
 Test(stored_suspect, a_right_state_that_is_ahead_of_its_log_is_saved_before_it_is_replaced)
 {
-    struct dgraft_inspect_summary summary;
     stored_add(stored_begin(3), 20);
     stored_await_count(3, 21, 1000);
     const dgraft_index applied = rig_status(&cluster, 3).core.applied;
@@ -78,10 +87,25 @@ Test(stored_suspect, a_right_state_that_is_ahead_of_its_log_is_saved_before_it_i
     stored_start(3);
     cr_assert(dgraft_applier_machine_ahead(&cluster.nodes[3].driver->applier));
     stored_await_count(3, 51, 5000);
-    cr_assert_eq(dgraft_inspect(memory_fs_seam(cluster.nodes[3].disk), "node/aside.trusted",
-                                &(struct dgraft_inspect_visitor){.context = NULL}, &summary, NULL),
-                 DGRAFT_OK);
-    cr_assert_eq(summary.snapshot.index, applied);
+    cr_assert_eq(copied_index(3), applied);
+}
+
+/* The member then knows no members, and not the cluster's version. */
+Test(stored_suspect, a_right_state_whose_snapshot_is_damaged_is_saved_before_it_is_replaced)
+{
+    char path[MEMORY_PATH_BYTES];
+    uint64_t size = 0;
+    stored_add(stored_begin(3), 20);
+    stored_await_count(3, 21, 1000);
+    stored_save(3);
+    const struct dgraft_position position = rig_status(&cluster, 3).core.snapshot.position;
+    load_two_wrongly();
+    strand_the_third();
+    (void)snprintf(path, sizeof path, "node/" DGRAFT_SNAPSHOT_FORMAT, position.index, position.term);
+    memory_fs_bytes(cluster.nodes[3].disk, path, &size)[20] ^= 1;
+    stored_start(3);
+    stored_await_count(3, 51, 5000);
+    cr_assert_eq(copied_index(3), position.index);
 }
 
 Test(stored_suspect, a_save_that_is_put_off_is_made_before_the_state_is_replaced)

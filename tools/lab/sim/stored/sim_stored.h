@@ -27,7 +27,7 @@
  *              also if a rebuild repeats its error. A state that is rebuilt rightly is confirmed without a command.
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
- *              sets its own snapshot aside. If it was trusted and no save has failed, a file has all that it started with.
+ *              sets its own snapshot aside. If it was trusted and `save` works, a file has all that it started with.
  *   I-ASIDE    Only a newer trusted snapshot deletes or overwrites a trusted one, and a trusted aside.first stays. A
  *              damaged one overwrites none. A wrong state does not make a snapshot suspect that it has only received.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.

@@ -64,8 +64,9 @@ static bool gives_up_unsaved_state(const struct sim_stored_member *member, const
 {
     const struct sim_stored_process *process = member->process;
     return process->usable && data->known != 0 && data->error != member->world->confirmed &&
-           member->status.wrong_from == 0 && member->status.snapshots.failed == 0 && !sim_stored_is_lost(member) &&
-           process->state.damage == SIM_STORED_WHOLE &&
+           member->status.wrong_from == 0 &&
+           (member->status.snapshots.failed == 0 || member->world->plan.failed_saves == 0) &&
+           !sim_stored_is_lost(member) && process->state.damage == SIM_STORED_WHOLE &&
            sim_stored_trusted_to(member) < index_at(member->world, process->started_with);
 }
 

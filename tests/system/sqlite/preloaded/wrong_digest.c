@@ -1,0 +1,16 @@
+/* Preloaded into a member, it stands for faulty memory: while the file `wrong` exists, the state has another digest. */
+#include "sql_rules.h"
+
+#include <dlfcn.h>
+#include <stdint.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+XXH64_hash_t XXH3_64bits(const void *input, size_t length)
+{
+    union {
+        void *address;
+        XXH64_hash_t (*call)(const void *, size_t);
+    } real = {.address = dlsym(RTLD_NEXT, "XXH3_64bits")};
+    return real.call(input, length) + (length == SQL_LEDGER_BYTES && access("wrong", F_OK) == 0);
+}
