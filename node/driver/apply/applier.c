@@ -77,10 +77,6 @@ void dgraft_applier_note_removed(struct applier *applier, dgraft_node_set known)
 static void adopt_snapshot(struct applier *applier, struct snapshot_loader *loader, bool is_loaded)
 {
     struct snapshot_state *state = &loader->state;
-    if (!is_loaded && state->members.count > 1) {
-        state->sessions.saved.index =
-            0; /* it may be another member's digest, and only a majority can tell who is right */
-    }
     const dgraft_index index = loader->snapshot.position.index;
     const dgraft_node_set known = applier->sessions.removed | dgraft_peers_applied_ids(applier->peers);
     state->sessions.stats = applier->sessions.stats;

@@ -47,12 +47,12 @@ static bool can_digest(const struct applier *applier)
 }
 
 /* Calls the state machine. Another thread may run brief turns meanwhile. */
-static uint64_t compute_digest(struct applier *applier)
+static uint64_t compute_digest_in(struct applier *applier, uint32_t version)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
     const dgraft_time_ns began_ns = dgraft_base_clock_ns(applier->base);
     const bool beside = dgraft_base_begin_apply(applier->base);
-    const uint64_t digest = machine->digest(machine->context, dgraft_sessions_version(&applier->sessions));
+    const uint64_t digest = machine->digest(machine->context, version);
     if (beside) {
         dgraft_base_end_apply(applier->base);
         dgraft_applier_resume(applier);
@@ -64,6 +64,11 @@ static uint64_t compute_digest(struct applier *applier)
     applier->checkpoints.digest_from_ns =
         applier->base->now_ns + DIGEST_SHARE / 2 * took_ns + (digest == DGRAFT_NO_DIGEST ? IDLE_NS : 0);
     return digest;
+}
+
+static uint64_t compute_digest(struct applier *applier)
+{
+    return compute_digest_in(applier, dgraft_sessions_version(&applier->sessions));
 }
 
 enum digest_wish { WITHOUT_DIGEST, WITH_DIGEST };
@@ -147,6 +152,12 @@ struct saved_digest dgraft_applier_digest_to_save(struct applier *applier)
     return saved;
 }
 
+struct saved_digest dgraft_applier_digest_of_copy(struct applier *applier, uint32_t version)
+{
+    const dgraft_index index = applier->bookmark.position.index;
+    return dgraft_saved_digest(index, compute_digest_in(applier, version));
+}
+
 static void describe_load(const struct applier *applier, char text[DGRAFT_WHY_BYTES])
 {
     (void)snprintf(text, DGRAFT_WHY_BYTES,
@@ -155,22 +166,35 @@ static void describe_load(const struct applier *applier, char text[DGRAFT_WHY_BY
                    applier->base->identity.node, (unsigned long long)applier->checkpoints.load_differs);
 }
 
+static void note_wrong_load(struct applier *applier, dgraft_index index)
+{
+    struct apply_checkpoints *checkpoints = &applier->checkpoints;
+    const struct dgraft_machine_extension *extension = applier->base->options.machine.extension;
+    char text[DGRAFT_WHY_BYTES];
+    checkpoints->load_differs = index;
+    checkpoints->wrong_from = checkpoints->wrong_from != 0 ? checkpoints->wrong_from : index + 1;
+    if (extension != NULL && extension->distrust != NULL) {
+        extension->distrust(applier->base->options.machine.context);
+    }
+    describe_load(applier, text);
+    dgraft_base_log(applier->base, DGRAFT_LOG_ERROR, "%s", text);
+}
+
+/* A stored state that ends at the snapshot's entry was not loaded. If they differ, an older version may have loaded it
+ * wrongly, or the snapshot is another member's. Only a majority can tell which is right. */
 void dgraft_applier_check_loaded(struct applier *applier)
 {
     struct apply_checkpoints *checkpoints = &applier->checkpoints;
     const struct saved_digest saved = checkpoints->loaded;
-    const struct dgraft_machine_extension *extension = applier->base->options.machine.extension;
-    char text[DGRAFT_WHY_BYTES];
     checkpoints->loaded.index = 0;
-    if (dgraft_saved_digest_covers(&saved, applier->applied) && can_digest(applier) &&
-        dgraft_saved_digest_differs(&saved, compute_digest(applier))) {
-        checkpoints->load_differs = saved.index;
-        checkpoints->wrong_from = checkpoints->wrong_from != 0 ? checkpoints->wrong_from : saved.index + 1;
-        if (extension != NULL && extension->distrust != NULL) {
-            extension->distrust(applier->base->options.machine.context);
-        }
-        describe_load(applier, text);
-        dgraft_base_log(applier->base, DGRAFT_LOG_ERROR, "%s", text);
+    if (!dgraft_saved_digest_covers(&saved, applier->applied) || !can_digest(applier) ||
+        !dgraft_saved_digest_differs(&saved, compute_digest(applier))) {
+        return;
+    }
+    if (applier->loaded_from == saved.index || !has_others(applier)) {
+        note_wrong_load(applier, saved.index);
+    } else if (checkpoints->wrong_from == 0) {
+        dgraft_applier_distrust(applier, saved.index + 1, saved.index);
     }
 }
 

@@ -347,6 +347,12 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
                  "state to members that are behind: start a member whose state is right");
     } else if (state_is_in_doubt(assessor, status) && !dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude_differs(assessor, status);
+    } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0 &&
+               dgraft_quarantine_is_offered(assessor->quarantine, core->leader)) {
+        conclude(status, DGRAFT_HEALTH_CATCHING_UP,
+                 "this member needs a snapshot that may hold a wrong state, and member %u withholds it until this one "
+                 "has saved its own state: if this lasts, see its log, and make room on its disk",
+                 core->leader);
     } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member needs a snapshot, and member %u withholds its own, which may hold a wrong state: if this "

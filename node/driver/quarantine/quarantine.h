@@ -149,5 +149,7 @@ bool dgraft_quarantine_may_send(struct quarantine *quarantine, dgraft_node_id id
 /* Return the members from which this node withholds its snapshot, and one that withholds its own from this node. */
 dgraft_node_set dgraft_quarantine_waiting(const struct quarantine *quarantine);
 dgraft_node_id dgraft_quarantine_withheld_by(const struct quarantine *quarantine);
+/* Returns whether that member only waits for this node to accept, which it will once it has saved its state. */
+bool dgraft_quarantine_is_offered(const struct quarantine *quarantine, dgraft_node_id id);
 
 #endif

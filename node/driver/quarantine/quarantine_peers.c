@@ -110,3 +110,9 @@ dgraft_node_id dgraft_quarantine_withheld_by(const struct quarantine *quarantine
     const bool waits = kind == DGRAFT_CONSENT_SUSPECT_WITHHELD || (kind == DGRAFT_CONSENT_SUSPECT_OFFERED && !arrives);
     return waits && said->at_ns > quarantine->received_at_ns ? core.leader : 0;
 }
+
+bool dgraft_quarantine_is_offered(const struct quarantine *quarantine, dgraft_node_id id)
+{
+    return quarantine->peers->of[id].suspect.consent.kind == DGRAFT_CONSENT_SUSPECT_OFFERED &&
+           quarantine->base->options.machine.digest != NULL;
+}

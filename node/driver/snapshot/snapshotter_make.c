@@ -254,7 +254,8 @@ static bool begin_contents(struct snapshotter *snapshotter, struct saved_digest 
     struct snapshot_making *making = &snapshotter->making;
     const struct peers_members *members = &snapshotter->peers->members;
     if (making->is_copy) {
-        const struct state_backup_front front = dgraft_state_backup_front(snapshotter->base);
+        struct state_backup_front front = dgraft_state_backup_front(snapshotter->base);
+        front.sessions.saved = digest;
         making->version = dgraft_sessions_version(&front.sessions);
         return dgraft_snapshot_state_begin(&making->made, 1, &front.members, &front.sessions);
     }
@@ -299,7 +300,9 @@ static void make(struct snapshotter *snapshotter)
         return;
     }
     dgraft_retry_offer_spare(snapshotter);
-    const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
+    const struct saved_digest digest =
+        making->is_copy ? dgraft_applier_digest_of_copy(snapshotter->applier, dgraft_machine_version(machine))
+                        : dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
     dgraft_quarantine_begin_save(snapshotter->quarantine, position.index);
     making->written = 0;

@@ -24,17 +24,19 @@ bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter)
            index > dgraft_quarantine_newest(snapshotter->quarantine) && index > snapshotter->making.copied;
 }
 
-/* A save that was put off or lacked room has not failed for good: snapshotter_retry.c repeats it. */
+/* A save that was put off or lacked room has not failed for good: snapshotter_retry.c repeats it. After another
+ * failure, no further attempt is waited for. */
 bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
     const struct snapshot_retry *retry = &snapshotter->retry;
     const bool is_put_off = retry->put_off_since_ns != 0;
-    if (!dgraft_machine_saves(&snapshotter->base->options.machine) || !is_trusted(snapshotter->applier) ||
+    if (!dgraft_machine_saves(&snapshotter->base->options.machine) ||
+        snapshotter->base->options.machine.digest == NULL || !is_trusted(snapshotter->applier) ||
         (is_put_off && keeper_of(snapshotter) != NULL)) {
         return false;
     }
-    const bool is_repeated = retry->owed && (is_put_off || retry->lacked_room);
+    const bool is_repeated = retry->owed && (retry->pause_ns != 0 ? retry->lacked_room : is_put_off);
     if (is_repeated && retry->lacked_room) {
         dgraft_retry_hasten(snapshotter);
     }

@@ -117,10 +117,25 @@ Test(stored_suspect, a_save_that_is_put_off_is_made_before_the_state_is_replaced
     members[3].save = SAVE_LATER;
     stored_start(3);
     rig_run(&cluster, 10000);
-    cr_assert_eq(members[3].replaced, 0);
+    cr_assert(members[3].replaced == 0 && strstr(rig_status(&cluster, 3).unhealthy_why, "saved its own") != NULL);
     members[3].save = SAVE_WORKS;
     stored_await_count(3, 31, 5000);
     cr_assert(stored_has_file(3, "aside.first"));
+}
+
+Test(stored_suspect, a_save_that_is_put_off_for_ever_is_waited_for_only_once)
+{
+    stored_begin(3);
+    rig_run(&cluster, 1000);
+    load_two_wrongly();
+    strand_the_third();
+    members[3].save = SAVE_LATER;
+    stored_start(3);
+    rig_run(&cluster, 59000);
+    cluster.cut = dgraft_node_set_of(3);
+    rig_run(&cluster, 10000); /* it fails, and the next attempt is put off */
+    cluster.cut = 0;
+    stored_await_count(3, 31, 5000);
 }
 
 /* As if the member had accepted while `save` ran, which then put itself off. */
@@ -272,6 +287,20 @@ Test(stored_suspect, a_state_is_not_judged_by_a_suspect_snapshot_that_it_has_not
     rig_run(&cluster, 10000);
     cr_assert(stored_snapshot_is_suspect(3) && rig_status(&cluster, 3).core.snapshot.position.index == wrong.applied);
     cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).comparison.load_differs == 0, "%s", members[3].log);
+}
+
+/* As after a wrong load by version 0.3.0, which left no mark. */
+Test(stored_suspect, a_state_that_differs_from_its_snapshot_is_distrusted_and_kept)
+{
+    stored_begin(3);
+    rig_run(&cluster, 1000);
+    stored_save(3);
+    stored_kill(3);
+    members[3].disk.error = 1;
+    cluster.cut = dgraft_node_set_of(3);
+    stored_start(3);
+    rig_run(&cluster, 1000);
+    cr_assert(rig_status(&cluster, 3).wrong_from != 0 && members[3].replaced == 0 && !stored_snapshot_is_suspect(3));
 }
 
 /* The others have the same error, and do not know it. */

@@ -540,6 +540,7 @@ Test(stored_trust, a_load_is_checked_before_its_digest_is_reported)
     rig_run(&cluster, 3000);
     struct applier *applier = &cluster.nodes[1].driver->applier;
     struct apply_checkpoints *checkpoints = &applier->checkpoints;
+    applier->loaded_from = applier->applied;
     applier->sessions.saved = dgraft_saved_digest(applier->applied, 1);
     dgraft_applier_restart_checkpoints(applier);
     checkpoints->judge_at_ns = 0;

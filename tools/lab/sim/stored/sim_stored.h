@@ -30,6 +30,7 @@
  *              sets its own snapshot aside. If it was trusted and `save` works, a file has all that it started with.
  *   I-ASIDE    Only a newer trusted snapshot deletes or overwrites a trusted one, and a trusted aside.first stays. A
  *              damaged one overwrites none. A wrong state does not make a snapshot suspect that it has only received.
+ *              Every whole file that is set aside can be restored.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
  *   L-NEEDED   A member whose state has no room votes and stores, if the others need it.

@@ -2,6 +2,7 @@
 #include "disk_format.h"
 #include "file_names.h"
 #include "sim_stored.h"
+#include "snapshot_loader.h"
 
 #include <errno.h>
 #include <string.h>
@@ -61,6 +62,25 @@ static bool is_whole(const struct sim_stored_member *member, const char *path)
            dgraft_snapshot_digest(bytes + DGRAFT_BLOCK_BYTES, header.snapshot.size) == header.snapshot.digest;
 }
 
+static bool read_contents(void *file, uint64_t offset, uint8_t *bytes, size_t size)
+{
+    memcpy(bytes, (const uint8_t *)file + DGRAFT_BLOCK_BYTES + offset, size);
+    return true;
+}
+
+/* Returns whether a restore would accept the members and sessions of a whole file. */
+static bool can_be_loaded(const struct sim_stored_member *member, const char *path)
+{
+    const struct dgraft_snapshot_header header = header_of(member, path);
+    struct snapshot_loader loader;
+    uint64_t size = 0;
+    const bool has_begun = dgraft_loader_begin(&loader, NULL, &header.snapshot);
+    loader.source = (struct loader_source){read_contents, (void *)(uintptr_t)sim_disk_peek(member->disk, path, &size)};
+    const bool is_loaded = has_begun && dgraft_loader_take_all(&loader) == LOADER_DONE;
+    dgraft_loader_end(&loader);
+    return is_loaded;
+}
+
 /* Notes the trusted snapshot that a suspect one succeeds. The numbers in the names have a fixed width. */
 static void note_published(struct sim_stored_member *member, const char *draft, const char *path)
 {
@@ -99,6 +119,9 @@ static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
     }
     if (has_prefix(to, ASIDE_PREFIX) && is_whole(member, to) && !is_whole(member, from)) {
         sim_stored_fail(member, "I-ASIDE", "overwrites %s with the damaged %s", to, from);
+    }
+    if (has_prefix(to, ASIDE_PREFIX) && is_whole(member, from) && !can_be_loaded(member, from)) {
+        sim_stored_fail(member, "I-ASIDE", "keeps %s, which cannot be restored", to);
     }
     const int result = member->plain_ops->rename(fs, from, to);
     if (result == 0 && has_prefix(to, SNAPSHOT_PREFIX)) {
