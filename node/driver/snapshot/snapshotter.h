@@ -99,13 +99,15 @@ struct snapshot_making {
     dgraft_time_ns progress_at_ns; /* since when */
 };
 
+enum save_failure { FAILURE_NONE, FAILURE_ROOM, FAILURE_PUT_OFF, FAILURE_OTHER };
+
 /* A snapshot that was begun, and has not been made (snapshotter_retry.c). */
 struct snapshot_retry {
     bool owed;
-    bool lacked_room;        /* at its last failure */
-    dgraft_time_ns at_ns;    /* when to try again */
-    dgraft_time_ns pause_ns; /* the last wait after a failure */
-    uint64_t room_bytes;     /* or as soon as the disk has so much space; 0: space was not the cause */
+    enum save_failure failure; /* the last one */
+    dgraft_time_ns at_ns;      /* when to try again */
+    dgraft_time_ns pause_ns;   /* the last wait after a failure */
+    uint64_t room_bytes;       /* or as soon as the disk has so much space; 0: space was not the cause */
     dgraft_time_ns look_at_ns;
     dgraft_time_ns put_off_since_ns; /* with the same progress; 0: the state machine has not put it off */
     uint64_t progress;
@@ -209,8 +211,9 @@ struct snapshotter {
     uint64_t marked;                     /* the last fingerprint that was stored without a snapshot */
     bool unverified;                     /* the newest snapshot must be checked */
     dgraft_time_ns verify_at_ns;         /* a start has not checked it, and that follows at this time; 0: it has */
-    bool rebuild_verified;    /* it was checked for the next attempt to rebuild the state, or is being checked */
-    struct dgraft_why unread; /* why a loader could not read it */
+    dgraft_index offer_verified; /* the snapshot that was checked for the offer of a suspect one, or is being checked */
+    bool rebuild_verified;       /* it was checked for the next attempt to rebuild the state, or is being checked */
+    struct dgraft_why unread;    /* why a loader could not read it */
     struct dgraft_snapshots_stats stats;
 };
 

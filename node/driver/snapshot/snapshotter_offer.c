@@ -20,43 +20,74 @@ bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter)
 {
     const struct applier *applier = snapshotter->applier;
     const dgraft_index index = applier->bookmark.position.index;
+    const dgraft_index newest = dgraft_quarantine_newest(snapshotter->quarantine);
     return (dgraft_applier_is_stalled(applier) || dgraft_applier_may_be_ahead(applier)) && is_trusted(applier) &&
-           index > dgraft_quarantine_newest(snapshotter->quarantine) && index > snapshotter->making.copied;
+           (index > newest || (index == newest && snapshotter->making.replace)) && index > snapshotter->making.copied;
 }
 
-/* A save that was put off or lacked room has not failed for good: snapshotter_retry.c repeats it. After another
- * failure, no further attempt is waited for. */
+/* The newest snapshot may stand in for a save, and a start need not have read it. Returns whether it is being read. */
+static bool verifies_newest(struct snapshotter *snapshotter)
+{
+    const dgraft_index newest = dgraft_quarantine_newest(snapshotter->quarantine);
+    if (newest > snapshotter->offer_verified) {
+        snapshotter->offer_verified = newest;
+        snapshotter->unverified = true;
+    }
+    return snapshotter->unverified;
+}
+
+/* Returns whether snapshotter_retry.c repeats a save that is worth waiting for. */
+static bool awaits_retry(struct snapshotter *snapshotter)
+{
+    const struct snapshot_retry *retry = &snapshotter->retry;
+    if (retry->owed && retry->failure == FAILURE_ROOM) {
+        dgraft_retry_hasten(snapshotter);
+        return true;
+    }
+    return retry->owed && retry->put_off_since_ns != 0 && retry->failure != FAILURE_PUT_OFF;
+}
+
 bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
 {
+    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
     struct snapshot_making *making = &snapshotter->making;
-    const struct snapshot_retry *retry = &snapshotter->retry;
-    const bool is_put_off = retry->put_off_since_ns != 0;
-    if (!dgraft_machine_saves(&snapshotter->base->options.machine) ||
-        snapshotter->base->options.machine.digest == NULL || !is_trusted(snapshotter->applier) ||
-        (is_put_off && keeper_of(snapshotter) != NULL)) {
+    if (!dgraft_machine_saves(machine) || machine->digest == NULL || !is_trusted(snapshotter->applier) ||
+        (snapshotter->retry.put_off_since_ns != 0 && keeper_of(snapshotter) != NULL)) {
         return false;
     }
-    const bool is_repeated = retry->owed && (retry->pause_ns != 0 ? retry->lacked_room : is_put_off);
-    if (is_repeated && retry->lacked_room) {
-        dgraft_retry_hasten(snapshotter);
+    if (making->next != MAKE_NONE) {
+        return true;
+    }
+    if (dgraft_offer_needs_copy(snapshotter)) {
+        making->copy_wanted = making->copy_wanted || !awaits_retry(snapshotter) || dgraft_retry_is_due(snapshotter);
+        return true;
     }
     if (dgraft_snapshotter_too_early(snapshotter)) {
-        const bool needs_copy = dgraft_offer_needs_copy(snapshotter);
-        making->copy_wanted = making->copy_wanted || (needs_copy && making->next == MAKE_NONE &&
-                                                      (!is_repeated || dgraft_retry_is_due(snapshotter)));
-        return needs_copy || making->next != MAKE_NONE;
+        return verifies_newest(snapshotter);
     }
-    const bool wants = snapshotter->applier->applied > making->tried;
-    if (wants) {
+    if (snapshotter->applier->applied > making->tried) {
         dgraft_snapshotter_want(snapshotter);
+        return true;
     }
-    return wants || is_repeated || making->next != MAKE_NONE;
+    return awaits_retry(snapshotter) || (making->replace && snapshotter->retry.failure == FAILURE_NONE) ||
+           verifies_newest(snapshotter);
 }
 
+/* A program's own files may have lacked the room that the transfer has found since. */
+void dgraft_offer_note_arrived(struct snapshotter *snapshotter)
+{
+    if (snapshotter->retry.failure == FAILURE_OTHER) {
+        snapshotter->retry.failure = FAILURE_NONE;
+        snapshotter->making.copied = 0;
+        snapshotter->making.tried = dgraft_quarantine_newest(snapshotter->quarantine);
+    }
+}
+
+/* A state that counts as lost while its log is damaged may be whole. */
 void dgraft_offer_keep_unsaved(const struct snapshotter *snapshotter)
 {
     const struct dgraft_machine_keeper *keeper = keeper_of(snapshotter);
-    if (keeper != NULL && is_trusted(snapshotter->applier)) {
+    if (keeper != NULL && snapshotter->applier->checkpoints.wrong_from == 0) {
         keeper->keep(keeper->context);
     }
 }

@@ -177,6 +177,8 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
 /* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
 void dgraft_offer_note_copied(struct snapshotter *snapshotter);
+/* Call it when a suspect snapshot is complete: a save that has failed gets one more attempt. */
+void dgraft_offer_note_arrived(struct snapshotter *snapshotter);
 /* Call it just before a suspect snapshot gets its name. */
 void dgraft_offer_keep_unsaved(const struct snapshotter *snapshotter);
 

@@ -146,6 +146,14 @@ static void adapt_piece(struct snapshot_loader *loader, dgraft_time_ns took_ns)
     }
 }
 
+/* One that is not newer than the node's own will not be used. */
+static bool is_suspect(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
+    return snapshot->digest == snapshotter->receiving.suspect &&
+           snapshot->position.index > dgraft_quarantine_newest(snapshotter->quarantine);
+}
+
 /* Returns an event if the snapshot must be sent again. */
 static bool load_further(struct snapshotter *snapshotter, struct dgraft_event *event)
 {
@@ -159,6 +167,9 @@ static bool load_further(struct snapshotter *snapshotter, struct dgraft_event *e
         break;
     case LOADER_DONE:
         receiving->next = RECEIVE_TAKE;
+        if (is_suspect(snapshotter)) {
+            dgraft_offer_note_arrived(snapshotter);
+        }
         break;
     case LOADER_REFUSED:
         dgraft_snapshotter_drop_received(snapshotter);
@@ -289,14 +300,6 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
     return snapshotter->receiving.queue_count == 0 || dgraft_machine_loads(&snapshotter->base->options.machine) ||
            cannot_use(why, "a leader sends a snapshot, and this program's state machine cannot load one",
                       "start this node with a program that can load a saved state");
-}
-
-/* One that is not newer than the node's own will not be used. */
-static bool is_suspect(const struct snapshotter *snapshotter)
-{
-    const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
-    return snapshot->digest == snapshotter->receiving.suspect &&
-           snapshot->position.index > dgraft_quarantine_newest(snapshotter->quarantine);
 }
 
 /* Returns whether a snapshot may get its name. The sender's term must be durable as this node's own first. Otherwise a

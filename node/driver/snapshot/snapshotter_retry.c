@@ -104,8 +104,10 @@ void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_statu
         retry->at_ns = UINT64_MAX; /* a state that fails on the full disk could not be rebuilt */
     }
     retry->look_at_ns = snapshotter->base->now_ns + LOOK_EVERY_NS;
+    retry->failure = status == DGRAFT_STATUS_FULL   ? FAILURE_ROOM
+                     : retry->put_off_since_ns != 0 ? FAILURE_PUT_OFF
+                                                    : FAILURE_OTHER;
     retry->put_off_since_ns = 0;
-    retry->lacked_room = status == DGRAFT_STATUS_FULL;
     const uint64_t free_bytes = dgraft_storage_free_bytes(snapshotter->log->storage); /* the draft is removed */
     retry->room_bytes = free_bytes + free_bytes / 8 + 1;
 }

@@ -67,12 +67,13 @@ Test(stored_suspect, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_tho
     cr_assert(rig_status(&cluster, 3).wrong_from != 0 && rig_status(&cluster, 3).comparison.load_differs == 0);
 }
 
-static dgraft_index copied_index(dgraft_node_id id)
+static dgraft_index index_in(dgraft_node_id id, const char *path)
 {
     struct dgraft_inspect_summary summary;
-    cr_assert_eq(dgraft_inspect(memory_fs_seam(cluster.nodes[id].disk), "node/aside.trusted",
+    cr_assert_eq(dgraft_inspect(memory_fs_seam(cluster.nodes[id].disk), path,
                                 &(struct dgraft_inspect_visitor){.context = NULL}, &summary, NULL),
                  DGRAFT_OK);
+    cr_assert_not(summary.refused);
     return summary.snapshot.index;
 }
 
@@ -87,35 +88,72 @@ Test(stored_suspect, a_right_state_that_is_ahead_of_its_log_is_saved_before_it_i
     stored_start(3);
     cr_assert(dgraft_applier_machine_ahead(&cluster.nodes[3].driver->applier));
     stored_await_count(3, 51, 5000);
-    cr_assert_eq(copied_index(3), applied);
+    cr_assert_eq(index_in(3, "node/aside.trusted"), applied);
 }
 
-/* The member then knows no members, and not the cluster's version. */
-Test(stored_suspect, a_right_state_whose_snapshot_is_damaged_is_saved_before_it_is_replaced)
+/* Member 3 has applied nothing since its snapshot. Returns the last entry of that. */
+static dgraft_index catch_up_with_damaged_snapshot(bool in_header)
 {
     char path[MEMORY_PATH_BYTES];
     uint64_t size = 0;
     stored_add(stored_begin(3), 20);
     stored_await_count(3, 21, 1000);
+    members[3].padding = 10000;
     stored_save(3);
     const struct dgraft_position position = rig_status(&cluster, 3).core.snapshot.position;
     load_two_wrongly();
     strand_the_third();
     (void)snprintf(path, sizeof path, "node/" DGRAFT_SNAPSHOT_FORMAT, position.index, position.term);
-    memory_fs_bytes(cluster.nodes[3].disk, path, &size)[20] ^= 1;
+    uint8_t *bytes = memory_fs_bytes(cluster.nodes[3].disk, path, &size);
+    bytes[in_header ? 20 : size - 1000] ^= 1;
     stored_start(3);
     stored_await_count(3, 51, 5000);
-    cr_assert_eq(copied_index(3), position.index);
+    return position.index;
 }
 
-Test(stored_suspect, a_save_that_is_put_off_is_made_before_the_state_is_replaced)
+/* The member then knows no members, and not the cluster's version. */
+Test(stored_suspect, a_right_state_whose_snapshot_has_a_damaged_header_is_saved_before_it_is_replaced)
+{
+    const dgraft_index saved = catch_up_with_damaged_snapshot(true);
+    cr_assert_eq(index_in(3, "node/aside.trusted"), saved);
+}
+
+Test(stored_suspect, a_right_state_whose_snapshot_is_damaged_unnoticed_is_saved_before_it_is_replaced)
+{
+    const dgraft_index saved = catch_up_with_damaged_snapshot(false);
+    cr_assert_eq(index_in(3, stored_has_file(3, "aside.trusted") ? "node/aside.trusted" : "node/aside.first"), saved);
+}
+
+static void start_the_third_behind(enum stored_save save)
 {
     stored_begin(3);
     rig_run(&cluster, 1000);
     load_two_wrongly();
     strand_the_third();
-    members[3].save = SAVE_LATER;
+    members[3].save = save;
     stored_start(3);
+}
+
+Test(stored_suspect, a_save_that_has_failed_is_tried_again_when_the_snapshot_has_arrived)
+{
+    start_the_third_behind(SAVE_FAILS);
+    for (int ms = 0; ms < 5000 && members[3].saves == 0; ms++) {
+        rig_run(&cluster, 1);
+    }
+    members[3].save = SAVE_WORKS;
+    stored_await_count(3, 31, 3000);
+    cr_assert(stored_has_file(3, "aside.first") || stored_has_file(3, "aside.trusted"));
+}
+
+Test(stored_suspect, a_save_that_always_fails_is_not_waited_for)
+{
+    start_the_third_behind(SAVE_FAILS);
+    stored_await_count(3, 31, 3000);
+}
+
+Test(stored_suspect, a_save_that_is_put_off_is_made_before_the_state_is_replaced)
+{
+    start_the_third_behind(SAVE_LATER);
     rig_run(&cluster, 10000);
     cr_assert(members[3].replaced == 0 && strstr(rig_status(&cluster, 3).unhealthy_why, "saved its own") != NULL);
     members[3].save = SAVE_WORKS;
@@ -125,12 +163,7 @@ Test(stored_suspect, a_save_that_is_put_off_is_made_before_the_state_is_replaced
 
 Test(stored_suspect, a_save_that_is_put_off_for_ever_is_waited_for_only_once)
 {
-    stored_begin(3);
-    rig_run(&cluster, 1000);
-    load_two_wrongly();
-    strand_the_third();
-    members[3].save = SAVE_LATER;
-    stored_start(3);
+    start_the_third_behind(SAVE_LATER);
     rig_run(&cluster, 59000);
     cluster.cut = dgraft_node_set_of(3);
     rig_run(&cluster, 10000); /* it fails, and the next attempt is put off */
@@ -141,12 +174,7 @@ Test(stored_suspect, a_save_that_is_put_off_for_ever_is_waited_for_only_once)
 /* As if the member had accepted while `save` ran, which then put itself off. */
 Test(stored_suspect, a_snapshot_that_has_arrived_waits_for_the_save)
 {
-    stored_begin(3);
-    rig_run(&cluster, 1000);
-    load_two_wrongly();
-    strand_the_third();
-    members[3].save = SAVE_LATER;
-    stored_start(3);
+    start_the_third_behind(SAVE_LATER);
     rig_run(&cluster, 1000);
     const dgraft_node_id leader = rig_status(&cluster, 3).core.leader;
     dgraft_peers_send_consent(&cluster.nodes[3].driver->peers, leader,

@@ -265,9 +265,9 @@ uint64_t sim_stored_measure(struct sim_stored_member *member);
 /* sim_stored_files.c */
 void sim_stored_watch_files(struct sim_stored_member *member);
 void sim_stored_check_unloaded(struct sim_stored_member *member);
-/* Returns the last entry of the newest file that has a trusted snapshot. */
+/* Returns the last entry of the newest file that has a whole and trusted snapshot. */
 dgraft_index sim_stored_trusted_to(const struct sim_stored_member *member);
-/* Damages the newest snapshot, if it may soon replace a file that was set aside. */
+/* Damages the snapshot that a wrong member keeps, and may soon set aside. */
 void sim_stored_damage_snapshot(struct sim_stored_member *member);
 
 /* sim_stored_program.c */

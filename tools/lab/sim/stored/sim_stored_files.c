@@ -145,7 +145,8 @@ dgraft_index sim_stored_trusted_to(const struct sim_stored_member *member)
     dgraft_index newest = 0;
     for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
         if (name->now >= 0 && (has_prefix(name->path, SNAPSHOT_PREFIX) || has_prefix(name->path, ASIDE_PREFIX)) &&
-            kind_of(member, name->path) == TRUSTED_SNAPSHOT && index_of(member, name->path) > newest) {
+            kind_of(member, name->path) == TRUSTED_SNAPSHOT && is_whole(member, name->path) &&
+            index_of(member, name->path) > newest) {
             newest = index_of(member, name->path);
         }
     }
@@ -161,18 +162,17 @@ void sim_stored_check_unloaded(struct sim_stored_member *member)
     }
 }
 
-/* Damage that came between the verification and the rename could not be noticed. */
+/* Damage that came between the verification and the rename could not be noticed. And a start refuses a
+ * damaged snapshot whose installation is the last batch of the log. */
 void sim_stored_damage_snapshot(struct sim_stored_member *member)
 {
     const struct dgraft_position newest = member->status.core.snapshot.position;
     char path[SIM_DISK_PATH_BYTES];
     (void)snprintf(path, sizeof path, SIM_STORED_DIRECTORY "/" DGRAFT_SNAPSHOT_FORMAT, newest.index, newest.term);
-    const char *aside = kind_of(member, path) == TRUSTED_SNAPSHOT ? SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_TRUSTED_FILE
-                                                                  : SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_LAST_FILE;
     uint64_t size = 0;
     const bool receives = sim_disk_peek(member->disk, RECEIVED_DRAFT, &size) != NULL;
-    if (member->process != NULL && member->status.keeps_snapshot && !receives && is_whole(member, aside) &&
-        is_whole(member, path)) {
+    if (member->process != NULL && member->status.keeps_snapshot && !receives &&
+        member->status.core.durable > newest.index && is_whole(member, path)) {
         sim_stored_note(member, SIM_COUNT_STORED_SNAPSHOT_DAMAGED);
         sim_disk_rot(member->disk, path, DGRAFT_BLOCK_BYTES, 0);
     }
