@@ -55,7 +55,7 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
         (snapshotter->retry.put_off_since_ns != 0 && keeper_of(snapshotter) != NULL)) {
         return false;
     }
-    if (making->next != MAKE_NONE) {
+    if (making->next != MAKE_NONE || snapshotter->applier->in_snapshot_call) {
         return true;
     }
     if (dgraft_offer_needs_copy(snapshotter)) {

@@ -293,11 +293,13 @@ static void keep_unsaved(void *context)
     (void)pthread_mutex_lock(&cluster->machine.lock);
     const bool unconfirmed = cluster->machine.unconfirmed;
     (void)pthread_mutex_unlock(&cluster->machine.lock);
-    if (unconfirmed && sql_directory_link_lost(cluster->machine.directory)) {
+    const int error = unconfirmed ? sql_directory_link_lost(cluster->machine.directory) : EALREADY;
+    if (error != EALREADY) {
         sql_explain(&why,
-                    "this member needs a snapshot that may hold a wrong state to catch up. Its database file is kept "
-                    "as %s/" SQL_LOST_DATA_NAME,
-                    cluster->machine.directory);
+                    "this member needs a snapshot that may hold a wrong state to catch up. Its database file %s kept "
+                    "as %s/" SQL_LOST_DATA_NAME ": %s",
+                    error == 0 ? "is" : "cannot be", cluster->machine.directory,
+                    error == 0 ? "the crash may have left it inconsistent" : strerror(error));
         sql_log(SQLITE_WARNING, cluster->path, why.text);
     }
 }

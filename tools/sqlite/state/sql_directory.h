@@ -46,8 +46,9 @@ int sql_directory_set_aside(const char *directory);
 
 /* Renames a file that is not empty to `data.lost`. An older one gets a number. */
 void sql_directory_keep_lost(const char *directory, const char *file);
-/* Gives that name to the database file, too, which stays in use until a load. Returns whether this call has done so. */
-bool sql_directory_link_lost(const char *directory);
+/* Gives that name to the database file, too, which stays in use until a load. Returns 0 or an errno; EALREADY if
+ * it has that name, or is empty. */
+int sql_directory_link_lost(const char *directory);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
 int sql_directory_renew(struct sql_state *state);

@@ -104,9 +104,10 @@ static dgraft_index catch_up_with_damaged_snapshot(bool in_header)
     load_two_wrongly();
     strand_the_third();
     (void)snprintf(path, sizeof path, "node/" DGRAFT_SNAPSHOT_FORMAT, position.index, position.term);
-    uint8_t *bytes = memory_fs_bytes(cluster.nodes[3].disk, path, &size);
-    bytes[in_header ? 20 : size - 1000] ^= 1;
+    memory_fs_bytes(cluster.nodes[3].disk, path, &size)[20] ^= in_header;
     stored_start(3);
+    uint8_t *bytes = memory_fs_bytes(cluster.nodes[3].disk, path, &size);
+    bytes[size - 1000] ^= 1;
     stored_await_count(3, 51, 5000);
     return position.index;
 }
