@@ -6,11 +6,11 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-XXH64_hash_t XXH3_64bits(const void *input, size_t length)
+XXH64_hash_t XXH3_64bits(const void *data, size_t len)
 {
     union {
         void *address;
         XXH64_hash_t (*call)(const void *, size_t);
     } real = {.address = dlsym(RTLD_NEXT, "XXH3_64bits")};
-    return real.call(input, length) + (length == SQL_LEDGER_BYTES && access("wrong", F_OK) == 0);
+    return real.call(data, len) + (len == SQL_LEDGER_BYTES && access("wrong", F_OK) == 0);
 }
