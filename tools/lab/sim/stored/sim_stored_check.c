@@ -201,7 +201,8 @@ static void check_room(struct sim_stored_member *member)
     if (status->majority_lacks_room) {
         sim_stored_note(member, SIM_COUNT_STORED_MAJORITY_SHORT);
     }
-    if (status->majority_lacks_room && world->now_ns > world->short_ns + NOTICE_NS) {
+    if (status->majority_lacks_room && world->now_ns > world->short_ns + NOTICE_NS &&
+        world->now_ns > world->noticed_ns + NOTICE_NS) {
         sim_stored_fail(member, "I-ROOM", "says that the majority lacks room");
     }
 }

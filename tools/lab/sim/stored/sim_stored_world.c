@@ -59,6 +59,14 @@ static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *pa
                     .at_ns = world->now_ns + delay_ns, .kind = SIM_STORED_ARRIVE, .node = packet->to, .data = packet});
 }
 
+static bool reports_shortage(const struct sim_packet *packet)
+{
+    struct dgraft_frame frame;
+    return dgraft_frame_decode(packet->bytes, packet->size, NULL, 0, &frame) == DGRAFT_ACCEPT &&
+           frame.header.type == DGRAFT_FRAME_CONSENT &&
+           (frame.consent.kind == DGRAFT_CONSENT_ROOM_SHORT || frame.consent.kind == DGRAFT_CONSENT_ROOM_ENDS);
+}
+
 static void arrive(struct sim_stored_world *world, struct sim_packet *packet)
 {
     struct dgraft_address from;
@@ -66,6 +74,9 @@ static void arrive(struct sim_stored_world *world, struct sim_packet *packet)
     dgraft_memory_address((const char[]){(char)('0' + packet->from), '\0'}, &from);
     dgraft_memory_address((const char[]){(char)('0' + packet->to), '\0'}, &to);
     sim_trace_event(&world->run->trace, packet->to, SIM_EVENT_DELIVER, packet->bytes, packet->size);
+    if (packet->sent_ns <= world->short_ns && reports_shortage(packet)) {
+        world->noticed_ns = world->now_ns;
+    }
     dgraft_memory_hub_inject(world->hub, &from, &to, packet->bytes, packet->size);
     sim_stored_wake(&world->members[packet->to], world->now_ns);
     free(packet);
