@@ -104,6 +104,11 @@ static uint64_t longest_pause_ns(struct sim_stored_world *world)
                                                : SIM_STORED_REBUILD_MAX_NS;
 }
 
+static bool rests_after_save(const struct sim_stored_member *member)
+{
+    return member->status.snapshot_failed && member->world->now_ns < member->world->saves_from_ns + NS_PER_S;
+}
+
 /* L-ROOM. */
 bool sim_stored_recovers(struct sim_stored_world *world)
 {
@@ -118,7 +123,7 @@ bool sim_stored_recovers(struct sim_stored_world *world)
         const char *lack = find_lack(member, since_ns, applied);
         if (lack == NULL || world->is_unsaved) {
             id++;
-        } else if (world->now_ns - since_ns > SIM_STORED_SETTLE_NS + limit_ns) {
+        } else if (world->now_ns - since_ns > SIM_STORED_SETTLE_NS + limit_ns && !rests_after_save(member)) {
             return sim_stored_fail(member, "L-ROOM", "%s, %llu s after it has got room: %s", lack,
                                    (unsigned long long)((world->now_ns - since_ns) / NS_PER_S),
                                    member->status.unhealthy_why);

@@ -190,6 +190,7 @@ struct sim_stored_world {
     uint64_t confirmed; /* the last of those errors that a majority has turned out to share during a save */
     uint32_t losses;
     uint64_t digests_from_ns; /* when no member pauses after a slow digest any more */
+    uint64_t saves_from_ns;   /* or after a slow save that was put off */
     uint64_t short_ns;        /* when a member was last seen without room */
     uint64_t noticed_ns;      /* when a notice of that last arrived, which may take seconds */
     struct sim_stored_member members[SIM_STORED_MEMBERS_MAX + 1]; /* by id */

@@ -6,6 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* A save that is put off is repeated after so many times as long as the attempt took. */
+#define PUT_OFF_REST_TIMES 10u
+
 #define DATAGRAM_BYTES     1400u
 #define INBOX_MAX          512u
 #define SEGMENT_BYTES      16384u
@@ -109,6 +112,9 @@ static void reenter_turn(void *context)
         (void)sim_stored_wait(world, takes_ns);
         const uint64_t pause_end_ns = world->now_ns + pause_times * takes_ns;
         world->digests_from_ns = pause_end_ns > world->digests_from_ns ? pause_end_ns : world->digests_from_ns;
+        if (world->plan.late_saves != 0 && world->now_ns + PUT_OFF_REST_TIMES * takes_ns > world->saves_from_ns) {
+            world->saves_from_ns = world->now_ns + PUT_OFF_REST_TIMES * takes_ns;
+        }
         world->busy = NULL;
     }
 }
