@@ -51,12 +51,13 @@ void dgraft_applier_watch_stall(struct applier *applier)
     }
 }
 
-/* A new leader gets an election timeout to answer, or this node would take its whole backlog in that time. */
+/* A new leader gets an election timeout to answer, or this node would take its whole backlog in that time. A node
+ * that has nothing to apply again, as while its log is repaired, must store, or it would never find its room. */
 bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leader)
 {
     struct apply_stall *stall = &applier->stall;
     const struct base *base = applier->base;
-    if (!dgraft_applier_is_stalled(applier)) {
+    if (!dgraft_applier_is_stalled(applier) || applier->to <= applier->applied) {
         return false;
     }
     if (leader != stall->leader) {

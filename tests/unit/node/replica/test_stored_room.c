@@ -468,3 +468,17 @@ Test(stored_room, a_member_whose_log_has_run_full_saves_and_goes_on)
     rig_run(&cluster, 20000);
     stored_add(1, 1);
 }
+
+/* The others have only a snapshot of that entry. */
+Test(stored_room, a_member_does_not_pause_the_repair_of_the_entry_that_it_must_apply_again)
+{
+    const dgraft_node_id full = fill_the_leader();
+    stored_add(next_to(full), 10);
+    stored_save(next_to(full));
+    stored_save(next_to(next_to(full)));
+    stored_damage_last_command(full);
+    dgraft_health_notice_damage(&cluster.nodes[full].driver->base, &(struct dgraft_why){.text = "a read has failed"});
+    rig_run(&cluster, 10);
+    members[full].is_full = false;
+    stored_await_count(full, 12, 5000);
+}
