@@ -365,7 +365,8 @@ static void look_at_trips(struct peers *peers)
 }
 
 /* Two followers exchange only reports, which nobody answers. So a member that is still alive is asked at the listed
- * address, or else half of the reports would go to the other one for ever. */
+ * address, or else half of the reports would go to the other one for ever. An address that the program gives is not
+ * asked: a late answer from elsewhere could pass for its own, and have it written into the log. */
 static void try_next_route(struct peers *peers, dgraft_node_id id)
 {
     const struct peer_record *peer = &peers->of[id];
@@ -373,7 +374,8 @@ static void try_next_route(struct peers *peers, dgraft_node_id id)
     const dgraft_time_ns heard_ns = peer->report.at_ns > about_at_ns ? peer->report.at_ns : about_at_ns;
     if (!peer->route.uses_other) {
         send_to(peers, id, ROUTE_OTHER);
-    } else if (heard_ns != 0 && peers->base->now_ns - heard_ns < dgraft_peers_silence_ns(peers)) {
+    } else if (heard_ns != 0 && peers->base->now_ns - heard_ns < dgraft_peers_silence_ns(peers) &&
+               dgraft_peers_address_in_log(peers, id) == NULL) {
         ask_listed(peers, id);
     } else {
         send_to(peers, id, ROUTE_LISTED);
