@@ -72,6 +72,7 @@ static bool clear(void *context)
 {
     struct sim_node *node = context;
     node->machine = (struct sim_machine){0};
+    node->stored = node->stored_before = (struct sim_stored){.bookmark.cluster = 0};
     set_lost(node, false);
     return true;
 }
