@@ -212,9 +212,10 @@ static const char *check_send(const struct dgraft_core *after, const struct dgra
     return "a message has a type";
 }
 
-/* Checks an answer to a follower in the step of its request, which no round of heartbeats can have confirmed. */
-static const char *check_quick_answer(const struct dgraft_core *after, const struct dgraft_event *event,
-                                      const struct dgraft_action *action)
+/* Checks an answer to a follower in the step of its request, which no round of heartbeats can have confirmed. The
+ * request may count before the leader changes the membership in that step. */
+static const char *check_quick_answer(const struct dgraft_core *before, const struct dgraft_core *after,
+                                      const struct dgraft_event *event, const struct dgraft_action *action)
 {
     const struct dgraft_message *request = &event->u.receive;
     const struct dgraft_action_send *send = &action->u.send;
@@ -226,7 +227,8 @@ static const char *check_quick_answer(const struct dgraft_core *after, const str
     const struct peer *peer = &after->peers[after->slot_of[request->from] - 1];
     const bool own_disk = request->store == 0 || peer->disk_id == 0 || request->store == peer->disk_id;
     const bool counts = request->term == after->term && peer->acked_round != 0 && own_disk;
-    return dgraft_core_decides(after, dgraft_node_set_of(after->config.self) | (counts ? send->receivers : 0))
+    const dgraft_node_set both = dgraft_node_set_of(after->config.self) | (counts ? send->receivers : 0);
+    return dgraft_core_decides(before, both) || dgraft_core_decides(after, both)
                ? NULL
                : "a read is answered at once only if the leader and the known disk that asks are a quorum";
 }
@@ -315,7 +317,7 @@ const char *dgraft_core_check_step(const struct dgraft_core *before, const struc
     }
     for (uint32_t i = 0; broken == NULL && before->started && i < actions->count; i++) {
         broken = check_action(before, after, event, &actions->items[i]);
-        broken = broken != NULL ? broken : check_quick_answer(after, event, &actions->items[i]);
+        broken = broken != NULL ? broken : check_quick_answer(before, after, event, &actions->items[i]);
     }
     return broken;
 }
