@@ -1,6 +1,7 @@
 /* Members whose programs give other addresses than the log: right ones are used and get into the log, wrong ones do
  * no harm. */
 #include "driver_rig.h"
+#include "peers_parts.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -88,6 +89,33 @@ Test(driver_configured, are_written_when_the_member_answers_there)
     rig_run(&cluster, 3000);
     cr_assert_str_eq(logged(1, 3), "away:3");
     cr_assert_str_eq(logged(2, 3), "away:3");
+}
+
+/* Two followers exchange only reports, so each counts as silent for the other. An old answer arrives just when the
+ * sender changes from the address in the log to the given one. */
+Test(driver_configured, that_are_wrong_are_not_confirmed_by_a_late_answer_from_elsewhere)
+{
+    const dgraft_node_id id = rig_lead(&cluster) % 3 + 1;
+    const dgraft_node_id other = id % 3 + 1;
+    struct dgraft_address real;
+    char name[16];
+    (void)snprintf(name, sizeof name, "%u=old:%u", other, other);
+    const struct dgraft_members given = list(name);
+    start_at(id, "node", &given);
+    (void)snprintf(name, sizeof name, "node:%u", other);
+    dgraft_memory_address(name, &real);
+    struct peers *peers = &cluster.nodes[id].driver->peers;
+    rig_run(&cluster, 10000);
+    for (int ms = 0; ms < 10000 && !peers->of[other].route.uses_other; ms++) {
+        rig_run(&cluster, 1);
+    }
+    cr_assert(peers->of[other].route.uses_other);
+    for (int ms = 0; ms < 10000 && peers->of[other].route.uses_other; ms++) {
+        rig_run(&cluster, 1);
+    }
+    cr_assert_not(peers->of[other].route.uses_other);
+    dgraft_peers_hear_about(peers, other, &real, &(struct dgraft_about){.instance = 1});
+    cr_assert_not(dgraft_peers_configured_due(peers));
 }
 
 /* The programs of two members give wrong addresses for each other, and the third member is down. */
