@@ -344,7 +344,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
                dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
                  "this member leads with a wrong state, and commits nothing, because it sends no snapshot of that "
-                 "state to members that are behind: start a member whose state is right");
+                 "state to members that are behind: see their status, or start a member whose state is right");
     } else if (state_is_in_doubt(assessor, status) && !dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude_differs(assessor, status);
     } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0 &&

@@ -14,8 +14,8 @@ static void tell_wrong_members(struct peers *peers, enum dgraft_consent_kind kin
     }
 }
 
-/* A trusted node that avoids leading gets as long to recover as one that is silent. Shorter breaks do not begin that time
- * anew, because the leader may not ask during them. The notice is withdrawn for as long as it would hold. */
+/* A trusted node declines once it has avoided leading for the silence limit. A shorter break does not reset that timer,
+ * because the leader may not ask in time. The withdrawal is repeated until the notice would have expired. */
 void dgraft_quarantine_decline_to_lead(struct quarantine *quarantine)
 {
     const struct base *base = quarantine->base;

@@ -41,6 +41,12 @@ enum make_step {
     MAKE_KEEP     /* or if it is a copy */
 };
 
+enum make_purpose {
+    PURPOSE_SNAPSHOT,
+    PURPOSE_BACKUP, /* it will not be published, so it changes nothing in the directory */
+    PURPOSE_COPY    /* it is set aside instead (snapshotter_offer.c) */
+};
+
 /* The steps of another member's snapshot, after all its chunks are stored. */
 enum receive_step {
     RECEIVE_NONE,
@@ -74,10 +80,9 @@ struct snapshot_making {
     void *saving;                       /* the state machine's, while it has more to write; otherwise NULL */
     struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed; only turns change it */
     struct dgraft_snapshot sealed;      /* the result of the job that seals it */
-    bool for_backup;                    /* it will not be published, so it changes nothing in the directory */
-    bool is_copy;                       /* the same, but it is set aside (snapshotter_offer.c) */
+    enum make_purpose purpose;
     bool copy_wanted;
-    dgraft_index copied; /* position of the last copy that was made or has failed */
+    dgraft_index copied; /* position of the last copy that was made */
     uint32_t version;    /* of the commands, in which the state machine saves */
     uint64_t members_sum;
     dgraft_time_ns begun_ns;
@@ -99,7 +104,7 @@ struct snapshot_making {
     dgraft_time_ns progress_at_ns; /* since when */
 };
 
-enum save_failure { FAILURE_NONE, FAILURE_ROOM, FAILURE_PUT_OFF, FAILURE_OTHER };
+enum save_failure { FAILURE_NONE, FAILURE_ROOM, FAILURE_OTHER };
 
 /* A snapshot that was begun, and has not been made (snapshotter_retry.c). */
 struct snapshot_retry {
@@ -148,6 +153,13 @@ struct snapshot_receiving {
     enum loader_step restored; /* how the state machine took it */
     bool installed;            /* by the job that is ending */
     bool restore_due;          /* it is installed, and the state machine takes it after the core's step */
+};
+
+/* The call of the machine's keeper before a received snapshot gets its name. It is set when that job is planned. */
+struct snapshot_keeping {
+    bool is_due;
+    bool is_saved;
+    dgraft_index last;
 };
 
 struct snapshot_postponing {
@@ -201,6 +213,7 @@ struct snapshotter {
     struct quarantine *quarantine;
     struct snapshot_making making;
     struct snapshot_receiving receiving;
+    struct snapshot_keeping keeping;
     struct snapshot_postponing postponing;
     struct snapshot_retry retry;
     struct snapshot_marks marks;

@@ -47,7 +47,8 @@ static enum dgraft_status may_begin(const struct snapshotter *snapshotter)
     if (dgraft_quarantine_holds(snapshotter->quarantine) || dgraft_applier_rebuilds(snapshotter->applier)) {
         return DGRAFT_STATUS_DAMAGED;
     }
-    if (snapshotter->making.wanted || (snapshotter->making.next != MAKE_NONE && !snapshotter->making.for_backup)) {
+    if (snapshotter->making.wanted ||
+        (snapshotter->making.next != MAKE_NONE && snapshotter->making.purpose == PURPOSE_SNAPSHOT)) {
         return DGRAFT_STATUS_BUSY;
     }
     return DGRAFT_OK;
@@ -199,10 +200,6 @@ static bool begins_now(struct snapshotter *snapshotter)
 
 static void fail_snapshot(struct snapshotter *snapshotter, enum dgraft_status status)
 {
-    struct snapshot_making *making = &snapshotter->making;
-    if (making->is_copy && status != DGRAFT_STATUS_FULL) {
-        making->copied = snapshotter->applier->bookmark.position.index;
-    }
     snapshotter->stats.failed++;
     dgraft_health_note_save(snapshotter->base, false);
     dgraft_snapshotter_drop_made(snapshotter);
@@ -253,7 +250,7 @@ static bool begin_contents(struct snapshotter *snapshotter, struct saved_digest 
 {
     struct snapshot_making *making = &snapshotter->making;
     const struct peers_members *members = &snapshotter->peers->members;
-    if (making->is_copy) {
+    if (making->purpose == PURPOSE_COPY) {
         struct state_backup_front front = dgraft_state_backup_front(snapshotter->base);
         front.sessions.saved = digest;
         making->version = dgraft_sessions_version(&front.sessions);
@@ -271,26 +268,28 @@ static bool begin_contents(struct snapshotter *snapshotter, struct saved_digest 
 }
 
 /* Makes the state machine begin to write its state after the newest applied entry. */
-static void make(struct snapshotter *snapshotter)
+static void make(struct snapshotter *snapshotter, enum make_purpose purpose)
 {
     struct snapshot_making *making = &snapshotter->making;
+    const bool is_copy = purpose == PURPOSE_COPY;
     const struct base *base = snapshotter->base;
     const struct applier *applier = snapshotter->applier;
     const struct dgraft_state_machine *machine = &base->options.machine;
     const struct dgraft_position applied = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
-    const struct dgraft_position position = making->is_copy ? applier->bookmark.position : applied;
+    const struct dgraft_position position = is_copy ? applier->bookmark.position : applied;
     const dgraft_index newest = dgraft_storage_snapshot(snapshotter->log->storage).position.index;
     if (!dgraft_machine_saves(machine) || position.term == 0 || position.index < newest ||
         (position.index == newest && !making->replace)) {
         dgraft_retry_note_stored(snapshotter);
         return;
     }
-    if (!making->for_backup || making->is_copy) {
+    making->purpose = purpose;
+    if (purpose != PURPOSE_BACKUP) {
         dgraft_retry_note_begun(snapshotter);
     }
     making->begun_ns = base->now_ns;
     /* Without the bookmark, the next start would find the snapshot newer. */
-    if (!making->is_copy && !dgraft_applier_save_bookmark(snapshotter->applier, position)) {
+    if (!is_copy && !dgraft_applier_save_bookmark(snapshotter->applier, position)) {
         not_stored(snapshotter, DGRAFT_STATUS_FULL, &applier->stall.why);
         return;
     }
@@ -301,8 +300,8 @@ static void make(struct snapshotter *snapshotter)
     }
     dgraft_retry_offer_spare(snapshotter);
     const struct saved_digest digest =
-        making->is_copy ? dgraft_applier_digest_of_copy(snapshotter->applier, dgraft_machine_version(machine))
-                        : dgraft_applier_digest_to_save(snapshotter->applier);
+        is_copy ? dgraft_applier_digest_of_copy(snapshotter->applier, dgraft_machine_version(machine))
+                : dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
     dgraft_quarantine_begin_save(snapshotter->quarantine, position.index);
     making->written = 0;
@@ -490,9 +489,9 @@ static bool finish_step(void *owner, const struct job_result *result, struct dgr
         making->next = MAKE_CHECK;
     } else if (making->job == MAKE_KEEP) {
         dgraft_offer_note_copied(snapshotter);
-    } else if (making->job == MAKE_CHECK && result->complete && making->is_copy) {
+    } else if (making->job == MAKE_CHECK && result->complete && making->purpose == PURPOSE_COPY) {
         making->next = MAKE_KEEP;
-    } else if (making->job == MAKE_CHECK && result->complete && making->for_backup) {
+    } else if (making->job == MAKE_CHECK && result->complete && making->purpose == PURPOSE_BACKUP) {
         dgraft_backups_open_draft(snapshotter);
         making->next = MAKE_DISCARD;
     } else if (making->job == MAKE_CHECK) {
@@ -562,21 +561,24 @@ static void take_request(struct snapshotter *snapshotter)
 static void begin_if_due(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
-    making->is_copy = making->copy_wanted && dgraft_offer_needs_copy(snapshotter);
+    const bool copies = making->copy_wanted && dgraft_offer_needs_copy(snapshotter);
     making->copy_wanted = false;
-    if (dgraft_snapshotter_too_early(snapshotter) && !making->is_copy) {
+    if (copies) {
+        make(snapshotter, PURPOSE_COPY);
         return;
     }
-    if (!making->is_copy && begins_now(snapshotter)) {
-        making->for_backup = making->wanted = false;
+    if (dgraft_snapshotter_too_early(snapshotter)) {
+        return;
+    }
+    if (begins_now(snapshotter)) {
+        making->wanted = false;
         making->tried = snapshotter->applier->applied;
         making->replace_at_ns = snapshotter->base->now_ns + REPLACE_AGAIN_NS;
-        make(snapshotter);
+        make(snapshotter, PURPOSE_SNAPSHOT);
         take_request(snapshotter);
-    } else if (making->is_copy || (snapshotter->backups.need_file &&
-                                   !(dgraft_extras_lack_room(snapshotter) && dgraft_extras_make_room(snapshotter)))) {
-        making->for_backup = true;
-        make(snapshotter);
+    } else if (snapshotter->backups.need_file &&
+               !(dgraft_extras_lack_room(snapshotter) && dgraft_extras_make_room(snapshotter))) {
+        make(snapshotter, PURPOSE_BACKUP);
     }
 }
 

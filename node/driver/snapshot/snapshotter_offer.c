@@ -1,14 +1,10 @@
 /* Answers a leader's offer of a suspect snapshot (quarantine.h). This node's state may be the last right one, and its log
- * is about to be replaced. So it first makes a snapshot, which is then set aside.
+ * is about to be replaced. So it first makes a snapshot, which is then set aside, however long that takes.
  *
  * A stored state can be ahead of the sessions after a start, or behind them for lack of room, and a node that needs a
- * snapshot cannot change that. Such a state is copied by itself, as in state_backup.h, and becomes aside.trusted. */
+ * snapshot cannot change that. Nor can it end a rebuild that lacks entries. Such a state is copied by itself, as in
+ * state_backup.h, and becomes aside.trusted. */
 #include "snapshotter_parts.h"
-
-static bool is_trusted(const struct applier *applier)
-{
-    return applier->checkpoints.wrong_from == 0 && !applier->state_lost && !dgraft_applier_rebuilds(applier);
-}
 
 static const struct dgraft_machine_keeper *keeper_of(const struct snapshotter *snapshotter)
 {
@@ -16,13 +12,37 @@ static const struct dgraft_machine_keeper *keeper_of(const struct snapshotter *s
     return extension != NULL && extension->keeper.keep != NULL ? &extension->keeper : NULL;
 }
 
+/* A keeper is not waited for, because it may be able to save only when it has caught up. */
+static bool leaves_it_to_keeper(const struct snapshotter *snapshotter)
+{
+    const struct snapshot_retry *retry = &snapshotter->retry;
+    return keeper_of(snapshotter) != NULL && (dgraft_applier_rebuilds(snapshotter->applier) ||
+                                              retry->put_off_since_ns != 0 || retry->failure == FAILURE_OTHER);
+}
+
+static bool has_replayed_all(const struct applier *applier)
+{
+    return applier->rebuild.stage == REBUILD_REPLAYS && applier->applied >= applier->to;
+}
+
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter)
 {
     const struct applier *applier = snapshotter->applier;
     const dgraft_index index = applier->bookmark.position.index;
     const dgraft_index newest = dgraft_quarantine_newest(snapshotter->quarantine);
-    return (dgraft_applier_is_stalled(applier) || dgraft_applier_may_be_ahead(applier)) && is_trusted(applier) &&
+    return (dgraft_applier_is_stalled(applier) || dgraft_applier_may_be_ahead(applier) || has_replayed_all(applier)) &&
+           applier->checkpoints.wrong_from == 0 && !applier->state_lost &&
            (index > newest || (index == newest && snapshotter->making.replace)) && index > snapshotter->making.copied;
+}
+
+/* Returns whether a rebuild is yet to give more than the newest snapshot has. A damaged log may need the offered one. */
+static bool awaits_rebuild(const struct snapshotter *snapshotter)
+{
+    const struct applier *applier = snapshotter->applier;
+    struct dgraft_core_status core;
+    dgraft_core_status(snapshotter->base->core, &core);
+    return dgraft_applier_rebuilds(applier) && !has_replayed_all(applier) && !core.repairing &&
+           applier->to > dgraft_quarantine_newest(snapshotter->quarantine);
 }
 
 /* The newest snapshot may stand in for a save, and a start need not have read it. Returns whether it is being read. */
@@ -36,60 +56,49 @@ static bool verifies_newest(struct snapshotter *snapshotter)
     return snapshotter->unverified;
 }
 
-/* Returns whether snapshotter_retry.c repeats a save that is worth waiting for. */
-static bool awaits_retry(struct snapshotter *snapshotter)
-{
-    const struct snapshot_retry *retry = &snapshotter->retry;
-    if (retry->owed && retry->failure == FAILURE_ROOM) {
-        dgraft_retry_hasten(snapshotter);
-        return true;
-    }
-    return retry->owed && retry->put_off_since_ns != 0 && retry->failure != FAILURE_PUT_OFF;
-}
-
 bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
+    const struct applier *applier = snapshotter->applier;
     struct snapshot_making *making = &snapshotter->making;
-    if (!dgraft_machine_saves(machine) || machine->digest == NULL || !is_trusted(snapshotter->applier) ||
-        (snapshotter->retry.put_off_since_ns != 0 && keeper_of(snapshotter) != NULL)) {
+    if (!dgraft_machine_saves(machine) || machine->digest == NULL || applier->checkpoints.wrong_from != 0 ||
+        leaves_it_to_keeper(snapshotter)) {
         return false;
     }
-    if (making->next != MAKE_NONE || snapshotter->applier->in_snapshot_call) {
+    if (making->next != MAKE_NONE || applier->in_snapshot_call || awaits_rebuild(snapshotter)) {
         return true;
     }
+    if (snapshotter->retry.failure != FAILURE_NONE) {
+        dgraft_retry_hasten(snapshotter);
+    }
     if (dgraft_offer_needs_copy(snapshotter)) {
-        making->copy_wanted = making->copy_wanted || !awaits_retry(snapshotter) || dgraft_retry_is_due(snapshotter);
+        making->copy_wanted = making->copy_wanted || !snapshotter->retry.owed || dgraft_retry_is_due(snapshotter);
         return true;
     }
     if (dgraft_snapshotter_too_early(snapshotter)) {
-        return verifies_newest(snapshotter);
+        return !applier->state_lost && verifies_newest(snapshotter);
     }
-    if (snapshotter->applier->applied > making->tried) {
+    if (applier->applied > making->tried) {
         dgraft_snapshotter_want(snapshotter);
         return true;
     }
-    return awaits_retry(snapshotter) || (making->replace && snapshotter->retry.failure == FAILURE_NONE) ||
-           verifies_newest(snapshotter);
+    return snapshotter->retry.owed || making->replace || verifies_newest(snapshotter);
 }
 
-/* A program's own files may have lacked the room that the transfer has found since. */
-void dgraft_offer_note_arrived(struct snapshotter *snapshotter)
+void dgraft_offer_prepare_keep(struct snapshotter *snapshotter, enum snapshot_trust trust)
 {
-    if (snapshotter->retry.failure == FAILURE_OTHER) {
-        snapshotter->retry.failure = FAILURE_NONE;
-        snapshotter->making.copied = 0;
-        snapshotter->making.tried = dgraft_quarantine_newest(snapshotter->quarantine);
-    }
+    struct snapshot_keeping *keeping = &snapshotter->keeping;
+    keeping->is_due = trust == SNAPSHOT_SUSPECT && keeper_of(snapshotter) != NULL &&
+                      snapshotter->applier->checkpoints.wrong_from == 0;
+    keeping->is_saved = !leaves_it_to_keeper(snapshotter);
+    keeping->last = snapshotter->log->durable;
 }
 
-/* A state that counts as lost while its log is damaged may be whole. */
-void dgraft_offer_keep_unsaved(const struct snapshotter *snapshotter)
+enum dgraft_status dgraft_offer_keep(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
+    const struct snapshot_keeping *keeping = &snapshotter->keeping;
     const struct dgraft_machine_keeper *keeper = keeper_of(snapshotter);
-    if (keeper != NULL && snapshotter->applier->checkpoints.wrong_from == 0) {
-        keeper->keep(keeper->context);
-    }
+    return keeping->is_due ? keeper->keep(keeper->context, keeping->last, keeping->is_saved, why) : DGRAFT_OK;
 }
 
 /* Without a digest, this node could never trust the new state. The offer also follows each chunk. That of the next

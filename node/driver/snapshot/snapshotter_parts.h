@@ -172,15 +172,14 @@ enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, str
 
 /* snapshotter_offer.c */
 
-/* Requests a save of the present state, unless one was made or has failed. Returns whether one is yet to end. */
+/* Requests a save of the present state, unless one was made. Returns whether a suspect snapshot must wait for it. */
 bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
 /* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
 void dgraft_offer_note_copied(struct snapshotter *snapshotter);
-/* Call it when a suspect snapshot is complete: a save that has failed gets one more attempt. */
-void dgraft_offer_note_arrived(struct snapshotter *snapshotter);
-/* Call it just before a suspect snapshot gets its name. */
-void dgraft_offer_keep_unsaved(const struct snapshotter *snapshotter);
+/* The first is called when the job is planned that gives a received snapshot its name, and the second in that job. */
+void dgraft_offer_prepare_keep(struct snapshotter *snapshotter, enum snapshot_trust trust);
+enum dgraft_status dgraft_offer_keep(const struct snapshotter *snapshotter, struct dgraft_why *why);
 
 /* snapshotter_postpone.c */
 

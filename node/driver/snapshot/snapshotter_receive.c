@@ -64,6 +64,16 @@ static struct dgraft_event begin_anew(struct snapshotter *snapshotter, const str
     return stored_event(snapshot, 0);
 }
 
+static struct dgraft_event not_stored(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot,
+                                      const struct job_result *result)
+{
+    if (result->status == DGRAFT_STATUS_FULL) {
+        snapshotter->receiving.no_space_at = snapshotter->applier->applied + 1;
+        snapshotter->receiving.store_at_ns = snapshotter->base->now_ns + STORE_AGAIN_NS;
+    }
+    return begin_anew(snapshotter, snapshot, result->why.text);
+}
+
 static void write_chunk(void *owner, struct job_result *result)
 {
     struct snapshotter *snapshotter = owner;
@@ -95,12 +105,8 @@ static bool finish_chunk(void *owner, const struct job_result *result, struct dg
         receiving->no_space_at = 0; /* a quota, in contrast, may strike again */
     }
     receiving->did_not_fit = receiving->does_not_fit;
-    if (result->status == DGRAFT_STATUS_FULL) {
-        receiving->no_space_at = snapshotter->applier->applied + 1;
-        receiving->store_at_ns = snapshotter->base->now_ns + STORE_AGAIN_NS;
-    }
     if (result->status != DGRAFT_OK) {
-        *event = begin_anew(snapshotter, &chunk.snapshot, result->why.text);
+        *event = not_stored(snapshotter, &chunk.snapshot, result);
         return true;
     }
     snapshotter->stats.chunks_stored++;
@@ -167,9 +173,6 @@ static bool load_further(struct snapshotter *snapshotter, struct dgraft_event *e
         break;
     case LOADER_DONE:
         receiving->next = RECEIVE_TAKE;
-        if (is_suspect(snapshotter)) {
-            dgraft_offer_note_arrived(snapshotter);
-        }
         break;
     case LOADER_REFUSED:
         dgraft_snapshotter_drop_received(snapshotter);
@@ -225,7 +228,10 @@ static void do_step(void *owner, struct job_result *result)
                                                         loader->size, &result->why);
         break;
     case RECEIVE_TAKE:
-        result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_RECEIVED, &result->why);
+        result->status = dgraft_offer_keep(snapshotter, &result->why);
+        if (result->status == DGRAFT_OK) {
+            result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_RECEIVED, &result->why);
+        }
         break;
     }
 }
@@ -240,7 +246,7 @@ static bool finish_receive_step(void *owner, const struct job_result *result, st
     }
     if (result->status != DGRAFT_OK) {
         dgraft_snapshotter_drop_received(snapshotter);
-        *event = begin_anew(snapshotter, &receiving->snapshot, result->why.text);
+        *event = not_stored(snapshotter, &receiving->snapshot, result);
         return true;
     }
     if (receiving->job == RECEIVE_TAKE) {
@@ -327,13 +333,11 @@ static bool prepare_take(struct snapshotter *snapshotter)
     const struct snapshot_state *state = &snapshotter->receiving.loader.state;
     const struct snapshot_extras extras = dgraft_extras_of_received(snapshotter);
     const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
+    const enum snapshot_trust trust = is_suspect(snapshotter) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
     dgraft_snapshotter_prepare_publish(snapshotter, &extras,
                                        dgraft_snapshot_members_sum(state->members_index, &state->members));
-    if (is_suspect(snapshotter)) {
-        dgraft_offer_keep_unsaved(snapshotter);
-    }
-    return dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index,
-                                              is_suspect(snapshotter) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED);
+    dgraft_offer_prepare_keep(snapshotter, trust);
+    return dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index, trust);
 }
 
 bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)

@@ -53,7 +53,7 @@ static uint64_t spare_bytes(const struct snapshotter *snapshotter)
 void dgraft_retry_offer_spare(struct snapshotter *snapshotter)
 {
     struct dgraft_storage *storage = snapshotter->log->storage;
-    const uint64_t spare = snapshotter->making.for_backup ? 0 : spare_bytes(snapshotter);
+    const uint64_t spare = snapshotter->making.purpose == PURPOSE_SNAPSHOT ? spare_bytes(snapshotter) : 0;
     dgraft_storage_offer_spare(storage,
                                spare != 0 && dgraft_storage_free_bytes(storage) + spare > expected_bytes(snapshotter));
 }
@@ -104,9 +104,7 @@ void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_statu
         retry->at_ns = UINT64_MAX; /* a state that fails on the full disk could not be rebuilt */
     }
     retry->look_at_ns = snapshotter->base->now_ns + LOOK_EVERY_NS;
-    retry->failure = status == DGRAFT_STATUS_FULL   ? FAILURE_ROOM
-                     : retry->put_off_since_ns != 0 ? FAILURE_PUT_OFF
-                                                    : FAILURE_OTHER;
+    retry->failure = status == DGRAFT_STATUS_FULL ? FAILURE_ROOM : FAILURE_OTHER;
     retry->put_off_since_ns = 0;
     const uint64_t free_bytes = dgraft_storage_free_bytes(snapshotter->log->storage); /* the draft is removed */
     retry->room_bytes = free_bytes + free_bytes / 8 + 1;

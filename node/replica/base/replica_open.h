@@ -17,8 +17,8 @@ struct replica_extras {
     enum replica_past past;
     struct dgraft_storage_reserve reserve; /* for the log; all zero: none */
     bool is_past_bookmark; /* the state may have later commands than its bookmark says, as after a crash */
-    /* Called with `keeper` before a suspect snapshot replaces the state, which may have put its save off; NULL: none. */
-    void (*keep)(void *keeper);
+    /* As in struct dgraft_machine_keeper (machine_stream.h); NULL: none. */
+    enum dgraft_status (*keep)(void *keeper, dgraft_index last, bool is_saved, struct dgraft_why *why);
     void *keeper;
 };
 

@@ -2,14 +2,15 @@
 
 import shutil
 import subprocess
-import time
 from pathlib import Path
 
 from harness import run, until
-from sql_rig import MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, uri
+from sql_rig import MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, Failure, uri
 
 REMEDIES = "(?s)dgraft-sqlite restore.*dgraft-sqlite import"
+TAKEN = "had to take a snapshot"
 ROWS = 100
+KEPT_ROWS = 2 * (ROWS + 5)
 PUT_OFF_SECONDS = 60  # until a save that is put off counts as failed
 
 
@@ -123,27 +124,44 @@ class Lost(Case):
 class Suspect(Case):
     """A right member that can catch up only from a wrong one keeps its data."""
 
-    def test_a_member_that_has_crashed_keeps_its_file_and_does_not_wait(self):
+    def setUp(self):
+        """Member 3 is killed while it leads, so its log does not say that its last commit is committed."""
+        super().setUp()
         wrong, right, behind = self.cluster(save_after_mib=1)
         wrong.end()
         self.preload("wrong_digest")
         wrong = self.worker("--log").open("m1", save_after_mib=1)
         del self.environment["LD_PRELOAD"]
         Path("wrong").touch()
-        right.sql(*["INSERT INTO t VALUES (1)"] * ROWS)
+        right.sql("CREATE INDEX i ON t(x)", *["INSERT INTO t VALUES (randomblob(100))"] * ROWS)
         until("the vote", lambda: "minority" in wrong.logged())
-        self.assertEqual(behind.sql("SELECT count(*) FROM t"), [ROWS])
+        behind.end()  # gives it a checkpoint, so that its next start writes to the same file
+        behind = self.worker().open("m3", save_after_mib=1)
+        self.raftctl("transfer", "3")
+        behind.sql(*["INSERT INTO t VALUES (1)"] * 5, "INSERT INTO t SELECT randomblob(100) FROM t")
         behind.crash()
-        right.sql(*["INSERT INTO t VALUES (2)"] * 1100)
-        right.sql(*["UPDATE t SET x = randomblob(900000) WHERE rowid = 1"] * 20)
+        until("a new leader", lambda: right.sql("SELECT count(*) FROM t") == [KEPT_ROWS], despite=Failure)
+        right.sql(*["INSERT INTO t VALUES (2)"] * 1100, "CREATE TABLE large AS SELECT 1 AS x")
+        right.sql(*["UPDATE large SET x = randomblob(900000)"] * 20)
         until("a save of the wrong state", lambda: "had to save its wrong state" in wrong.logged())
         right.end()
+        self.wrong = wrong
 
-        begun = time.monotonic()
-        behind = self.worker("--log").open("m3", timeout=PUT_OFF_SECONDS, first_start_ms=1000 * PUT_OFF_SECONDS)
-        self.assertEqual(behind.sql("SELECT count(*) FROM t"), [ROWS + 1100])
-        self.assertLess(time.monotonic() - begun, PUT_OFF_SECONDS)
-        self.assertIn("data.lost", behind.logged())
-        behind.end()
-        run(TOOL, "import", "m3.dgraft/data.lost", "new", "--id", "1", "--members", "1=127.0.0.1:7003")
-        self.assertEqual(self.worker().open("new").sql("SELECT count(*) FROM t"), [ROWS])
+    def test_a_member_that_has_crashed_goes_on_only_when_it_has_kept_its_files(self):
+        Path("m3.dgraft/aside.1").symlink_to("nowhere")  # no directory can get that name
+        serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
+        until("the failure", lambda: "cannot first keep its own data" in serve.log(), PUT_OFF_SECONDS - 5)
+        self.assertNotIn(TAKEN, serve.log())
+        Path("m3.dgraft/aside.1").unlink()
+        until("the snapshot", lambda: TAKEN in serve.log())
+        self.assertRegex(serve.log(), "kept in .*m3.dgraft/aside.1,")
+        self.assertEqual(self.worker().open("m3").sql("SELECT count(*) FROM t"), [KEPT_ROWS + 1100])
+        until("a commit", lambda: self.wrong.sql(*["UPDATE large SET x = randomblob(900000)"] * 20) == [],
+              despite=Failure)
+        self.assertEqual(serve.stop(), 0)
+
+        self.assertEqual([path.name for path in Path("m3.dgraft").glob("aside*")], ["aside.1"])
+        run(TOOL, "restore", "m3.dgraft/aside.1", "new", "--id", "1", "--accept-loss")
+        restored = self.worker().open("new")
+        self.assertEqual(restored.sql("SELECT count(*) FROM t"), [KEPT_ROWS])
+        self.assertEqual(restored.sql("PRAGMA integrity_check"), ["ok"])

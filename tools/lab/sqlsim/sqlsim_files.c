@@ -4,6 +4,7 @@
  * can fail, and a deleted file keeps its space while it is open. */
 #include "draft_file.h"
 #include "file_names.h"
+#include "sql_aside.h"
 #include "sqlsim.h"
 #include "write_all.h"
 
@@ -274,10 +275,10 @@ FAKE(enum draft_end, dgraft_draft_publish, int file, const char *draft, const ch
 }
 
 /* Only a suspect snapshot leads to this call, and no simulated member has one. */
-FAKE(int, link, const char *from, const char *to)
+FAKE(int, sql_aside_keep, const char *directory, char kept[PATH_MAX])
 {
-    sqlsim_fail("links %s to %s", from, to);
-    return (int)set_errno(-ENOTSUP);
+    kept[0] = '\0';
+    sqlsim_fail("sets the files of %s aside", directory);
 }
 
 FAKE(int, unlink, const char *path)

@@ -6,6 +6,7 @@
 #include "only_voter.h"
 #include "replica_open.h"
 #include "sql_ahead.h"
+#include "sql_aside.h"
 #include "sql_beside.h"
 #include "sql_claim.h"
 #include "sql_process.h"
@@ -41,7 +42,8 @@ struct sql_member {
     bool runs;           /* under the process's lock */
     bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
     bool serves;
-    unsigned wait_ms; /* from its card */
+    unsigned wait_ms;     /* from its card */
+    dgraft_index kept_to; /* the last entry of the newest `aside.N`; 0: none was made since the start */
     int lock;
     struct stat identity; /* of the directory */
     char path[PATH_MAX];
@@ -285,35 +287,47 @@ static bool has_run(const struct sql_card *card, const char *directory)
                : has_bytes(directory, SQL_DATA_NAME) || has_bytes(directory, SQL_LOST_DATA_NAME);
 }
 
-/* After a crash, the file may be ahead of the ledger, so it cannot be saved. */
-static void keep_unsaved(void *context)
+/* After a crash, the file and the log may have commits that no snapshot has, even if there was nothing to save. */
+static enum dgraft_status keep_unsaved(void *context, dgraft_index last, bool is_saved, struct dgraft_why *why)
 {
-    struct sql_cluster *cluster = context;
-    struct sql_why why;
-    (void)pthread_mutex_lock(&cluster->machine.lock);
-    const bool unconfirmed = cluster->machine.unconfirmed;
-    (void)pthread_mutex_unlock(&cluster->machine.lock);
-    const int error = unconfirmed ? sql_directory_link_lost(cluster->machine.directory) : EALREADY;
-    if (error != EALREADY) {
-        sql_explain(&why,
-                    "this member needs a snapshot that may hold a wrong state to catch up. Its database file %s kept "
-                    "as %s/" SQL_LOST_DATA_NAME ": %s",
-                    error == 0 ? "is" : "cannot be", cluster->machine.directory,
-                    error == 0 ? "the crash may have left it inconsistent" : strerror(error));
-        sql_log(SQLITE_WARNING, cluster->path, why.text);
+    struct sql_member *member = context;
+    struct sql_machine *machine = &member->cluster.machine;
+    struct sql_why said;
+    char kept[PATH_MAX];
+    (void)pthread_mutex_lock(&machine->lock);
+    const bool is_needed = !is_saved || machine->unconfirmed;
+    (void)pthread_mutex_unlock(&machine->lock);
+    if (!is_needed || last == member->kept_to) {
+        return DGRAFT_OK;
     }
+    const int error = was_removed(member) ? ENOENT : sql_aside_keep(member->directory, kept);
+    if (error != 0) {
+        *why = (struct dgraft_why){.code = sql_is_full(error) ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_IO};
+        (void)snprintf(why->text, sizeof why->text,
+                       "it may hold a wrong state, and this member cannot first keep its own data in %.200s: %s",
+                       member->directory, strerror(error));
+        return why->code;
+    }
+    member->kept_to = last;
+    sql_explain(&said,
+                "this member needs a snapshot that may hold a wrong state to catch up. Its own data is kept in %.400s, "
+                "which `" SQL_PROGRAM " export --accept-loss` can read",
+                kept);
+    sql_log(SQLITE_WARNING, member->path, said.text);
+    return DGRAFT_OK;
 }
 
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
-static void open_replica(struct sql_cluster *cluster, struct dgraft_replica_options options, enum replica_past past,
+static void open_replica(struct sql_member *member, struct dgraft_replica_options options, enum replica_past past,
                          struct sql_why *why)
 {
+    struct sql_cluster *cluster = &member->cluster;
     struct sql_machine *machine = &cluster->machine;
     const struct replica_extras extras = {.past = past,
                                           .reserve = {sql_machine_lend_room, machine},
                                           .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
                                           .keep = keep_unsaved,
-                                          .keeper = cluster};
+                                          .keeper = member};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
     unsigned attempt = 0;
@@ -363,7 +377,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
     cluster->first_counter = counter.is_damaged ? 0 : counter.value;
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
-        open_replica(cluster, options,
+        open_replica(member, options,
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY
                      : has_run_before ? REPLICA_PAST_HAS_RUN
                                       : REPLICA_PAST_UNKNOWN,

@@ -83,19 +83,6 @@ void sql_directory_keep_lost(const char *directory, const char *file)
     }
 }
 
-int sql_directory_link_lost(const char *directory)
-{
-    char path[PATH_MAX];
-    char lost[PATH_MAX];
-    struct stat facts;
-    struct stat kept;
-    if (stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) != 0 || facts.st_size == 0 ||
-        (stat(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), &kept) == 0 && kept.st_ino == facts.st_ino)) {
-        return EALREADY;
-    }
-    return free_lost_name(directory, lost) && link(path, lost) == 0 ? sql_directory_sync(directory) : errno;
-}
-
 int sql_directory_discard_data(const char *directory)
 {
     char path[PATH_MAX];

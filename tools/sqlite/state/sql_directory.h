@@ -6,6 +6,7 @@
  *   data.new    a file that is being loaded
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
  *   data.lost   the newest file that its log cannot rebuild; earlier ones have numbers. Only the operator removes them
+ *   aside.N/    the member's files from before a suspect snapshot (sql_aside.h). Only the operator removes them
  *   reserve     allocated space without contents (sql_room.h)
  *   raft/       the replica's directory
  *   claim       empty; `dgraft-sqlite serve` locks it while it waits to be the member (sql_claim.h)
@@ -23,6 +24,7 @@
 #define SQL_NEW_DATA_NAME    "data.new"
 #define SQL_OLD_DATA_NAME    "data.old"
 #define SQL_LOST_DATA_NAME   "data.lost"
+#define SQL_ASIDE_NAME       "aside"
 #define SQL_CHECKPOINT_NAME  "checkpoint"
 #define SQL_CLOSED_NAME      "closed"
 #define SQL_RESERVE_NAME     "reserve"
@@ -46,9 +48,6 @@ int sql_directory_set_aside(const char *directory);
 
 /* Renames a file that is not empty to `data.lost`. An older one gets a number. */
 void sql_directory_keep_lost(const char *directory, const char *file);
-/* Gives that name to the database file, too, which stays in use until a load. Returns 0 or an errno; EALREADY if
- * it has that name, or is empty. */
-int sql_directory_link_lost(const char *directory);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
 int sql_directory_renew(struct sql_state *state);

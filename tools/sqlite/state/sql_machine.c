@@ -150,10 +150,16 @@ static void drop_state(struct sql_machine *machine)
     machine->keeps_old_file = false;
 }
 
-/* Returns the space that dropping the state would free. A transaction that reads it would keep its file. Needs the lock. */
+/* Returns the space that dropping the state would free. A transaction that reads it would keep its file, and so would a
+ * second name. Needs the lock. */
 static uint64_t freed_bytes(const struct sql_machine *machine)
 {
-    return sql_image_has_views(machine->state.image, &machine->before) ? 0 : machine->state.ledger.file_bytes;
+    char path[PATH_MAX];
+    struct stat facts;
+    const bool is_linked =
+        stat(sql_directory_path(machine->directory, SQL_DATA_NAME, path), &facts) == 0 && facts.st_nlink > 1;
+    return is_linked || sql_image_has_views(machine->state.image, &machine->before) ? 0
+                                                                                    : machine->state.ledger.file_bytes;
 }
 
 /* Local reads use the old file during a load, unless it is lost, or the new one needs its space. Returns false if even

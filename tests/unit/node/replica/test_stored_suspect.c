@@ -135,41 +135,63 @@ static void start_the_third_behind(enum stored_save save)
     stored_start(3);
 }
 
-Test(stored_suspect, a_save_that_has_failed_is_tried_again_when_the_snapshot_has_arrived)
+static void see_the_third_wait_for_its_save(enum stored_save save)
 {
-    start_the_third_behind(SAVE_FAILS);
-    for (int ms = 0; ms < 5000 && members[3].saves == 0; ms++) {
-        rig_run(&cluster, 1);
-    }
-    members[3].save = SAVE_WORKS;
-    stored_await_count(3, 31, 3000);
-    cr_assert(stored_has_file(3, "aside.first") || stored_has_file(3, "aside.trusted"));
-}
-
-Test(stored_suspect, a_save_that_always_fails_is_not_waited_for)
-{
-    start_the_third_behind(SAVE_FAILS);
-    stored_await_count(3, 31, 3000);
-}
-
-Test(stored_suspect, a_save_that_is_put_off_is_made_before_the_state_is_replaced)
-{
-    start_the_third_behind(SAVE_LATER);
-    rig_run(&cluster, 10000);
+    start_the_third_behind(save);
+    rig_run(&cluster, 70000);
     cr_assert(members[3].replaced == 0 && strstr(rig_status(&cluster, 3).unhealthy_why, "saved its own") != NULL);
     members[3].save = SAVE_WORKS;
     stored_await_count(3, 31, 5000);
     cr_assert(stored_has_file(3, "aside.first"));
 }
 
-Test(stored_suspect, a_save_that_is_put_off_for_ever_is_waited_for_only_once)
+Test(stored_suspect, a_save_that_fails_is_made_before_the_state_is_replaced)
 {
-    start_the_third_behind(SAVE_LATER);
-    rig_run(&cluster, 59000);
+    see_the_third_wait_for_its_save(SAVE_FAILS);
+}
+
+Test(stored_suspect, a_save_that_is_put_off_is_made_before_the_state_is_replaced)
+{
+    see_the_third_wait_for_its_save(SAVE_LATER);
+}
+
+/* Member 3 loses its state when it is behind, and at first has no room to load its snapshot. Returns the last entry that
+ * its log gives. */
+static dgraft_index catch_up_after_a_loss(unsigned idle_ms)
+{
+    const dgraft_node_id leader = stored_begin(3);
+    stored_await_count(3, 1, 1000);
+    stored_save(3);
+    stored_add(leader, 20);
+    stored_await_count(3, 21, 1000);
+    rig_run(&cluster, idle_ms);
+    load_two_wrongly();
+    strand_the_third();
     cluster.cut = dgraft_node_set_of(3);
-    rig_run(&cluster, 10000); /* it fails, and the next attempt is put off */
+    stored_start(3);
+    rig_run(&cluster, 100);
+    const dgraft_index last = cluster.nodes[3].driver->applier.to;
+    members[3].load_lacks_room = true;
+    dgraft_replica_state_lost(&members[3].replica, "it is damaged");
     cluster.cut = 0;
-    stored_await_count(3, 31, 5000);
+    rig_run(&cluster, 10000);
+    cr_assert_not(stored_snapshot_is_suspect(3));
+    members[3].load_lacks_room = false;
+    stored_await_count(3, 51, 10000);
+    return last;
+}
+
+Test(stored_suspect, a_lost_state_is_rebuilt_and_saved_before_its_log_is_replaced)
+{
+    const dgraft_index last = catch_up_after_a_loss(1000);
+    cr_assert_eq(index_in(3, "node/aside.first"), last);
+}
+
+/* Its log does not say that the last command is committed, so that rebuild cannot end. */
+Test(stored_suspect, a_lost_state_that_was_ahead_of_its_log_is_copied_before_the_log_is_replaced)
+{
+    const dgraft_index last = catch_up_after_a_loss(0);
+    cr_assert_eq(index_in(3, "node/aside.trusted"), last);
 }
 
 /* As if the member had accepted while `save` ran, which then put itself off. */

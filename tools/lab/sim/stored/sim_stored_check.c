@@ -64,10 +64,19 @@ static bool gives_up_unsaved_state(const struct sim_stored_member *member, const
 {
     const struct sim_stored_process *process = member->process;
     return process->usable && data->known != 0 && data->error != member->world->confirmed &&
-           member->status.wrong_from == 0 &&
-           (member->status.snapshots.failed == 0 || member->world->plan.failed_saves == 0) &&
-           !sim_stored_is_lost(member) && process->state.damage == SIM_STORED_WHOLE &&
+           member->status.wrong_from == 0 && !sim_stored_is_lost(member) && process->state.damage == SIM_STORED_WHOLE &&
            sim_stored_trusted_to(member) < index_at(member->world, process->started_with);
+}
+
+void sim_stored_check_giving_up_log(struct sim_stored_member *member)
+{
+    const struct dgraft_driver_status *status = &member->status;
+    const dgraft_index kept = sim_stored_trusted_to(member);
+    if (member->process->usable && status->wrong_from == 0 && sim_stored_is_lost(member) && !status->core.repairing &&
+        kept >= status->core.snapshot.position.index && kept < status->core.applied &&
+        kept < index_at(member->world, member->process->started_with)) {
+        sim_stored_fail(member, "I-SUSPECT", "gives up the log that would rebuild it for a suspect snapshot");
+    }
 }
 
 void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data)

@@ -87,6 +87,9 @@ static void note_published(struct sim_stored_member *member, const char *draft, 
     const bool is_unloaded = strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT &&
                              member->status.wrong_from != 0;
     const char *previous = "";
+    if (strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == SUSPECT_SNAPSHOT && member->process != NULL) {
+        sim_stored_check_giving_up_log(member);
+    }
     member->aside_failed = false;
     (void)snprintf(member->unloaded, sizeof member->unloaded, "%s", is_unloaded ? path : "");
     for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {

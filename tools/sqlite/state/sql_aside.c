@@ -1,0 +1,147 @@
+#include "sql_aside.h"
+
+#include "file_names.h"
+#include "sql_directory.h"
+
+#include <dgraft/fs.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define DRAFT_NAME  SQL_ASIDE_NAME ".new"
+#define MARK_SUFFIX ".mark"
+
+/* The node goes on writing to its last segment, which is the one before the last if the next is prepared. */
+#define OPEN_SEGMENTS 2u
+
+struct folders {
+    const char *from;
+    const char *to;
+    uint64_t last_segment;
+};
+
+/* Blocks of zeros become holes, because a segment has its full size from the start. */
+static int copy_bytes(int from, int to)
+{
+    static const uint8_t zeros[SQL_BLOCK_BYTES];
+    uint8_t bytes[SQL_BLOCK_BYTES];
+    const off_t size = lseek(from, 0, SEEK_END);
+    int error = size >= 0 ? 0 : errno;
+    for (uint32_t block = 0; error == 0 && block < sql_block_count((uint64_t)size); block++) {
+        error = sql_block_read(from, block, bytes);
+        if (error == 0 && memcmp(bytes, zeros, sizeof bytes) != 0) {
+            error = sql_write_at(to, sql_block_offset(block), bytes, sizeof bytes);
+        }
+    }
+    return error != 0 || (ftruncate(to, size) == 0 && fsync(to) == 0) ? error : errno;
+}
+
+static int copy_file(const char *from, const char *to)
+{
+    const int source = sql_above_stdio(open(from, O_RDONLY | O_CLOEXEC));
+    if (source < 0) {
+        return errno;
+    }
+    const int target = sql_above_stdio(open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    const int error = target >= 0 ? copy_bytes(source, target) : errno;
+    if (target >= 0) {
+        (void)close(target);
+    }
+    (void)close(source);
+    return error;
+}
+
+/* A file that may still change is copied, and so is one that cannot be linked. A missing one is left out. */
+static int keep_file(const struct folders *folders, const char *name, bool may_change)
+{
+    char from[PATH_MAX];
+    char to[PATH_MAX];
+    (void)sql_directory_path(folders->from, name, from);
+    (void)sql_directory_path(folders->to, name, to);
+    if (access(from, F_OK) != 0 && errno == ENOENT) {
+        return 0;
+    }
+    return !may_change && linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0 ? 0 : copy_file(from, to);
+}
+
+static int note_segment(void *context, const char *name)
+{
+    struct folders *folders = context;
+    const uint64_t sequence = dgraft_segment_sequence(name);
+    folders->last_segment = sequence > folders->last_segment ? sequence : folders->last_segment;
+    return 0;
+}
+
+static bool is_mark(const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+    return suffix != NULL && strcmp(suffix, MARK_SUFFIX) == 0;
+}
+
+/* Returns 0 or a negative errno, as `list` does. */
+static int keep_node_file(void *context, const char *name)
+{
+    const struct folders *folders = context;
+    const uint64_t sequence = dgraft_segment_sequence(name);
+    if (sequence != 0 || dgraft_snapshot_named(name).index != 0) {
+        return -keep_file(folders, name, sequence != 0 && sequence + OPEN_SEGMENTS > folders->last_segment);
+    }
+    return is_mark(name) ? -keep_file(folders, name, true) : 0;
+}
+
+/* `state` comes last, because a batch of the log may name the newest save of it. */
+static int keep_node(const char *directory, const char *draft)
+{
+    char from[PATH_MAX];
+    char to[PATH_MAX];
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    struct folders folders = {.from = sql_directory_path(directory, SQL_REPLICA_NAME, from),
+                              .to = sql_directory_path(draft, SQL_REPLICA_NAME, to)};
+    int error = mkdir(to, 0700) == 0 ? -fs->ops->list(fs, from, note_segment, &folders) : errno;
+    error = error != 0 ? error : -fs->ops->list(fs, from, keep_node_file, &folders);
+    error = error != 0 ? error : keep_file(&folders, DGRAFT_STATE_FILE, true);
+    return error != 0 ? error : sql_directory_sync(to);
+}
+
+static int fill_draft(const char *directory, const char *draft)
+{
+    static const char *const names[] = {SQL_DATA_NAME, SQL_OLD_DATA_NAME, SQL_CHECKPOINT_NAME};
+    const struct folders folders = {.from = directory, .to = draft};
+    int error = mkdir(draft, 0700) == 0 ? keep_node(directory, draft) : errno;
+    for (size_t i = 0; error == 0 && i < sizeof names / sizeof *names; i++) {
+        error = keep_file(&folders, names[i], false);
+    }
+    return error != 0 ? error : sql_directory_sync(draft);
+}
+
+static int remove_file(const char *path, const struct stat *facts, int kind, struct FTW *place)
+{
+    (void)facts, (void)kind, (void)place;
+    return remove(path);
+}
+
+static void remove_draft(const char *draft)
+{
+    (void)nftw(draft, remove_file, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+int sql_aside_keep(const char *directory, char kept[PATH_MAX])
+{
+    char draft[PATH_MAX];
+    char name[sizeof SQL_ASIDE_NAME + 12];
+    unsigned number = 0;
+    do {
+        (void)snprintf(name, sizeof name, SQL_ASIDE_NAME ".%u", ++number);
+    } while (access(sql_directory_path(directory, name, kept), F_OK) == 0);
+    remove_draft(sql_directory_path(directory, DRAFT_NAME, draft));
+    int error = fill_draft(directory, draft);
+    if (error == 0) {
+        error = rename(draft, kept) == 0 ? sql_directory_sync(directory) : errno;
+    }
+    remove_draft(draft);
+    return error;
+}
