@@ -194,6 +194,54 @@ Test(stored_suspect, a_lost_state_that_was_ahead_of_its_log_is_copied_before_the
     cr_assert_eq(index_in(3, "node/aside.trusted"), last);
 }
 
+static enum dgraft_status keeping;
+static unsigned kept;
+
+static enum dgraft_status keep(void *context, dgraft_index last, bool is_saved, struct dgraft_why *why)
+{
+    (void)context, (void)last;
+    cr_assert_not(is_saved);
+    kept += keeping == DGRAFT_OK;
+    *why = (struct dgraft_why){.code = keeping, .text = "the files cannot be kept"};
+    return keeping;
+}
+
+static void give_the_third_a_keeper(void)
+{
+    members[3].replica.extension.keeper.keep = keep;
+}
+
+Test(stored_suspect, a_keeper_stands_in_for_a_save_that_is_put_off)
+{
+    start_the_third_behind(SAVE_LATER);
+    give_the_third_a_keeper();
+    keeping = DGRAFT_STATUS_FULL;
+    rig_run(&cluster, 5000);
+    cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).lacks_room && stored_has_logged(3, "cannot be kept"));
+    keeping = DGRAFT_OK;
+    stored_await_count(3, 31, 3000);
+    cr_assert_eq(kept, 1u);
+}
+
+/* Each such copy would take more of the room that the load lacks. */
+Test(stored_suspect, a_suspect_snapshot_that_could_not_be_loaded_is_not_kept_for_the_next)
+{
+    start_the_third_behind(SAVE_LATER);
+    give_the_third_a_keeper();
+    members[3].load_lacks_room = true;
+    rig_run(&cluster, 3000);
+    const dgraft_index first = rig_status(&cluster, 3).core.snapshot.position.index;
+    cr_assert(kept == 1 && stored_snapshot_is_suspect(3));
+    stored_kill(3);
+    stored_add(1, 30);
+    rig_run(&cluster, 1000);
+    stored_start(3);
+    give_the_third_a_keeper();
+    rig_run(&cluster, 10000);
+    cr_assert_gt(rig_status(&cluster, 3).core.snapshot.position.index, first);
+    cr_assert_eq(kept, 1u);
+}
+
 /* As if the member had accepted while `save` ran, which then put itself off. */
 Test(stored_suspect, a_snapshot_that_has_arrived_waits_for_the_save)
 {
