@@ -157,7 +157,7 @@ struct snapshot_receiving {
 
 /* The call of the machine's keeper before a received snapshot gets its name. It is set when that job is planned. */
 struct snapshot_keeping {
-    bool is_due;
+    const struct dgraft_machine_keeper *keeper; /* NULL: there is no call */
     bool is_saved;
     dgraft_index last;
 };

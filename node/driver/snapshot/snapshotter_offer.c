@@ -87,18 +87,17 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
 
 void dgraft_offer_prepare_keep(struct snapshotter *snapshotter, enum snapshot_trust trust)
 {
-    struct snapshot_keeping *keeping = &snapshotter->keeping;
-    keeping->is_due = trust == SNAPSHOT_SUSPECT && keeper_of(snapshotter) != NULL &&
-                      snapshotter->applier->checkpoints.wrong_from == 0;
-    keeping->is_saved = !leaves_it_to_keeper(snapshotter);
-    keeping->last = snapshotter->log->durable;
+    const bool is_due = trust == SNAPSHOT_SUSPECT && snapshotter->applier->checkpoints.wrong_from == 0;
+    snapshotter->keeping = (struct snapshot_keeping){.keeper = is_due ? keeper_of(snapshotter) : NULL,
+                                                     .is_saved = !leaves_it_to_keeper(snapshotter),
+                                                     .last = snapshotter->log->durable};
 }
 
 enum dgraft_status dgraft_offer_keep(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
     const struct snapshot_keeping *keeping = &snapshotter->keeping;
-    const struct dgraft_machine_keeper *keeper = keeper_of(snapshotter);
-    return keeping->is_due ? keeper->keep(keeper->context, keeping->last, keeping->is_saved, why) : DGRAFT_OK;
+    const struct dgraft_machine_keeper *keeper = keeping->keeper;
+    return keeper != NULL ? keeper->keep(keeper->context, keeping->last, keeping->is_saved, why) : DGRAFT_OK;
 }
 
 /* Without a digest, this node could never trust the new state. The offer also follows each chunk. That of the next
