@@ -4,6 +4,7 @@
 #define REPLICA_STATE_H
 
 #include "machine_stream.h"
+#include "replica_bookmark.h"
 #include "replica_open.h"
 #include "replica_operation.h"
 #include "time_units.h"
@@ -161,13 +162,6 @@ void dgraft_replica_note_loss(struct dgraft_replica *replica, const char *why);
 bool dgraft_replica_is_lost(void *context, struct dgraft_why *why);
 /* Replaces the sentence of a start or a restore that has failed, if the program has reported a loss meanwhile. */
 void dgraft_replica_explain_loss(struct dgraft_replica *replica, struct dgraft_why *why);
-
-/* Translate between a bookmark and the bytes that the program stores. All zero is no bookmark in both. The second returns
- * false if the bytes are damaged, or of a newer version. */
-void dgraft_replica_bookmark_encode(const struct dgraft_bookmark *bookmark,
-                                    uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES]);
-bool dgraft_replica_bookmark_decode(const uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES],
-                                    struct dgraft_bookmark *bookmark);
 
 __attribute__((format(printf, 2, 3))) void dgraft_replica_log(const struct dgraft_replica *replica, const char *format,
                                                               ...);

@@ -9,7 +9,7 @@ import subprocess
 from pathlib import Path
 
 from harness import run, until
-from sql_rig import BUILD, MEMBERS, TOOL, Case, data
+from sql_rig import BUILD, MEMBERS, TOOL, Case, data, rows
 
 COUNT = "SELECT count(*) FROM t"
 IMPORT = TOOL, "import", "m1", "--id", "1", "--election-timeout-ms", "50"
@@ -256,6 +256,27 @@ class Rescue(Case):
         self.damage_log("crash")
         said = run(TOOL, "export", "m1.dgraft/raft", "plain", "--accept-loss")
         self.assertRegex(said, "(?s)a loss is accepted.*are missing.*18 later commits are left out")
+
+    def test_the_log_completes_a_half_written_file_without_the_snapshot(self):
+        member = self.alone(save_after_mib=1)
+        member.sql("CREATE INDEX i ON t(x)", *["INSERT INTO t VALUES (randomblob(500000))"] * 2)
+        first = Path("m1.dgraft/raft/log-0000000000000001")
+        until("a shorter log", lambda: member.sql("UPDATE t SET x = randomblob(500000)") or not first.exists())
+        member.end()
+        member = self.worker().open(save_after_mib=64)
+        with data("m1").open("r+b") as file:
+            older = file.read(4096)
+            member.sql(f"INSERT INTO t {rows(3000, 100)}", "DELETE FROM t WHERE rowid > 1000", "VACUUM")
+            member.crash()
+            os.pwrite(file.fileno(), older, 0)
+        with max(Path("m1.dgraft/raft").glob("snapshot-*")).open("r+b") as file:
+            os.pwrite(file.fileno(), b"damage", 500000)
+        before = data("m1").read_bytes()
+        self.assertIn("database file is used", run(TOOL, "export", "m1", "plain", "--accept-loss"))
+        self.assertEqual((plain_count("plain"), run("sqlite3", "plain", "PRAGMA integrity_check")), (1000, "ok\n"))
+        run(TOOL, "restore", "m1", "new", "--accept-loss")
+        self.assertEqual(self.worker().open("new").sql(COUNT), [1000])
+        self.assertEqual(data("m1").read_bytes(), before)
 
     def test_a_start_after_a_crash_keeps_the_file_that_its_log_cannot_rebuild(self):
         self.damage_log("crash")

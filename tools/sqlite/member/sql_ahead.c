@@ -5,7 +5,6 @@
 #include "sql_beside.h"
 #include "sql_transaction.h"
 
-#include <dgraft/session_entry.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -31,12 +30,8 @@ static void search_record(void *context, const char *path, uint64_t offset, cons
 {
     struct search *search = context;
     struct sql_command command = {.transaction = 0};
-    const size_t head = (record->flags & DGRAFT_RECORD_IN_SESSION) != 0 ? DGRAFT_SESSION_BYTES : 0;
     (void)path, (void)offset;
-    if (refusal != DGRAFT_ACCEPT || record->entry.kind != DGRAFT_ENTRY_COMMAND || record->payload == NULL ||
-        record->entry.payload_bytes < head ||
-        !sql_command_decode(record->payload + head, record->entry.payload_bytes - head, &command) ||
-        command.transaction == 0) {
+    if (refusal != DGRAFT_ACCEPT || !sql_command_decode_record(record, &command) || command.transaction == 0) {
         return;
     }
     search->transaction = sets_counter(&command, search->counter) ? command.transaction : search->transaction;

@@ -278,11 +278,11 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
             "the member's database file has commits that its log does not give: add --accept-loss, which uses "
             "that file if it is whole");
     }
-    if (in_file <= in_log || !sql_rescue_open(&stored, source->accept_suspect) ||
-        (done && stored.ledger.version <= logged)) {
+    const uint32_t rescued = in_file > in_log ? sql_rescue_open(&stored, job->target.work, source->accept_suspect) : 0;
+    if (rescued == 0 || (done && stored.ledger.version <= logged)) {
         sql_rescue_warn(directory, in_log);
     } else {
-        sql_rescue_warn(directory, in_file);
+        sql_rescue_warn(directory, rescued);
         if (!done) {
             sql_log(SQLITE_NOTICE, job->from, job->why->text);
         }

@@ -2,6 +2,8 @@
 
 #include "file_names.h"
 #include "sql_beside.h"
+#include "sql_replay.h"
+#include "sql_transaction.h"
 
 #include <dgraft/verdict.h>
 #include <fcntl.h>
@@ -15,30 +17,38 @@ static bool has_mark(const char *directory, const char *name)
     return access(sql_directory_path(sql_directory_path(directory, SQL_REPLICA_NAME, replica), name, path), F_OK) == 0;
 }
 
-/* Only the checksums of a checkpoint show that. After a crash, the file is usually ahead of them. */
-static bool open_whole(struct sql_state *state)
+/* Returns the change counter of a state whose blocks all have their checksums; otherwise 0, and the state is cleared. */
+static uint32_t counter_if_whole(struct sql_state *state, int error)
 {
-    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
-    struct sql_view view;
-    if (sql_checkpoint_read(state, O_RDONLY, bookmark) != 0) {
-        return false;
+    uint8_t header[SQL_BLOCK_BYTES];
+    struct sql_view view = {.image = NULL};
+    if (error == 0) {
+        sql_state_open_view(state, &view);
     }
-    sql_state_open_view(state, &view);
-    const bool is_whole = sql_view_check(&view) == 0;
+    const bool is_whole = error == 0 && sql_view_check(&view) == 0 && sql_view_read(&view, 0, header) == 0;
     sql_view_close(&view);
-    return is_whole;
+    if (!is_whole) {
+        sql_state_clear(state);
+    }
+    return is_whole ? sql_header_counter(header) : 0;
 }
 
-bool sql_rescue_open(struct sql_state *state, bool accepts_suspect)
+/* The file alone may do if there is no log, or no room for a copy. */
+uint32_t sql_rescue_open(struct sql_state *state, const char *work, bool accepts_suspect)
 {
     const char *directory = state->directory;
-    const bool is_trusted =
-        !has_mark(directory, DGRAFT_LOST_FILE) && (accepts_suspect || !has_mark(directory, DGRAFT_SUSPECT_FILE));
-    if (is_trusted && open_whole(state)) {
-        return true;
+    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    struct sql_why why;
+    if (has_mark(directory, DGRAFT_LOST_FILE) || (!accepts_suspect && has_mark(directory, DGRAFT_SUSPECT_FILE))) {
+        return 0;
     }
-    sql_state_clear(state);
-    return false;
+    const int error = sql_replay_copy(state, work);
+    if (sql_is_full(error)) {
+        (void)sql_fail_io(&why, error, "cannot apply the log to a copy of the database file");
+        sql_log(SQLITE_WARNING, work, why.text);
+    }
+    const uint32_t counter = counter_if_whole(state, error);
+    return counter != 0 ? counter : counter_if_whole(state, sql_checkpoint_read(state, O_RDONLY, bookmark));
 }
 
 bool sql_rescue_is_log_damaged(const char *directory)

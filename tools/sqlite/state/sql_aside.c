@@ -24,37 +24,6 @@ struct folders {
     uint64_t last_segment;
 };
 
-/* Blocks of zeros become holes, because a segment has its full size from the start. */
-static int copy_bytes(int from, int to)
-{
-    static const uint8_t zeros[SQL_BLOCK_BYTES];
-    uint8_t bytes[SQL_BLOCK_BYTES];
-    const off_t size = lseek(from, 0, SEEK_END);
-    int error = size >= 0 ? 0 : errno;
-    for (uint32_t block = 0; error == 0 && block < sql_block_count((uint64_t)size); block++) {
-        error = sql_block_read(from, block, bytes);
-        if (error == 0 && memcmp(bytes, zeros, sizeof bytes) != 0) {
-            error = sql_write_at(to, sql_block_offset(block), bytes, sizeof bytes);
-        }
-    }
-    return error != 0 || (ftruncate(to, size) == 0 && fsync(to) == 0) ? error : errno;
-}
-
-static int copy_file(const char *from, const char *to)
-{
-    const int source = sql_above_stdio(open(from, O_RDONLY | O_CLOEXEC));
-    if (source < 0) {
-        return errno;
-    }
-    const int target = sql_above_stdio(open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-    const int error = target >= 0 ? copy_bytes(source, target) : errno;
-    if (target >= 0) {
-        (void)close(target);
-    }
-    (void)close(source);
-    return error;
-}
-
 /* A file that may still change is copied, and so is one that cannot be linked. A missing one is left out. */
 static int keep_file(const struct folders *folders, const char *name, bool may_change)
 {
@@ -65,7 +34,7 @@ static int keep_file(const struct folders *folders, const char *name, bool may_c
     if (access(from, F_OK) != 0 && errno == ENOENT) {
         return 0;
     }
-    return !may_change && linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0 ? 0 : copy_file(from, to);
+    return !may_change && linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0 ? 0 : sql_copy_file(from, to);
 }
 
 static int note_segment(void *context, const char *name)

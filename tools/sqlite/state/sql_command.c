@@ -1,5 +1,7 @@
 #include "sql_command.h"
 
+#include <dgraft/record.h>
+#include <dgraft/session_entry.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -67,6 +69,14 @@ bool sql_command_decode(const uint8_t *bytes, size_t size, struct sql_command *c
     command->change_bytes = size - SQL_COMMAND_HEAD_BYTES;
     return command->transaction != 0 && command->file_bytes <= SQL_FILE_BYTES_MAX &&
            command->staged_bytes <= 2 * SQL_FILE_BYTES_MAX && count_changes(command) >= 0;
+}
+
+bool sql_command_decode_record(const struct dgraft_record *record, struct sql_command *command)
+{
+    const size_t head = (record->flags & DGRAFT_RECORD_IN_SESSION) != 0 ? DGRAFT_SESSION_BYTES : 0;
+    return record->entry.kind == DGRAFT_ENTRY_COMMAND && record->payload != NULL &&
+           record->entry.payload_bytes >= head &&
+           sql_command_decode(record->payload + head, record->entry.payload_bytes - head, command);
 }
 
 void sql_command_describe(const uint8_t *bytes, size_t size, char *text, size_t text_bytes)

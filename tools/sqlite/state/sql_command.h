@@ -45,6 +45,8 @@ struct sql_command {
     size_t change_bytes;
 };
 
+struct dgraft_record;
+
 struct sql_change {
     uint32_t block;
     uint32_t checksum;
@@ -57,6 +59,9 @@ size_t sql_command_encode(const struct sql_command *command, uint8_t bytes[SQL_C
 
 /* Returns false if the command or one of its changes is invalid. The bytes are retained. */
 bool sql_command_decode(const uint8_t *bytes, size_t size, struct sql_command *command);
+
+/* The same for an entry of the log, which may be of any kind. */
+bool sql_command_decode_record(const struct dgraft_record *record, struct sql_command *command);
 
 /* Writes one line for `raftctl log`. */
 void sql_command_describe(const uint8_t *bytes, size_t size, char *text, size_t text_bytes);

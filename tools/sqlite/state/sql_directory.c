@@ -36,6 +36,37 @@ bool sql_is_file_at(int file, const char *path)
            held.st_ino == named.st_ino;
 }
 
+/* Blocks of zeros become holes, because a segment has its full size from the start. */
+static int copy_bytes(int from, int to)
+{
+    static const uint8_t zeros[SQL_BLOCK_BYTES];
+    uint8_t bytes[SQL_BLOCK_BYTES];
+    const off_t size = lseek(from, 0, SEEK_END);
+    int error = size >= 0 ? 0 : errno;
+    for (uint32_t block = 0; error == 0 && block < sql_block_count((uint64_t)size); block++) {
+        error = sql_block_read(from, block, bytes);
+        if (error == 0 && memcmp(bytes, zeros, sizeof bytes) != 0) {
+            error = sql_write_at(to, sql_block_offset(block), bytes, sizeof bytes);
+        }
+    }
+    return error != 0 || (ftruncate(to, size) == 0 && fsync(to) == 0) ? error : errno;
+}
+
+int sql_copy_file(const char *from, const char *to)
+{
+    const int source = sql_above_stdio(open(from, O_RDONLY | O_CLOEXEC));
+    if (source < 0) {
+        return errno;
+    }
+    const int target = sql_above_stdio(open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    const int error = target >= 0 ? copy_bytes(source, target) : errno;
+    if (target >= 0) {
+        (void)close(target);
+    }
+    (void)close(source);
+    return error;
+}
+
 int sql_directory_sync(const char *directory)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
@@ -205,15 +236,12 @@ int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
     return error;
 }
 
-int sql_checkpoint_read(struct sql_state *state, int access_mode, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES])
+int sql_checkpoint_load(struct sql_state *state, const char *directory, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES])
 {
     char path[PATH_MAX];
     struct checkpoint_file file;
     uint8_t hash[8] = {0};
-    state->image =
-        sql_image_open(sql_directory_path(state->directory, SQL_DATA_NAME, path), access_mode, state->directory);
-    if (state->image == NULL ||
-        !open_checkpoint(&file, sql_directory_path(state->directory, SQL_CHECKPOINT_NAME, path), O_RDONLY)) {
+    if (!open_checkpoint(&file, sql_directory_path(directory, SQL_CHECKPOINT_NAME, path), O_RDONLY)) {
         return errno;
     }
     int error = read_bytes(&file, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
@@ -222,4 +250,12 @@ int sql_checkpoint_read(struct sql_state *state, int access_mode, uint8_t bookma
     error = error != 0 ? error : read_bytes(&file, hash, sizeof hash);
     close_checkpoint(&file);
     return error == 0 && sql_get(&(const uint8_t *){hash}, sizeof hash) != expected ? EBADMSG : error;
+}
+
+int sql_checkpoint_read(struct sql_state *state, int access_mode, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES])
+{
+    char path[PATH_MAX];
+    state->image =
+        sql_image_open(sql_directory_path(state->directory, SQL_DATA_NAME, path), access_mode, state->directory);
+    return state->image != NULL ? sql_checkpoint_load(state, state->directory, bookmark) : errno;
 }

@@ -38,6 +38,9 @@ const char *sql_directory_path(const char *directory, const char *name, char pat
 /* Returns whether an open file or directory has this path. */
 bool sql_is_file_at(int file, const char *path);
 
+/* Copies a file to a new one, and syncs that. */
+int sql_copy_file(const char *from, const char *to);
+
 int sql_directory_sync(const char *directory);
 
 /* Removes a file durably. ENOENT: there was none. */
@@ -63,5 +66,8 @@ int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
 
 /* Fills a cleared state. The file keeps its size, so that the commands after the checkpoint need no new space. `access_mode` is O_RDWR or O_RDONLY. */
 int sql_checkpoint_read(struct sql_state *state, int access_mode, uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
+/* The same for a state that has its own copy of the file. */
+int sql_checkpoint_load(struct sql_state *state, const char *directory,
+                        uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES]);
 
 #endif

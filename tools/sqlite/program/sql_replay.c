@@ -1,0 +1,80 @@
+#include "sql_replay.h"
+
+#include "replica_bookmark.h"
+#include "sql_directory.h"
+
+#include <dgraft/log_walk.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#define COPY_NAME "replayed"
+
+static int open_copy(struct sql_state *state, const char *work)
+{
+    char data[PATH_MAX];
+    char copy[PATH_MAX];
+    int error = sql_copy_file(sql_directory_path(state->directory, SQL_DATA_NAME, data),
+                              sql_directory_path(work, COPY_NAME, copy));
+    if (error == 0 && (state->image = sql_image_open(copy, O_RDWR, work)) == NULL) {
+        error = errno;
+    }
+    (void)unlink(copy);
+    return error;
+}
+
+/* Time decides only who has the write token, and the rules themselves refuse a commit that was sent twice. */
+static int apply_record(struct sql_state *state, const struct dgraft_record *record)
+{
+    struct sql_ledger next = state->ledger;
+    struct sql_command command = {.transaction = 0};
+    _Atomic uint64_t progress = 0;
+    const uint64_t old_bytes = state->ledger.file_bytes;
+    if (!sql_command_decode_record(record, &command) || !sql_rules_apply(&next, &command, 0)) {
+        return 0;
+    }
+    int error = command.kind == SQL_COMMAND_COMMIT ? sql_image_allocate(state->image, command.file_bytes) : 0;
+    error = error != 0 ? error : sql_state_store(state, &command, &progress);
+    state->ledger = next;
+    return error != 0 ? error : sql_state_trim(state, old_bytes);
+}
+
+/* It ends at the first entry that cannot be read. */
+static int apply_log(struct sql_state *state, const char *replica, dgraft_index after)
+{
+    struct dgraft_inspect_summary summary;
+    struct dgraft_walk *walk = NULL;
+    struct dgraft_walk_step step;
+    struct dgraft_why why;
+    int error = 0;
+    if (dgraft_walk_open(dgraft_fs_posix(), replica, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &walk,
+                         &why) != DGRAFT_OK) {
+        return EBADMSG;
+    }
+    dgraft_walk_seek(walk, after + 1);
+    while (error == 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
+           step.first == ++after) {
+        error = apply_record(state, &step.record);
+    }
+    dgraft_walk_close(walk);
+    return error;
+}
+
+int sql_replay_copy(struct sql_state *state, const char *work)
+{
+    const char *directory = state->directory;
+    char replica[PATH_MAX];
+    uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    struct dgraft_bookmark bookmark;
+    int error = open_copy(state, work);
+    state->directory = work; /* for staged changes */
+    error = error != 0 ? error : sql_checkpoint_load(state, directory, bytes);
+    if (error == 0) {
+        error =
+            dgraft_replica_bookmark_decode(bytes, &bookmark)
+                ? apply_log(state, sql_directory_path(directory, SQL_REPLICA_NAME, replica), bookmark.position.index)
+                : EBADMSG;
+    }
+    state->directory = directory;
+    return error;
+}
