@@ -11,6 +11,7 @@ static struct dgraft_driver_status status;
 static dgraft_time_ns now_ns = NS_PER_S;
 static uint64_t program_progress;
 static bool gives_up;
+static uint64_t begins_again_at = UINT64_MAX;
 
 static dgraft_time_ns read_clock(void *context)
 {
@@ -41,7 +42,7 @@ static uint64_t seconds_waited(enum dgraft_health health, uint64_t *number, dgra
     status.health = health;
     for (dgraft_time_ns at_ns = dgraft_patience_first_look(&patience); at_ns > now_ns;) {
         now_ns = at_ns;
-        *number += now_ns - begin_ns <= grows_ns;
+        *number = (*number + (now_ns - begin_ns <= grows_ns)) % begins_again_at;
         replica.losses += health == DGRAFT_HEALTH_STATE_LOST && (now_ns - begin_ns) % (10 * NS_PER_S) == 0;
         at_ns = dgraft_patience_look(&replica, &patience);
     }
@@ -98,6 +99,13 @@ Test(replica_patience, bytes_that_lead_nowhere_are_no_progress)
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_COMMITTING, &status.fragments.peer_bytes, LONG_NS), 1);
     status.lacks_room = true;
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.core.received_bytes, LONG_NS), 1);
+}
+
+/* Each attempt takes five seconds. */
+Test(replica_patience, a_snapshot_that_is_sent_again_and_again_is_no_progress)
+{
+    begins_again_at = 50;
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.core.received_bytes, LONG_NS), 15);
 }
 
 Test(replica_patience, a_sync_or_a_load_gets_a_minute)
