@@ -347,6 +347,10 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
                  "state to members that are behind: see their status, or start a member whose state is right");
     } else if (state_is_in_doubt(assessor, status) && !dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude_differs(assessor, status);
+    } else if (assessor->quarantine->holds_back) {
+        conclude(status, DGRAFT_HEALTH_CATCHING_UP,
+                 "this member has received a snapshot that may hold a wrong state, and takes it when it has saved its "
+                 "own data: if this lasts, see its log, and make room on its disk");
     } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0 &&
                dgraft_quarantine_is_offered(assessor->quarantine, core->leader)) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,

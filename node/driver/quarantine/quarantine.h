@@ -71,8 +71,9 @@ struct quarantine {
     struct quarantine_older older;
     struct quarantine_lead lead;
     dgraft_index unloaded; /* the newest snapshot, if a trusted member has sent it and it was not loaded; otherwise 0 */
-    dgraft_time_ns look_at_ns;                             /* when to measure the log again */
-    dgraft_time_ns received_at_ns;                         /* when a snapshot last arrived */
+    dgraft_time_ns look_at_ns;     /* when to measure the log again */
+    dgraft_time_ns received_at_ns; /* when a snapshot last arrived */
+    bool holds_back;               /* a suspect snapshot has arrived, and waits until this node's own data is kept */
     dgraft_time_ns withheld_at_ns[DGRAFT_NODE_ID_MAX + 1]; /* when each node last needed the suspect snapshot */
 };
 

@@ -155,11 +155,14 @@ struct snapshot_receiving {
     bool restore_due;          /* it is installed, and the state machine takes it after the core's step */
 };
 
-/* The call of the machine's keeper before a received snapshot gets its name. It is set when that job is planned. */
+/* The newest call of the machine's keeper (snapshotter_offer.c). */
 struct snapshot_keeping {
-    const struct dgraft_machine_keeper *keeper; /* NULL: there is no call */
-    bool is_saved;
+    struct dgraft_machine_keeper keeper;
     dgraft_index last;
+    bool is_saved;
+    bool is_done;
+    enum dgraft_status status;
+    dgraft_time_ns again_at_ns; /* after a failure */
 };
 
 struct snapshot_postponing {

@@ -6,6 +6,8 @@
  * state_backup.h, and becomes aside.trusted. */
 #include "snapshotter_parts.h"
 
+#define KEEP_AGAIN_NS (2 * NS_PER_S)
+
 static const struct dgraft_machine_keeper *keeper_of(const struct snapshotter *snapshotter)
 {
     const struct dgraft_machine_extension *extension = snapshotter->base->options.machine.extension;
@@ -85,19 +87,55 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
     return snapshotter->retry.owed || making->replace || verifies_newest(snapshotter);
 }
 
-void dgraft_offer_prepare_keep(struct snapshotter *snapshotter, enum snapshot_trust trust)
+static void keep_files(void *owner, struct job_result *result)
 {
-    const bool is_due = trust == SNAPSHOT_SUSPECT && snapshotter->applier->checkpoints.wrong_from == 0;
-    snapshotter->keeping = (struct snapshot_keeping){.keeper = is_due ? keeper_of(snapshotter) : NULL,
-                                                     .is_saved = !leaves_it_to_keeper(snapshotter),
-                                                     .last = snapshotter->log->durable};
+    const struct snapshotter *snapshotter = owner;
+    const struct snapshot_keeping *keeping = &snapshotter->keeping;
+    result->status = keeping->keeper.keep(keeping->keeper.context, keeping->last, keeping->is_saved, &result->why);
 }
 
-enum dgraft_status dgraft_offer_keep(const struct snapshotter *snapshotter, struct dgraft_why *why)
+static bool finish_keeping(void *owner, const struct job_result *result, struct dgraft_event *event)
+{
+    struct snapshotter *snapshotter = owner;
+    struct snapshot_keeping *keeping = &snapshotter->keeping;
+    (void)event;
+    if (result->status != DGRAFT_OK && result->status != keeping->status) {
+        dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "%s", result->why.text);
+    }
+    if (result->status == DGRAFT_STATUS_FULL) {
+        snapshotter->receiving.no_space_at = snapshotter->applier->applied + 1;
+    }
+    keeping->status = result->status;
+    keeping->is_done = result->status == DGRAFT_OK;
+    keeping->again_at_ns = keeping->is_done ? 0 : snapshotter->base->now_ns + KEEP_AGAIN_NS;
+    return false;
+}
+
+static bool needs_keeper(const struct snapshotter *snapshotter)
 {
     const struct snapshot_keeping *keeping = &snapshotter->keeping;
-    const struct dgraft_machine_keeper *keeper = keeping->keeper;
-    return keeper != NULL ? keeper->keep(keeper->context, keeping->last, keeping->is_saved, why) : DGRAFT_OK;
+    return keeper_of(snapshotter) != NULL && snapshotter->applier->checkpoints.wrong_from == 0 &&
+           !(keeping->is_done && keeping->last == snapshotter->log->durable);
+}
+
+bool dgraft_offer_holds_back(struct snapshotter *snapshotter)
+{
+    return dgraft_offer_saves_first(snapshotter) ||
+           (needs_keeper(snapshotter) && snapshotter->base->now_ns < snapshotter->keeping.again_at_ns);
+}
+
+bool dgraft_offer_plan_keep(struct snapshotter *snapshotter)
+{
+    static const struct job_kind keep_job = {.work = keep_files, .finish = finish_keeping};
+    struct snapshot_keeping *keeping = &snapshotter->keeping;
+    if (!needs_keeper(snapshotter)) {
+        return false;
+    }
+    keeping->keeper = *keeper_of(snapshotter);
+    keeping->last = snapshotter->log->durable;
+    keeping->is_saved = !leaves_it_to_keeper(snapshotter);
+    dgraft_jobs_plan(snapshotter->jobs, &keep_job, snapshotter);
+    return true;
 }
 
 /* Without a digest, this node could never trust the new state. The offer also follows each chunk. That of the next

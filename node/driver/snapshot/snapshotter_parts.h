@@ -177,9 +177,10 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
 /* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
 void dgraft_offer_note_copied(struct snapshotter *snapshotter);
-/* The first is called when the job is planned that gives a received snapshot its name, and the second in that job. */
-void dgraft_offer_prepare_keep(struct snapshotter *snapshotter, enum snapshot_trust trust);
-enum dgraft_status dgraft_offer_keep(const struct snapshotter *snapshotter, struct dgraft_why *why);
+/* For a suspect snapshot that has arrived. The first returns whether it must wait. If not, the second returns whether it
+ * has planned a job that comes first. */
+bool dgraft_offer_holds_back(struct snapshotter *snapshotter);
+bool dgraft_offer_plan_keep(struct snapshotter *snapshotter);
 
 /* snapshotter_postpone.c */
 

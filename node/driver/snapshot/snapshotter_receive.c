@@ -8,7 +8,7 @@
 /* How long to wait when the state machine cannot begin to load a snapshot, or there is no memory for it. */
 #define LOAD_AGAIN_NS (250 * NS_PER_MS)
 
-/* The same when the disk has no room for it. The leader sends it again at once. */
+/* The same when the disk has no room for it, or it cannot get its name. The leader sends it again at once. */
 #define STORE_AGAIN_NS NS_PER_S
 
 void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
@@ -33,6 +33,7 @@ void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter)
     const bool loaded = receiving->loader.machine != NULL;
     dgraft_loader_end(&receiving->loader);
     receiving->next = RECEIVE_NONE;
+    snapshotter->quarantine->holds_back = false;
     if (loaded && dgraft_machine_state_is_lost(&snapshotter->base->options.machine)) {
         dgraft_applier_lose_state(snapshotter->applier);
     }
@@ -69,6 +70,8 @@ static struct dgraft_event not_stored(struct snapshotter *snapshotter, const str
 {
     if (result->status == DGRAFT_STATUS_FULL) {
         snapshotter->receiving.no_space_at = snapshotter->applier->applied + 1;
+    }
+    if (result->status == DGRAFT_STATUS_FULL || snapshotter->receiving.job == RECEIVE_TAKE) {
         snapshotter->receiving.store_at_ns = snapshotter->base->now_ns + STORE_AGAIN_NS;
     }
     return begin_anew(snapshotter, snapshot, result->why.text);
@@ -228,10 +231,7 @@ static void do_step(void *owner, struct job_result *result)
                                                         loader->size, &result->why);
         break;
     case RECEIVE_TAKE:
-        result->status = dgraft_offer_keep(snapshotter, &result->why);
-        if (result->status == DGRAFT_OK) {
-            result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_RECEIVED, &result->why);
-        }
+        result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_RECEIVED, &result->why);
         break;
     }
 }
@@ -315,7 +315,8 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
 static bool may_take(struct snapshotter *snapshotter)
 {
     struct dgraft_core_status status;
-    if (snapshotter->log->pending.restart != 0 || (is_suspect(snapshotter) && dgraft_offer_saves_first(snapshotter))) {
+    snapshotter->quarantine->holds_back = is_suspect(snapshotter) && dgraft_offer_holds_back(snapshotter);
+    if (snapshotter->log->pending.restart != 0 || snapshotter->quarantine->holds_back) {
         return false;
     }
     if (snapshotter->receiving.loader.state.sessions.upgraded_to != 0 &&
@@ -327,16 +328,18 @@ static bool may_take(struct snapshotter *snapshotter)
     return status.durable_term == status.term && status.term >= snapshotter->receiving.snapshot.position.term;
 }
 
-/* Returns false if the quarantine has planned a job that comes first. */
+/* Returns false if another job was planned that comes first. */
 static bool prepare_take(struct snapshotter *snapshotter)
 {
     const struct snapshot_state *state = &snapshotter->receiving.loader.state;
     const struct snapshot_extras extras = dgraft_extras_of_received(snapshotter);
     const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
     const enum snapshot_trust trust = is_suspect(snapshotter) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
+    if (trust == SNAPSHOT_SUSPECT && dgraft_offer_plan_keep(snapshotter)) {
+        return false;
+    }
     dgraft_snapshotter_prepare_publish(snapshotter, &extras,
                                        dgraft_snapshot_members_sum(state->members_index, &state->members));
-    dgraft_offer_prepare_keep(snapshotter, trust);
     return dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index, trust);
 }
 

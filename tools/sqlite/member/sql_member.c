@@ -42,8 +42,7 @@ struct sql_member {
     bool runs;           /* under the process's lock */
     bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
     bool serves;
-    unsigned wait_ms;     /* from its card */
-    dgraft_index kept_to; /* the last entry of the newest `aside.N`; 0: none was made since the start */
+    unsigned wait_ms; /* from its card */
     int lock;
     struct stat identity; /* of the directory */
     char path[PATH_MAX];
@@ -297,18 +296,19 @@ static enum dgraft_status keep_unsaved(void *context, dgraft_index last, bool is
     (void)pthread_mutex_lock(&machine->lock);
     const bool is_needed = !is_saved || machine->unconfirmed;
     (void)pthread_mutex_unlock(&machine->lock);
-    if (!is_needed || last == member->kept_to) {
+    if (!is_needed || (last == 0 && !has_bytes(member->directory, SQL_DATA_NAME) &&
+                       !has_bytes(member->directory, SQL_OLD_DATA_NAME))) {
         return DGRAFT_OK;
     }
     const int error = was_removed(member) ? ENOENT : sql_aside_keep(member->directory, kept);
     if (error != 0) {
         *why = (struct dgraft_why){.code = sql_is_full(error) ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_IO};
         (void)snprintf(why->text, sizeof why->text,
-                       "it may hold a wrong state, and this member cannot first keep its own data in %.200s: %s",
+                       "a snapshot that may hold a wrong state waits, because this member cannot first keep its own "
+                       "data in %.200s: %s",
                        member->directory, strerror(error));
         return why->code;
     }
-    member->kept_to = last;
     sql_explain(&said,
                 "this member needs a snapshot that may hold a wrong state to catch up. Its own data is kept in %.400s, "
                 "which `" SQL_PROGRAM " export --accept-loss` can read",

@@ -218,9 +218,11 @@ Test(stored_suspect, a_keeper_stands_in_for_a_save_that_is_put_off)
     keeping = DGRAFT_STATUS_FULL;
     rig_run(&cluster, 5000);
     cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).lacks_room && stored_has_logged(3, "cannot be kept"));
+    cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "saved its own data"));
+    const uint64_t chunks = rig_status(&cluster, 3).snapshots.chunks_stored;
     keeping = DGRAFT_OK;
     stored_await_count(3, 31, 3000);
-    cr_assert_eq(kept, 1u);
+    cr_assert(kept == 1 && rig_status(&cluster, 3).snapshots.chunks_stored == chunks);
 }
 
 /* Each such copy would take more of the room that the load lacks. */
