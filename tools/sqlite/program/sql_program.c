@@ -90,8 +90,8 @@ static const struct command {
      "SOURCE PLAIN",
      {source_options, export_options},
      "write a member or a backup as a plain database",
-     "Writes a plain SQLite database. SOURCE is a replicated database, whose member may be running, or a file from "
-     "`raftctl backup`."},
+     "Writes a plain SQLite database. SOURCE is a replicated database, whose member may be running, a folder aside.N "
+     "from its directory, or a file from `raftctl backup`."},
     {"restore",
      sql_program_restore,
      2,
@@ -99,7 +99,8 @@ static const struct command {
      {source_options, setting_options},
      "set up a new cluster's member from a backup or an old member",
      "Makes DATABASE a member of a new cluster that begins with an old one's data. SOURCE is a file from `raftctl "
-     "backup`, or a replicated database. Run it for every member, with the same files and the same point."},
+     "backup`, a replicated database, or a folder aside.N from its directory. Run it for every member, with the same "
+     "files and the same point."},
     {"decode",
      sql_program_decode,
      0,
