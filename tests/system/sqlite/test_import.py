@@ -9,7 +9,7 @@ import subprocess
 from pathlib import Path
 
 from harness import run, until
-from sql_rig import BUILD, MEMBERS, TOOL, Case, data, rows
+from sql_rig import BUILD, MEMBERS, TOOL, UNKNOWN, Case, data, rows
 
 COUNT = "SELECT count(*) FROM t"
 IMPORT = TOOL, "import", "m1", "--id", "1", "--election-timeout-ms", "50"
@@ -257,11 +257,18 @@ class Rescue(Case):
         said = run(TOOL, "export", "m1.dgraft/raft", "plain", "--accept-loss")
         self.assertRegex(said, "(?s)a loss is accepted.*are missing.*18 later commits are left out")
 
+    def shorten_log(self, member, name):
+        first = Path(f"{name}.dgraft/raft/log-0000000000000001")
+        member.sql("CREATE INDEX i ON t(x)", *["INSERT INTO t VALUES (randomblob(500000))"] * 2)
+        until("a shorter log", lambda: member.sql("UPDATE t SET x = randomblob(500000)") or not first.exists())
+
+    def damage_snapshot(self, name):
+        with max(Path(f"{name}.dgraft/raft").glob("snapshot-*")).open("r+b") as file:
+            os.pwrite(file.fileno(), b"damage", 500000)
+
     def test_the_log_completes_a_half_written_file_without_the_snapshot(self):
         member = self.alone(save_after_mib=1)
-        member.sql("CREATE INDEX i ON t(x)", *["INSERT INTO t VALUES (randomblob(500000))"] * 2)
-        first = Path("m1.dgraft/raft/log-0000000000000001")
-        until("a shorter log", lambda: member.sql("UPDATE t SET x = randomblob(500000)") or not first.exists())
+        self.shorten_log(member, "m1")
         member.end()
         member = self.worker().open(save_after_mib=64)
         with data("m1").open("r+b") as file:
@@ -269,14 +276,28 @@ class Rescue(Case):
             member.sql(f"INSERT INTO t {rows(3000, 100)}", "DELETE FROM t WHERE rowid > 1000", "VACUUM")
             member.crash()
             os.pwrite(file.fileno(), older, 0)
-        with max(Path("m1.dgraft/raft").glob("snapshot-*")).open("r+b") as file:
-            os.pwrite(file.fileno(), b"damage", 500000)
+        self.damage_snapshot("m1")
         before = data("m1").read_bytes()
         self.assertIn("database file is used", run(TOOL, "export", "m1", "plain", "--accept-loss"))
         self.assertEqual((plain_count("plain"), run("sqlite3", "plain", "PRAGMA integrity_check")), (1000, "ok\n"))
         run(TOOL, "restore", "m1", "new", "--accept-loss")
         self.assertEqual(self.worker().open("new").sql(COUNT), [1000])
         self.assertEqual(data("m1").read_bytes(), before)
+
+    def test_a_file_is_completed_only_with_what_is_committed(self):
+        leader, *others = self.cluster(leaders=1, save_after_mib=1, election_timeout_ms=5000)
+        self.shorten_log(leader, "m1")
+        leader.open(db="impatient", wait_ms=1000)
+        leader.sql("INSERT INTO t VALUES (1)")
+        leader.sql("BEGIN", "INSERT INTO t VALUES ('never committed')", db="impatient")
+        for member in others:
+            member.crash()
+        self.assertEqual(leader.outcome("COMMIT", db="impatient"), UNKNOWN)
+        leader.crash()
+        self.assertTrue(any(b"never committed" in path.read_bytes() for path in Path("m1.dgraft/raft").glob("log-*")))
+        self.damage_snapshot("m1")
+        self.assertIn("database file is used", run(TOOL, "export", "m1", "plain", "--accept-loss"))
+        self.assertEqual(plain_count("plain"), 3)
 
     def test_a_start_after_a_crash_keeps_the_file_that_its_log_cannot_rebuild(self):
         self.damage_log("crash")

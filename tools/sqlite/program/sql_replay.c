@@ -1,7 +1,9 @@
 #include "sql_replay.h"
 
 #include "replica_bookmark.h"
+#include "sql_beside.h"
 #include "sql_directory.h"
+#include "sql_transaction.h"
 
 #include <dgraft/log_walk.h>
 #include <errno.h>
@@ -39,13 +41,26 @@ static int apply_record(struct sql_state *state, const struct dgraft_record *rec
     return error != 0 ? error : sql_state_trim(state, old_bytes);
 }
 
-/* It ends at the first entry that cannot be read. */
-static int apply_log(struct sql_state *state, const char *replica, dgraft_index after)
+uint32_t sql_replay_whole_counter(const struct sql_state *state, uint32_t least)
+{
+    uint8_t header[SQL_BLOCK_BYTES];
+    struct sql_view view;
+    sql_state_open_view(state, &view);
+    const bool is_whole =
+        sql_view_read(&view, 0, header) == 0 && sql_header_counter(header) >= least && sql_view_check(&view) == 0;
+    sql_view_close(&view);
+    return is_whole ? sql_header_counter(header) : 0;
+}
+
+/* It ends at the first entry that cannot be read. The file gets only committed changes, so an entry beyond the log's commit
+ * index is committed if the file has had a later `counter`, or is not whole without it. */
+static int apply_log(struct sql_state *state, const char *replica, dgraft_index after, uint32_t counter)
 {
     struct dgraft_inspect_summary summary;
     struct dgraft_walk *walk = NULL;
     struct dgraft_walk_step step;
     struct dgraft_why why;
+    uint64_t checked = UINT64_MAX;
     int error = 0;
     if (dgraft_walk_open(dgraft_fs_posix(), replica, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &walk,
                          &why) != DGRAFT_OK) {
@@ -54,6 +69,12 @@ static int apply_log(struct sql_state *state, const char *replica, dgraft_index 
     dgraft_walk_seek(walk, after + 1);
     while (error == 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
            step.first == ++after) {
+        if (step.first > summary.commit && state->ledger.version != checked) {
+            checked = state->ledger.version;
+            if (sql_replay_whole_counter(state, counter) != 0) {
+                break;
+            }
+        }
         error = apply_record(state, &step.record);
     }
     dgraft_walk_close(walk);
@@ -66,14 +87,15 @@ int sql_replay_copy(struct sql_state *state, const char *work)
     char replica[PATH_MAX];
     uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_bookmark bookmark;
+    const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME).value;
     int error = open_copy(state, work);
     state->directory = work; /* for staged changes */
     error = error != 0 ? error : sql_checkpoint_load(state, directory, bytes);
     if (error == 0) {
-        error =
-            dgraft_replica_bookmark_decode(bytes, &bookmark)
-                ? apply_log(state, sql_directory_path(directory, SQL_REPLICA_NAME, replica), bookmark.position.index)
-                : EBADMSG;
+        error = dgraft_replica_bookmark_decode(bytes, &bookmark)
+                    ? apply_log(state, sql_directory_path(directory, SQL_REPLICA_NAME, replica),
+                                bookmark.position.index, counter)
+                    : EBADMSG;
     }
     state->directory = directory;
     return error;

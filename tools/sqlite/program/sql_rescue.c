@@ -3,7 +3,6 @@
 #include "file_names.h"
 #include "sql_beside.h"
 #include "sql_replay.h"
-#include "sql_transaction.h"
 
 #include <dgraft/verdict.h>
 #include <fcntl.h>
@@ -17,23 +16,17 @@ static bool has_mark(const char *directory, const char *name)
     return access(sql_directory_path(sql_directory_path(directory, SQL_REPLICA_NAME, replica), name, path), F_OK) == 0;
 }
 
-/* Returns the change counter of a state whose blocks all have their checksums; otherwise 0, and the state is cleared. */
+/* Clears a state that is not whole. */
 static uint32_t counter_if_whole(struct sql_state *state, int error)
 {
-    uint8_t header[SQL_BLOCK_BYTES];
-    struct sql_view view = {.image = NULL};
-    if (error == 0) {
-        sql_state_open_view(state, &view);
-    }
-    const bool is_whole = error == 0 && sql_view_check(&view) == 0 && sql_view_read(&view, 0, header) == 0;
-    sql_view_close(&view);
-    if (!is_whole) {
+    const uint32_t counter = error == 0 ? sql_replay_whole_counter(state, 0) : 0;
+    if (counter == 0) {
         sql_state_clear(state);
     }
-    return is_whole ? sql_header_counter(header) : 0;
+    return counter;
 }
 
-/* The file alone may do if there is no log, or no room for a copy. */
+/* After a crash, the file is usually ahead of its checkpoint. */
 uint32_t sql_rescue_open(struct sql_state *state, const char *work, bool accepts_suspect)
 {
     const char *directory = state->directory;
@@ -42,13 +35,16 @@ uint32_t sql_rescue_open(struct sql_state *state, const char *work, bool accepts
     if (has_mark(directory, DGRAFT_LOST_FILE) || (!accepts_suspect && has_mark(directory, DGRAFT_SUSPECT_FILE))) {
         return 0;
     }
+    const uint32_t counter = counter_if_whole(state, sql_checkpoint_read(state, O_RDONLY, bookmark));
+    if (counter != 0) {
+        return counter;
+    }
     const int error = sql_replay_copy(state, work);
     if (sql_is_full(error)) {
         (void)sql_fail_io(&why, error, "cannot apply the log to a copy of the database file");
         sql_log(SQLITE_WARNING, work, why.text);
     }
-    const uint32_t counter = counter_if_whole(state, error);
-    return counter != 0 ? counter : counter_if_whole(state, sql_checkpoint_read(state, O_RDONLY, bookmark));
+    return counter_if_whole(state, error);
 }
 
 bool sql_rescue_is_log_damaged(const char *directory)

@@ -7,8 +7,8 @@
 /* Returns whether the member's log is damaged or missing, and not merely hard to read at the moment. */
 bool sql_rescue_is_log_damaged(const char *directory);
 
-/* Opens the state in a member's directory, `state->directory`, with the commits that its log has after it. `work` is for
- * temporary files. Returns its change counter, or 0 unless it is whole and trusted. */
+/* Opens the state in a member's directory, `state->directory`, or a copy in `work` that its log has
+ * completed. Returns its change counter, or 0 unless it is whole and trusted. */
 uint32_t sql_rescue_open(struct sql_state *state, const char *work, bool accepts_suspect);
 
 /* Names each file in the directory that has commits beyond the change counter `counter`, except the one that a member is writing. */
