@@ -37,8 +37,7 @@ struct call_progress {
     uint64_t done;        /* with commands that are committed or applied */
     uint64_t transferred; /* with bytes that are on their way to that */
     uint64_t program;     /* as `keeps_waiting` says */
-    uint64_t snapshot;    /* the digest of the one that is being received, */
-    uint64_t received;    /* and how much of it is stored */
+    uint64_t failed;      /* snapshots that were not stored */
     dgraft_index goal;    /* the newest entry that is known to be committed */
 };
 
@@ -49,7 +48,7 @@ struct call_patience {
     dgraft_time_ns until_ns;       /* when the time is up, unless there is progress */
     dgraft_time_ns advanced_at_ns; /* 0: there was no look yet */
     unsigned losses;               /* the replica's, at the first look */
-    unsigned repeats;              /* how often the same snapshot was begun again since the last command */
+    unsigned repeats;              /* looks since the last command at which a received snapshot had failed */
     struct call_progress progress; /* at the last look */
 };
 
