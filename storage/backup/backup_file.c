@@ -17,9 +17,9 @@ int dgraft_backup_file_open_draft(struct dgraft_storage *storage)
     return dgraft_disk_open(&storage->disk, DGRAFT_SNAPSHOT_DRAFT, DGRAFT_FS_WRITE);
 }
 
-void dgraft_backup_file_discard(struct dgraft_storage *storage)
+void dgraft_backup_file_discard(struct dgraft_storage *storage, enum dgraft_snapshot_draft which)
 {
-    dgraft_draft_end(storage, DGRAFT_SNAPSHOT_OWN, true);
+    dgraft_draft_end(storage, which, true);
 }
 
 void dgraft_backup_file_close(struct dgraft_storage *storage, int file)
@@ -98,7 +98,7 @@ enum dgraft_status dgraft_backup_file_keep_aside(struct dgraft_storage *storage,
 {
     const struct dgraft_snapshot *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN].header.snapshot;
     if (dgraft_snapshot_has_newer_aside(&storage->disk, draft->position.index)) {
-        dgraft_backup_file_discard(storage);
+        dgraft_backup_file_discard(storage, DGRAFT_SNAPSHOT_OWN);
         return DGRAFT_OK;
     }
     return dgraft_backup_file_keep(storage, DGRAFT_ASIDE_TRUSTED_FILE, draft->digest | 1, SNAPSHOT_TRUSTED, why);

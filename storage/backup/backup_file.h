@@ -12,7 +12,7 @@ int dgraft_backup_file_open(struct dgraft_storage *storage);
 
 /* The same for this node's checked draft, which dgraft_backup_file_discard then removes instead of publishing it. */
 int dgraft_backup_file_open_draft(struct dgraft_storage *storage);
-void dgraft_backup_file_discard(struct dgraft_storage *storage);
+void dgraft_backup_file_discard(struct dgraft_storage *storage, enum dgraft_snapshot_draft which);
 
 /* Closes such a file, on the thread that drops files. If that would free its space, dgraft_storage_drop does it in
  * steps. */

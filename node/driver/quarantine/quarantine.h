@@ -145,6 +145,7 @@ enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, s
 
 /* Once a turn: tells the members with a wrong state if they need not wait for this node to take over. */
 void dgraft_quarantine_decline_to_lead(struct quarantine *quarantine);
+void dgraft_quarantine_note_held_back(struct quarantine *quarantine, bool holds_back);
 /* Call it when a node needs the suspect snapshot. Returns whether to send it; otherwise tells the node why not. */
 bool dgraft_quarantine_may_send(struct quarantine *quarantine, dgraft_node_id id);
 /* Return the members from which this node withholds its snapshot, and one that withholds its own from this node. */

@@ -111,6 +111,11 @@ dgraft_node_id dgraft_quarantine_withheld_by(const struct quarantine *quarantine
     return waits && said->at_ns > quarantine->received_at_ns ? core.leader : 0;
 }
 
+void dgraft_quarantine_note_held_back(struct quarantine *quarantine, bool holds_back)
+{
+    quarantine->holds_back = holds_back;
+}
+
 bool dgraft_quarantine_is_offered(const struct quarantine *quarantine, dgraft_node_id id)
 {
     return quarantine->peers->of[id].suspect.consent.kind == DGRAFT_CONSENT_SUSPECT_OFFERED &&

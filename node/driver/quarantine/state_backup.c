@@ -155,7 +155,7 @@ static enum dgraft_status write_draft(const struct base *base, struct dgraft_sto
     const enum dgraft_status status =
         dgraft_whole_snapshot_draft(storage, &base->options.machine, &front.members, &front.sessions, &snapshot, why);
     if (status != DGRAFT_OK) {
-        dgraft_backup_file_discard(storage);
+        dgraft_backup_file_discard(storage, DGRAFT_SNAPSHOT_OWN);
     }
     return status;
 }

@@ -175,7 +175,7 @@ static void discard_draft(void *owner, struct job_result *result)
 {
     struct snapshotter *snapshotter = owner;
     (void)result;
-    dgraft_backup_file_discard(snapshotter->log->storage);
+    dgraft_backup_file_discard(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN);
 }
 
 static bool finish_discard(void *owner, const struct job_result *result, struct dgraft_event *event)

@@ -118,6 +118,25 @@ static bool needs_keeper(const struct snapshotter *snapshotter)
            !(keeping->is_done && keeping->last == snapshotter->log->durable);
 }
 
+bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter)
+{
+    const struct snapshot_receiving *receiving = &snapshotter->receiving;
+    struct dgraft_core_status core;
+    dgraft_core_status(snapshotter->base->core, &core);
+    return (core.leader != 0 && core.leader != receiving->offered_by) ||
+           (core.commit >= receiving->snapshot.position.index && !core.repairing);
+}
+
+bool dgraft_offer_stands(const struct snapshotter *snapshotter)
+{
+    const struct peers *peers = snapshotter->peers;
+    const dgraft_node_id sender = snapshotter->receiving.offered_by;
+    struct dgraft_core_status core;
+    dgraft_core_status(snapshotter->base->core, &core);
+    return core.leader == sender &&
+           dgraft_peers_consent_kind(peers, sender, &peers->of[sender].suspect) != DGRAFT_CONSENT_SUSPECT_WITHHELD;
+}
+
 bool dgraft_offer_holds_back(struct snapshotter *snapshotter)
 {
     return dgraft_offer_saves_first(snapshotter) ||
@@ -144,6 +163,7 @@ void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_
 {
     if (digest == snapshotter->receiving.storing.digest) {
         snapshotter->receiving.suspect = digest;
+        snapshotter->receiving.offered_by = from;
     }
     if (snapshotter->base->options.machine.digest == NULL || dgraft_offer_saves_first(snapshotter)) {
         return;

@@ -177,8 +177,11 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
 /* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
 void dgraft_offer_note_copied(struct snapshotter *snapshotter);
-/* For a suspect snapshot that has arrived. The first returns whether it must wait. If not, the second returns whether it
- * has planned a job that comes first. */
+/* For a suspect snapshot that has arrived, in this order. They return whether another member leads than its sender,
+ * or the log is whole without it; whether that sender leads, and does not withhold it now; whether this node's own data
+ * is yet to be kept; and whether a job was planned for that. */
+bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter);
+bool dgraft_offer_stands(const struct snapshotter *snapshotter);
 bool dgraft_offer_holds_back(struct snapshotter *snapshotter);
 bool dgraft_offer_plan_keep(struct snapshotter *snapshotter);
 

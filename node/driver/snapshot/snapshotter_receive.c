@@ -8,7 +8,7 @@
 /* How long to wait when the state machine cannot begin to load a snapshot, or there is no memory for it. */
 #define LOAD_AGAIN_NS (250 * NS_PER_MS)
 
-/* The same when the disk has no room for it, or it cannot get its name. The leader sends it again at once. */
+/* The same when the disk has no room for it, or fails. The leader sends it again at once. */
 #define STORE_AGAIN_NS NS_PER_S
 
 void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
@@ -33,7 +33,7 @@ void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter)
     const bool loaded = receiving->loader.machine != NULL;
     dgraft_loader_end(&receiving->loader);
     receiving->next = RECEIVE_NONE;
-    snapshotter->quarantine->holds_back = false;
+    dgraft_quarantine_note_held_back(snapshotter->quarantine, false);
     if (loaded && dgraft_machine_state_is_lost(&snapshotter->base->options.machine)) {
         dgraft_applier_lose_state(snapshotter->applier);
     }
@@ -71,7 +71,7 @@ static struct dgraft_event not_stored(struct snapshotter *snapshotter, const str
     if (result->status == DGRAFT_STATUS_FULL) {
         snapshotter->receiving.no_space_at = snapshotter->applier->applied + 1;
     }
-    if (result->status == DGRAFT_STATUS_FULL || snapshotter->receiving.job == RECEIVE_TAKE) {
+    if (result->status != DGRAFT_STATUS_DAMAGED) {
         snapshotter->receiving.store_at_ns = snapshotter->base->now_ns + STORE_AGAIN_NS;
     }
     return begin_anew(snapshotter, snapshot, result->why.text);
@@ -311,12 +311,15 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
 /* Returns whether a snapshot may get its name. The sender's term must be durable as this node's own first. Otherwise a
  * crash could leave a log that begins in a term unknown to the state file, or an older leader could contradict it. Only
  * one snapshot at a time replaces the log. If its version of the commands was raised, `state` must say so first.
- * A suspect one waits until the node's own state is saved, which may have changed since the offer. */
+ * A suspect one waits until the node's own state is saved, which may have changed since the offer, and so
+ * may the offer. */
 static bool may_take(struct snapshotter *snapshotter)
 {
     struct dgraft_core_status status;
-    snapshotter->quarantine->holds_back = is_suspect(snapshotter) && dgraft_offer_holds_back(snapshotter);
-    if (snapshotter->log->pending.restart != 0 || snapshotter->quarantine->holds_back) {
+    const bool is_wanted = !is_suspect(snapshotter) || dgraft_offer_stands(snapshotter);
+    const bool holds_back = is_wanted && is_suspect(snapshotter) && dgraft_offer_holds_back(snapshotter);
+    dgraft_quarantine_note_held_back(snapshotter->quarantine, holds_back);
+    if (snapshotter->log->pending.restart != 0 || !is_wanted || holds_back) {
         return false;
     }
     if (snapshotter->receiving.loader.state.sessions.upgraded_to != 0 &&
@@ -343,8 +346,30 @@ static bool prepare_take(struct snapshotter *snapshotter)
     return dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index, trust);
 }
 
+static void remove_withdrawn(void *owner, struct job_result *result)
+{
+    const struct snapshotter *snapshotter = owner;
+    (void)result;
+    dgraft_backup_file_discard(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED);
+}
+
+/* If the new leader has the same snapshot, it says itself whether that is suspect. */
+static bool finish_withdrawn(void *owner, const struct job_result *result, struct dgraft_event *event)
+{
+    struct snapshotter *snapshotter = owner;
+    struct snapshot_receiving *receiving = &snapshotter->receiving;
+    (void)result;
+    warn_once(snapshotter, &receiving->snapshot, "is dropped",
+              "it may hold a wrong state, and this node can do without it");
+    dgraft_snapshotter_drop_received(snapshotter);
+    receiving->suspect = receiving->suspect == receiving->snapshot.digest ? 0 : receiving->suspect;
+    *event = stored_event(&receiving->snapshot, 0);
+    return true;
+}
+
 bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
 {
+    static const struct job_kind withdrawn_job = {.work = remove_withdrawn, .finish = finish_withdrawn};
     static const struct job_kind chunk_job = {.work = write_chunk, .finish = finish_chunk};
     static const struct job_kind step_job = {.work = do_step, .finish = finish_receive_step, .end = end_step};
     struct snapshot_receiving *receiving = &snapshotter->receiving;
@@ -360,6 +385,10 @@ bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
     }
     if (receiving->next == RECEIVE_AWAIT && snapshotter->base->now_ns >= receiving->load_at_ns) {
         begin_load(snapshotter);
+    }
+    if (receiving->next == RECEIVE_TAKE && is_suspect(snapshotter) && dgraft_offer_has_lapsed(snapshotter)) {
+        dgraft_jobs_plan(snapshotter->jobs, &withdrawn_job, snapshotter);
+        return true;
     }
     if (receiving->next == RECEIVE_NONE || receiving->next == RECEIVE_AWAIT ||
         (receiving->next == RECEIVE_TAKE && !may_take(snapshotter))) {

@@ -315,6 +315,32 @@ Test(stored_suspect, a_voter_that_has_room_again_lets_no_wrong_state_spread)
     cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).wrong_from == 0);
 }
 
+/* Member 3 has the whole suspect snapshot, and cannot keep its own files yet, when member 2 has room again. */
+static void hold_a_snapshot_until_a_voter_is_back(void)
+{
+    leave_only_a_full_voter_right();
+    members[3].save = SAVE_LATER;
+    stored_start(3);
+    give_the_third_a_keeper();
+    keeping = DGRAFT_STATUS_IO;
+    rig_run(&cluster, 50000);
+    cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "has received a snapshot"));
+    members[2].is_full = false;
+    stored_await_count(2, 31, 3000);
+    rig_run(&cluster, 2000);
+    cr_assert_eq(rig_status(&cluster, 3).core.leader, 1u);
+}
+
+Test(stored_suspect, a_snapshot_that_has_waited_is_not_taken_once_a_trusted_voter_is_back)
+{
+    hold_a_snapshot_until_a_voter_is_back();
+    keeping = DGRAFT_OK;
+    stored_await_count(3, 31, 120000);
+    rig_run(&cluster, 5000);
+    cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).healthy && kept == 0, "%s", members[3].log);
+    cr_assert(stored_has_logged(3, "is dropped") && !stored_has_file(3, "snapshot.part"));
+}
+
 /* By then the leader asks only about once a minute whether it would take over. */
 Test(stored_suspect, a_member_that_is_behind_does_not_wait_for_a_voter_that_has_room_only_for_moments)
 {

@@ -72,9 +72,12 @@ void sim_stored_check_giving_up_log(struct sim_stored_member *member)
 {
     const struct dgraft_driver_status *status = &member->status;
     const dgraft_index kept = sim_stored_trusted_to(member);
+    uint64_t logged = member->process->started_with;
+    while (index_at(member->world, logged) > status->core.applied) {
+        logged--;
+    }
     if (member->process->usable && status->wrong_from == 0 && sim_stored_is_lost(member) && !status->core.repairing &&
-        kept >= status->core.snapshot.position.index && kept < status->core.applied &&
-        kept < index_at(member->world, member->process->started_with)) {
+        kept >= status->core.snapshot.position.index && kept < index_at(member->world, logged)) {
         sim_stored_fail(member, "I-SUSPECT", "gives up the log that would rebuild it for a suspect snapshot");
     }
 }
