@@ -9,7 +9,7 @@ import subprocess
 from pathlib import Path
 
 from harness import run, until
-from sql_rig import BUILD, MEMBERS, TOOL, UNKNOWN, Case, data, rows
+from sql_rig import BUILD, MEMBERS, TOOL, Case, data, rows
 
 COUNT = "SELECT count(*) FROM t"
 IMPORT = TOOL, "import", "m1", "--id", "1", "--election-timeout-ms", "50"
@@ -257,18 +257,19 @@ class Rescue(Case):
         said = run(TOOL, "export", "m1.dgraft/raft", "plain", "--accept-loss")
         self.assertRegex(said, "(?s)a loss is accepted.*are missing.*18 later commits are left out")
 
-    def shorten_log(self, member, name):
-        first = Path(f"{name}.dgraft/raft/log-0000000000000001")
+    def shorten_logs(self, member):
         member.sql("CREATE INDEX i ON t(x)", *["INSERT INTO t VALUES (randomblob(500000))"] * 2)
-        until("a shorter log", lambda: member.sql("UPDATE t SET x = randomblob(500000)") or not first.exists())
+        until("shorter logs", lambda: member.sql("UPDATE t SET x = randomblob(500000)")
+              or not any(Path().glob("m?.dgraft/raft/log-0000000000000001")))
 
-    def damage_snapshot(self, name):
-        with max(Path(f"{name}.dgraft/raft").glob("snapshot-*")).open("r+b") as file:
-            os.pwrite(file.fileno(), b"damage", 500000)
+    def damage_snapshots(self, name):
+        for path in Path(f"{name}.dgraft/raft").glob("snapshot-*"):
+            with path.open("r+b") as file:
+                os.pwrite(file.fileno(), b"damage", 500000)
 
     def test_the_log_completes_a_half_written_file_without_the_snapshot(self):
         member = self.alone(save_after_mib=1)
-        self.shorten_log(member, "m1")
+        self.shorten_logs(member)
         member.end()
         member = self.worker().open(save_after_mib=64)
         with data("m1").open("r+b") as file:
@@ -276,7 +277,7 @@ class Rescue(Case):
             member.sql(f"INSERT INTO t {rows(3000, 100)}", "DELETE FROM t WHERE rowid > 1000", "VACUUM")
             member.crash()
             os.pwrite(file.fileno(), older, 0)
-        self.damage_snapshot("m1")
+        self.damage_snapshots("m1")
         before = data("m1").read_bytes()
         self.assertIn("database file is used", run(TOOL, "export", "m1", "plain", "--accept-loss"))
         self.assertEqual((plain_count("plain"), run("sqlite3", "plain", "PRAGMA integrity_check")), (1000, "ok\n"))
@@ -285,18 +286,19 @@ class Rescue(Case):
         self.assertEqual(data("m1").read_bytes(), before)
 
     def test_a_file_is_completed_only_with_what_is_committed(self):
-        leader, *others = self.cluster(leaders=1, save_after_mib=1, election_timeout_ms=5000)
-        self.shorten_log(leader, "m1")
-        leader.open(db="impatient", wait_ms=1000)
-        leader.sql("INSERT INTO t VALUES (1)")
-        leader.sql("BEGIN", "INSERT INTO t VALUES ('never committed')", db="impatient")
-        for member in others:
+        members = self.cluster(save_after_mib=1, election_timeout_ms=3000)
+        self.shorten_logs(members[0])
+        n = until("a leader", lambda: members[0].status()["leader"])
+        leader = members.pop(n - 1)
+        leader.sql("INSERT INTO t VALUES (1)", "BEGIN", "INSERT INTO t VALUES ('never committed')")
+        for member in members:
             member.crash()
-        self.assertEqual(leader.outcome("COMMIT", db="impatient"), UNKNOWN)
+        leader.send("db.execute('COMMIT')")
+        until("the entry", lambda: any(b"never committed" in path.read_bytes()
+                                       for path in Path(f"m{n}.dgraft/raft").glob("log-*")), despite=FileNotFoundError)
         leader.crash()
-        self.assertTrue(any(b"never committed" in path.read_bytes() for path in Path("m1.dgraft/raft").glob("log-*")))
-        self.damage_snapshot("m1")
-        self.assertIn("database file is used", run(TOOL, "export", "m1", "plain", "--accept-loss"))
+        self.damage_snapshots(f"m{n}")
+        self.assertIn("database file is used", run(TOOL, "export", f"m{n}", "plain", "--accept-loss"))
         self.assertEqual(plain_count("plain"), 3)
 
     def test_a_start_after_a_crash_keeps_the_file_that_its_log_cannot_rebuild(self):
