@@ -101,11 +101,7 @@ static void remove_draft(const char *draft)
 int sql_aside_keep(const char *directory, char kept[PATH_MAX])
 {
     char draft[PATH_MAX];
-    char name[sizeof SQL_ASIDE_NAME + 12];
-    unsigned number = 0;
-    do {
-        (void)snprintf(name, sizeof name, SQL_ASIDE_NAME ".%u", ++number);
-    } while (access(sql_directory_path(directory, name, kept), F_OK) == 0);
+    (void)sql_directory_numbered_path(directory, SQL_ASIDE_NAME, kept);
     remove_draft(sql_directory_path(directory, DRAFT_NAME, draft));
     int error = fill_draft(directory, draft);
     if (error == 0) {

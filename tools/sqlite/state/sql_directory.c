@@ -91,15 +91,21 @@ int sql_directory_set_aside(const char *directory)
     return 0;
 }
 
+const char *sql_directory_numbered_path(const char *directory, const char *stem, char path[PATH_MAX])
+{
+    char name[NAME_MAX];
+    unsigned number = 0;
+    do {
+        (void)snprintf(name, sizeof name, "%s.%u", stem, ++number);
+    } while (access(sql_directory_path(directory, name, path), F_OK) == 0);
+    return path;
+}
+
 /* Gives `data.lost` a number. Returns whether that name is free. */
 static bool free_lost_name(const char *directory, char lost[PATH_MAX])
 {
     char earlier[PATH_MAX];
-    char name[sizeof SQL_LOST_DATA_NAME + 12];
-    unsigned number = 0;
-    do {
-        (void)snprintf(name, sizeof name, SQL_LOST_DATA_NAME ".%u", ++number);
-    } while (access(sql_directory_path(directory, name, earlier), F_OK) == 0);
+    (void)sql_directory_numbered_path(directory, SQL_LOST_DATA_NAME, earlier);
     return rename(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), earlier) == 0 || errno == ENOENT;
 }
 

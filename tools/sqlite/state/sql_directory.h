@@ -35,6 +35,9 @@
 /* Returns `path`, which is empty if the names are too long. */
 const char *sql_directory_path(const char *directory, const char *name, char path[PATH_MAX]);
 
+/* The same for the first name of the form STEM.1, STEM.2, ... that is free. */
+const char *sql_directory_numbered_path(const char *directory, const char *stem, char path[PATH_MAX]);
+
 /* Returns whether an open file or directory has this path. */
 bool sql_is_file_at(int file, const char *path);
 
