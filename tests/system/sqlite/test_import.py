@@ -271,12 +271,12 @@ class Rescue(Case):
         member = self.alone(save_after_mib=1)
         self.shorten_logs(member)
         member.end()
+        synced = data("m1").read_bytes()
         member = self.worker().open(save_after_mib=64)
         with data("m1").open("r+b") as file:
-            older = file.read(4096)
             member.sql(f"INSERT INTO t {rows(3000, 100)}", "DELETE FROM t WHERE rowid > 1000", "VACUUM")
             member.crash()
-            os.pwrite(file.fileno(), older, 0)
+            os.pwrite(file.fileno(), synced[:4096], 0)
         self.damage_snapshots("m1")
         before = data("m1").read_bytes()
         self.assertIn("database file is used", run(TOOL, "export", "m1", "plain", "--accept-loss"))
@@ -284,6 +284,9 @@ class Rescue(Case):
         run(TOOL, "restore", "m1", "new", "--accept-loss")
         self.assertEqual(self.worker().open("new").sql(COUNT), [1000])
         self.assertEqual(data("m1").read_bytes(), before)
+        data("m1").write_bytes(synced)  # as after a power failure
+        run(TOOL, "export", "m1", "later", "--accept-loss")
+        self.assertEqual(plain_count("later"), 1000)
 
     def test_a_file_is_completed_only_with_what_is_committed(self):
         members = self.cluster(save_after_mib=1, election_timeout_ms=3000)

@@ -26,25 +26,36 @@ static uint32_t counter_if_whole(struct sql_state *state, int error)
     return counter;
 }
 
-/* After a crash, the file is usually ahead of its checkpoint. */
+/* After a crash, the file is usually ahead of its checkpoint. After a power failure it may be whole, and old. A copy that
+ * gives nothing more is dropped, because it takes room. */
 uint32_t sql_rescue_open(struct sql_state *state, const char *work, bool accepts_suspect)
 {
     const char *directory = state->directory;
+    struct sql_state replayed = {.directory = directory};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct sql_why why;
+    bool is_doubtful = false;
     if (has_mark(directory, DGRAFT_LOST_FILE) || (!accepts_suspect && has_mark(directory, DGRAFT_SUSPECT_FILE))) {
         return 0;
     }
     const uint32_t counter = counter_if_whole(state, sql_checkpoint_read(state, O_RDONLY, bookmark));
-    if (counter != 0) {
-        return counter;
-    }
-    const int error = sql_replay_copy(state, work);
+    const int error = sql_replay_copy(&replayed, work, &is_doubtful);
     if (sql_is_full(error)) {
         (void)sql_fail_io(&why, error, "cannot apply the log to a copy of the database file");
         sql_log(SQLITE_WARNING, work, why.text);
     }
-    return counter_if_whole(state, error);
+    const uint32_t completed = counter_if_whole(&replayed, error);
+    if (completed <= counter) {
+        sql_state_clear(&replayed);
+        return counter;
+    }
+    sql_log(SQLITE_WARNING, directory,
+            is_doubtful ? "a copy of the database file is completed from the log. Its last commits may never have been "
+                          "confirmed, if that file was damaged"
+                        : "a copy of the database file is completed from the log");
+    sql_state_clear(state);
+    *state = replayed;
+    return completed;
 }
 
 bool sql_rescue_is_log_damaged(const char *directory)
