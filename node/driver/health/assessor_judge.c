@@ -340,7 +340,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
         conclude(status, DGRAFT_HEALTH_NOT_STORED, "this member cannot store its state, which is whole (%.360s)",
                  assessor->applier->stall.why.text);
         advise(status, TROUBLE_STATE_FULL);
-    } else if (dgraft_quarantine_withholds(assessor->quarantine) &&
+    } else if (dgraft_quarantine_must_offer(assessor->quarantine) &&
                dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
                  "this member leads with a wrong state, and commits nothing, because it sends no snapshot of that "

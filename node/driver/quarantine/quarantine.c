@@ -36,6 +36,13 @@ bool dgraft_quarantine_withholds(const struct quarantine *quarantine)
            (wrong_from(quarantine) != 0 && dgraft_quarantine_newest(quarantine) >= suspect_from(quarantine));
 }
 
+bool dgraft_quarantine_must_offer(const struct quarantine *quarantine)
+{
+    const dgraft_index load_differs = quarantine->applier->checkpoints.load_differs;
+    return dgraft_quarantine_withholds(quarantine) ||
+           (load_differs != 0 && load_differs == dgraft_quarantine_newest(quarantine));
+}
+
 bool dgraft_quarantine_holds(const struct quarantine *quarantine)
 {
     return wrong_from(quarantine) != 0 && quarantine->stage <= QUARANTINE_KEEPS;

@@ -91,7 +91,7 @@ bool dgraft_quarantine_may_send(struct quarantine *quarantine, dgraft_node_id id
 dgraft_node_set dgraft_quarantine_waiting(const struct quarantine *quarantine)
 {
     dgraft_node_set waiting = 0;
-    for (dgraft_node_set left = dgraft_quarantine_withholds(quarantine) ? needed_lately(quarantine) : 0; left != 0;
+    for (dgraft_node_set left = dgraft_quarantine_must_offer(quarantine) ? needed_lately(quarantine) : 0; left != 0;
          left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         waiting |= has_accepted(quarantine, id) ? 0 : dgraft_node_set_of(id);

@@ -140,7 +140,8 @@ struct snapshot_receiving {
     struct early_chunk early[SNAPSHOT_EARLY_MAX];
     struct dgraft_extras extras; /* the newest that came with a chunk */
     uint64_t suspect;            /* digest of the last one whose chunks came with an offer of a suspect one */
-    dgraft_node_id offered_by;   /* the sender of that offer */
+    dgraft_node_id offered_by;   /* the sender of that offer, */
+    dgraft_term offered_in;      /* and this node's term when it last came */
     uint64_t warned;             /* digest of the last one for which a problem was logged */
     dgraft_index no_space_at;    /* the next index to apply when it did not fit on the disk; 0: it did */
     dgraft_time_ns store_at_ns;  /* before this it is not begun again */

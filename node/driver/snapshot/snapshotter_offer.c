@@ -123,10 +123,11 @@ bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter)
     const struct snapshot_receiving *receiving = &snapshotter->receiving;
     struct dgraft_core_status core;
     dgraft_core_status(snapshotter->base->core, &core);
-    return (core.leader != 0 && core.leader != receiving->offered_by) ||
+    return (core.leader != 0 && (core.leader != receiving->offered_by || core.term != receiving->offered_in)) ||
            (core.commit >= receiving->snapshot.position.index && !core.repairing);
 }
 
+/* The leader repeats its offer for as long as it would send the snapshot. */
 bool dgraft_offer_stands(const struct snapshotter *snapshotter)
 {
     const struct peers *peers = snapshotter->peers;
@@ -134,7 +135,7 @@ bool dgraft_offer_stands(const struct snapshotter *snapshotter)
     struct dgraft_core_status core;
     dgraft_core_status(snapshotter->base->core, &core);
     return core.leader == sender &&
-           dgraft_peers_consent_kind(peers, sender, &peers->of[sender].suspect) != DGRAFT_CONSENT_SUSPECT_WITHHELD;
+           dgraft_peers_consent_kind(peers, sender, &peers->of[sender].suspect) == DGRAFT_CONSENT_SUSPECT_OFFERED;
 }
 
 bool dgraft_offer_holds_back(struct snapshotter *snapshotter)
@@ -163,7 +164,10 @@ void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_
 {
     if (digest == snapshotter->receiving.storing.digest) {
         snapshotter->receiving.suspect = digest;
+        struct dgraft_core_status core;
+        dgraft_core_status(snapshotter->base->core, &core);
         snapshotter->receiving.offered_by = from;
+        snapshotter->receiving.offered_in = core.term;
     }
     if (snapshotter->base->options.machine.digest == NULL || dgraft_offer_saves_first(snapshotter)) {
         return;

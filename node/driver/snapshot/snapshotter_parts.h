@@ -177,8 +177,8 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
 /* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
 void dgraft_offer_note_copied(struct snapshotter *snapshotter);
-/* For a suspect snapshot that has arrived, in this order. They return whether another member leads than its sender,
- * or the log is whole without it; whether that sender leads, and does not withhold it now; whether this node's own data
+/* For a suspect snapshot that has arrived, in this order. They return whether a new leader has not offered it,
+ * or the log is whole without it; whether its sender leads, and still offers it; whether this node's own data
  * is yet to be kept; and whether a job was planned for that. */
 bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter);
 bool dgraft_offer_stands(const struct snapshotter *snapshotter);

@@ -360,7 +360,7 @@ static bool finish_withdrawn(void *owner, const struct job_result *result, struc
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     (void)result;
     warn_once(snapshotter, &receiving->snapshot, "is dropped",
-              "it may hold a wrong state, and another member leads, or the log is whole without it");
+              "it may hold a wrong state, and the leader has changed, or the log is whole without it");
     dgraft_snapshotter_drop_received(snapshotter);
     receiving->suspect = receiving->suspect == receiving->snapshot.digest ? 0 : receiving->suspect;
     *event = stored_event(&receiving->snapshot, 0);

@@ -30,7 +30,7 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     const struct dgraft_snapshot stored = dgraft_storage_snapshot(storage);
     struct dgraft_why why;
     size_t got = 0;
-    const bool suspect = dgraft_quarantine_withholds(snapshotter->quarantine);
+    const bool suspect = dgraft_quarantine_must_offer(snapshotter->quarantine);
     if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) ||
         (suspect && !dgraft_quarantine_may_send(snapshotter->quarantine, dgraft_node_set_first(send->receivers))) ||
         !dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {

@@ -253,6 +253,7 @@ Test(full_table, is_sent_with_the_extras_that_had_no_room)
 Test(full_table, is_sent_with_its_extras_after_a_restart)
 {
     send_a_snapshot_without_its_extras();
+    load_error = 0; /* or the leader would withhold that snapshot */
     restart(leader);
     await_install(follower);
     cr_assert_eq(driver_of(follower)->applier.sessions.removed, dgraft_node_set_of(9));

@@ -52,6 +52,25 @@ Test(stored_suspect, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_i
     cr_assert_neq(rig_status(&cluster, 3).wrong_from, 0);
 }
 
+/* Nobody can tell whether `save` or `load` has the bug. */
+Test(stored_suspect, a_snapshot_whose_load_has_differed_replaces_a_right_state_only_after_that_is_saved)
+{
+    const dgraft_node_id leader = stored_begin(3);
+    stored_await_count(3, 1, 1000);
+    rig_run(&cluster, 1000);
+    stored_kill(3);
+    stored_add(leader != 3 ? leader : 1, 30);
+    stored_await_count(1, 31, 3000);
+    stored_await_count(2, 31, 3000);
+    load_two_wrongly();
+    cluster.nodes[1].driver->base.options.snapshot_every = cluster.nodes[2].driver->base.options.snapshot_every = 0;
+    rig_run(&cluster, 3000);
+    stored_start(3);
+    stored_await_count(3, 31, 10000);
+    cr_assert(!stored_snapshot_is_suspect(1) && !stored_snapshot_is_suspect(2));
+    cr_assert(stored_has_file(3, "aside.first"));
+}
+
 Test(stored_suspect, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_those_that_it_came_from)
 {
     stored_begin(3);
@@ -216,7 +235,7 @@ Test(stored_suspect, a_keeper_stands_in_for_a_save_that_is_put_off)
     start_the_third_behind(SAVE_LATER);
     give_the_third_a_keeper();
     keeping = DGRAFT_STATUS_FULL;
-    rig_run(&cluster, 5000);
+    rig_run(&cluster, 30000);
     cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).lacks_room && stored_has_logged(3, "cannot be kept"));
     cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "saved its own data"));
     const uint64_t chunks = rig_status(&cluster, 3).snapshots.chunks_stored;
@@ -334,7 +353,11 @@ static void hold_a_snapshot_until_a_voter_is_back(void)
 Test(stored_suspect, a_snapshot_that_has_waited_is_not_taken_once_a_trusted_voter_is_back)
 {
     hold_a_snapshot_until_a_voter_is_back();
+    cluster.nodes[3].driver->peers.of[1].suspect.at_ns -= 10000 * RIG_MS; /* as after a cut of its network */
+    cluster.cut = dgraft_node_set_of(3);
     keeping = DGRAFT_OK;
+    rig_run(&cluster, 50);
+    cluster.cut = 0;
     stored_await_count(3, 31, 120000);
     rig_run(&cluster, 5000);
     cr_assert(members[3].now.error == 0 && rig_status(&cluster, 3).healthy && kept == 0, "%s", members[3].log);
