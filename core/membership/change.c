@@ -56,10 +56,15 @@ static dgraft_node_set forgetful(const struct dgraft_core *core)
  * present one has not lasted longer either. A round ends when the learner has all entries that the log had when the
  * round began. A promotion can then delay commits by no more than that [§4.2.1]. A limit in entries would have to
  * consider how fast they are. Rounds continue as long as the node is a learner; it does not fail after a number of
- * them. */
+ * them.
+ *
+ * It must also have stored a membership that names its disk. Without one it would not vote (recv_vote_request.c), and
+ * if its vote were needed, no leader could give it that entry. */
 bool dgraft_core_caught_up(const struct dgraft_core *core, const struct peer *peer)
 {
-    return peer->caught_up && core->now_ns - peer->catch_up_began_ns < core->config.election_timeout_ns;
+    const bool knows_disk = peer->disk_id == 0 || (dgraft_membership_store(&core->membership, peer->id) != 0 &&
+                                                   peer->match >= core->membership.index);
+    return peer->caught_up && knows_disk && core->now_ns - peer->catch_up_began_ns < core->config.election_timeout_ns;
 }
 
 static void round_begin(const struct dgraft_core *core, struct peer *peer)
