@@ -1,6 +1,5 @@
 #include "sql_replay.h"
 
-#include "only_voter.h"
 #include "replica_bookmark.h"
 #include "sql_beside.h"
 #include "sql_directory.h"
@@ -53,17 +52,6 @@ uint32_t sql_replay_whole_counter(const struct sql_state *state, uint32_t least)
     return is_whole ? sql_header_counter(header) : 0;
 }
 
-/* All entries of an only voter are committed. */
-static bool votes_alone(const char *replica)
-{
-    struct dgraft_inspect_summary summary;
-    struct dgraft_members members;
-    dgraft_index index;
-    struct dgraft_why why;
-    return dgraft_directory_members(dgraft_fs_posix(), replica, &summary, &members, &index, &why) == DGRAFT_OK &&
-           dgraft_votes_alone(&summary, &members);
-}
-
 /* It ends at the first entry that cannot be read. The file gets only committed changes, so an entry beyond the log's commit
  * index is committed if the file has had a later `counter`. If the file is only not whole without that entry, it may
  * instead be damaged, which sets *is_doubtful. */
@@ -80,19 +68,18 @@ static int apply_log(struct sql_state *state, const char *replica, dgraft_index 
                          &why) != DGRAFT_OK) {
         return EBADMSG;
     }
-    const dgraft_index commit = votes_alone(replica) ? UINT64_MAX : summary.commit;
     uint64_t committed = state->ledger.version;
     dgraft_walk_seek(walk, after + 1);
     while (error == 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
            step.first == ++after) {
-        if (step.first > commit && state->ledger.version != checked) {
+        if (step.first > summary.commit && state->ledger.version != checked) {
             checked = state->ledger.version;
             if (sql_replay_whole_counter(state, counter) != 0) {
                 break;
             }
         }
         error = apply_record(state, &step.record);
-        committed = step.first <= commit ? state->ledger.version : committed;
+        committed = step.first <= summary.commit ? state->ledger.version : committed;
     }
     *is_doubtful = state->ledger.version > committed && sql_replay_whole_counter(state, counter + 1) != 0;
     dgraft_walk_close(walk);
