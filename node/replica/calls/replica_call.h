@@ -38,6 +38,7 @@ struct call_progress {
     uint64_t transferred; /* with bytes that are on their way to that */
     uint64_t program;     /* as `keeps_waiting` says */
     uint64_t failed;      /* snapshots that were not stored */
+    uint64_t receiving;   /* the digest of the one that is arriving; 0: none is */
     dgraft_index goal;    /* the newest entry that is known to be committed */
 };
 
@@ -48,7 +49,7 @@ struct call_patience {
     dgraft_time_ns until_ns;       /* when the time is up, unless there is progress */
     dgraft_time_ns advanced_at_ns; /* 0: there was no look yet */
     unsigned losses;               /* the replica's, at the first look */
-    unsigned repeats;              /* looks since the last command at which a received snapshot had failed */
+    unsigned repeats; /* looks since the last command at which a received snapshot had failed or was replaced */
     struct call_progress progress; /* at the last look */
 };
 

@@ -11,7 +11,7 @@
 /* How long work that shows no progress, such as a sync, is taken to go on. */
 #define UNSEEN_WORK_NS (60 * NS_PER_S)
 
-/* How often a snapshot may be sent again, as after damage, and still count as progress. */
+/* How often a snapshot may be sent again, or be replaced by a newer one, and still count as progress. */
 #define REPEATS_MAX 2u
 
 static dgraft_time_ns look_every_ns(const struct call_patience *patience)
@@ -28,12 +28,13 @@ dgraft_time_ns dgraft_patience_first_look(const struct call_patience *patience)
 static struct call_progress measure_progress(const struct dgraft_driver_status *status, uint64_t program)
 {
     const struct dgraft_core_status *core = &status->core;
-    struct call_progress progress = {.done = core->commit + core->applied,
-                                     .transferred = core->received_bytes + status->fragments.peer_bytes,
-                                     .program = program,
-                                     .failed = status->snapshots.failed,
-                                     .goal =
-                                         status->leader_commit > core->commit ? status->leader_commit : core->commit};
+    struct call_progress progress = {
+        .done = core->commit + core->applied,
+        .transferred = core->received_bytes + status->fragments.peer_bytes,
+        .program = program,
+        .failed = status->snapshots.failed,
+        .receiving = core->receiving.position.index > core->applied ? core->receiving.digest : 0,
+        .goal = status->leader_commit > core->commit ? status->leader_commit : core->commit};
     for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
         progress.transferred += peer->voter ? peer->match + peer->snapshot_offset : 0;
     }
@@ -84,12 +85,11 @@ static bool fails_to_store(struct dgraft_replica *replica, const struct call_pat
            atomic_load(&replica->losses) - patience->losses > 1 || patience->repeats > REPEATS_MAX;
 }
 
-static void count_repeats(struct call_patience *patience, const struct call_progress *now,
-                          const struct dgraft_core_status *core)
+static void count_repeats(struct call_patience *patience, const struct call_progress *now)
 {
     const struct call_progress *before = &patience->progress;
-    const bool is_repeated = patience->advanced_at_ns != 0 && now->failed != before->failed &&
-                             core->receiving.position.index > core->applied;
+    const bool is_repeated = before->receiving != 0 && now->receiving != 0 &&
+                             (now->failed != before->failed || now->receiving != before->receiving);
     patience->repeats = now->done != before->done ? 0 : patience->repeats + is_repeated;
 }
 
@@ -104,7 +104,7 @@ dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_
     const struct call_progress progress = measure_progress(&status, program);
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     const dgraft_time_ns next_ns = now_ns + look_every_ns(patience);
-    count_repeats(patience, &progress, &status.core);
+    count_repeats(patience, &progress);
     if (patience->advanced_at_ns == 0) { /* it takes two looks to judge, however late the first one is */
         patience->advanced_at_ns = now_ns;
         patience->losses = atomic_load(&replica->losses);

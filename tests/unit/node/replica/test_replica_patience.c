@@ -11,6 +11,7 @@ static struct dgraft_driver_status status;
 static dgraft_time_ns now_ns = NS_PER_S;
 static uint64_t program_progress;
 static bool gives_up;
+static uint64_t *setbacks = &status.snapshots.failed;
 static dgraft_time_ns fails_every_ns = UINT64_MAX;
 
 static dgraft_time_ns read_clock(void *context)
@@ -43,7 +44,7 @@ static uint64_t seconds_waited(enum dgraft_health health, uint64_t *number, dgra
     for (dgraft_time_ns at_ns = dgraft_patience_first_look(&patience); at_ns > now_ns;) {
         now_ns = at_ns;
         *number += now_ns - begin_ns <= grows_ns;
-        status.snapshots.failed += (now_ns - begin_ns) % fails_every_ns == 0;
+        *setbacks += (now_ns - begin_ns) % fails_every_ns == 0;
         replica.losses += health == DGRAFT_HEALTH_STATE_LOST && (now_ns - begin_ns) % (10 * NS_PER_S) == 0;
         at_ns = dgraft_patience_look(&replica, &patience);
     }
@@ -106,7 +107,9 @@ Test(replica_patience, a_snapshot_that_is_sent_again_and_again_is_no_progress)
 {
     fails_every_ns = 5 * NS_PER_S;
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.fragments.peer_bytes, LONG_NS), 601); /* its own saves */
-    status.core.receiving = (struct dgraft_snapshot){.position.index = 10, .size = 1000};
+    status.core.receiving = (struct dgraft_snapshot){.position.index = 10, .size = 1000, .digest = 1};
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.fragments.peer_bytes, LONG_NS), 15);
+    setbacks = &status.core.receiving.digest; /* the link is slower than the commands */
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.fragments.peer_bytes, LONG_NS), 15);
 }
 
