@@ -186,9 +186,10 @@ void dgraft_applier_check_loaded(struct applier *applier)
 {
     struct apply_checkpoints *checkpoints = &applier->checkpoints;
     const struct saved_digest saved = checkpoints->loaded;
-    checkpoints->loaded.index = 0;
-    if (!dgraft_saved_digest_covers(&saved, applier->applied) || !can_digest(applier) ||
-        !dgraft_saved_digest_differs(&saved, compute_digest(applier))) {
+    const bool differs = dgraft_saved_digest_covers(&saved, applier->applied) && can_digest(applier) &&
+                         dgraft_saved_digest_differs(&saved, compute_digest(applier));
+    checkpoints->loaded.index = 0; /* not earlier, because other turns go on during a slow `digest` */
+    if (!differs) {
         return;
     }
     if (applier->loaded_from == saved.index || !has_others(applier)) {

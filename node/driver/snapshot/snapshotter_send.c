@@ -31,7 +31,8 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     struct dgraft_why why;
     size_t got = 0;
     const bool suspect = dgraft_quarantine_must_offer(snapshotter->quarantine);
-    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) ||
+    const bool is_unchecked = snapshotter->applier->checkpoints.loaded.index != 0; /* its load may yet differ */
+    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || is_unchecked ||
         (suspect && !dgraft_quarantine_may_send(snapshotter->quarantine, dgraft_node_set_first(send->receivers))) ||
         !dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
         return;

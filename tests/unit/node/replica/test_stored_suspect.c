@@ -71,6 +71,36 @@ Test(stored_suspect, a_snapshot_whose_load_has_differed_replaces_a_right_state_o
     cr_assert(stored_has_file(3, "aside.first"));
 }
 
+static uint64_t (*quick_digest)(void *state, unsigned version);
+static dgraft_index unchecked_during_digest;
+
+static uint64_t watched_digest(void *state, unsigned version)
+{
+    unchecked_during_digest |= cluster.nodes[1].driver->applier.checkpoints.loaded.index;
+    return quick_digest(state, version);
+}
+
+/* A member goes on leading while a slow `digest` runs. */
+Test(stored_suspect, a_snapshot_is_not_sent_until_its_load_is_checked)
+{
+    stored_begin(3);
+    stored_save(1);
+    quick_digest = members[1].program.digest;
+    members[1].replica.program.digest = watched_digest;
+    dgraft_replica_state_lost(&members[1].replica, "it is damaged");
+    rig_run(&cluster, 3000);
+    cr_assert_neq(unchecked_during_digest, 0u);
+
+    struct dgraft_driver *driver = cluster.nodes[1].driver;
+    struct dgraft_action_send send = {.receivers = dgraft_node_set_of(2),
+                                      .message.type = DGRAFT_MESSAGE_SNAPSHOT_CHUNK};
+    send.message.u.snapshot_chunk =
+        (struct dgraft_snapshot_chunk){.snapshot = rig_status(&cluster, 1).core.snapshot, .bytes = 1};
+    driver->applier.checkpoints.loaded.index = unchecked_during_digest;
+    dgraft_snapshotter_send_chunk(&driver->snapshotter, &send);
+    cr_assert_eq(driver->snapshotter.stats.chunks_sent, 0u);
+}
+
 Test(stored_suspect, a_suspect_snapshot_without_a_digest_is_not_confirmed_by_those_that_it_came_from)
 {
     stored_begin(3);
