@@ -274,7 +274,8 @@ class Rescue(Case):
         synced = data("m1").read_bytes()
         member = self.worker().open(save_after_mib=64)
         with data("m1").open("r+b") as file:
-            member.sql(f"INSERT INTO t {rows(3000, 100)}", "DELETE FROM t WHERE rowid > 1000", "VACUUM")
+            member.sql(f"INSERT INTO t {rows(3000, 100)}", "DELETE FROM t WHERE rowid > 999", "VACUUM",
+                       "INSERT INTO t VALUES (1)")
             member.crash()
             os.pwrite(file.fileno(), synced[:4096], 0)
         self.damage_snapshots("m1")
@@ -288,7 +289,7 @@ class Rescue(Case):
         run(TOOL, "export", "m1", "later", "--accept-loss")
         self.assertEqual(plain_count("later"), 1000)
 
-    def test_a_file_is_completed_only_with_what_is_committed(self):
+    def test_a_file_is_completed_with_an_unconfirmed_commit_only_after_a_crash_and_with_a_warning(self):
         members = self.cluster(save_after_mib=1, election_timeout_ms=3000)
         self.shorten_logs(members[0])
         n = until("a leader", lambda: members[0].status()["leader"])
@@ -301,8 +302,11 @@ class Rescue(Case):
                                        for path in Path(f"m{n}.dgraft/raft").glob("log-*")), despite=FileNotFoundError)
         leader.crash()
         self.damage_snapshots(f"m{n}")
-        self.assertIn("database file is used", run(TOOL, "export", f"m{n}", "plain", "--accept-loss"))
-        self.assertEqual(plain_count("plain"), 3)
+        said = run(TOOL, "export", f"m{n}", "crashed", "--accept-loss")
+        self.assertIn("completed from the log. Its last commits may never have been confirmed", said)
+        Path(f"m{n}.dgraft/closed").touch()
+        self.assertNotIn("never have been", run(TOOL, "export", f"m{n}", "closed", "--accept-loss"))
+        self.assertEqual((plain_count("crashed"), plain_count("closed")), (4, 3))
 
     def test_a_start_after_a_crash_keeps_the_file_that_its_log_cannot_rebuild(self):
         self.damage_log("crash")

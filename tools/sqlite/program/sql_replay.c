@@ -52,56 +52,49 @@ uint32_t sql_replay_whole_counter(const struct sql_state *state, uint32_t least)
     return is_whole ? sql_header_counter(header) : 0;
 }
 
-/* It ends at the first entry that cannot be read. The file gets only committed changes, so an entry beyond the log's commit
- * index is committed if the file has had a later `counter`. If the file is only not whole without that entry, it may
- * instead be damaged, which sets *is_doubtful. */
-static int apply_log(struct sql_state *state, const char *replica, dgraft_index after, uint32_t counter,
-                     bool *is_doubtful)
+/* It ends at the first entry that cannot be read. After a crash, entries beyond the log's commit index may have been
+ * confirmed, so they are applied as in any restore. Sets *committed to the version without them. */
+static int apply_log(struct sql_state *state, const char *directory, dgraft_index after, uint64_t *committed)
 {
+    char path[PATH_MAX];
     struct dgraft_inspect_summary summary;
     struct dgraft_walk *walk = NULL;
     struct dgraft_walk_step step;
     struct dgraft_why why;
-    uint64_t checked = UINT64_MAX;
     int error = 0;
-    if (dgraft_walk_open(dgraft_fs_posix(), replica, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &walk,
-                         &why) != DGRAFT_OK) {
+    if (dgraft_walk_open(dgraft_fs_posix(), sql_directory_path(directory, SQL_REPLICA_NAME, path),
+                         &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &walk, &why) != DGRAFT_OK) {
         return EBADMSG;
     }
-    uint64_t committed = state->ledger.version;
+    const bool has_crashed = access(sql_directory_path(directory, SQL_CLOSED_NAME, path), F_OK) != 0;
+    *committed = state->ledger.version;
     dgraft_walk_seek(walk, after + 1);
     while (error == 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
-           step.first == ++after) {
-        if (step.first > summary.commit && state->ledger.version != checked) {
-            checked = state->ledger.version;
-            if (sql_replay_whole_counter(state, counter) != 0) {
-                break;
-            }
-        }
+           step.first == ++after && (has_crashed || step.first <= summary.commit)) {
         error = apply_record(state, &step.record);
-        committed = step.first <= summary.commit ? state->ledger.version : committed;
+        *committed = step.first <= summary.commit ? state->ledger.version : *committed;
     }
-    *is_doubtful = state->ledger.version > committed && sql_replay_whole_counter(state, counter + 1) != 0;
     dgraft_walk_close(walk);
     return error;
 }
 
+/* The file gets only committed changes, so its change counter confirms entries, too. */
 int sql_replay_copy(struct sql_state *state, const char *work, bool *is_doubtful)
 {
     const char *directory = state->directory;
-    char replica[PATH_MAX];
     uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_bookmark bookmark;
-    const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME).value;
+    uint64_t committed = 0;
     int error = open_copy(state, work);
     state->directory = work; /* for staged changes */
     error = error != 0 ? error : sql_checkpoint_load(state, directory, bytes);
     if (error == 0) {
         error = dgraft_replica_bookmark_decode(bytes, &bookmark)
-                    ? apply_log(state, sql_directory_path(directory, SQL_REPLICA_NAME, replica),
-                                bookmark.position.index, counter, is_doubtful)
+                    ? apply_log(state, directory, bookmark.position.index, &committed)
                     : EBADMSG;
     }
     state->directory = directory;
+    *is_doubtful = error == 0 && state->ledger.version > committed &&
+                   sql_replay_whole_counter(state, sql_beside_counter(directory, SQL_DATA_NAME).value + 1) != 0;
     return error;
 }

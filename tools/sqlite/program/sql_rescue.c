@@ -51,7 +51,7 @@ uint32_t sql_rescue_open(struct sql_state *state, const char *work, bool accepts
     }
     sql_log(SQLITE_WARNING, directory,
             is_doubtful ? "a copy of the database file is completed from the log. Its last commits may never have been "
-                          "confirmed, if that file was damaged"
+                          "confirmed"
                         : "a copy of the database file is completed from the log");
     sql_state_clear(state);
     *state = replayed;
