@@ -105,7 +105,7 @@ void dgraft_quarantine_note_loaded(struct quarantine *quarantine);
 bool dgraft_quarantine_holds(const struct quarantine *quarantine);
 /* Returns whether the newest snapshot may hold a wrong state. */
 bool dgraft_quarantine_withholds(const struct quarantine *quarantine);
-/* Returns whether it is sent only as a suspect one. So is one whose load has differed: `save` may have the bug. */
+/* Returns whether it is sent as a suspect one. That also holds if its load has differed: `save` may have the bug. */
 bool dgraft_quarantine_must_offer(const struct quarantine *quarantine);
 /* Once a turn, before a snapshot may begin: begins or ends the quarantine. */
 enum quarantine_demand dgraft_quarantine_tend(struct quarantine *quarantine, const struct quarantine_saves *saves);

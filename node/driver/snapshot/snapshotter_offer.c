@@ -8,6 +8,9 @@
 
 #define KEEP_AGAIN_NS (2 * NS_PER_S)
 
+/* A leader that neither offers nor withholds its snapshot for this long trusts it again. On a slow link, offers are rare. */
+#define OFFER_LAPSES_NS (60 * NS_PER_S)
+
 static const struct dgraft_machine_keeper *keeper_of(const struct snapshotter *snapshotter)
 {
     const struct dgraft_machine_extension *extension = snapshotter->base->options.machine.extension;
@@ -123,8 +126,11 @@ bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter)
     const struct snapshot_receiving *receiving = &snapshotter->receiving;
     struct dgraft_core_status core;
     dgraft_core_status(snapshotter->base->core, &core);
-    return (core.leader != 0 && (core.leader != receiving->offered_by || core.term != receiving->offered_in)) ||
-           (core.commit >= receiving->snapshot.position.index && !core.repairing);
+    const dgraft_time_ns silent_ns =
+        snapshotter->base->now_ns - snapshotter->peers->of[receiving->offered_by].suspect.at_ns;
+    const bool is_old =
+        core.leader != receiving->offered_by || core.term != receiving->offered_in || silent_ns >= OFFER_LAPSES_NS;
+    return (core.leader != 0 && is_old) || (core.commit >= receiving->snapshot.position.index && !core.repairing);
 }
 
 /* The leader repeats its offer for as long as it would send the snapshot. */

@@ -177,12 +177,16 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
 /* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
 bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
 void dgraft_offer_note_copied(struct snapshotter *snapshotter);
-/* For a suspect snapshot that has arrived, in this order. They return whether a new leader has not offered it,
- * or the log is whole without it; whether its sender leads, and still offers it; whether this node's own data
- * is yet to be kept; and whether a job was planned for that. */
+
+/* The rest is for a suspect snapshot that has arrived, and is called in this order. */
+
+/* Returns whether to drop it, because the leader no longer offers it, or the log is whole without it. */
 bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter);
+/* Returns whether its sender leads, and has just offered it again. */
 bool dgraft_offer_stands(const struct snapshotter *snapshotter);
+/* Returns whether it must wait until this node's own data is kept. */
 bool dgraft_offer_holds_back(struct snapshotter *snapshotter);
+/* Returns whether it has planned a call of the keeper, which comes first. */
 bool dgraft_offer_plan_keep(struct snapshotter *snapshotter);
 
 /* snapshotter_postpone.c */

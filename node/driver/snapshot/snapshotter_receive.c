@@ -311,8 +311,7 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
 /* Returns whether a snapshot may get its name. The sender's term must be durable as this node's own first. Otherwise a
  * crash could leave a log that begins in a term unknown to the state file, or an older leader could contradict it. Only
  * one snapshot at a time replaces the log. If its version of the commands was raised, `state` must say so first.
- * A suspect one waits until the node's own state is saved, which may have changed since the offer, and so
- * may the offer. */
+ * A suspect one needs a fresh offer, and waits until the node's own state is saved, which may have changed meanwhile. */
 static bool may_take(struct snapshotter *snapshotter)
 {
     struct dgraft_core_status status;
@@ -360,7 +359,7 @@ static bool finish_withdrawn(void *owner, const struct job_result *result, struc
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     (void)result;
     warn_once(snapshotter, &receiving->snapshot, "is dropped",
-              "it may hold a wrong state, and the leader has changed, or the log is whole without it");
+              "it may hold a wrong state, and is no longer offered or needed");
     dgraft_snapshotter_drop_received(snapshotter);
     receiving->suspect = receiving->suspect == receiving->snapshot.digest ? 0 : receiving->suspect;
     *event = stored_event(&receiving->snapshot, 0);

@@ -52,8 +52,8 @@ Test(stored_suspect, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_i
     cr_assert_neq(rig_status(&cluster, 3).wrong_from, 0);
 }
 
-/* Nobody can tell whether `save` or `load` has the bug. */
-Test(stored_suspect, a_snapshot_whose_load_has_differed_replaces_a_right_state_only_after_that_is_saved)
+/* Members 1 and 2 have loaded wrongly, and have not saved since. */
+static void strand_the_third_behind_wrong_loads(void)
 {
     const dgraft_node_id leader = stored_begin(3);
     stored_await_count(3, 1, 1000);
@@ -65,6 +65,12 @@ Test(stored_suspect, a_snapshot_whose_load_has_differed_replaces_a_right_state_o
     load_two_wrongly();
     cluster.nodes[1].driver->base.options.snapshot_every = cluster.nodes[2].driver->base.options.snapshot_every = 0;
     rig_run(&cluster, 3000);
+}
+
+/* Nobody can tell whether `save` or `load` has the bug. */
+Test(stored_suspect, a_snapshot_whose_load_has_differed_replaces_a_right_state_only_after_that_is_saved)
+{
+    strand_the_third_behind_wrong_loads();
     stored_start(3);
     stored_await_count(3, 31, 10000);
     cr_assert(!stored_snapshot_is_suspect(1) && !stored_snapshot_is_suspect(2));
@@ -272,6 +278,22 @@ Test(stored_suspect, a_keeper_stands_in_for_a_save_that_is_put_off)
     keeping = DGRAFT_OK;
     stored_await_count(3, 31, 3000);
     cr_assert(kept == 1 && rig_status(&cluster, 3).snapshots.chunks_stored == chunks);
+}
+
+/* As if the leader had loaded that snapshot again, and rightly. It then sends the same one without an offer. */
+Test(stored_suspect, a_snapshot_whose_offer_has_ended_is_not_held_for_ever)
+{
+    strand_the_third_behind_wrong_loads();
+    members[3].save = SAVE_LATER;
+    stored_start(3);
+    give_the_third_a_keeper();
+    keeping = DGRAFT_STATUS_IO;
+    rig_run(&cluster, 10000);
+    cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "has received a snapshot"));
+    struct apply_checkpoints *leader = &cluster.nodes[rig_status(&cluster, 3).core.leader].driver->applier.checkpoints;
+    leader->load_differs = leader->wrong_from = 0;
+    stored_await_count(3, 31, 70000);
+    cr_assert_not(stored_snapshot_is_suspect(3));
 }
 
 /* Each such copy would take more of the room that the load lacks. */
