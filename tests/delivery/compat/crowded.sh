@@ -53,8 +53,10 @@ patiently has_sessions 2 4096
 stop TERM 2
 start_version 3 "$today/bin"
 patiently has_sessions 3 4096
-for node in 1 2; do start_version $node "$old"; done
+# Nodes 2 and 3 may each close a session for their next snapshot, so they are counted before node 2 is back.
+start_version 1 "$old"
 patiently holds 1 '.sessions.open >= 4095'
+start_version 2 "$old"
 [ "$(raftctl get key --timeout 60)" = value ] || die 'the key is lost'
 ! grep -E 'differ|damaged' n?.err || die 'a node does not trust a snapshot'
 echo 'the snapshots of a full session table are opened by the other version'
