@@ -9,7 +9,7 @@ struct snapshot_loader;
 
 /* For a machine that cannot save before it has caught up, and keeps its own files and the node's instead. `keep` is called
  * in a job (jobs.h) before a suspect snapshot replaces a trusted state, and the log, which ends at `last`. That
- * snapshot waits until a call succeeds. Without `is_saved`, the node has not waited for a save. */
+ * snapshot waits until a call succeeds. Without `is_saved`, the newest snapshot may lack some of that. */
 struct dgraft_machine_keeper {
     enum dgraft_status (*keep)(void *context, dgraft_index last, bool is_saved, struct dgraft_why *why);
     void *context;

@@ -101,7 +101,7 @@ enum dgraft_status dgraft_backup_file_keep_aside(struct dgraft_storage *storage,
         dgraft_backup_file_discard(storage, DGRAFT_SNAPSHOT_OWN);
         return DGRAFT_OK;
     }
-    return dgraft_backup_file_keep(storage, DGRAFT_ASIDE_TRUSTED_FILE, draft->digest | 1, SNAPSHOT_TRUSTED, why);
+    return dgraft_backup_file_keep(storage, DGRAFT_ASIDE_STATE_FILE, draft->digest | 1, SNAPSHOT_TRUSTED, why);
 }
 
 static enum dgraft_status write_mark(struct dgraft_storage *storage, const char *name,

@@ -58,7 +58,7 @@ static int choose_name(struct dgraft_disk *disk, const char *name, const char **
 bool dgraft_snapshot_has_newer_aside(struct dgraft_disk *disk, dgraft_index index)
 {
     dgraft_index held_index = 0;
-    return examine(disk, DGRAFT_ASIDE_TRUSTED_FILE, &held_index) == TRUSTED && held_index > index;
+    return examine(disk, DGRAFT_ASIDE_STATE_FILE, &held_index) == TRUSTED && held_index > index;
 }
 
 bool dgraft_snapshot_would_overwrite(struct dgraft_disk *disk, struct dgraft_position position)

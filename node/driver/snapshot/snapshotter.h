@@ -17,6 +17,7 @@
 #include "backup_file.h"
 #include "compactor.h"
 #include "driver_backup.h"
+#include "log_aside.h"
 #include "quarantine.h"
 
 /* How many parts of a leader's snapshot may wait to be stored: the core requests four. */
@@ -157,13 +158,18 @@ struct snapshot_receiving {
     bool restore_due;          /* it is installed, and the state machine takes it after the core's step */
 };
 
-/* The newest call of the machine's keeper (snapshotter_offer.c). */
+enum keep_stage { KEEP_NONE, KEEP_BEGUN, KEEP_DONE };
+
+/* The newest attempt to keep the log (snapshotter_keep.c). */
 struct snapshot_keeping {
-    struct dgraft_machine_keeper keeper;
+    enum keep_stage stage;
+    struct dgraft_machine_keeper keeper; /* all zero: the log is copied */
+    struct log_aside log;
+    dgraft_index after; /* the newest snapshot */
     dgraft_index last;
+    dgraft_term term;
     bool is_saved;
-    bool is_done;
-    enum dgraft_status status;
+    enum dgraft_status status;  /* of the last attempt that has ended */
     dgraft_time_ns again_at_ns; /* after a failure */
 };
 

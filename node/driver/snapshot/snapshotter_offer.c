@@ -3,27 +3,11 @@
  *
  * A stored state can be ahead of the sessions after a start, or behind them for lack of room, and a node that needs a
  * snapshot cannot change that. Nor can it end a rebuild that lacks entries. Such a state is copied by itself, as in
- * state_backup.h, and becomes aside.trusted. */
+ * state_backup.h, and becomes aside.state. */
 #include "snapshotter_parts.h"
-
-#define KEEP_AGAIN_NS (2 * NS_PER_S)
 
 /* A leader that neither offers nor withholds its snapshot for this long trusts it again. On a slow link, offers are rare. */
 #define OFFER_LAPSES_NS (60 * NS_PER_S)
-
-static const struct dgraft_machine_keeper *keeper_of(const struct snapshotter *snapshotter)
-{
-    const struct dgraft_machine_extension *extension = snapshotter->base->options.machine.extension;
-    return extension != NULL && extension->keeper.keep != NULL ? &extension->keeper : NULL;
-}
-
-/* A keeper is not waited for, because it may be able to save only when it has caught up. */
-static bool leaves_it_to_keeper(const struct snapshotter *snapshotter)
-{
-    const struct snapshot_retry *retry = &snapshotter->retry;
-    return keeper_of(snapshotter) != NULL && (dgraft_applier_rebuilds(snapshotter->applier) ||
-                                              retry->put_off_since_ns != 0 || retry->failure == FAILURE_OTHER);
-}
 
 static bool has_replayed_all(const struct applier *applier)
 {
@@ -67,7 +51,7 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
     const struct applier *applier = snapshotter->applier;
     struct snapshot_making *making = &snapshotter->making;
     if (!dgraft_machine_saves(machine) || machine->digest == NULL || applier->checkpoints.wrong_from != 0 ||
-        leaves_it_to_keeper(snapshotter)) {
+        dgraft_keep_replaces_save(snapshotter)) {
         return false;
     }
     if (making->next != MAKE_NONE || applier->in_snapshot_call || awaits_rebuild(snapshotter)) {
@@ -88,37 +72,6 @@ bool dgraft_offer_saves_first(struct snapshotter *snapshotter)
         return true;
     }
     return snapshotter->retry.owed || making->replace || verifies_newest(snapshotter);
-}
-
-static void keep_files(void *owner, struct job_result *result)
-{
-    const struct snapshotter *snapshotter = owner;
-    const struct snapshot_keeping *keeping = &snapshotter->keeping;
-    result->status = keeping->keeper.keep(keeping->keeper.context, keeping->last, keeping->is_saved, &result->why);
-}
-
-static bool finish_keeping(void *owner, const struct job_result *result, struct dgraft_event *event)
-{
-    struct snapshotter *snapshotter = owner;
-    struct snapshot_keeping *keeping = &snapshotter->keeping;
-    (void)event;
-    if (result->status != DGRAFT_OK && result->status != keeping->status) {
-        dgraft_base_log(snapshotter->base, DGRAFT_LOG_WARNING, "%s", result->why.text);
-    }
-    if (result->status == DGRAFT_STATUS_FULL) {
-        snapshotter->receiving.no_space_at = snapshotter->applier->applied + 1;
-    }
-    keeping->status = result->status;
-    keeping->is_done = result->status == DGRAFT_OK;
-    keeping->again_at_ns = keeping->is_done ? 0 : snapshotter->base->now_ns + KEEP_AGAIN_NS;
-    return false;
-}
-
-static bool needs_keeper(const struct snapshotter *snapshotter)
-{
-    const struct snapshot_keeping *keeping = &snapshotter->keeping;
-    return keeper_of(snapshotter) != NULL && snapshotter->applier->checkpoints.wrong_from == 0 &&
-           !(keeping->is_done && keeping->last == snapshotter->log->durable);
 }
 
 bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter)
@@ -144,26 +97,6 @@ bool dgraft_offer_stands(const struct snapshotter *snapshotter)
            dgraft_peers_consent_kind(peers, sender, &peers->of[sender].suspect) == DGRAFT_CONSENT_SUSPECT_OFFERED;
 }
 
-bool dgraft_offer_holds_back(struct snapshotter *snapshotter)
-{
-    return dgraft_offer_saves_first(snapshotter) ||
-           (needs_keeper(snapshotter) && snapshotter->base->now_ns < snapshotter->keeping.again_at_ns);
-}
-
-bool dgraft_offer_plan_keep(struct snapshotter *snapshotter)
-{
-    static const struct job_kind keep_job = {.work = keep_files, .finish = finish_keeping};
-    struct snapshot_keeping *keeping = &snapshotter->keeping;
-    if (!needs_keeper(snapshotter)) {
-        return false;
-    }
-    keeping->keeper = *keeper_of(snapshotter);
-    keeping->last = snapshotter->log->durable;
-    keeping->is_saved = !leaves_it_to_keeper(snapshotter);
-    dgraft_jobs_plan(snapshotter->jobs, &keep_job, snapshotter);
-    return true;
-}
-
 /* Without a digest, this node could never trust the new state. The offer also follows each chunk. That of the next
  * snapshot may arrive while this one is still being checked. */
 void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_id from, uint64_t digest)
@@ -187,7 +120,7 @@ void dgraft_offer_note_copied(struct snapshotter *snapshotter)
     struct base *base = snapshotter->base;
     snapshotter->making.copied = snapshotter->making.snapshot.position.index;
     dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                    "%s/" DGRAFT_ASIDE_TRUSTED_FILE " is a backup of the state up to entry %llu or later, "
+                    "%s/" DGRAFT_ASIDE_STATE_FILE " is a backup of the state up to entry %llu or later, "
                     "because node %u needs a snapshot that may hold a wrong state to catch up",
                     base->options.directory, (unsigned long long)snapshotter->making.copied, base->identity.node);
     dgraft_snapshotter_drop_made(snapshotter);

@@ -170,6 +170,15 @@ struct loader_source dgraft_snapshotter_source(struct snapshotter *snapshotter);
 /* As dgraft_applier_restore. A snapshot being made is older, and is given up. */
 enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, struct snapshot_loader *loader);
 
+/* snapshotter_keep.c, for a suspect snapshot */
+
+/* Returns whether the machine's keeper stands in for a save that cannot be made now. */
+bool dgraft_keep_replaces_save(const struct snapshotter *snapshotter);
+/* Returns whether one that has arrived must wait for another try. */
+bool dgraft_keep_has_failed(const struct snapshotter *snapshotter);
+/* Returns whether it has planned a job, which comes before that snapshot gets its name. */
+bool dgraft_keep_plan(struct snapshotter *snapshotter);
+
 /* snapshotter_offer.c */
 
 /* Requests a save of the present state, unless one was made. Returns whether a suspect snapshot must wait for it. */
@@ -184,10 +193,6 @@ void dgraft_offer_note_copied(struct snapshotter *snapshotter);
 bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter);
 /* Returns whether its sender leads, and has just offered it again. */
 bool dgraft_offer_stands(const struct snapshotter *snapshotter);
-/* Returns whether it must wait until this node's own data is kept. */
-bool dgraft_offer_holds_back(struct snapshotter *snapshotter);
-/* Returns whether it has planned a call of the keeper, which comes first. */
-bool dgraft_offer_plan_keep(struct snapshotter *snapshotter);
 
 /* snapshotter_postpone.c */
 

@@ -316,7 +316,8 @@ static bool may_take(struct snapshotter *snapshotter)
 {
     struct dgraft_core_status status;
     const bool is_wanted = !is_suspect(snapshotter) || dgraft_offer_stands(snapshotter);
-    const bool holds_back = is_wanted && is_suspect(snapshotter) && dgraft_offer_holds_back(snapshotter);
+    const bool holds_back = is_wanted && is_suspect(snapshotter) &&
+                            (dgraft_offer_saves_first(snapshotter) || dgraft_keep_has_failed(snapshotter));
     dgraft_quarantine_note_held_back(snapshotter->quarantine, holds_back);
     if (snapshotter->log->pending.restart != 0 || !is_wanted || holds_back) {
         return false;
@@ -337,7 +338,7 @@ static bool prepare_take(struct snapshotter *snapshotter)
     const struct snapshot_extras extras = dgraft_extras_of_received(snapshotter);
     const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
     const enum snapshot_trust trust = is_suspect(snapshotter) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
-    if (trust == SNAPSHOT_SUSPECT && dgraft_offer_plan_keep(snapshotter)) {
+    if (trust == SNAPSHOT_SUSPECT && dgraft_keep_plan(snapshotter)) {
         return false;
     }
     dgraft_snapshotter_prepare_publish(snapshotter, &extras,

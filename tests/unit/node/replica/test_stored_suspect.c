@@ -143,7 +143,7 @@ Test(stored_suspect, a_right_state_that_is_ahead_of_its_log_is_saved_before_it_i
     stored_start(3);
     cr_assert(dgraft_applier_machine_ahead(&cluster.nodes[3].driver->applier));
     stored_await_count(3, 51, 5000);
-    cr_assert_eq(index_in(3, "node/aside.trusted"), applied);
+    cr_assert_eq(index_in(3, "node/aside.state"), applied);
 }
 
 /* Member 3 has applied nothing since its snapshot. Returns the last entry of that. */
@@ -171,13 +171,13 @@ static dgraft_index catch_up_with_damaged_snapshot(bool in_header)
 Test(stored_suspect, a_right_state_whose_snapshot_has_a_damaged_header_is_saved_before_it_is_replaced)
 {
     const dgraft_index saved = catch_up_with_damaged_snapshot(true);
-    cr_assert_eq(index_in(3, "node/aside.trusted"), saved);
+    cr_assert_eq(index_in(3, "node/aside.state"), saved);
 }
 
 Test(stored_suspect, a_right_state_whose_snapshot_is_damaged_unnoticed_is_saved_before_it_is_replaced)
 {
     const dgraft_index saved = catch_up_with_damaged_snapshot(false);
-    cr_assert_eq(index_in(3, stored_has_file(3, "aside.trusted") ? "node/aside.trusted" : "node/aside.first"), saved);
+    cr_assert_eq(index_in(3, stored_has_file(3, "aside.state") ? "node/aside.state" : "node/aside.first"), saved);
 }
 
 static void start_the_third_behind(enum stored_save save)
@@ -246,7 +246,7 @@ Test(stored_suspect, a_lost_state_is_rebuilt_and_saved_before_its_log_is_replace
 Test(stored_suspect, a_lost_state_that_was_ahead_of_its_log_is_copied_before_the_log_is_replaced)
 {
     const dgraft_index last = catch_up_after_a_loss(0);
-    cr_assert_eq(index_in(3, "node/aside.trusted"), last);
+    cr_assert_eq(index_in(3, "node/aside.state"), last);
 }
 
 static enum dgraft_status keeping;

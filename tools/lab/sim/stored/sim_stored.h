@@ -28,7 +28,7 @@
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
  *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
  *              sets its own snapshot aside. Unless it was wrong, a file has all that it started with. Of a lost state,
- *              that is as much as its log gives.
+ *              that is as much as its log gives. The later entries of its log are set aside, too.
  *   I-ASIDE    Only a newer trusted snapshot deletes or overwrites a trusted one, and a trusted aside.first stays. A
  *              damaged one overwrites none. A wrong state does not make a snapshot suspect that it has only received.
  *              Every whole file that is set aside can be restored.
@@ -290,7 +290,7 @@ void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number)
 /* Returns whether the disk has a backup of a foreign state. */
 bool sim_stored_has_copy(const struct sim_stored_member *member);
 /* When a suspect snapshot that has arrived has got its name. */
-void sim_stored_check_giving_up_log(struct sim_stored_member *member);
+void sim_stored_check_giving_up_log(struct sim_stored_member *member, dgraft_index index);
 /* Before `load` or `clear` replaces the state by this one. */
 void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data);
 /* Take the member's status, and check it. */

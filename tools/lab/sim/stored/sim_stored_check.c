@@ -68,7 +68,21 @@ static bool gives_up_unsaved_state(const struct sim_stored_member *member, const
            sim_stored_trusted_to(member) < index_at(member->world, process->started_with);
 }
 
-void sim_stored_check_giving_up_log(struct sim_stored_member *member)
+static void check_log_aside(struct sim_stored_member *member, dgraft_index after, dgraft_index last)
+{
+    struct dgraft_inspect_summary summary = {.segments = 0};
+    struct dgraft_why why;
+    const enum dgraft_status status =
+        dgraft_inspect(&member->disk->fs, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_LOG_FOLDER,
+                       &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &why);
+    sim_stored_note(member, SIM_COUNT_STORED_LOG_ASIDE);
+    if (status != DGRAFT_OK || summary.first.index > after + 1 || summary.last.index < last) {
+        sim_stored_fail(member, "I-SUSPECT", "gives up its entries %llu to %llu for a suspect snapshot",
+                        (unsigned long long)after + 1, (unsigned long long)last);
+    }
+}
+
+void sim_stored_check_giving_up_log(struct sim_stored_member *member, dgraft_index index)
 {
     const struct dgraft_driver_status *status = &member->status;
     const dgraft_index kept = sim_stored_trusted_to(member);
@@ -79,6 +93,11 @@ void sim_stored_check_giving_up_log(struct sim_stored_member *member)
     if (member->process->usable && status->wrong_from == 0 && sim_stored_is_lost(member) && !status->core.repairing &&
         kept >= status->core.snapshot.position.index && kept < index_at(member->world, logged)) {
         sim_stored_fail(member, "I-SUSPECT", "gives up the log that would rebuild it for a suspect snapshot");
+    }
+    const dgraft_index newest = status->core.snapshot.position.index;
+    const dgraft_index last = status->core.durable < index ? status->core.durable : index;
+    if (status->wrong_from == 0 && member->damaged == 0 && last > kept && last > newest) {
+        check_log_aside(member, newest, last);
     }
 }
 

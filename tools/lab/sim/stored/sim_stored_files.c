@@ -88,7 +88,7 @@ static void note_published(struct sim_stored_member *member, const char *draft, 
                              member->status.wrong_from != 0;
     const char *previous = "";
     if (strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == SUSPECT_SNAPSHOT && member->process != NULL) {
-        sim_stored_check_giving_up_log(member);
+        sim_stored_check_giving_up_log(member, index_of(member, path));
     }
     member->aside_failed = false;
     (void)snprintf(member->unloaded, sizeof member->unloaded, "%s", is_unloaded ? path : "");

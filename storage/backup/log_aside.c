@@ -1,0 +1,116 @@
+/* The folder is laid out as a node's directory without a snapshot (log_aside.h). */
+#include "log_aside.h"
+
+#include "storage_private.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+/* A restore reads these besides the segments. `state` comes last, because a batch may name the newest save of it. */
+static const char *const OTHER_FILES[] = {DGRAFT_PROGRAM_FILE, DGRAFT_ORIGIN_FILE,  DGRAFT_CLUSTER_FILE,
+                                          DGRAFT_LOST_FILE,    DGRAFT_REBUILT_FILE, DGRAFT_UNSAVED_FILE,
+                                          DGRAFT_EMPTY_FILE,   DGRAFT_ASSUMED_FILE, DGRAFT_STATE_FILE};
+
+#define OTHER_COUNT (sizeof OTHER_FILES / sizeof OTHER_FILES[0])
+
+struct copy {
+    struct dgraft_disk *disk;
+    struct dgraft_disk folder;
+    bool skips_damage;
+    char name[DGRAFT_SEGMENT_NAME_BYTES]; /* of the file that was handled last */
+};
+
+struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, bool skips_damage)
+{
+    const uint64_t first = dgraft_storage_first_needed(storage, storage->snapshot.position.index);
+    const struct dgraft_batch *newest = &storage->log.newest;
+    const uint64_t blocks = (newest->offset + newest->length) / DGRAFT_BLOCK_BYTES + 2; /* with the zeros after it */
+    return (struct log_aside){first, first, storage->segments, blocks * DGRAFT_BLOCK_BYTES, skips_damage};
+}
+
+static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
+{
+    uint8_t block[DGRAFT_BLOCK_BYTES];
+    const int64_t size = dgraft_disk_size(copy->disk, from);
+    const uint64_t end = (uint64_t)size < most ? (uint64_t)size : most;
+    int64_t result = size;
+    for (uint64_t at = 0; result >= 0 && at < end; at += sizeof block) {
+        const size_t bytes = end - at < sizeof block ? (size_t)(end - at) : sizeof block;
+        memset(block, 0, sizeof block);
+        result = dgraft_disk_read(copy->disk, from, block, bytes, at);
+        if (result >= 0 || copy->skips_damage) {
+            result = dgraft_disk_write(&copy->folder, to, &(struct iovec){block, bytes}, 1, at);
+        }
+    }
+    return result < 0 ? (int)result : dgraft_disk_sync(&copy->folder, to);
+}
+
+/* A missing file is left out. */
+static int copy_file(struct copy *copy, uint64_t most)
+{
+    const int from = dgraft_disk_open(copy->disk, copy->name, DGRAFT_FS_READ);
+    if (from < 0) {
+        return from == -ENOENT || (from == -EIO && copy->skips_damage) ? 0 : from;
+    }
+    const int to = dgraft_disk_open(&copy->folder, copy->name, DGRAFT_FS_CREATE);
+    const int result = to < 0 ? to : copy_blocks(copy, from, to, most);
+    dgraft_disk_close(&copy->folder, to);
+    dgraft_disk_close(copy->disk, from);
+    return result;
+}
+
+static int copy_others(struct copy *copy)
+{
+    int result = 0;
+    for (size_t i = 0; result == 0 && i < OTHER_COUNT; i++) {
+        (void)snprintf(copy->name, sizeof copy->name, "%s", OTHER_FILES[i]);
+        result = copy_file(copy, UINT64_MAX);
+    }
+    result = result < 0 ? result : dgraft_disk_sync_directory(&copy->folder);
+    return result < 0 ? result : dgraft_disk_sync_directory(copy->disk);
+}
+
+/* Files that an operator has put there stay. */
+static int find_copied(void *context, const char *name)
+{
+    struct copy *copy = context;
+    bool is_copied = dgraft_name_is_segment(name);
+    for (size_t i = 0; i < OTHER_COUNT; i++) {
+        is_copied = is_copied || strcmp(name, OTHER_FILES[i]) == 0;
+    }
+    return is_copied && snprintf(copy->name, sizeof copy->name, "%s", name) > 0;
+}
+
+static int clear_folder(struct copy *copy)
+{
+    int result = dgraft_disk_list(&copy->folder, find_copied, copy);
+    while (result > 0) {
+        result = dgraft_disk_unlink(&copy->folder, copy->name);
+        result = result < 0 ? result : dgraft_disk_list(&copy->folder, find_copied, copy);
+    }
+    return result;
+}
+
+enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct log_aside *aside, bool *is_done,
+                                         struct dgraft_why *why)
+{
+    struct copy copy = {.disk = &storage->disk, .skips_damage = aside->skips_damage};
+    char path[DGRAFT_DISK_PATH_BYTES];
+    int result = 0;
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_ASIDE_LOG_FOLDER, storage->disk.place);
+    dgraft_disk_init(&copy.folder, storage->disk.fs, path);
+    if (aside->next == aside->first) {
+        result = dgraft_disk_make_directory(&copy.folder);
+        result = result < 0 && result != -EEXIST ? result : clear_folder(&copy);
+    }
+    *is_done = aside->next == aside->last;
+    dgraft_segment_name(aside->next++, copy.name);
+    result = result < 0 ? result : copy_file(&copy, *is_done ? aside->last_bytes : UINT64_MAX);
+    result = result < 0 || !*is_done ? result : copy_others(&copy);
+    if (result < 0) {
+        (void)clear_folder(&copy);
+        return dgraft_why_running(why, &storage->disk, "copy the log to", DGRAFT_ASIDE_LOG_FOLDER, result);
+    }
+    return DGRAFT_OK;
+}

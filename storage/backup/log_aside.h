@@ -1,0 +1,24 @@
+/* Copies the log after the newest snapshot into the folder `aside-log`, before a suspect snapshot replaces it. A restore
+ * can continue that snapshot with it. This is not a public interface. */
+#ifndef DGRAFT_STORAGE_LOG_ASIDE_H
+#define DGRAFT_STORAGE_LOG_ASIDE_H
+
+#include <dgraft/storage.h>
+
+struct log_aside {
+    uint64_t first; /* the sequences of the segments */
+    uint64_t next;
+    uint64_t last;
+    uint64_t last_bytes; /* the part of the last one that has batches */
+    bool skips_damage;   /* what cannot be read is left out, and is no failure */
+};
+
+/* Only for the owner. No snapshot may be adopted before the last step. */
+struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, bool skips_damage);
+
+/* Copies one segment, on the thread that works on snapshots. The first step removes an earlier copy, and a failure removes
+ * this one. Returns OK, FULL or IO. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct log_aside *aside,
+                                                         bool *is_done, struct dgraft_why *why);
+
+#endif
