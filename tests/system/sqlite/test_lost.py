@@ -1,7 +1,9 @@
 """No empty database is founded in place of one whose directories are lost."""
 
 import shutil
+import sqlite3
 import subprocess
+from contextlib import closing
 from pathlib import Path
 
 from harness import run, until
@@ -124,9 +126,8 @@ class Lost(Case):
 class Suspect(Case):
     """A right member that can catch up only from a wrong one keeps its data."""
 
-    def setUp(self):
-        """Member 3 is killed while it leads, so its log does not say that its last commit is committed."""
-        super().setUp()
+    def strand(self, leave):
+        """Member 3 leads, commits, and leaves. The others drop the entries that it then lacks."""
         wrong, right, behind = self.cluster(save_after_mib=1)
         wrong.end()
         self.preload("wrong_digest")
@@ -139,7 +140,7 @@ class Suspect(Case):
         behind = self.worker().open("m3", save_after_mib=1)
         self.raftctl("transfer", "3")
         behind.sql(*["INSERT INTO t VALUES (1)"] * 5, "INSERT INTO t SELECT randomblob(100) FROM t")
-        behind.crash()
+        leave(behind)
         until("a new leader", lambda: right.sql("SELECT count(*) FROM t") == [KEPT_ROWS], despite=Failure)
         right.sql(*["INSERT INTO t VALUES (2)"] * 1100, "CREATE TABLE large AS SELECT 1 AS x")
         right.sql(*["UPDATE large SET x = randomblob(900000)"] * 20)
@@ -148,6 +149,7 @@ class Suspect(Case):
         self.wrong = wrong
 
     def test_a_member_that_has_crashed_goes_on_only_when_it_has_kept_its_files(self):
+        self.strand(lambda behind: behind.crash())  # its log does not say that its last commit is committed
         Path("m3.dgraft/aside.1").symlink_to("nowhere")  # no directory can get that name
         serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
         until("the failure", lambda: "cannot first keep its own data" in serve.log(), PUT_OFF_SECONDS - 5)
@@ -165,3 +167,21 @@ class Suspect(Case):
         restored = self.worker().open("new")
         self.assertEqual(restored.sql("SELECT count(*) FROM t"), [KEPT_ROWS])
         self.assertEqual(restored.sql("PRAGMA integrity_check"), ["ok"])
+
+    def test_a_file_that_is_ahead_of_its_log_stays_whole(self):
+        def lose_last_commit(behind):
+            behind.sql("UPDATE t SET x = 'the last commit' WHERE x = 1")
+            behind.crash()
+            for segment in Path("m3.dgraft/raft").glob("log-*"):
+                kept, found, rest = segment.read_bytes().partition(b"the last commit")
+                segment.write_bytes(kept + bytes(len(found + rest)))
+
+        self.strand(lose_last_commit)
+        serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
+        until("the snapshot", lambda: TAKEN in serve.log())
+        self.assertEqual(serve.stop(), 0)
+        self.assertIn("`data.old` has them", run(TOOL, "export", "m3.dgraft/aside.1", "plain", "--accept-loss"))
+        shutil.copy("m3.dgraft/aside.1/data.old", "old")
+        with closing(sqlite3.connect("old")) as old:
+            self.assertEqual(old.execute("PRAGMA integrity_check").fetchall(), [("ok",)])
+            self.assertEqual(old.execute("SELECT count(*) FROM t WHERE x = 'the last commit'").fetchall(), [(5,)])

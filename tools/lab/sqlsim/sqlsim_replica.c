@@ -2,6 +2,7 @@
 #include "sqlsim_replica.h"
 
 #include "only_voter.h"
+#include "replica_bookmark.h"
 #include "replica_open.h"
 
 #include <errno.h>
@@ -260,10 +261,17 @@ FAKE(enum dgraft_status, dgraft_directory_members, struct dgraft_fs *fs, const c
      struct dgraft_why *why)
 {
     (void)fs, (void)directory, (void)why;
-    *summary = (struct dgraft_inspect_summary){.damages = 0};
+    *summary = (struct dgraft_inspect_summary){.snapshot.index = world.process->member->snapshot.index};
     members->count = world.member_count;
     *index = 1;
     return DGRAFT_OK;
+}
+
+FAKE(bool, dgraft_replica_bookmark_decode, const uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES],
+     struct dgraft_bookmark *bookmark)
+{
+    memcpy(&bookmark->position.index, bytes, sizeof bookmark->position.index);
+    return true;
 }
 
 FAKE(bool, dgraft_votes_alone, const struct dgraft_inspect_summary *summary, const struct dgraft_members *members)

@@ -2,6 +2,7 @@
 
 #include "file_names.h"
 #include "only_voter.h"
+#include "replica_bookmark.h"
 #include "sql_beside.h"
 #include "sql_transaction.h"
 
@@ -15,6 +16,8 @@ struct search {
     uint32_t counter;
     uint64_t transaction; /* that sets it; 0: none was seen */
     bool found;           /* its COMMIT */
+    uint64_t begun;       /* the last transaction whose first change was seen */
+    bool has_unknown;     /* a COMMIT whose first change was not, because the log has dropped it */
 };
 
 /* The header is in the first line of a transaction's first change. */
@@ -35,39 +38,50 @@ static void search_record(void *context, const char *path, uint64_t offset, cons
         return;
     }
     search->transaction = sets_counter(&command, search->counter) ? command.transaction : search->transaction;
-    search->found = search->found || (command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction);
+    search->begun = command.staged_bytes == 0 ? command.transaction : search->begun;
+    if (command.kind == SQL_COMMAND_COMMIT) {
+        search->found = search->found || command.transaction == search->transaction;
+        search->has_unknown = search->has_unknown || command.transaction != search->begun;
+    }
 }
 
 /* Inspecting the whole directory would read the snapshot, too. A transaction that spans segments may be missed. */
 static int search_segment(void *context, const char *name)
 {
-    struct search *search = context;
-    const struct dgraft_inspect_visitor visitor = {.context = search, .record = search_record, .trust_batches = true};
+    struct search search = *(const struct search *)context;
+    const struct dgraft_inspect_visitor visitor = {.context = &search, .record = search_record, .trust_batches = true};
     struct dgraft_inspect_summary summary;
     struct dgraft_why why;
     char path[PATH_MAX];
-    search->transaction = 0;
     return dgraft_name_is_segment(name) &&
-           dgraft_inspect(dgraft_fs_posix(), sql_directory_path(search->replica, name, path), &visitor, &summary,
+           dgraft_inspect(dgraft_fs_posix(), sql_directory_path(search.replica, name, path), &visitor, &summary,
                           &why) == DGRAFT_OK &&
-           search->found;
+           search.found;
 }
 
-/* Other members repair a log, and one with visible damage is not applied (`is_past_bookmark` in replica_open.h). */
-static bool lacks_commit(const char *directory, uint32_t counter)
+/* A log with visible damage is not applied (`is_past_bookmark` in replica_open.h).
+ *
+ * In doubt, only an only voter spends room on a second file. Another member may have dropped the commit for a snapshot
+ * that it had not loaded yet, or the beginning of a large one for its own. */
+static bool lacks_commit(const char *directory, const struct sql_counter *counter, dgraft_index checkpoint)
 {
     char replica[PATH_MAX];
     struct dgraft_fs *fs = dgraft_fs_posix();
-    struct search search = {sql_directory_path(directory, SQL_REPLICA_NAME, replica), counter, 0, false};
+    struct search search = {.replica = sql_directory_path(directory, SQL_REPLICA_NAME, replica),
+                            .counter = counter->value};
     const struct dgraft_inspect_visitor visitor = {.context = &search, .record = search_record, .trust_batches = true};
     struct dgraft_inspect_summary summary;
     struct dgraft_members members;
     dgraft_index index;
     struct dgraft_why why;
-    return fs->ops->list(fs, replica, search_segment, &search) == 0 &&
-           dgraft_directory_members(fs, replica, &summary, &members, &index, &why) == DGRAFT_OK &&
-           summary.damages == 0 && dgraft_votes_alone(&summary, &members) &&
-           dgraft_inspect(fs, replica, &visitor, &summary, &why) == DGRAFT_OK && !search.found;
+    if (fs->ops->list(fs, replica, search_segment, &search) != 0 ||
+        dgraft_directory_members(fs, replica, &summary, &members, &index, &why) != DGRAFT_OK || summary.damages != 0) {
+        return false;
+    }
+    const bool is_alone = dgraft_votes_alone(&summary, &members);
+    return (is_alone || (!counter->is_damaged && summary.snapshot.index <= checkpoint)) &&
+           dgraft_inspect(fs, replica, &visitor, &summary, &why) == DGRAFT_OK && !search.found &&
+           (is_alone || !search.has_unknown || summary.torn_bytes != 0);
 }
 
 /* Such an error says nothing about a file. */
@@ -76,7 +90,8 @@ static bool is_shortage(int error)
     return error == EMFILE || error == ENFILE || error == ENOMEM;
 }
 
-static bool is_past_checkpoint(const char *directory)
+/* Sets *checkpoint to the last entry that it includes, if that can be read. */
+static bool is_past_checkpoint(const char *directory, dgraft_index *checkpoint)
 {
     struct sql_state state = {.directory = directory};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
@@ -85,6 +100,8 @@ static bool is_past_checkpoint(const char *directory)
     const int error = sql_checkpoint_read(&state, O_RDONLY, bookmark);
     if (error == 0) {
         struct sql_view view;
+        struct dgraft_bookmark decoded;
+        *checkpoint = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded.position.index : 0;
         sql_state_open_view(&state, &view);
         is_past = view.size == 0 || sql_view_read(&view, 0, block) != 0;
         sql_view_close(&view);
@@ -108,9 +125,10 @@ static void keep_damaged(const char *path, const char *directory, const char *na
 static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
 {
     char closed[PATH_MAX];
+    dgraft_index checkpoint = 0;
     return (counter->value != 0 || counter->is_damaged) &&
-           access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 && is_past_checkpoint(directory) &&
-           lacks_commit(directory, counter->value);
+           access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
+           is_past_checkpoint(directory, &checkpoint) && lacks_commit(directory, counter, checkpoint);
 }
 
 int sql_ahead_protect(const char *path, const char *directory)

@@ -1,8 +1,8 @@
 /* Keeps a database file that is ahead of its log.
  *
  * The file gets only committed changes, so this happens only if the disk has lost synced writes. A log whose end has
- * vanished looks like one whose last write was interrupted, and applying it again would overwrite the last copy of an only
- * member's newest commits. SQLite's header has a counter that each commit raises, and by which they are told apart. */
+ * vanished looks like one whose last write was interrupted, and applying it again would overwrite the newest commits. That may
+ * be their last right copy. SQLite's header has a counter that each commit raises, and by which they are told apart. */
 #ifndef SQL_AHEAD_H
 #define SQL_AHEAD_H
 
