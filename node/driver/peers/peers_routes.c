@@ -222,6 +222,20 @@ static void identify_listed(struct peers *peers, dgraft_node_id id, uint32_t ins
     use_listed(peers, id);
 }
 
+/* A member that is silent at both addresses may have lost a translated one, and a learner then sends only ABOUTs and
+ * reports. */
+static void renew_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address)
+{
+    struct peer_route *route = &peers->of[id].route;
+    if (route->source.size != 0 && dgraft_node_set_has(peers->routes.rerouted, id) &&
+        silent_since(peers, route->heard_at_ns) && dgraft_peers_belongs(peers, id)) {
+        route->source = *address;
+        if (route->uses_other) {
+            send_to(peers, id, ROUTE_OTHER);
+        }
+    }
+}
+
 void dgraft_peers_hear_about(struct peers *peers, dgraft_node_id id, const struct dgraft_address *address,
                              const struct dgraft_about *about)
 {
@@ -233,6 +247,7 @@ void dgraft_peers_hear_about(struct peers *peers, dgraft_node_id id, const struc
     if (listed || !has_routes(peers, id)) {
         return;
     }
+    renew_source(peers, id, address);
     struct route_source *source = find_source(peers, id, address);
     if (!source->identified || source->instance != about->instance) {
         source->identified = true;

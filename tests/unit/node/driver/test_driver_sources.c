@@ -17,6 +17,7 @@ static struct rig_cluster cluster;
 static struct rig_cluster twin; /* only its node 3 runs, at "copy:3" */
 static enum translation translation;
 static dgraft_node_id untranslated; /* 0: none is exempt */
+static dgraft_node_id moved;        /* it is reached only at "nat:N" */
 static bool as_version_0_1_1;
 static unsigned copies_reported;
 static unsigned reports_lost;
@@ -60,13 +61,17 @@ static void carry(void *context, const struct dgraft_address *from, const struct
         bytes = old;
     }
     copy_answered += decoded && frame.header.type == DGRAFT_MESSAGE_PRE_VOTE_REFUSE && id_at(to) == 3;
+    if ((id_at(to) == moved && !reply) ||
+        (id_at(from) == moved && decoded && frame.header.type == DGRAFT_MESSAGE_PRE_VOTE_REQUEST)) {
+        return;
+    }
     if (reply && translation == TRANSLATION_ONE_WAY) {
         reports_lost += decoded && frame.header.type == DGRAFT_FRAME_REPORT;
         return;
     }
-    const char *host = context == &twin                                         ? "copy"
-                       : id_at(from) != untranslated && comes_translated(reply) ? "nat"
-                                                                                : "node";
+    const char *host = context == &twin                                                                   ? "copy"
+                       : id_at(from) == moved || (id_at(from) != untranslated && comes_translated(reply)) ? "nat"
+                                                                                                          : "node";
     const struct dgraft_address source = address_of(host, id_at(from));
     const struct dgraft_address target = address_of("node", id_at(to));
     dgraft_memory_hub_inject(is_host(to, "copy") ? twin.hub : cluster.hub, &source, &target, bytes, size);
@@ -160,6 +165,18 @@ Test(driver_sources, that_have_expired_do_not_go_on_taking_reports)
     reports_lost = 0;
     rig_run(&cluster, 30000);
     cr_assert_eq(reports_lost, 0u);
+}
+
+/* Like a learner, it sends no request for votes, which would show its new address. */
+Test(driver_sources, that_replace_an_expired_one_reach_a_member_that_has_moved)
+{
+    const dgraft_node_id leader = rig_lead(&cluster);
+    struct peers *peers = &cluster.nodes[leader].driver->peers;
+    moved = leader % 3 + 1;
+    peers->of[moved].route.source = address_of("expired", moved);
+    peers->routes.rerouted = dgraft_node_set_of(moved);
+    rig_commit(&cluster, 1);
+    cr_assert(rig_settled(&cluster, 10000));
 }
 
 static void note_left(void *context, dgraft_node_id successor)
