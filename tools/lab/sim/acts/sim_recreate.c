@@ -75,6 +75,17 @@ static dgraft_node_set pick_left(struct sim_run *run)
     return left;
 }
 
+/* A deposed leader repeats the fragments of an append for some seconds. A node that waits to join would take them, as it
+ * would from a leader. */
+static bool has_led(const struct sim_check *check, dgraft_node_id id)
+{
+    bool found = false;
+    for (dgraft_term term = 1; term < check->term_capacity; term++) {
+        found = found || check->terms[term].leader == id;
+    }
+    return found;
+}
+
 static void go_home(struct sim_run *run, struct sim_node *node)
 {
     run->at[node->address] = run->at[node->address] == node->id ? 0 : run->at[node->address];
@@ -113,7 +124,8 @@ void sim_recreate(struct sim_run *run)
         /* An operator does not format a disk before a leader without followers has stepped down. */
         const bool leads = run->check.ghosts[id].seen.role == DGRAFT_ROLE_LEADER;
         const bool elsewhere = run->nodes[id].address != id;
-        if (!dgraft_node_set_has(left, id) || leads || elsewhere || sim_random_chance(&run->acts_random, 600000)) {
+        if (!dgraft_node_set_has(left, id) || leads || elsewhere || sim_random_chance(&run->acts_random, 600000) ||
+            has_led(&run->check, id)) {
             sim_node_crash(&run->nodes[id], SIM_CRASH_PROCESS);
         }
     }
