@@ -2,8 +2,10 @@
 #include "stored_rig.h"
 
 #include <dgraft/inspect.h>
+#include <dgraft/stored_state.h>
 
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -249,6 +251,116 @@ Test(stored_suspect, a_lost_state_that_was_ahead_of_its_log_is_copied_before_the
     cr_assert_eq(index_in(3, "node/aside.state"), last);
 }
 
+/* Member 3 stores commands that it does not know to be committed, and is stranded. Returns its last entry. */
+static dgraft_index strand_the_third_with_entries(unsigned commands)
+{
+    static struct stored_call calls[60];
+    dgraft_node_id leader = stored_begin(3);
+    while (leader != 3) {
+        stored_start(leader);
+        rig_run(&cluster, 3000);
+        leader = rig_lead(&cluster);
+    }
+    stored_save(3);
+    stored_add(3, 5);
+    rig_run(&cluster, 1000);
+    cluster.cut = dgraft_node_set_of(3);
+    for (unsigned i = 0; i < commands; i++) {
+        stored_submit(&calls[i], 3, NULL, 1000);
+    }
+    rig_run(&cluster, 20);
+    const struct dgraft_core_status core = rig_status(&cluster, 3).core;
+    cr_assert_geq(core.durable, core.commit + commands);
+    load_two_wrongly();
+    cluster.cut = 0;
+    stored_add(1, commands);
+    strand_the_third();
+    return core.durable;
+}
+
+static struct dgraft_stored_state restore_aside(void)
+{
+    const struct dgraft_stored_source source = {.path = "node/aside-log", .backup = "node/aside.first"};
+    struct dgraft_stored_state state;
+    struct dgraft_why why;
+    cr_assert_eq(dgraft_stored_state_load_to(memory_fs_seam(cluster.nodes[3].disk), &source, NULL, &state, &why),
+                 DGRAFT_OK, "%s", why.text);
+    return state;
+}
+
+Test(stored_suspect, entries_that_no_save_has_are_set_aside_and_can_be_restored)
+{
+    const dgraft_index last = strand_the_third_with_entries(60);
+    memory_fs_put(cluster.nodes[3].disk, "node/aside-log", "node/aside-log/log-0000000000000099",
+                  (const uint8_t *)"old", 3);
+    stored_start(3);
+    stored_await_count(3, members[1].now.count, 5000);
+    const struct dgraft_stored_state state = restore_aside();
+    cr_assert(state.applied.index == last && state.base < last && state.summary.segments > 1);
+    cr_assert_not(stored_has_file(3, "aside-log/log-0000000000000099"));
+    cr_assert(stored_has_logged(3, "aside-log has the entries"));
+}
+
+Test(stored_suspect, a_log_that_is_saved_is_not_set_aside)
+{
+    start_the_third_behind(SAVE_WORKS);
+    stored_await_count(3, 31, 5000);
+    cr_assert(stored_has_file(3, "aside.first") && !stored_has_file(3, "aside-log/state"));
+}
+
+static const struct dgraft_fs_ops *real_ops;
+static int failure;        /* of the copy */
+static int segment_copied; /* the file that it reads */
+
+static int open_for_copy(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
+{
+    static int opened_before;
+    if (failure == -ENOSPC && strcmp(path, "node/aside-log/state") == 0) {
+        return failure;
+    }
+    segment_copied = strstr(path, "aside-log/log-") != NULL && mode == DGRAFT_FS_CREATE ? opened_before : -1;
+    opened_before = real_ops->open(fs, path, mode);
+    return opened_before;
+}
+
+static ssize_t read_for_copy(struct dgraft_fs *fs, int file, void *bytes, size_t size, uint64_t offset)
+{
+    return failure == -EIO && file == segment_copied ? failure : real_ops->pread(fs, file, bytes, size, offset);
+}
+
+static void start_the_third_with_failing_copy(int error)
+{
+    static struct dgraft_fs_ops ops;
+    stored_start(3);
+    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[3].disk);
+    real_ops = fs->ops;
+    ops = *real_ops;
+    ops.open = open_for_copy;
+    ops.pread = read_for_copy;
+    fs->ops = &ops;
+    failure = error;
+}
+
+Test(stored_suspect, a_log_is_not_replaced_until_there_is_room_to_set_it_aside)
+{
+    const dgraft_index last = strand_the_third_with_entries(1);
+    start_the_third_with_failing_copy(-ENOSPC);
+    rig_run(&cluster, 30000);
+    cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).lacks_room && stored_has_logged(3, "cannot copy"));
+    cr_assert_not(stored_has_file(3, "aside-log/log-0000000000000001"));
+    failure = 0;
+    stored_await_count(3, members[1].now.count, 5000);
+    cr_assert_eq(restore_aside().applied.index, last);
+}
+
+Test(stored_suspect, a_log_that_cannot_be_read_does_not_hold_a_snapshot_back)
+{
+    (void)strand_the_third_with_entries(1);
+    start_the_third_with_failing_copy(-EIO);
+    stored_await_count(3, members[1].now.count, 10000);
+    cr_assert(stored_has_logged(3, "cannot copy"));
+}
+
 static enum dgraft_status keeping;
 static unsigned kept;
 
@@ -278,6 +390,15 @@ Test(stored_suspect, a_keeper_stands_in_for_a_save_that_is_put_off)
     keeping = DGRAFT_OK;
     stored_await_count(3, 31, 3000);
     cr_assert(kept == 1 && rig_status(&cluster, 3).snapshots.chunks_stored == chunks);
+}
+
+Test(stored_suspect, a_keeper_is_told_of_entries_that_the_save_lacks)
+{
+    (void)strand_the_third_with_entries(1);
+    stored_start(3);
+    give_the_third_a_keeper();
+    stored_await_count(3, members[1].now.count, 5000);
+    cr_assert(kept == 1 && !stored_has_file(3, "aside-log/state"));
 }
 
 /* As if the leader had loaded that snapshot again, and rightly. It then sends the same one without an offer. */
