@@ -27,10 +27,12 @@ static dgraft_index last_replaced(const struct snapshotter *snapshotter)
     return snapshotter->log->durable < index ? snapshotter->log->durable : index;
 }
 
+/* The log after a suspect snapshot must not replace the copy of that before it. A lost state does not count as wrong. */
 static bool has_unsaved_entries(const struct snapshotter *snapshotter)
 {
     const dgraft_index last = last_replaced(snapshotter);
-    return last > dgraft_quarantine_newest(snapshotter->quarantine) && last > snapshotter->making.copied;
+    return last > dgraft_quarantine_newest(snapshotter->quarantine) && last > snapshotter->making.copied &&
+           !dgraft_quarantine_withholds(snapshotter->quarantine);
 }
 
 /* A later leader may have replaced the last entries by as many others. */

@@ -301,6 +301,26 @@ Test(stored_suspect, entries_that_no_save_has_are_set_aside_and_can_be_restored)
     cr_assert(stored_has_logged(3, "aside-log has the entries"));
 }
 
+/* Until it is rebuilt, nothing says that its state is wrong. */
+Test(stored_suspect, the_log_after_a_suspect_snapshot_does_not_replace_the_one_before)
+{
+    const dgraft_index last = strand_the_third_with_entries(1);
+    stored_start(3);
+    stored_await_count(3, members[1].now.count, 5000);
+    cluster.nodes[3].driver->base.options.snapshot_every = 0;
+    stored_add(1, 2);
+    rig_run(&cluster, 1000);
+    const struct dgraft_driver_status before = rig_status(&cluster, 3);
+    cr_assert_gt(before.core.durable, before.core.snapshot.position.index);
+    stored_kill(3);
+    stored_damage_last_command(3);
+    strand_the_third();
+    members[3].disk = (struct stored_data){.count = 0};
+    stored_start(3);
+    stored_await_count(3, members[1].now.count, 10000);
+    cr_assert_eq(restore_aside().applied.index, last);
+}
+
 Test(stored_suspect, a_log_that_is_saved_is_not_set_aside)
 {
     start_the_third_behind(SAVE_WORKS);
@@ -309,8 +329,9 @@ Test(stored_suspect, a_log_that_is_saved_is_not_set_aside)
 }
 
 static const struct dgraft_fs_ops *real_ops;
-static int failure;        /* of the copy */
-static int segment_copied; /* the file that it reads */
+static int failure;                          /* of the copy */
+static int segment_copied;                   /* the file that it reads */
+static char segment_path[MEMORY_PATH_BYTES]; /* and the one that it writes */
 
 static int open_for_copy(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
 {
@@ -319,6 +340,9 @@ static int open_for_copy(struct dgraft_fs *fs, const char *path, enum dgraft_fs_
         return failure;
     }
     segment_copied = strstr(path, "aside-log/log-") != NULL && mode == DGRAFT_FS_CREATE ? opened_before : -1;
+    if (segment_copied >= 0) {
+        (void)snprintf(segment_path, sizeof segment_path, "%s", path);
+    }
     opened_before = real_ops->open(fs, path, mode);
     return opened_before;
 }
@@ -347,7 +371,7 @@ Test(stored_suspect, a_log_is_not_replaced_until_there_is_room_to_set_it_aside)
     start_the_third_with_failing_copy(-ENOSPC);
     rig_run(&cluster, 30000);
     cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).lacks_room && stored_has_logged(3, "cannot copy"));
-    cr_assert_not(stored_has_file(3, "aside-log/log-0000000000000001"));
+    cr_assert_not(stored_has_file(3, segment_path + strlen("node/")));
     failure = 0;
     stored_await_count(3, members[1].now.count, 5000);
     cr_assert_eq(restore_aside().applied.index, last);

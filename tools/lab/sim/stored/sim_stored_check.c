@@ -96,7 +96,8 @@ void sim_stored_check_giving_up_log(struct sim_stored_member *member, dgraft_ind
     }
     const dgraft_index newest = status->core.snapshot.position.index;
     const dgraft_index last = status->core.durable < index ? status->core.durable : index;
-    if (status->wrong_from == 0 && member->damaged == 0 && last > kept && last > newest) {
+    const bool is_right = status->wrong_from == 0 && member->process->state.data.error == 0;
+    if (is_right && member->damaged == 0 && kept >= newest && last > kept) {
         check_log_aside(member, newest, last);
     }
 }
