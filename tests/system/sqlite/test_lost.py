@@ -14,6 +14,20 @@ TAKEN = "had to take a snapshot"
 ROWS = 100
 KEPT_ROWS = 2 * (ROWS + 5)
 PUT_OFF_SECONDS = 60  # until a save that is put off counts as failed
+LAST_COMMIT = "UPDATE t SET x = 'the last commit' WHERE x = 1"
+
+
+def lose_end_of_log():
+    for segment in Path("m3.dgraft/raft").glob("log-*"):
+        kept, found, rest = segment.read_bytes().partition(b"the last commit")
+        segment.write_bytes(kept + bytes(len(found + rest)))
+
+
+def last_commit_in(path):
+    """Returns the verdict of a check of the file, and how many rows LAST_COMMIT has changed in it."""
+    with closing(sqlite3.connect(shutil.copy(path, "copy"))) as copy:
+        return [copy.execute(query).fetchone()[0]
+                for query in ("PRAGMA integrity_check", "SELECT count(*) FROM t WHERE x = 'the last commit'")]
 
 
 class Lost(Case):
@@ -123,6 +137,41 @@ class Lost(Case):
         self.assertEqual(members[2].sql("INSERT INTO t VALUES (8)", "SELECT x FROM t"), [7, 8])
 
 
+class Ahead(Case):
+    """A start does not replay a log that has lost its end into the file, although the member is not the only one."""
+
+    def crash_and_lose_end_of_log(self):
+        """The log then begins within a large transaction."""
+        members = self.cluster(save_after_mib=1)
+        members[2].sql("INSERT INTO t VALUES (1)", "CREATE TABLE large AS SELECT 1 AS x")
+        until("a shorter log", lambda: members[2].sql("UPDATE large SET x = randomblob(6000000)")
+              or not Path("m3.dgraft/raft/log-0000000000000001").exists())
+        members[2].end()
+        members[2] = self.worker().open("m3", save_after_mib=64)
+        members[2].sql("INSERT INTO t VALUES (2)", LAST_COMMIT)
+        for member in reversed(members):
+            member.crash()
+        lose_end_of_log()
+
+    def start_and_find_old_file(self):
+        serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
+        until("the old file", Path("m3.dgraft/data.old").exists)
+        serve.crash()
+        self.assertEqual(last_commit_in("m3.dgraft/data.old"), ["ok", 1])
+
+    def test_after_large_transactions(self):
+        self.crash_and_lose_end_of_log()
+        self.start_and_find_old_file()
+
+    def test_with_a_damaged_snapshot(self):
+        self.crash_and_lose_end_of_log()
+        for path in Path("m3.dgraft/raft").glob("snapshot-*"):
+            with path.open("r+b") as file:
+                file.seek(500000)
+                file.write(b"damage")
+        self.start_and_find_old_file()
+
+
 class Suspect(Case):
     """A right member that can catch up only from a wrong one keeps its data."""
 
@@ -170,18 +219,13 @@ class Suspect(Case):
 
     def test_a_file_that_is_ahead_of_its_log_stays_whole(self):
         def lose_last_commit(behind):
-            behind.sql("UPDATE t SET x = 'the last commit' WHERE x = 1")
+            behind.sql(LAST_COMMIT)
             behind.crash()
-            for segment in Path("m3.dgraft/raft").glob("log-*"):
-                kept, found, rest = segment.read_bytes().partition(b"the last commit")
-                segment.write_bytes(kept + bytes(len(found + rest)))
+            lose_end_of_log()
 
         self.strand(lose_last_commit)
         serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
         until("the snapshot", lambda: TAKEN in serve.log())
         self.assertEqual(serve.stop(), 0)
         self.assertIn("`data.old` has them", run(TOOL, "export", "m3.dgraft/aside.1", "plain", "--accept-loss"))
-        shutil.copy("m3.dgraft/aside.1/data.old", "old")
-        with closing(sqlite3.connect("old")) as old:
-            self.assertEqual(old.execute("PRAGMA integrity_check").fetchall(), [("ok",)])
-            self.assertEqual(old.execute("SELECT count(*) FROM t WHERE x = 'the last commit'").fetchall(), [(5,)])
+        self.assertEqual(last_commit_in("m3.dgraft/aside.1/data.old"), ["ok", 5])

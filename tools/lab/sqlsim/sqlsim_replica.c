@@ -252,7 +252,7 @@ FAKE(enum dgraft_status, dgraft_inspect, struct dgraft_fs *fs, const char *path,
             .payload = entry->bytes};
         visitor->record(visitor->context, path, 0, &record, DGRAFT_ACCEPT);
     }
-    *summary = (struct dgraft_inspect_summary){.damages = 0};
+    *summary = (struct dgraft_inspect_summary){.snapshot.index = member->snapshot.index};
     return DGRAFT_OK;
 }
 
@@ -261,7 +261,7 @@ FAKE(enum dgraft_status, dgraft_directory_members, struct dgraft_fs *fs, const c
      struct dgraft_why *why)
 {
     (void)fs, (void)directory, (void)why;
-    *summary = (struct dgraft_inspect_summary){.snapshot.index = world.process->member->snapshot.index};
+    *summary = (struct dgraft_inspect_summary){.damages = 0};
     members->count = world.member_count;
     *index = 1;
     return DGRAFT_OK;

@@ -12,12 +12,11 @@
 
 /* A search for the commit that has set a counter. */
 struct search {
-    const char *replica; /* its directory */
+    const char *replica;     /* its directory */
+    dgraft_index checkpoint; /* its last entry */
     uint32_t counter;
     uint64_t transaction; /* that sets it; 0: none was seen */
     bool found;           /* its COMMIT */
-    uint64_t begun;       /* the last transaction whose first change was seen */
-    bool has_unknown;     /* a COMMIT whose first change was not, because the log has dropped it */
 };
 
 /* The header is in the first line of a transaction's first change. */
@@ -38,11 +37,7 @@ static void search_record(void *context, const char *path, uint64_t offset, cons
         return;
     }
     search->transaction = sets_counter(&command, search->counter) ? command.transaction : search->transaction;
-    search->begun = command.staged_bytes == 0 ? command.transaction : search->begun;
-    if (command.kind == SQL_COMMAND_COMMIT) {
-        search->found = search->found || command.transaction == search->transaction;
-        search->has_unknown = search->has_unknown || command.transaction != search->begun;
-    }
+    search->found = search->found || (command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction);
 }
 
 /* Inspecting the whole directory would read the snapshot, too. A transaction that spans segments may be missed. */
@@ -59,29 +54,27 @@ static int search_segment(void *context, const char *name)
            search.found;
 }
 
-/* A log with visible damage is not applied (`is_past_bookmark` in replica_open.h).
- *
- * In doubt, only an only voter spends room on a second file. Another member may have dropped the commit for a snapshot
- * that it had not loaded yet, or the beginning of a large one for its own. */
-static bool lacks_commit(const char *directory, const struct sql_counter *counter, dgraft_index checkpoint)
+static bool votes_alone(const char *replica)
 {
-    char replica[PATH_MAX];
-    struct dgraft_fs *fs = dgraft_fs_posix();
-    struct search search = {.replica = sql_directory_path(directory, SQL_REPLICA_NAME, replica),
-                            .counter = counter->value};
-    const struct dgraft_inspect_visitor visitor = {.context = &search, .record = search_record, .trust_batches = true};
     struct dgraft_inspect_summary summary;
     struct dgraft_members members;
     dgraft_index index;
     struct dgraft_why why;
-    if (fs->ops->list(fs, replica, search_segment, &search) != 0 ||
-        dgraft_directory_members(fs, replica, &summary, &members, &index, &why) != DGRAFT_OK || summary.damages != 0) {
-        return false;
-    }
-    const bool is_alone = dgraft_votes_alone(&summary, &members);
-    return (is_alone || (!counter->is_damaged && summary.snapshot.index <= checkpoint)) &&
-           dgraft_inspect(fs, replica, &visitor, &summary, &why) == DGRAFT_OK && !search.found &&
-           (is_alone || !search.has_unknown || summary.torn_bytes != 0);
+    return dgraft_directory_members(dgraft_fs_posix(), replica, &summary, &members, &index, &why) == DGRAFT_OK &&
+           dgraft_votes_alone(&summary, &members);
+}
+
+/* In doubt, only an only voter spends room on a second file. Another member may have dropped the commit for a snapshot
+ * that it had not loaded yet. */
+static bool lacks_commit(struct search *search, const struct sql_counter *counter)
+{
+    struct dgraft_fs *fs = dgraft_fs_posix();
+    const struct dgraft_inspect_visitor visitor = {.context = search, .record = search_record, .trust_batches = true};
+    struct dgraft_inspect_summary summary;
+    struct dgraft_why why;
+    return fs->ops->list(fs, search->replica, search_segment, search) == 0 &&
+           dgraft_inspect(fs, search->replica, &visitor, &summary, &why) == DGRAFT_OK && !search->found &&
+           ((!counter->is_damaged && summary.snapshot.index <= search->checkpoint) || votes_alone(search->replica));
 }
 
 /* Such an error says nothing about a file. */
@@ -90,8 +83,20 @@ static bool is_shortage(int error)
     return error == EMFILE || error == ENFILE || error == ENOMEM;
 }
 
-/* Sets *checkpoint to the last entry that it includes, if that can be read. */
-static bool is_past_checkpoint(const char *directory, dgraft_index *checkpoint)
+/* The log may have dropped the beginning of a large transaction that the checkpoint has staged. */
+static void begin_search(struct search *search, const struct sql_state *state, const uint8_t *bookmark)
+{
+    uint8_t first[SQL_CHANGE_BYTES_MAX];
+    struct sql_command staged = {.changes = first};
+    struct dgraft_bookmark decoded;
+    search->checkpoint = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded.position.index : 0;
+    if (sql_state_read_first_staged(state, first, &staged.change_bytes) == 0 &&
+        sets_counter(&staged, search->counter)) {
+        search->transaction = state->ledger.staged_transaction;
+    }
+}
+
+static bool is_past_checkpoint(const char *directory, struct search *search)
 {
     struct sql_state state = {.directory = directory};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
@@ -100,8 +105,7 @@ static bool is_past_checkpoint(const char *directory, dgraft_index *checkpoint)
     const int error = sql_checkpoint_read(&state, O_RDONLY, bookmark);
     if (error == 0) {
         struct sql_view view;
-        struct dgraft_bookmark decoded;
-        *checkpoint = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded.position.index : 0;
+        begin_search(search, &state, bookmark);
         sql_state_open_view(&state, &view);
         is_past = view.size == 0 || sql_view_read(&view, 0, block) != 0;
         sql_view_close(&view);
@@ -125,10 +129,12 @@ static void keep_damaged(const char *path, const char *directory, const char *na
 static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
 {
     char closed[PATH_MAX];
-    dgraft_index checkpoint = 0;
+    char replica[PATH_MAX];
+    struct search search = {.replica = sql_directory_path(directory, SQL_REPLICA_NAME, replica),
+                            .counter = counter->value};
     return (counter->value != 0 || counter->is_damaged) &&
            access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
-           is_past_checkpoint(directory, &checkpoint) && lacks_commit(directory, counter, checkpoint);
+           is_past_checkpoint(directory, &search) && lacks_commit(&search, counter);
 }
 
 int sql_ahead_protect(const char *path, const char *directory)

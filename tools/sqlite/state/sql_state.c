@@ -53,6 +53,12 @@ static int read_staged(struct sql_staged *staged, uint64_t offset, uint8_t *byte
     return error;
 }
 
+int sql_state_read_first_staged(const struct sql_state *state, uint8_t bytes[SQL_CHANGE_BYTES_MAX], size_t *size)
+{
+    *size = sql_min(SQL_CHANGE_BYTES_MAX, state->ledger.staged_bytes);
+    return *size > 0 ? read_staged(state->staged, 0, bytes, *size) : 0;
+}
+
 /* Writes the complete changes among the bytes, and sets *used to their size. */
 static int write_changes(struct sql_image *image, const uint8_t *bytes, size_t size, size_t *used)
 {

@@ -37,6 +37,9 @@ int sql_state_store(struct sql_state *state, const struct sql_command *command, 
 /* Clears what the state no longer needs, once its ledger shows that command. The file had `old_bytes` before it. */
 int sql_state_trim(struct sql_state *state, uint64_t old_bytes);
 
+/* Reads the first staged change into `bytes`, and sets *size to at least its size; 0: nothing is staged. */
+int sql_state_read_first_staged(const struct sql_state *state, uint8_t bytes[SQL_CHANGE_BYTES_MAX], size_t *size);
+
 void sql_state_open_view(const struct sql_state *state, struct sql_view *view);
 
 uint64_t sql_state_digest(const struct sql_state *state);
