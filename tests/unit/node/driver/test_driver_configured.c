@@ -118,6 +118,31 @@ Test(driver_configured, that_are_wrong_are_not_confirmed_by_a_late_answer_from_e
     cr_assert_not(dgraft_peers_configured_due(peers));
 }
 
+static void ignore_answer(void *context, const struct dgraft_change_answer *answer)
+{
+    (void)context, (void)answer;
+}
+
+Test(driver_configured, are_not_confirmed_by_what_a_node_sent_before_it_was_added_elsewhere)
+{
+    const struct dgraft_members given = list("4=old:4");
+    struct dgraft_change add = {
+        .kind = DGRAFT_CHANGE_ADD_LEARNER, .member = 4, .address = "new:4", .answered = ignore_answer};
+    struct dgraft_address old;
+    dgraft_memory_address("old:4", &old);
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        start_at(id, "node", &given);
+    }
+    rig_commit(&cluster, 1);
+    const dgraft_node_id leader = rig_lead(&cluster);
+    struct dgraft_driver *driver = cluster.nodes[leader].driver;
+    dgraft_peers_note_sender(&driver->peers, 4, &old);
+    cr_assert(dgraft_peers_check_source(&driver->peers, 4, &old));
+    cr_assert_eq(dgraft_driver_change(driver, &add), DGRAFT_OK);
+    rig_run(&cluster, 1000);
+    cr_assert_str_eq(logged(leader, 4), "new:4");
+}
+
 /* The programs of two members give wrong addresses for each other, and the third member is down. */
 Test(driver_configured, that_are_wrong_lose_no_leader_and_stay_out_of_the_log)
 {
