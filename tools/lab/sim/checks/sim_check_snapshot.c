@@ -86,6 +86,7 @@ void sim_check_named(struct sim_check *check, dgraft_node_id node, const char *p
         named.index > ghost->snapshot.index) {
         if (sim_ghost_term(check, ghost, named.index) != named.term) { /* it replaces the log */
             ghost->shortened_at = check->pieces;
+            ghost->replaced = (struct dgraft_position){ghost->last, sim_ghost_term(check, ghost, ghost->last)};
         }
         ghost->snapshot = named;
         check->counts->of[SIM_COUNT_SNAPSHOT_NAMED]++;
