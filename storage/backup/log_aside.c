@@ -43,6 +43,9 @@ static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
             result = dgraft_disk_write(&copy->folder, to, &(struct iovec){block, bytes}, 1, at);
         }
     }
+    if (result >= 0 && end < (uint64_t)size) { /* a shorter segment would count as damaged */
+        result = dgraft_disk_truncate(&copy->folder, to, (uint64_t)size);
+    }
     return result < 0 ? (int)result : dgraft_disk_sync(&copy->folder, to);
 }
 

@@ -27,12 +27,15 @@ static dgraft_index last_replaced(const struct snapshotter *snapshotter)
     return snapshotter->log->durable < index ? snapshotter->log->durable : index;
 }
 
-/* The log after a suspect snapshot must not replace the copy of that before it. A lost state does not count as wrong. */
+/* The log after a suspect snapshot must not replace the copy of that before it. Such a state does not count as wrong while
+ * it is lost. */
 static bool has_unsaved_entries(const struct snapshotter *snapshotter)
 {
+    const struct applier *applier = snapshotter->applier;
     const dgraft_index last = last_replaced(snapshotter);
+    const bool is_lost = applier->state_lost || dgraft_applier_rebuilds(applier);
     return last > dgraft_quarantine_newest(snapshotter->quarantine) && last > snapshotter->making.copied &&
-           !dgraft_quarantine_withholds(snapshotter->quarantine);
+           !(is_lost && dgraft_quarantine_withholds(snapshotter->quarantine));
 }
 
 /* A later leader may have replaced the last entries by as many others. */

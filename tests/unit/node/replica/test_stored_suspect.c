@@ -296,7 +296,8 @@ Test(stored_suspect, entries_that_no_save_has_are_set_aside_and_can_be_restored)
     stored_start(3);
     stored_await_count(3, members[1].now.count, 5000);
     const struct dgraft_stored_state state = restore_aside();
-    cr_assert(state.applied.index == last && state.base < last && state.summary.segments > 1);
+    cr_assert(state.applied.index == last && state.base < last && state.summary.segments > 1 &&
+              !state.summary.end_lost);
     cr_assert_not(stored_has_file(3, "aside-log/log-0000000000000099"));
     cr_assert(stored_has_logged(3, "aside-log has the entries"));
 }
