@@ -25,11 +25,15 @@ void dgraft_peers_follow_configured(struct peers *peers, const struct dgraft_mem
     for (uint32_t i = 0; peers->members.overridden != 0 && i < in_log->count; i++) {
         const struct dgraft_member *member = &in_log->items[i];
         struct configured_address *configured = &peers->of[member->id].configured;
-        if (configured->in_log[0] == '\0') {
+        const bool is_new = configured->in_log[0] == '\0';
+        if (is_new) {
             memcpy(configured->in_log, member->address, sizeof member->address);
         }
         if (strcmp(member->address, configured->given) == 0 || strcmp(member->address, configured->in_log) != 0) {
             peers->members.overridden &= ~dgraft_node_set_of(member->id);
+        }
+        if (is_new) { /* its route begins again: it may have left the given address since it was heard there */
+            peers->members.reached &= ~(peers->members.overridden & dgraft_node_set_of(member->id));
         }
     }
 }

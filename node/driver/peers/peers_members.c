@@ -79,8 +79,6 @@ static void reach_members(struct peers *peers)
         for (uint32_t i = 0; i < lists[list]->count; i++) {
             const struct dgraft_member *member = &lists[list]->items[i];
             if (member->id != peers->base->identity.node && !dgraft_node_set_has(wanted, member->id)) {
-                /* That a node was heard at an address before it joined does not prove that it is still there. */
-                members->reached &= ~(members->non_members & dgraft_node_set_of(member->id));
                 reach(peers, member->id, member->address);
                 wanted |= dgraft_node_set_of(member->id);
             }

@@ -79,7 +79,8 @@ static void trace_log(void *unused, int code, const char *line)
     if (strncmp(line, "dgraft", 6) == 0 && code != SQLITE_WARNING) {
         sqlsim_trace("%s", line);
     }
-    if (world.member_count > 1 && strstr(line, "the log lacks the database file's last commit") != NULL) {
+    if (world.member_count > 1 && strstr(line, "the log lacks the database file's last commit") != NULL &&
+        !world.process->member->damaged) {
         sqlsim_fail("a start builds a second file after an ordinary crash");
     }
 }

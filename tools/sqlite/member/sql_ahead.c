@@ -19,12 +19,13 @@ struct search {
     bool found;           /* its COMMIT */
 };
 
-/* The header is in the first line of a transaction's first change. */
+/* The header is in the first line of a transaction's first change. The next commit counts, too: a power failure may have
+ * left the header of one that the log has dropped. */
 static bool sets_counter(const struct sql_command *command, uint32_t counter)
 {
     struct sql_change change;
     return sql_change_decode(command->changes, command->change_bytes, &change) != 0 && change.block == 0 &&
-           (change.lines & 1) != 0 && sql_header_counter(change.bytes) == counter;
+           (change.lines & 1) != 0 && sql_header_counter(change.bytes) - counter <= 1;
 }
 
 static void search_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
