@@ -18,7 +18,7 @@ if(TARGET dgraft_sqlite_sim)
     add_test(NAME sim/sqlite_futile_checkpoints COMMAND dgraft_sqlite_sim --seed 9202477)
     add_test(NAME sim/sqlite_torn_header COMMAND dgraft_sqlite_sim --seed 9400293)
     add_test(NAME sim/sqlite_no_room_for_a_snapshot COMMAND dgraft_sqlite_sim --seed 9300676)
-    set_tests_properties(sim/sqlite sim/sqlite_twice sim/sqlite_futile_checkpoints
+    set_tests_properties(sim/sqlite sim/sqlite_twice sim/sqlite_futile_checkpoints sim/sqlite_torn_header
                          PROPERTIES LABELS sim TIMEOUT ${DGRAFT_HANG_SECONDS})
 endif()
 

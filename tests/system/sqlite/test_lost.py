@@ -163,6 +163,28 @@ class Ahead(Case):
         self.crash_and_lose_end_of_log()
         self.start_and_find_old_file()
 
+    def test_after_a_commit_with_the_same_counter_was_replaced(self):
+        first, second, third = self.cluster()
+        third.sql("INSERT INTO t VALUES (1)")
+        third.end()
+        third = self.worker().open("m3", wait_ms=1000)
+        self.raftctl("transfer", "3")
+        third.sql("BEGIN", "INSERT INTO t VALUES ('never committed')")
+        first.crash()
+        second.crash()
+        third.send("db.execute('COMMIT')")
+        until("the entry", lambda: any(b"never committed" in path.read_bytes()
+                                       for path in Path("m3.dgraft/raft").glob("log-*")), despite=FileNotFoundError)
+        third.crash()
+        others = [self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log")) for n in (1, 2)]
+        until("a leader", lambda: self.worker().open("m1").sql("SELECT count(*) FROM t") == [1], despite=Failure)
+        third = self.worker().open("m3")
+        third.sql(LAST_COMMIT)
+        for member in third, *others:
+            member.crash()
+        lose_end_of_log()
+        self.start_and_find_old_file()
+
     def test_with_a_damaged_snapshot(self):
         self.crash_and_lose_end_of_log()
         for path in Path("m3.dgraft/raft").glob("snapshot-*"):

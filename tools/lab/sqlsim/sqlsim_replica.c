@@ -5,6 +5,7 @@
 #include "replica_bookmark.h"
 #include "replica_open.h"
 
+#include <dgraft/log_walk.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -240,20 +241,44 @@ static void save_if_due(struct dgraft_replica *replica)
 
 /* ---- Reading its directory ---- */
 
-FAKE(enum dgraft_status, dgraft_inspect, struct dgraft_fs *fs, const char *path,
-     const struct dgraft_inspect_visitor *visitor, struct dgraft_inspect_summary *summary, struct dgraft_why *why)
+/* A start is the only reader, and does not wait in between. */
+static uint64_t walked_to;
+
+FAKE(enum dgraft_status, dgraft_walk_open, struct dgraft_fs *fs, const char *directory,
+     const struct dgraft_inspect_visitor *visitor, struct dgraft_inspect_summary *summary, struct dgraft_walk **walk,
+     struct dgraft_why *why)
 {
-    const struct sqlsim_member *member = world.process->member;
-    (void)fs, (void)why;
-    for (uint64_t index = member->snapshot.index + 1; index <= member->stored; index++) {
-        const struct sqlsim_entry *entry = sqlsim_log_entry(index);
-        const struct dgraft_record record = {
-            .entry = {.index = index, .kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = (uint32_t)entry->size},
-            .payload = entry->bytes};
-        visitor->record(visitor->context, path, 0, &record, DGRAFT_ACCEPT);
-    }
-    *summary = (struct dgraft_inspect_summary){.snapshot.index = member->snapshot.index};
+    (void)fs, (void)directory, (void)visitor, (void)why;
+    *summary = (struct dgraft_inspect_summary){.last.index = world.process->member->stored};
+    *walk = NULL;
     return DGRAFT_OK;
+}
+
+FAKE(void, dgraft_walk_seek, struct dgraft_walk *walk, dgraft_index index)
+{
+    const uint64_t dropped = world.process->member->snapshot.index;
+    (void)walk;
+    walked_to = index > dropped ? index - 1 : dropped;
+}
+
+FAKE(enum dgraft_status, dgraft_walk_next, struct dgraft_walk *walk, struct dgraft_walk_step *step,
+     struct dgraft_why *why)
+{
+    (void)walk, (void)why;
+    *step = (struct dgraft_walk_step){.what = DGRAFT_WALKED_END, .first = walked_to + 1, .last = walked_to + 1};
+    if (walked_to < world.process->member->stored) {
+        const struct sqlsim_entry *entry = sqlsim_log_entry(++walked_to);
+        step->what = DGRAFT_WALKED_ENTRY;
+        step->record = (struct dgraft_record){
+            .entry = {.index = walked_to, .kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = (uint32_t)entry->size},
+            .payload = entry->bytes};
+    }
+    return DGRAFT_OK;
+}
+
+FAKE(void, dgraft_walk_close, struct dgraft_walk *walk)
+{
+    (void)walk;
 }
 
 FAKE(enum dgraft_status, dgraft_directory_members, struct dgraft_fs *fs, const char *directory,

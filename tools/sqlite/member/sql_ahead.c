@@ -6,17 +6,26 @@
 #include "sql_beside.h"
 #include "sql_transaction.h"
 
+#include <dgraft/log_walk.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
-/* A search for the commit that has set a counter. */
+/* A search for the commit that has set a counter, from the checkpoint on. */
 struct search {
-    const char *replica;     /* its directory */
-    dgraft_index checkpoint; /* its last entry */
+    const char *replica; /* its directory */
     uint32_t counter;
-    uint64_t transaction; /* that sets it; 0: none was seen */
-    bool found;           /* its COMMIT */
+    dgraft_index next;
+    struct sql_ledger ledger; /* before that entry */
+    bool has_gap;             /* entries were missing, so the ledger cannot tell which commits are refused */
+    uint64_t transaction;     /* that sets it; 0: none was seen */
+};
+
+enum verdict { LOG_HAS_COMMIT, LOG_LACKS_COMMIT, LOG_MAY_LACK_COMMIT, LOG_IS_DAMAGED };
+
+struct listing {
+    int (*found)(void *context, const char *name);
+    void *context;
 };
 
 /* The header is in the first line of a transaction's first change. The next commit counts, too: a power failure may have
@@ -28,31 +37,70 @@ static bool sets_counter(const struct sql_command *command, uint32_t counter)
            (change.lines & 1) != 0 && sql_header_counter(change.bytes) - counter <= 1;
 }
 
-static void search_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
-                          enum dgraft_refusal refusal)
+/* Returns whether it is that commit. One that the rules refuse may have had the same counter. */
+static bool take_record(struct search *search, const struct dgraft_record *record)
 {
-    struct search *search = context;
     struct sql_command command = {.transaction = 0};
-    (void)path, (void)offset;
-    if (refusal != DGRAFT_ACCEPT || !sql_command_decode_record(record, &command) || command.transaction == 0) {
-        return;
+    if (!sql_command_decode_record(record, &command) ||
+        !(search->has_gap || sql_rules_apply(&search->ledger, &command, 0)) || command.transaction == 0) {
+        return false;
     }
     search->transaction = sets_counter(&command, search->counter) ? command.transaction : search->transaction;
-    search->found = search->found || (command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction);
+    return command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction;
 }
 
-/* Inspecting the whole directory would read the snapshot, too. A transaction that spans segments may be missed. */
-static int search_segment(void *context, const char *name)
+static enum verdict search_walk(struct search *search, struct dgraft_walk *walk, dgraft_index last)
 {
-    struct search search = *(const struct search *)context;
-    const struct dgraft_inspect_visitor visitor = {.context = &search, .record = search_record, .trust_batches = true};
-    struct dgraft_inspect_summary summary;
+    const dgraft_index first = search->next;
+    struct dgraft_walk_step step;
     struct dgraft_why why;
-    char path[PATH_MAX];
-    return dgraft_name_is_segment(name) &&
-           dgraft_inspect(dgraft_fs_posix(), sql_directory_path(search.replica, name, path), &visitor, &summary,
-                          &why) == DGRAFT_OK &&
-           search.found;
+    dgraft_walk_seek(walk, first);
+    while (dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what < DGRAFT_WALKED_UNKNOWN) {
+        if (step.what != DGRAFT_WALKED_ENTRY && search->next != first) {
+            return LOG_IS_DAMAGED;
+        }
+        search->has_gap = search->has_gap || step.what != DGRAFT_WALKED_ENTRY || step.first != search->next;
+        search->next = step.last + 1;
+        if (step.what == DGRAFT_WALKED_ENTRY && take_record(search, &step.record)) {
+            return LOG_HAS_COMMIT;
+        }
+    }
+    return search->has_gap || search->next <= last ? LOG_MAY_LACK_COMMIT : LOG_LACKS_COMMIT;
+}
+
+static int pass_on_name(void *context, const char *name)
+{
+    const struct listing *listing = context;
+    return dgraft_snapshot_named(name).index != 0 ? 0 : listing->found(listing->context, name);
+}
+
+static int list_without_snapshots(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name),
+                                  void *context)
+{
+    return dgraft_fs_posix()->ops->list(fs, path, pass_on_name, &(struct listing){found, context});
+}
+
+/* A walk would first read all of the snapshot. It is shown only if the log cannot be opened without it. */
+static enum verdict search_log(struct search *search)
+{
+    const struct dgraft_inspect_visitor visitor = {.trust_batches = true};
+    struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
+    struct dgraft_fs hiding = {&ops};
+    struct dgraft_inspect_summary summary;
+    struct dgraft_walk *walk = NULL;
+    struct dgraft_why why;
+    ops.list = list_without_snapshots;
+    enum dgraft_status status = dgraft_walk_open(&hiding, search->replica, &visitor, &summary, &walk, &why);
+    if (status == DGRAFT_OK && summary.refused) {
+        dgraft_walk_close(walk);
+        status = dgraft_walk_open(dgraft_fs_posix(), search->replica, &visitor, &summary, &walk, &why);
+    }
+    if (status != DGRAFT_OK) {
+        return LOG_IS_DAMAGED;
+    }
+    const enum verdict verdict = search_walk(search, walk, summary.last.index);
+    dgraft_walk_close(walk);
+    return verdict;
 }
 
 static bool votes_alone(const char *replica)
@@ -65,17 +113,13 @@ static bool votes_alone(const char *replica)
            dgraft_votes_alone(&summary, &members);
 }
 
-/* In doubt, only an only voter spends room on a second file. Another member may have dropped the commit for a snapshot
- * that it had not loaded yet. */
+/* A damaged log is not applied (`is_past_bookmark` in replica_open.h). In doubt, only an only voter spends room on a second
+ * file. Another member may have dropped the commit for a snapshot that it had not loaded yet. */
 static bool lacks_commit(struct search *search, const struct sql_counter *counter)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
-    const struct dgraft_inspect_visitor visitor = {.context = search, .record = search_record, .trust_batches = true};
-    struct dgraft_inspect_summary summary;
-    struct dgraft_why why;
-    return fs->ops->list(fs, search->replica, search_segment, search) == 0 &&
-           dgraft_inspect(fs, search->replica, &visitor, &summary, &why) == DGRAFT_OK && !search->found &&
-           ((!counter->is_damaged && summary.snapshot.index <= search->checkpoint) || votes_alone(search->replica));
+    const enum verdict verdict = search_log(search);
+    return (verdict == LOG_LACKS_COMMIT && !counter->is_damaged) ||
+           ((verdict == LOG_LACKS_COMMIT || verdict == LOG_MAY_LACK_COMMIT) && votes_alone(search->replica));
 }
 
 /* Such an error says nothing about a file. */
@@ -90,7 +134,9 @@ static void begin_search(struct search *search, const struct sql_state *state, c
     uint8_t first[SQL_CHANGE_BYTES_MAX];
     struct sql_command staged = {.changes = first};
     struct dgraft_bookmark decoded;
-    search->checkpoint = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded.position.index : 0;
+    search->next = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded.position.index + 1 : 1;
+    search->ledger = state->ledger;
+    search->has_gap = false;
     if (sql_state_read_first_staged(state, first, &staged.change_bytes) == 0 &&
         sets_counter(&staged, search->counter)) {
         search->transaction = state->ledger.staged_transaction;
@@ -132,7 +178,9 @@ static bool may_be_ahead(const char *directory, const struct sql_counter *counte
     char closed[PATH_MAX];
     char replica[PATH_MAX];
     struct search search = {.replica = sql_directory_path(directory, SQL_REPLICA_NAME, replica),
-                            .counter = counter->value};
+                            .counter = counter->value,
+                            .next = 1,
+                            .has_gap = true};
     return (counter->value != 0 || counter->is_damaged) &&
            access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
            is_past_checkpoint(directory, &search) && lacks_commit(&search, counter);
@@ -155,7 +203,8 @@ int sql_ahead_protect(const char *path, const char *directory)
             (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
         }
         sql_log(SQLITE_WARNING, path,
-                "the log lacks the database file's last commit, so that file is set aside, and a new one is built");
+                "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
+                "`" SQL_OLD_DATA_NAME "` until the member has caught up");
     }
     (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     return 0;
