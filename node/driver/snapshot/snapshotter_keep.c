@@ -35,7 +35,7 @@ static bool has_unsaved_entries(const struct snapshotter *snapshotter)
     const dgraft_index last = last_replaced(snapshotter);
     const bool is_lost = applier->state_lost || dgraft_applier_rebuilds(applier);
     return last > dgraft_quarantine_newest(snapshotter->quarantine) && last > snapshotter->making.copied &&
-           !(is_lost && dgraft_quarantine_withholds(snapshotter->quarantine));
+           !(is_lost && snapshotter->quarantine->suspects.first != 0);
 }
 
 /* A later leader may have replaced the last entries by as many others. */

@@ -303,8 +303,10 @@ Test(stored_suspect, entries_that_no_save_has_are_set_aside_and_can_be_restored)
 }
 
 /* Until it is rebuilt, nothing says that its state is wrong. */
-Test(stored_suspect, the_log_after_a_suspect_snapshot_does_not_replace_the_one_before)
+static void take_another_after_a_loss(bool with_damaged_snapshot)
 {
+    char path[MEMORY_PATH_BYTES];
+    uint64_t size = 0;
     const dgraft_index last = strand_the_third_with_entries(1);
     stored_start(3);
     stored_await_count(3, members[1].now.count, 5000);
@@ -315,11 +317,24 @@ Test(stored_suspect, the_log_after_a_suspect_snapshot_does_not_replace_the_one_b
     cr_assert_gt(before.core.durable, before.core.snapshot.position.index);
     stored_kill(3);
     stored_damage_last_command(3);
+    (void)snprintf(path, sizeof path, "node/" DGRAFT_SNAPSHOT_FORMAT, before.core.snapshot.position.index,
+                   before.core.snapshot.position.term);
+    memory_fs_bytes(cluster.nodes[3].disk, path, &size)[20] ^= with_damaged_snapshot;
     strand_the_third();
     members[3].disk = (struct stored_data){.count = 0};
     stored_start(3);
     stored_await_count(3, members[1].now.count, 10000);
     cr_assert_eq(restore_aside().applied.index, last);
+}
+
+Test(stored_suspect, the_log_after_a_suspect_snapshot_does_not_replace_the_one_before)
+{
+    take_another_after_a_loss(false);
+}
+
+Test(stored_suspect, the_log_after_a_damaged_suspect_snapshot_does_not_replace_the_one_before)
+{
+    take_another_after_a_loss(true);
 }
 
 Test(stored_suspect, a_log_that_is_saved_is_not_set_aside)
