@@ -158,6 +158,7 @@ class Ahead(Case):
         until("the old file", Path("m3.dgraft/data.old").exists)
         serve.crash()
         self.assertEqual(last_commit_in("m3.dgraft/data.old"), ["ok", 1])
+        self.assertTrue(Path("m3.dgraft/data.lost").samefile("m3.dgraft/data.old"))
 
     def test_after_large_transactions(self):
         self.crash_and_lose_end_of_log()

@@ -259,6 +259,13 @@ FAKE(bool, dgraft_draft_sync_name, int file, const char *path)
     return set_errno(sync_directory(NULL, directory)) == 0;
 }
 
+/* The simulated disk has no hard links. */
+FAKE(int, link, const char *from, const char *to)
+{
+    (void)from, (void)to;
+    return (int)set_errno(-EPERM);
+}
+
 FAKE(int, rename, const char *from, const char *to)
 {
     take_time(SQLSIM_SYNCS, 50000);

@@ -173,6 +173,26 @@ static void keep_damaged(const char *path, const char *directory, const char *na
     (void)sql_directory_sync(directory);
 }
 
+/* If the other members have lost that commit, too, they reuse its counter. So sql_ahead_settle cannot tell. */
+static void keep_whole(const char *path, const char *directory)
+{
+    char replica[PATH_MAX];
+    struct sql_why why;
+    sql_log(SQLITE_WARNING, path,
+            "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
+            "`" SQL_OLD_DATA_NAME "` until the member has caught up");
+    if (!votes_alone(sql_directory_path(directory, SQL_REPLICA_NAME, replica))) {
+        sql_explain(
+            &why,
+            "the disk has lost confirmed writes, so that file also stays as %s/" SQL_LOST_DATA_NAME
+            ", and may hold half a transaction: check the disk, and delete the file if the cluster has its data",
+            directory);
+        sql_log(SQLITE_WARNING, path, why.text);
+        sql_directory_link_lost(directory);
+        (void)sql_directory_sync(directory);
+    }
+}
+
 static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
 {
     char closed[PATH_MAX];
@@ -202,9 +222,7 @@ int sql_ahead_protect(const char *path, const char *directory)
         if (sql_ahead_settle(path, directory)) {
             (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
         }
-        sql_log(SQLITE_WARNING, path,
-                "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
-                "`" SQL_OLD_DATA_NAME "` until the member has caught up");
+        keep_whole(path, directory);
     }
     (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     return 0;

@@ -120,6 +120,15 @@ void sql_directory_keep_lost(const char *directory, const char *file)
     }
 }
 
+void sql_directory_link_lost(const char *directory)
+{
+    char path[PATH_MAX];
+    char lost[PATH_MAX];
+    if (free_lost_name(directory, lost) && link(sql_directory_path(directory, SQL_DATA_NAME, path), lost) != 0) {
+        (void)rename(path, lost);
+    }
+}
+
 int sql_directory_discard_data(const char *directory)
 {
     char path[PATH_MAX];
