@@ -128,6 +128,14 @@ static void answer_when_confirmed(struct requests *requests, struct dgraft_chang
     answer(requests, change, &reply);
 }
 
+/* The status shows the address in the log while the one that the program gives does not answer. */
+static bool has_checksum(const struct peers *peers, uint32_t checksum)
+{
+    struct dgraft_members reported = peers->members.now;
+    dgraft_peers_report_addresses(peers, &reported);
+    return checksum == dgraft_members_checksum(&peers->members.now) || checksum == dgraft_members_checksum(&reported);
+}
+
 /* Handles a change that is meant for another membership, or whose address the member already has. Returns false for any
  * other change. */
 static bool answer_outdated(struct requests *requests, struct dgraft_change *change,
@@ -135,7 +143,7 @@ static bool answer_outdated(struct requests *requests, struct dgraft_change *cha
 {
     const struct dgraft_members *members = &requests->peers->members.now;
     const bool meant = change->membership == 0 || (change->membership == core->membership.index &&
-                                                   change->membership_checksum == dgraft_members_checksum(members));
+                                                   has_checksum(requests->peers, change->membership_checksum));
     if (dgraft_change_made(members, change) && (!meant || change->kind == DGRAFT_CHANGE_MOVE)) {
         answer_when_confirmed(requests, change, core, (struct dgraft_change_answer){.fate = DGRAFT_PROPOSAL_COMMITTED});
         return true;

@@ -143,6 +143,27 @@ Test(driver_configured, are_not_confirmed_by_what_a_node_sent_before_it_was_adde
     cr_assert_str_eq(logged(leader, 4), "new:4");
 }
 
+Test(driver_configured, that_are_wrong_do_not_make_a_change_look_outdated)
+{
+    const struct dgraft_members lists[] = {list("2=old:2,3=old:3"), list("1=old:1,3=old:3"), list("1=old:1,2=old:2")};
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        start_at(id, "node", &lists[id - 1]);
+    }
+    rig_run(&cluster, 5000);
+    rig_commit(&cluster, 1);
+    const dgraft_node_id leader = rig_lead(&cluster);
+    const struct dgraft_driver_status status = rig_status(&cluster, leader);
+    struct dgraft_change add = {.kind = DGRAFT_CHANGE_ADD_LEARNER,
+                                .member = 4,
+                                .address = "node:4",
+                                .membership = status.core.membership.index,
+                                .membership_checksum = dgraft_members_checksum(&status.members),
+                                .answered = ignore_answer};
+    cr_assert_eq(dgraft_driver_change(cluster.nodes[leader].driver, &add), DGRAFT_OK);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(rig_status(&cluster, leader).members.count, 4u);
+}
+
 /* The programs of two members give wrong addresses for each other, and the third member is down. */
 Test(driver_configured, that_are_wrong_lose_no_leader_and_stay_out_of_the_log)
 {
