@@ -298,6 +298,10 @@ dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder)
     const dgraft_time_ns at = due_in_ns == UINT64_MAX ? UINT64_MAX
                               : due_in_ns == 0        ? 0
                                                       : dgraft_base_clock_ns(forwarder->base) + due_in_ns;
-    const bool waits = (forwarder->first != NULL || forwarder->first_waiting != NULL) && forwarder->leader != 0;
-    return waits && forwarder->stream.due_at_ns < at ? forwarder->stream.due_at_ns : at;
+    const bool waits = forwarder->first != NULL || forwarder->first_waiting != NULL;
+    /* A node that was removed has no other timer, and gives up when the leader has been silent for long. */
+    const dgraft_time_ns due_at_ns = forwarder->leader != 0
+                                         ? forwarder->stream.due_at_ns
+                                         : forwarder->base->now_ns + forwarder->base->options.core.election_timeout_ns;
+    return waits && due_at_ns < at ? due_at_ns : at;
 }

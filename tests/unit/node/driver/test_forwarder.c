@@ -588,6 +588,20 @@ Test(forwarder, refuses_commands_when_the_node_was_removed)
     rig_close(&cluster);
 }
 
+/* One that was removed has no other timer, and would never notice that it must give up. */
+Test(forwarder, wakes_a_node_whose_commands_wait_for_a_leader)
+{
+    prepare(0);
+    const dgraft_node_id follower = start();
+    cluster.cut = dgraft_node_set_of(follower);
+    (void)propose(follower, 0);
+    rig_run(&cluster, 3000);
+    const struct dgraft_driver *driver = cluster.nodes[follower].driver;
+    cr_assert_eq(driver->forwarder.leader, 0u);
+    cr_assert_leq(dgraft_forwarder_wake_at(&driver->forwarder), cluster.now_ns + 1000 * RIG_MS);
+    rig_close(&cluster);
+}
+
 static bool reach_nobody(struct driver_command *command, const struct dgraft_proposal_answer *answer)
 {
     (void)command, (void)answer;
