@@ -138,7 +138,7 @@ class Lost(Case):
 
 
 class Ahead(Case):
-    """A start does not replay a log that has lost its end into the file, although the member is not the only one."""
+    """A start does not replay a log that has lost its end into the file."""
 
     def crash_and_lose_end_of_log(self):
         """The log then begins within a large transaction."""
@@ -185,6 +185,17 @@ class Ahead(Case):
             member.crash()
         lose_end_of_log()
         self.start_and_find_old_file()
+
+    def test_an_only_member_that_is_refused_keeps_its_file_in_place(self):
+        self.alone().end()
+        member = self.worker().open()
+        member.sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
+        member.crash()
+        for segment in Path("m1.dgraft/raft").glob("log-*"):
+            if b"the last commit" in segment.read_bytes():
+                segment.write_bytes(b"damage" + segment.read_bytes()[6:])
+        self.assertIn("keep the directory", run(TOOL, "serve", "m1", code=1))
+        self.assertEqual(last_commit_in("m1.dgraft/data"), ["ok", 1])
 
     def test_with_a_damaged_snapshot(self):
         self.crash_and_lose_end_of_log()

@@ -81,24 +81,23 @@ static int list_without_snapshots(struct dgraft_fs *fs, const char *path, int (*
 }
 
 /* A walk would first read all of the snapshot. It is shown only if the log cannot be opened without it. */
-static enum verdict search_log(struct search *search)
+static enum verdict search_log(struct search *search, struct dgraft_inspect_summary *summary)
 {
     const struct dgraft_inspect_visitor visitor = {.trust_batches = true};
     struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
     struct dgraft_fs hiding = {&ops};
-    struct dgraft_inspect_summary summary;
     struct dgraft_walk *walk = NULL;
     struct dgraft_why why;
     ops.list = list_without_snapshots;
-    enum dgraft_status status = dgraft_walk_open(&hiding, search->replica, &visitor, &summary, &walk, &why);
-    if (status == DGRAFT_OK && summary.refused) {
+    enum dgraft_status status = dgraft_walk_open(&hiding, search->replica, &visitor, summary, &walk, &why);
+    if (status == DGRAFT_OK && summary->refused) {
         dgraft_walk_close(walk);
-        status = dgraft_walk_open(dgraft_fs_posix(), search->replica, &visitor, &summary, &walk, &why);
+        status = dgraft_walk_open(dgraft_fs_posix(), search->replica, &visitor, summary, &walk, &why);
     }
     if (status != DGRAFT_OK) {
         return LOG_IS_DAMAGED;
     }
-    const enum verdict verdict = search_walk(search, walk, summary.last.index);
+    const enum verdict verdict = search_walk(search, walk, summary->last.index);
     dgraft_walk_close(walk);
     return verdict;
 }
@@ -113,13 +112,17 @@ static bool votes_alone(const char *replica)
            dgraft_votes_alone(&summary, &members);
 }
 
-/* A damaged log is not applied (`is_past_bookmark` in replica_open.h). In doubt, only an only voter spends room on a second
- * file. Another member may have dropped the commit for a snapshot that it had not loaded yet. */
+/* A damaged log is not applied (`is_past_bookmark` in replica_open.h), and an only voter that has forgotten its promises
+ * is refused. In doubt, only an only voter spends room on a second file. Another member may have dropped the commit for a
+ * snapshot that it had not loaded yet. */
 static bool lacks_commit(struct search *search, const struct sql_counter *counter)
 {
-    const enum verdict verdict = search_log(search);
-    return (verdict == LOG_LACKS_COMMIT && !counter->is_damaged) ||
-           ((verdict == LOG_LACKS_COMMIT || verdict == LOG_MAY_LACK_COMMIT) && votes_alone(search->replica));
+    struct dgraft_inspect_summary summary;
+    const enum verdict verdict = search_log(search, &summary);
+    if (verdict == LOG_HAS_COMMIT || verdict == LOG_IS_DAMAGED) {
+        return false;
+    }
+    return votes_alone(search->replica) ? !summary.recovering : verdict == LOG_LACKS_COMMIT && !counter->is_damaged;
 }
 
 /* Such an error says nothing about a file. */
