@@ -40,6 +40,7 @@ class Disks(Case):
         member = self.alone()
         member.sql(*["INSERT INTO t VALUES (1)"] * 300)
         flip_bit(data("m1"), 8000)
+        Path("m1.dgraft/checkpoint").unlink()
         Path("m1.dgraft/checkpoint").mkdir()  # makes the rebuilding fail
         with self.fails("SQLITE_IOERR_DATA"):
             member.open(local=1).sql("SELECT x FROM t")

@@ -160,6 +160,14 @@ class Ahead(Case):
         self.assertEqual(last_commit_in("m3.dgraft/data.old"), ["ok", 1])
         self.assertTrue(Path("m3.dgraft/data.lost").samefile("m3.dgraft/data.old"))
 
+    def test_in_a_new_cluster(self):
+        members = self.cluster()
+        members[2].sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
+        for member in reversed(members):
+            member.crash()
+        lose_end_of_log()
+        self.start_and_find_old_file()
+
     def test_after_large_transactions(self):
         self.crash_and_lose_end_of_log()
         self.start_and_find_old_file()

@@ -107,10 +107,36 @@ class NoRoom(Case):
         self.free(1)
         until("the last version", lambda: member.outcome("SELECT length(x) FROM t") == [6 * MIB])
 
+    def crash_as_during_a_load(self):
+        """Returns the directory, whose file has what its snapshot has, and no checkpoint."""
+        member, = self.start(1, members=MEMBERS.split(",")[0])
+        member.sql(f"INSERT INTO t {rows(4000, 3000)}")
+        run(RAFTCTL, "snapshot", "--servers", name(1))
+        directory = Path(f"{name(1)}.dgraft")
+        until("the snapshot", lambda: any(directory.glob("raft/snapshot-*")))
+        member.crash()
+        (directory / "checkpoint").unlink()
+        self.fill(1)
+        os.truncate("disk1/filler", Path("disk1/filler").stat().st_size - MIB)
+        return directory
+
+    def test_an_old_file_gives_its_room_to_a_snapshot_with_its_commits(self):
+        self.crash_as_during_a_load()
+        member = self.worker().open(name(1))
+        until("the rebuilt file", lambda: member.outcome(COUNT) == [4001])
+
+    def test_an_old_file_gives_no_room_to_a_damaged_snapshot(self):
+        directory = self.crash_as_during_a_load()
+        with max(directory.glob("raft/snapshot-*")).open("r+b") as file:
+            os.pwrite(file.fileno(), b"damage", 5 * MIB)
+        self.assertEqual(self.worker().open(name(1)).outcome(COUNT), FULL)
+        self.assertTrue((directory / "data.old").exists())
+
     def test_a_database_without_a_checkpoint_is_rebuilt_from_the_reserve(self):
         member, = self.start(1, election_timeout_ms=100)
         for _ in range(4):
             member.crash()
+            Path(f"{name(1)}.dgraft/checkpoint").unlink(missing_ok=True)
             self.fill(1)
             member = self.worker().open(name(1))
             self.assertEqual(member.sql(COUNT), [1])

@@ -256,3 +256,11 @@ bool sql_ahead_settle(const char *path, const char *directory)
     (void)sql_directory_sync(directory);
     return false;
 }
+
+void sql_ahead_free_room(const char *directory, const uint8_t *first)
+{
+    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
+    if (old.value != 0 && !old.is_damaged && sql_header_counter(first) - old.value <= INT32_MAX) {
+        (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME);
+    }
+}

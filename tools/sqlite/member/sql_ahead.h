@@ -7,6 +7,7 @@
 #define SQL_AHEAD_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* Call it before the state is opened. If the file may be ahead, it removes the checkpoint: the state is then rebuilt in a
  * new file, and this one becomes `data.old`. Warnings are about the database at `path`. Returns 0 or an errno. */
@@ -14,5 +15,8 @@ int sql_ahead_protect(const char *path, const char *directory);
 
 /* Call it when the member has caught up, before it can commit. A `data.old` with later commits becomes `data.lost`. Returns true if there is one that may be removed. */
 bool sql_ahead_settle(const char *path, const char *directory);
+
+/* Removes `data.old` if the saved state with this first block has all its commits, as after a crash during a load. */
+void sql_ahead_free_room(const char *directory, const uint8_t *first);
 
 #endif

@@ -377,6 +377,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
     cluster->first_counter = counter.is_damaged ? 0 : counter.value;
     if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
+        cluster->machine.free_room = sql_ahead_free_room;
         open_replica(member, options,
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY
                      : has_run_before ? REPLICA_PAST_HAS_RUN

@@ -59,6 +59,8 @@ struct sql_machine {
     int held;                       /* that directory. Once its name leads elsewhere, no file is written by name */
     void (*changed)(void *context); /* is called with the lock, after each batch of commands; may be NULL */
     void *context;
+    /* Is called with the first block of a saved state for which there is no room; may be NULL. */
+    void (*free_room)(const char *directory, const uint8_t *first);
     _Atomic uint64_t progress; /* grows while a large commit is written or a saved state is loaded */
     struct sql_room room;
     struct sql_batch batch;

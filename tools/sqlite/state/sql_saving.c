@@ -11,9 +11,6 @@
  * most, besides one large commit. */
 #define CHECKPOINT_AFTER_BYTES (UINT64_C(64) << 20)
 
-/* Without a checkpoint, a start builds a second file. On a full disk the reserve has room for one of this size. */
-#define FIRST_CHECKPOINT_BYTES (UINT64_C(1) << 20)
-
 /* A file may be longer than its database by SHRUNK_BYTES + size / SHRUNK_SHARE. */
 #define SHRUNK_BYTES (UINT64_C(4) << 20)
 #define SHRUNK_SHARE 16u
@@ -131,17 +128,16 @@ static bool has_shrunk(struct sql_machine *machine)
     return !unconfirmed;
 }
 
-/* The batch waits for a checkpoint if a start on a full disk needs it, or if it frees space. After a failure, the latter
- * is tried again when the disk's free space has changed. */
+/* The batch waits for a checkpoint if a start would build a second file without it, or if it frees space. After a failure,
+ * the latter is tried again when the disk's free space has changed. */
 void sql_saving_note_batch(struct sql_machine *machine)
 {
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
-    const uint64_t bytes = machine->state.ledger.file_bytes + checkpoints->log_bytes;
+    const bool is_first = checkpoints->has_none && machine->state.ledger.version > 0;
     const bool frees = has_shrunk(machine);
     const bool is_futile =
         frees && checkpoints->failed_with != 0 && checkpoints->failed_with == sql_room_free_bytes(&machine->room) + 1;
-    const bool is_urgent =
-        checkpoints->is_replaced || (frees && !is_futile) || (checkpoints->has_none && bytes > FIRST_CHECKPOINT_BYTES);
+    const bool is_urgent = checkpoints->is_replaced || (frees && !is_futile) || is_first;
     /* Within a large commit, each checkpoint would repeat all its parts. */
     const bool is_due = checkpoints->is_replaced || (machine->state.ledger.staged_bytes == 0 &&
                                                      (is_urgent || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES));

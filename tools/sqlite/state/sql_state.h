@@ -47,6 +47,9 @@ uint64_t sql_state_digest(const struct sql_state *state);
 /* Fills a state that has only its directory and a new image. ENOTSUP: the format is newer. */
 int sql_state_load(struct sql_state *state, enum sql_contents contents, struct sql_stream stream);
 
+/* Reads a saved state only as far as the file's first block. ENODATA: the file is empty. */
+int sql_state_peek(struct sql_stream stream, uint8_t first[SQL_BLOCK_BYTES]);
+
 void sql_state_clear(struct sql_state *state);
 
 void sql_state_freeze(const struct sql_state *state, struct sql_frozen *frozen);
