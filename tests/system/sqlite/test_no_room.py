@@ -107,6 +107,20 @@ class NoRoom(Case):
         self.free(1)
         until("the last version", lambda: member.outcome("SELECT length(x) FROM t") == [6 * MIB])
 
+    def test_a_local_read_does_not_go_back_if_a_full_disk_stops_a_rebuild(self):
+        member, = self.start(1, election_timeout_ms=100)
+        member.sql(f"INSERT INTO t {rows(4000, 3000)}")
+        member.crash()
+        Path(f"{name(1)}.dgraft/checkpoint").unlink()
+        self.fill(1)
+        for _ in range(2):
+            member = self.worker().open(name(1), local=1)
+            self.assertEqual(member.outcome(COUNT), FULL)
+            member.crash()
+        self.free(1)
+        self.assertEqual(self.worker().open(name(1)).sql(COUNT), [4001])
+        self.assertFalse(Path(f"{name(1)}.dgraft/rebuilding").exists())
+
     def crash_as_during_a_load(self):
         """Returns the directory, whose file has what its snapshot has, and no checkpoint."""
         member, = self.start(1, members=MEMBERS.split(",")[0])

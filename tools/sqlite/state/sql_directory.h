@@ -3,6 +3,7 @@
  *   data        the database file. Commits do not sync it, because the log has them
  *   checkpoint  a bookmark, the state at that bookmark (sql_state.h), and the XXH3 of both (8 bytes)
  *   closed      empty; says that `data` is not ahead of the checkpoint
+ *   rebuilding  empty; says that `data` may be older than a version that the member has shown
  *   data.new    a file that is being loaded
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
  *   data.lost   the newest file that its log cannot rebuild; earlier ones have numbers. Only the operator removes them
@@ -27,6 +28,7 @@
 #define SQL_ASIDE_NAME       "aside"
 #define SQL_CHECKPOINT_NAME  "checkpoint"
 #define SQL_CLOSED_NAME      "closed"
+#define SQL_REBUILDING_NAME  "rebuilding"
 #define SQL_RESERVE_NAME     "reserve"
 #define SQL_REPLICA_NAME     "raft"
 #define SQL_CLAIM_NAME       "claim"

@@ -80,7 +80,7 @@ bool sql_machine_confirm_by_reading(struct sql_machine *machine)
 {
     struct sql_view view = {.image = NULL};
     (void)pthread_mutex_lock(&machine->lock);
-    if (machine->fault == 0 && machine->keeps_old_file && machine->before.image == NULL) {
+    if (machine->fault == 0 && machine->keeps_old_file && !machine->is_rebuilding && machine->before.image == NULL) {
         sql_state_open_view(&machine->state, &view);
     }
     (void)pthread_mutex_unlock(&machine->lock);
@@ -177,6 +177,35 @@ static bool make_room(struct sql_machine *machine, uint64_t bytes)
     return fits;
 }
 
+static void set_rebuilding(struct sql_machine *machine, bool is_rebuilding)
+{
+    (void)pthread_mutex_lock(&machine->lock);
+    machine->is_rebuilding = is_rebuilding;
+    (void)pthread_mutex_unlock(&machine->lock);
+}
+
+/* A new file gets checkpoints at old versions, which a later start must not take for the newest. */
+static void begin_rebuilding(struct sql_machine *machine)
+{
+    char path[PATH_MAX];
+    if (mknod(sql_directory_path(machine->directory, SQL_REBUILDING_NAME, path), S_IFREG | 0600, 0) == 0) {
+        (void)sql_directory_sync(machine->directory);
+    }
+    set_rebuilding(machine, true);
+}
+
+void sql_machine_tend_rebuilding(struct sql_machine *machine)
+{
+    (void)pthread_mutex_lock(&machine->lock);
+    const bool has_ended = machine->is_rebuilding && machine->fault == 0 && !machine->unconfirmed &&
+                           machine->state.ledger.version >= machine->newest_version;
+    (void)pthread_mutex_unlock(&machine->lock);
+    if (has_ended && sql_is_file_at(machine->held, machine->directory)) {
+        (void)sql_directory_remove(machine->directory, SQL_REBUILDING_NAME);
+        set_rebuilding(machine, false);
+    }
+}
+
 /* The old file keeps its name until the new one is whole, unless it was dropped. */
 static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *reader, struct sql_state *loaded)
 {
@@ -194,6 +223,7 @@ static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *
         return error;
     }
     sql_saving_forget(machine);
+    begin_rebuilding(machine);
     return sql_directory_publish_data(machine->directory);
 }
 
@@ -269,6 +299,7 @@ struct dgraft_replica_options sql_machine_options(struct sql_machine *machine)
 
 int sql_machine_open(struct sql_machine *machine, const char *directory)
 {
+    char path[PATH_MAX];
     *machine = (struct sql_machine){.directory = directory,
                                     .lock = PTHREAD_MUTEX_INITIALIZER,
                                     .state = {.directory = directory},
@@ -280,9 +311,11 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
         closed != 0 && closed != ENOENT ? closed : sql_checkpoint_read(&machine->state, O_RDWR, machine->bookmark);
     machine->unconfirmed = closed != 0 || error != 0;
     machine->keeps_old_file = error == 0;
+    machine->is_rebuilding = access(sql_directory_path(directory, SQL_REBUILDING_NAME, path), F_OK) == 0;
     if (error == ENOENT || error == EBADMSG || error == ENOTSUP || error == EIO) {
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);
+        begin_rebuilding(machine);
         error = sql_directory_set_aside(directory);
         error = error != 0 ? error : sql_directory_renew(&machine->state);
         machine->checkpoints.has_none = true;

@@ -159,6 +159,7 @@ void sql_saving_note_batch(struct sql_machine *machine)
 
 void sql_machine_note_caught_up(struct sql_machine *machine)
 {
+    sql_machine_tend_rebuilding(machine);
     if (has_shrunk(machine)) {
         sql_saving_note_batch(machine);
     }
