@@ -197,7 +197,7 @@ static void begin_rebuilding(struct sql_machine *machine)
 void sql_machine_tend_rebuilding(struct sql_machine *machine)
 {
     (void)pthread_mutex_lock(&machine->lock);
-    const bool has_ended = machine->is_rebuilding && machine->fault == 0 && !machine->unconfirmed &&
+    const bool has_ended = machine->is_rebuilding && !machine->unconfirmed && machine->fault == 0 &&
                            machine->state.ledger.version >= machine->newest_version;
     (void)pthread_mutex_unlock(&machine->lock);
     if (has_ended && sql_is_file_at(machine->held, machine->directory)) {
