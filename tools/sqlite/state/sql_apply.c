@@ -122,7 +122,6 @@ void sql_apply_end_batch(void *context, const void *bookmark)
     dgraft_replica_note_size(ledger->file_bytes + ledger->staged_bytes);
     (void)sql_room_refill(&machine->room, ledger->file_bytes);
     sql_saving_note_batch(machine);
-    sql_machine_tend_rebuilding(machine);
 }
 
 void sql_apply_restart(struct sql_machine *machine)

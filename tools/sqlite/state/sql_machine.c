@@ -177,35 +177,6 @@ static bool make_room(struct sql_machine *machine, uint64_t bytes)
     return fits;
 }
 
-static void set_rebuilding(struct sql_machine *machine, bool is_rebuilding)
-{
-    (void)pthread_mutex_lock(&machine->lock);
-    machine->is_rebuilding = is_rebuilding;
-    (void)pthread_mutex_unlock(&machine->lock);
-}
-
-/* A new file gets checkpoints at old versions, which a later start must not take for the newest. */
-static void begin_rebuilding(struct sql_machine *machine)
-{
-    char path[PATH_MAX];
-    if (mknod(sql_directory_path(machine->directory, SQL_REBUILDING_NAME, path), S_IFREG | 0600, 0) == 0) {
-        (void)sql_directory_sync(machine->directory);
-    }
-    set_rebuilding(machine, true);
-}
-
-void sql_machine_tend_rebuilding(struct sql_machine *machine)
-{
-    (void)pthread_mutex_lock(&machine->lock);
-    const bool has_ended = machine->is_rebuilding && !machine->unconfirmed && machine->fault == 0 &&
-                           machine->state.ledger.version >= machine->newest_version;
-    (void)pthread_mutex_unlock(&machine->lock);
-    if (has_ended && sql_is_file_at(machine->held, machine->directory)) {
-        (void)sql_directory_remove(machine->directory, SQL_REBUILDING_NAME);
-        set_rebuilding(machine, false);
-    }
-}
-
 /* The old file keeps its name until the new one is whole, unless it was dropped. */
 static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *reader, struct sql_state *loaded)
 {
@@ -223,7 +194,6 @@ static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *
         return error;
     }
     sql_saving_forget(machine);
-    begin_rebuilding(machine);
     return sql_directory_publish_data(machine->directory);
 }
 
@@ -259,6 +229,7 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
     (void)pthread_mutex_lock(&machine->lock);
     drop_state(machine);
     machine->state = loaded;
+    machine->is_rebuilding = true;
     machine->fault = 0;
     sql_apply_restart(machine);
     (void)pthread_mutex_unlock(&machine->lock);
@@ -315,7 +286,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
     if (error == ENOENT || error == EBADMSG || error == ENOTSUP || error == EIO) {
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);
-        begin_rebuilding(machine);
+        machine->is_rebuilding = true;
         error = sql_directory_set_aside(directory);
         error = error != 0 ? error : sql_directory_renew(&machine->state);
         machine->checkpoints.has_none = true;

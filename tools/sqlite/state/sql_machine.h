@@ -71,7 +71,7 @@ struct sql_machine {
     int full;               /* why the next command or a saved state cannot be stored; 0: they can */
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     bool keeps_old_file;     /* the one that it had before its start */
-    bool is_rebuilding;      /* as the file of that name says */
+    bool is_rebuilding;      /* the file may be older than a version that was shown */
     bool unconfirmed;        /* the member did not close properly, and has not caught up since */
     int fault;               /* why the state is lost; 0: it is not */
     uint64_t newest_version; /* above the state's while that is rebuilt */

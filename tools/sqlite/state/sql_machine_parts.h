@@ -10,9 +10,6 @@ void sql_machine_lose(struct sql_machine *machine, struct dgraft_replica *replic
 /* Tells the replica that there is no room, and that the state is whole. Call it without the lock. */
 void sql_machine_stall(struct sql_machine *machine, int error);
 
-/* Removes the file `rebuilding` if the state has reached its newest version. Call it without the lock. */
-void sql_machine_tend_rebuilding(struct sql_machine *machine);
-
 /* sql_apply.c */
 size_t sql_apply_command(void *context, const void *bytes, size_t size, void *result);
 void sql_apply_end_batch(void *context, const void *bookmark);

@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 /* After this much log a checkpoint is begun, and the one before it is awaited. So a start applies twice as much at
  * most, besides one large commit. */
@@ -56,12 +58,40 @@ static bool may_checkpoint(const struct saving *saving)
            is_bookmark(saving->bookmark) && sql_is_file_at(machine->held, machine->directory);
 }
 
+/* A later start must not take the checkpoint of a half-rebuilt file for the newest version. Returns whether it would not. */
+static bool mark_rebuilding(struct sql_machine *machine)
+{
+    char path[PATH_MAX];
+    (void)sql_directory_path(machine->directory, SQL_REBUILDING_NAME, path);
+    (void)pthread_mutex_lock(&machine->lock);
+    const bool is_needed = machine->is_rebuilding;
+    const bool exists = is_needed && sql_is_file_at(machine->held, machine->directory) &&
+                        (mknod(path, S_IFREG | 0600, 0) == 0 || errno == EEXIST);
+    (void)pthread_mutex_unlock(&machine->lock);
+    return !is_needed || (exists && sql_directory_sync(machine->directory) == 0);
+}
+
+static void tend_rebuilding(struct sql_machine *machine)
+{
+    char path[PATH_MAX];
+    (void)pthread_mutex_lock(&machine->lock);
+    if (machine->is_rebuilding && !machine->unconfirmed && machine->fault == 0 &&
+        machine->state.ledger.version >= machine->newest_version && sql_is_file_at(machine->held, machine->directory)) {
+        (void)unlink(sql_directory_path(machine->directory, SQL_REBUILDING_NAME, path));
+        machine->is_rebuilding = false;
+    }
+    (void)pthread_mutex_unlock(&machine->lock);
+}
+
 /* Returns whether it is written. A missing checkpoint only slows down the next start. */
 static bool try_checkpoint(struct saving *saving)
 {
     struct sql_machine *machine = saving->machine;
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
     int error = ECANCELED;
+    if (!mark_rebuilding(machine)) {
+        return false;
+    }
     (void)pthread_mutex_lock(&checkpoints->lock);
     const bool is_wanted = may_checkpoint(saving);
     if (is_wanted) {
@@ -133,6 +163,7 @@ static bool has_shrunk(struct sql_machine *machine)
 void sql_saving_note_batch(struct sql_machine *machine)
 {
     struct sql_checkpoints *checkpoints = &machine->checkpoints;
+    tend_rebuilding(machine);
     const bool is_first = checkpoints->has_none && machine->state.ledger.version > 0;
     const bool frees = has_shrunk(machine);
     const bool is_futile =
@@ -159,7 +190,7 @@ void sql_saving_note_batch(struct sql_machine *machine)
 
 void sql_machine_note_caught_up(struct sql_machine *machine)
 {
-    sql_machine_tend_rebuilding(machine);
+    tend_rebuilding(machine);
     if (has_shrunk(machine)) {
         sql_saving_note_batch(machine);
     }
