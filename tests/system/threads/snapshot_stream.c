@@ -187,12 +187,13 @@ static void end_phase(const struct memory_phase *phase, const char *what)
     CHECK(heap < BOUND_BYTES, "%lld bytes of heap", heap);
 }
 
-/* The leader writes its state down while commands are committed. */
-static void make(int at)
+/* The leader writes its state down while commands are committed. It drops its log a little later, unless the node that
+ * needs entry `needed` answers first. */
+static void make(int at, dgraft_index needed)
 {
     const struct memory_phase phase = memory_phase_begin();
     CHECK(dgraft_node_snapshot(three.nodes[at]) == DGRAFT_OK, "no snapshot is begun");
-    while (three_nodes_status(&three, at).snapshots.made == 0) {
+    while (three_nodes_status(&three, at).core.compacted.index < needed) {
         CHECK(three_nodes_status(&three, at).snapshots.failed == 0 && clock_seconds() - phase.begun < 300,
               "it is not made");
         three_nodes_commit(&three, 1);
@@ -229,6 +230,7 @@ int main(int argc, char **argv)
     node_clock_run();
     three_nodes_commit(&three, 200);
     three_nodes_settle(&three);
+    const dgraft_index needed = three_nodes_status(&three, away).core.last.index + 1;
     dgraft_node_close(three.nodes[away]);
     three.nodes[away] = NULL;
     node_clock_stop();
@@ -236,7 +238,7 @@ int main(int argc, char **argv)
     node_clock_run();
     three_nodes_commit(&three, 300);
     (void)printf("a state of %llu MiB, three nodes in one process\n", (unsigned long long)mib);
-    make(leader);
+    make(leader, needed);
     send(away);
     CHECK(atomic_load(&machines[away].loaded) == 1, "installed %u times", atomic_load(&machines[away].loaded));
     three_nodes_commit(&three, 50);
