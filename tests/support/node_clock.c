@@ -7,13 +7,13 @@
 #define MS      UINT64_C(1000000)
 #define TICK_NS UINT64_C(1000)
 
-enum { NODES = 3 };
+enum { NODES = 3, NONE_MAY_WAKE = 1 << 16 };
 
 /* Readings use relaxed order, so that they hide no race from the thread sanitizer. */
 static atomic_bool stopped;
 static _Atomic dgraft_time_ns offset_ns; /* of the running clock from the real one */
 static _Atomic dgraft_time_ns latest_ns; /* the highest reading of any thread */
-static atomic_uint sleepers;
+static atomic_uint sleepers;             /* their number, and the flag NONE_MAY_WAKE */
 
 static _Thread_local bool has_stopped_clock;
 static _Thread_local dgraft_time_ns own_reading_ns; /* the last one; a timeout for ppoll was computed from it */
@@ -80,7 +80,10 @@ int __wrap_ppoll(struct pollfd *files, nfds_t count, const struct timespec *time
     while (ready == 0 && is_stopped() && atomic_load_explicit(&latest_ns, memory_order_relaxed) < until_ns) {
         ready = __real_ppoll(files, count, &slice, signals);
     }
-    atomic_fetch_sub_explicit(&sleepers, 1, memory_order_relaxed);
+    unsigned seen = atomic_fetch_sub_explicit(&sleepers, 1, memory_order_acquire);
+    while ((seen & NONE_MAY_WAKE) != 0) {
+        seen = atomic_load_explicit(&sleepers, memory_order_acquire);
+    }
     return ready;
 }
 
@@ -159,11 +162,28 @@ int node_clock_stop_with_leader(struct dgraft_node *const nodes[NODES], unsigned
     return -1;
 }
 
+/* Skips time if all nodes sleep, and returns whether they did. A turn that began before the skip would date the next
+ * heartbeat back to its own start, and no later one would follow on the stopped clock. */
+static bool skip_between_turns(struct dgraft_node *const nodes[NODES], unsigned ms, dgraft_time_ns *now_ns)
+{
+    unsigned running = 0;
+    for (int i = 0; i < NODES; i++) {
+        running += nodes[i] != NULL ? 1 : 0;
+    }
+    const bool all_sleep = atomic_fetch_or(&sleepers, NONE_MAY_WAKE) >= running;
+    if (all_sleep) {
+        node_clock_skip_ms(ms);
+        *now_ns = node_clock_now_ns();
+    }
+    atomic_fetch_sub(&sleepers, NONE_MAY_WAKE);
+    return all_sleep;
+}
+
 void node_clock_pass_timeout(struct dgraft_node *const nodes[NODES], int leader, unsigned election_timeout_ms)
 {
     for (int thirds = 0; thirds < 4; thirds++) {
-        const dgraft_time_ns since_ns = node_clock_now_ns() + election_timeout_ms / 3 * MS;
-        node_clock_skip_ms(election_timeout_ms / 3);
+        dgraft_time_ns since_ns = 0;
+        AWAIT(skip_between_turns(nodes, election_timeout_ms / 3, &since_ns));
         AWAIT(leads_all(nodes, leader, since_ns));
     }
 }
