@@ -23,6 +23,12 @@ def lose_end_of_log():
         segment.write_bytes(kept + bytes(len(found + rest)))
 
 
+def overwrite(path, offset, data):
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        file.write(data)
+
+
 def last_commit_in(path):
     """Returns the verdict of a check of the file, and how many rows LAST_COMMIT has changed in it."""
     with closing(sqlite3.connect(shutil.copy(path, "copy"))) as copy:
@@ -160,11 +166,58 @@ class Ahead(Case):
         self.assertEqual(last_commit_in("m3.dgraft/data.old"), ["ok", 1])
         self.assertTrue(Path("m3.dgraft/data.lost").samefile("m3.dgraft/data.old"))
 
-    def test_in_a_new_cluster(self):
+    def crash_new_cluster(self):
         members = self.cluster()
         members[2].sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
         for member in reversed(members):
             member.crash()
+
+    def test_in_a_new_cluster(self):
+        self.crash_new_cluster()
+        lose_end_of_log()
+        self.start_and_find_old_file()
+
+    def test_with_a_damaged_checkpoint(self):
+        self.crash_new_cluster()
+        lose_end_of_log()
+        overwrite("m3.dgraft/checkpoint", 100, b"damage")
+        self.start_and_find_old_file()
+
+    def start_and_find_damaged_file(self):
+        damaged = Path("m3.dgraft/data").read_bytes()
+        serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
+        until("the warning", lambda: "has a damaged header" in serve.log())
+        until("the kept file", Path("m3.dgraft/data.lost").exists)
+        self.assertEqual(Path("m3.dgraft/data.lost").read_bytes(), damaged)
+
+    def test_with_a_damaged_header(self):
+        self.crash_new_cluster()
+        lose_end_of_log()
+        overwrite("m3.dgraft/data", 3, b"?")
+        self.start_and_find_damaged_file()
+
+    def test_with_a_header_of_zeros(self):
+        self.crash_new_cluster()
+        lose_end_of_log()
+        overwrite("m3.dgraft/data", 0, bytes(512))
+        self.start_and_find_damaged_file()
+
+    def crash_after_a_save_without_a_checkpoint(self, *statements):
+        members = self.cluster()
+        members[2].sql("INSERT INTO t VALUES (1)")
+        members[2].end()
+        Path("m3.dgraft/checkpoint.new").mkdir()  # no file can get that name
+        members[2] = self.worker().open("m3", save_after_mib=1)
+        members[2].sql("CREATE TABLE large AS SELECT 1 AS x")
+        first = Path("m3.dgraft/raft/log-0000000000000001")
+        until("a shorter log", lambda: members[2].sql("UPDATE large SET x = randomblob(6000000)") or not first.exists())
+        members[2].sql(*statements)
+        for member in reversed(members):
+            member.crash()
+        Path("m3.dgraft/checkpoint.new").rmdir()
+
+    def test_with_a_snapshot_that_is_newer_than_the_checkpoint(self):
+        self.crash_after_a_save_without_a_checkpoint(LAST_COMMIT)
         lose_end_of_log()
         self.start_and_find_old_file()
 
@@ -208,9 +261,7 @@ class Ahead(Case):
     def test_with_a_damaged_snapshot(self):
         self.crash_and_lose_end_of_log()
         for path in Path("m3.dgraft/raft").glob("snapshot-*"):
-            with path.open("r+b") as file:
-                file.seek(500000)
-                file.write(b"damage")
+            overwrite(path, 500000, b"damage")
         self.start_and_find_old_file()
 
 

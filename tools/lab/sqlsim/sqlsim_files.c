@@ -240,13 +240,31 @@ static int sync_directory(struct dgraft_fs *fs, const char *path)
 /* Only the replica's directory is listed, and its log counts as one segment. */
 static int list(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name), void *context)
 {
+    const uint64_t saved = world.process->member->snapshot.index;
+    char name[NAME_MAX];
     (void)fs, (void)path;
-    return found(context, "log-0000000000000001");
+    (void)snprintf(name, sizeof name, DGRAFT_SNAPSHOT_FORMAT, saved, UINT64_C(1));
+    const int result = found(context, "log-0000000000000001");
+    return result != 0 || saved == 0 ? result : found(context, name);
+}
+
+/* Only the snapshot is opened like this, and sqlsim_replica.c reads it from memory. */
+static int open_snapshot(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
+{
+    (void)fs, (void)path, (void)mode;
+    return 0;
+}
+
+static int close_snapshot(struct dgraft_fs *fs, int file)
+{
+    (void)fs, (void)file;
+    return 0;
 }
 
 FAKE(struct dgraft_fs *, dgraft_fs_posix, void)
 {
-    static const struct dgraft_fs_ops operations = {.sync_directory = sync_directory, .list = list};
+    static const struct dgraft_fs_ops operations = {
+        .open = open_snapshot, .close = close_snapshot, .sync_directory = sync_directory, .list = list};
     static struct dgraft_fs fs = {&operations};
     return &fs;
 }

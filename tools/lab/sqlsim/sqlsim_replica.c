@@ -4,6 +4,7 @@
 #include "only_voter.h"
 #include "replica_bookmark.h"
 #include "replica_open.h"
+#include "snapshot_state.h"
 
 #include <dgraft/log_walk.h>
 #include <errno.h>
@@ -279,6 +280,19 @@ FAKE(enum dgraft_status, dgraft_walk_next, struct dgraft_walk *walk, struct dgra
 FAKE(void, dgraft_walk_close, struct dgraft_walk *walk)
 {
     (void)walk;
+}
+
+FAKE(struct snapshot_front, dgraft_snapshot_front_find, struct dgraft_fs *fs, int file)
+{
+    (void)fs, (void)file;
+    return (struct snapshot_front){.bytes = 0};
+}
+
+FAKE(bool, dgraft_snapshot_contents_read, struct dgraft_fs *fs, int file, uint64_t offset, uint8_t *bytes, size_t size)
+{
+    struct dgraft_replica_reader reader = {world.process->member->snapshot, offset};
+    (void)fs, (void)file;
+    return fake_dgraft_replica_take(&reader, bytes, size) == size;
 }
 
 FAKE(enum dgraft_status, dgraft_directory_members, struct dgraft_fs *fs, const char *directory,

@@ -72,14 +72,14 @@ void *sqlsim_grow(void *memory, size_t old_size, size_t size)
     return grown;
 }
 
-/* SQLite's own lines name its version. No disk loses a synced write here, and only an only member may be in doubt. */
+/* SQLite's own lines name its version. No disk loses a synced write here. */
 static void trace_log(void *unused, int code, const char *line)
 {
     (void)unused;
     if (strncmp(line, "dgraft", 6) == 0 && code != SQLITE_WARNING) {
         sqlsim_trace("%s", line);
     }
-    if (world.member_count > 1 && strstr(line, "the log lacks the database file's last commit") != NULL &&
+    if ((strstr(line, "the log lacks") != NULL || strstr(line, "data.lost") != NULL) &&
         !world.process->member->damaged) {
         sqlsim_fail("a start builds a second file after an ordinary crash");
     }

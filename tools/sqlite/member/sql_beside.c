@@ -2,6 +2,7 @@
 
 #include "sql_transaction.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -80,10 +81,12 @@ struct sql_counter sql_beside_counter(const char *directory, const char *name)
     if (file < 0) {
         return (struct sql_counter){.value = 0};
     }
-    const bool has_header = read(file, header, sizeof header) == sizeof header;
+    const ssize_t got = read(file, header, sizeof header);
+    const bool has_header = got == sizeof header;
+    const bool is_unreadable = got < 0 && errno == EIO;
     (void)close(file);
     const uint32_t first = has_header ? sql_header_counter(header) : 0;
     const uint32_t copy = has_header ? sql_header_counter_copy(header) : 0;
     return (struct sql_counter){first > copy ? first : copy,
-                                has_header && (first != copy || !sql_header_has_magic(header))};
+                                is_unreadable || (has_header && (first != copy || !sql_header_has_magic(header)))};
 }

@@ -172,15 +172,20 @@ int sql_state_load(struct sql_state *state, enum sql_contents contents, struct s
                                                             : sql_image_resize(state->image, state->ledger.file_bytes);
 }
 
-int sql_state_peek(struct sql_stream stream, uint8_t first[SQL_BLOCK_BYTES])
+int sql_state_peek(struct sql_stream stream, struct sql_ledger *ledger, uint8_t first[SQL_BLOCK_BYTES])
 {
-    struct sql_ledger ledger;
-    int error = load_ledger(&ledger, stream);
-    const uint64_t before = error == 0 ? ledger.staged_bytes + 4 : 0; /* with the block's checksum */
-    for (uint64_t at = 0; error == 0 && at < before; at += SQL_BLOCK_BYTES) {
-        error = stream.transfer(stream.context, first, sql_min(SQL_BLOCK_BYTES, before - at));
+    uint8_t checksum[4];
+    int error = load_ledger(ledger, stream);
+    for (uint64_t at = 0; error == 0 && at < ledger->staged_bytes; at += SQL_BLOCK_BYTES) {
+        error = stream.transfer(stream.context, first, sql_min(SQL_BLOCK_BYTES, ledger->staged_bytes - at));
     }
-    return error != 0 ? error : stream.transfer(stream.context, first, SQL_BLOCK_BYTES);
+    memset(first, 0, SQL_BLOCK_BYTES);
+    if (error != 0 || ledger->file_bytes == 0) {
+        return error;
+    }
+    error = stream.transfer(stream.context, checksum, sizeof checksum);
+    error = error != 0 ? error : stream.transfer(stream.context, first, SQL_BLOCK_BYTES);
+    return error == 0 && sql_block_checksum(first) != sql_get(&(const uint8_t *){checksum}, 4) ? EBADMSG : error;
 }
 
 void sql_state_clear(struct sql_state *state)

@@ -47,8 +47,8 @@ uint64_t sql_state_digest(const struct sql_state *state);
 /* Fills a state that has only its directory and a new image. ENOTSUP: the format is newer. */
 int sql_state_load(struct sql_state *state, enum sql_contents contents, struct sql_stream stream);
 
-/* Reads a saved state only as far as the file's first block. ENODATA: the file is empty. */
-int sql_state_peek(struct sql_stream stream, uint8_t first[SQL_BLOCK_BYTES]);
+/* Reads a saved state only as far as the file's first block, which is all zeros for an empty file. */
+int sql_state_peek(struct sql_stream stream, struct sql_ledger *ledger, uint8_t first[SQL_BLOCK_BYTES]);
 
 void sql_state_clear(struct sql_state *state);
 

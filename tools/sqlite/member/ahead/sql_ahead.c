@@ -1,0 +1,154 @@
+#include "sql_ahead.h"
+
+#include "only_voter.h"
+#include "sql_beside.h"
+#include "sql_search.h"
+#include "sql_transaction.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+static bool votes_alone(const char *replica)
+{
+    struct dgraft_inspect_summary summary;
+    struct dgraft_members members;
+    dgraft_index index;
+    struct dgraft_why why;
+    return dgraft_directory_members(dgraft_fs_posix(), replica, &summary, &members, &index, &why) == DGRAFT_OK &&
+           dgraft_votes_alone(&summary, &members);
+}
+
+/* An only voter that needs a repair is refused, so its file stays in place. */
+static bool lacks_commit(struct sql_search *search)
+{
+    const enum sql_verdict verdict = sql_search_run(search);
+    return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && !votes_alone(search->replica));
+}
+
+/* Such an error says nothing about a file. */
+static bool is_shortage(int error)
+{
+    return error == EMFILE || error == ENFILE || error == ENOMEM;
+}
+
+/* Returns whether the file may have later commits than the checkpoint, and moves the search past that. A crash may leave
+ * a header of zeros in a file that has never been synced, and that is no damage. */
+static bool is_past_checkpoint(const char *directory, struct sql_search *search)
+{
+    struct sql_state state = {.directory = directory};
+    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
+    uint8_t block[SQL_BLOCK_BYTES];
+    char closed[PATH_MAX];
+    const int error = sql_checkpoint_read(&state, O_RDONLY, bookmark);
+    const bool was_synced = error == 0 ? state.ledger.file_bytes > 0 : error != ENOENT;
+    bool is_past = search->counter != 0 || was_synced;
+    if (error == 0) {
+        struct sql_view view;
+        sql_search_skip(search, &state, bookmark);
+        sql_state_open_view(&state, &view);
+        is_past = is_past && access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
+                  (view.size == 0 || sql_view_read(&view, 0, block) != 0);
+        sql_view_close(&view);
+    }
+    sql_state_clear(&state);
+    return is_past;
+}
+
+static void keep_damaged(const char *path, const char *directory, const char *name)
+{
+    struct sql_why why;
+    sql_explain(&why,
+                "the database file has a damaged header, and may hold commits that the log lacks. The file is kept as "
+                "%s/" SQL_LOST_DATA_NAME ": check the disk",
+                directory);
+    sql_log(SQLITE_WARNING, path, why.text);
+    sql_directory_keep_lost(directory, name);
+    (void)sql_directory_sync(directory);
+}
+
+/* If the other members have lost that commit, too, they reuse its counter. So sql_ahead_settle cannot tell. */
+static void keep_whole(const char *path, const char *directory)
+{
+    char replica[PATH_MAX];
+    struct sql_why why;
+    sql_log(SQLITE_WARNING, path,
+            "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
+            "`" SQL_OLD_DATA_NAME "` until the member has caught up");
+    if (!votes_alone(sql_directory_path(directory, SQL_REPLICA_NAME, replica))) {
+        sql_explain(
+            &why,
+            "the disk has lost confirmed writes, so that file also stays as %s/" SQL_LOST_DATA_NAME
+            ", and may hold half a transaction: check the disk, and delete the file if the cluster has its data",
+            directory);
+        sql_log(SQLITE_WARNING, path, why.text);
+        sql_directory_link_lost(directory);
+        (void)sql_directory_sync(directory);
+    }
+}
+
+static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
+{
+    char replica[PATH_MAX];
+    struct sql_search search =
+        sql_search_from_start(sql_directory_path(directory, SQL_REPLICA_NAME, replica), counter->value);
+    return (counter->value != 0 || counter->is_damaged) && is_past_checkpoint(directory, &search) &&
+           lacks_commit(&search);
+}
+
+int sql_ahead_protect(const char *path, const char *directory)
+{
+    errno = 0;
+    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    const bool is_ahead = may_be_ahead(directory, &counter);
+    if (is_shortage(errno)) {
+        return errno;
+    }
+    if (!is_ahead) {
+        return 0;
+    }
+    if (counter.is_damaged) {
+        keep_damaged(path, directory, SQL_DATA_NAME);
+    } else {
+        if (sql_ahead_settle(path, directory)) {
+            (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
+        }
+        keep_whole(path, directory);
+    }
+    (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
+    return 0;
+}
+
+bool sql_ahead_settle(const char *path, const char *directory)
+{
+    errno = 0;
+    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
+    const bool is_known = old.value != 0 || errno == 0 || errno == EIO;
+    const uint32_t lost = old.value != 0 ? old.value - sql_beside_counter(directory, SQL_DATA_NAME).value : 0;
+    struct sql_why why;
+    if (lost != 0 && old.is_damaged) { /* a header of zeros, as after a power failure, does not get here */
+        keep_damaged(path, directory, SQL_OLD_DATA_NAME);
+        return false;
+    }
+    if (lost == 0 || lost > INT32_MAX) {
+        return is_known;
+    }
+    sql_explain(
+        &why,
+        "the database file had %u commit%s more than the log gives, so the disk has lost confirmed writes. That "
+        "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check the disk, and take "
+        "the missing data from a copy of that file",
+        lost, lost == 1 ? "" : "s", directory);
+    sql_log(SQLITE_WARNING, path, why.text);
+    sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
+    (void)sql_directory_sync(directory);
+    return false;
+}
+
+void sql_ahead_free_room(const char *directory, const uint8_t *first)
+{
+    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
+    if (old.value != 0 && !old.is_damaged && sql_header_counter(first) - old.value <= INT32_MAX) {
+        (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME);
+    }
+}
