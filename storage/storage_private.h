@@ -192,15 +192,12 @@ void dgraft_snapshots_close(struct dgraft_storage *storage);
 /* At a start: deletes the snapshots before the newest, or sets them aside. */
 void dgraft_snapshots_clear_older(struct dgraft_storage *storage, const struct dgraft_snapshot_header *newest);
 
-/* Returns whether aside.state has a copy of a later entry. */
-bool dgraft_snapshot_has_newer_aside(struct dgraft_disk *disk, dgraft_index index);
-
 /* As dgraft_backup_file_would_overwrite and dgraft_backup_file_set_aside, for the snapshot at this position. */
 bool dgraft_snapshot_would_overwrite(struct dgraft_disk *disk, struct dgraft_position position);
 int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position, enum dgraft_status verified,
                               char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 
-/* Returns the first segment that holds an entry after `index`; if there is none, the newest. */
+/* Returns the first segment with an entry after `index`, or the newest segment if there is no such entry. */
 uint64_t dgraft_storage_first_needed(const struct dgraft_storage *storage, dgraft_index index);
 
 /* Closes the old snapshot that is being shortened, if there is one. */

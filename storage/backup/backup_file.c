@@ -4,6 +4,7 @@
 #include "storage_private.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 int dgraft_backup_file_open(struct dgraft_storage *storage)
 {
@@ -97,11 +98,9 @@ enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const
 enum dgraft_status dgraft_backup_file_keep_aside(struct dgraft_storage *storage, struct dgraft_why *why)
 {
     const struct dgraft_snapshot *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN].header.snapshot;
-    if (dgraft_snapshot_has_newer_aside(&storage->disk, draft->position.index)) {
-        dgraft_backup_file_discard(storage, DGRAFT_SNAPSHOT_OWN);
-        return DGRAFT_OK;
-    }
-    return dgraft_backup_file_keep(storage, DGRAFT_ASIDE_STATE_FILE, draft->digest | 1, SNAPSHOT_TRUSTED, why);
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    (void)snprintf(name, sizeof name, DGRAFT_ASIDE_STATE_FORMAT, draft->position.index);
+    return dgraft_backup_file_keep(storage, name, draft->digest | 1, SNAPSHOT_TRUSTED, why);
 }
 
 static enum dgraft_status write_mark(struct dgraft_storage *storage, const char *name,

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A restore reads these besides the segments. `state` comes last, because a batch may name the newest save of it. */
+/* A restore reads these besides the segments and `state`. */
 static const char *const OTHER_FILES[] = {DGRAFT_PROGRAM_FILE, DGRAFT_ORIGIN_FILE,  DGRAFT_CLUSTER_FILE,
                                           DGRAFT_LOST_FILE,    DGRAFT_REBUILT_FILE, DGRAFT_UNSAVED_FILE,
-                                          DGRAFT_EMPTY_FILE,   DGRAFT_ASSUMED_FILE, DGRAFT_STATE_FILE};
+                                          DGRAFT_EMPTY_FILE,   DGRAFT_ASSUMED_FILE};
 
 #define OTHER_COUNT (sizeof OTHER_FILES / sizeof OTHER_FILES[0])
 
@@ -18,15 +18,18 @@ struct copy {
     struct dgraft_disk *disk;
     struct dgraft_disk folder;
     bool skips_damage;
-    char name[DGRAFT_SEGMENT_NAME_BYTES]; /* of the file that was handled last */
+    char name[DGRAFT_SEGMENT_NAME_BYTES]; /* of the file that is removed next */
 };
 
-struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, bool skips_damage)
+struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, struct dgraft_position last,
+                                       bool skips_damage)
 {
     const uint64_t first = dgraft_storage_first_needed(storage, storage->snapshot.position.index);
     const struct dgraft_batch *newest = &storage->log.newest;
     const uint64_t blocks = (newest->offset + newest->length) / DGRAFT_BLOCK_BYTES + 2; /* with the zeros after it */
-    return (struct log_aside){first, first, storage->segments, blocks * DGRAFT_BLOCK_BYTES, skips_damage};
+    struct log_aside aside = {"", first, first, storage->segments, blocks * DGRAFT_BLOCK_BYTES, skips_damage};
+    (void)snprintf(aside.name, sizeof aside.name, DGRAFT_ASIDE_LOG_FORMAT, last.index, last.term);
+    return aside;
 }
 
 static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
@@ -50,35 +53,37 @@ static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
 }
 
 /* A missing file is left out. */
-static int copy_file(struct copy *copy, uint64_t most)
+static int copy_file(struct copy *copy, const char *name, const char *copy_name, uint64_t most)
 {
-    const int from = dgraft_disk_open(copy->disk, copy->name, DGRAFT_FS_READ);
+    const int from = dgraft_disk_open(copy->disk, name, DGRAFT_FS_READ);
     if (from < 0) {
         return from == -ENOENT || (from == -EIO && copy->skips_damage) ? 0 : from;
     }
-    const int to = dgraft_disk_open(&copy->folder, copy->name, DGRAFT_FS_CREATE);
+    const int to = dgraft_disk_open(&copy->folder, copy_name, DGRAFT_FS_CREATE);
     const int result = to < 0 ? to : copy_blocks(copy, from, to, most);
     dgraft_disk_close(&copy->folder, to);
     dgraft_disk_close(copy->disk, from);
     return result;
 }
 
+/* `state` is copied last, because a batch may name the newest save of it. Its name says that the copy is complete. */
 static int copy_others(struct copy *copy)
 {
     int result = 0;
     for (size_t i = 0; result == 0 && i < OTHER_COUNT; i++) {
-        (void)snprintf(copy->name, sizeof copy->name, "%s", OTHER_FILES[i]);
-        result = copy_file(copy, UINT64_MAX);
+        result = copy_file(copy, OTHER_FILES[i], OTHER_FILES[i], UINT64_MAX);
     }
+    result = result < 0 ? result : copy_file(copy, DGRAFT_STATE_FILE, DGRAFT_STATE_DRAFT, UINT64_MAX);
     result = result < 0 ? result : dgraft_disk_sync_directory(&copy->folder);
-    return result < 0 ? result : dgraft_disk_sync_directory(copy->disk);
+    result = result < 0 ? result : dgraft_disk_rename(&copy->folder, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE);
+    return result == -ENOENT && copy->skips_damage ? 0 : result;
 }
 
 /* Files that an operator has put there stay. */
 static int find_copied(void *context, const char *name)
 {
     struct copy *copy = context;
-    bool is_copied = dgraft_name_is_segment(name);
+    bool is_copied = dgraft_name_is_segment(name) || strcmp(name, DGRAFT_STATE_DRAFT) == 0;
     for (size_t i = 0; i < OTHER_COUNT; i++) {
         is_copied = is_copied || strcmp(name, OTHER_FILES[i]) == 0;
     }
@@ -95,25 +100,46 @@ static int clear_folder(struct copy *copy)
     return result;
 }
 
+static int copy_next(struct copy *copy, struct log_aside *aside, bool *is_done)
+{
+    char name[DGRAFT_SEGMENT_NAME_BYTES];
+    int result = aside->next == aside->first ? clear_folder(copy) : 0;
+    *is_done = aside->next == aside->last;
+    dgraft_segment_name(aside->next++, name);
+    result = result < 0 ? result : copy_file(copy, name, name, *is_done ? aside->last_bytes : UINT64_MAX);
+    result = result < 0 || !*is_done ? result : copy_others(copy);
+    if (result < 0) {
+        (void)clear_folder(copy);
+    }
+    return result;
+}
+
+static int is_state(void *unused, const char *name)
+{
+    (void)unused;
+    return strcmp(name, DGRAFT_STATE_FILE) == 0;
+}
+
+/* Returns 1 if it has a complete copy, 0, or a negative errno. */
+static int open_folder(struct dgraft_disk *folder)
+{
+    const int result = dgraft_disk_make_directory(folder);
+    return result < 0 && result != -EEXIST ? result : dgraft_disk_list(folder, is_state, NULL);
+}
+
 enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct log_aside *aside, bool *is_done,
                                          struct dgraft_why *why)
 {
     struct copy copy = {.disk = &storage->disk, .skips_damage = aside->skips_damage};
     char path[DGRAFT_DISK_PATH_BYTES];
-    int result = 0;
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_ASIDE_LOG_FOLDER, storage->disk.place);
+    (void)snprintf(path, sizeof path, "%s/%s", storage->disk.place, aside->name);
     dgraft_disk_init(&copy.folder, storage->disk.fs, path);
-    if (aside->next == aside->first) {
-        result = dgraft_disk_make_directory(&copy.folder);
-        result = result < 0 && result != -EEXIST ? result : clear_folder(&copy);
+    int result = aside->next == aside->first ? open_folder(&copy.folder) : 0;
+    *is_done = result > 0;
+    result = result != 0 ? result : copy_next(&copy, aside, is_done);
+    if (result >= 0 && *is_done) {
+        result = dgraft_disk_sync_directory(&copy.folder);
+        result = result < 0 ? result : dgraft_disk_sync_directory(copy.disk);
     }
-    *is_done = aside->next == aside->last;
-    dgraft_segment_name(aside->next++, copy.name);
-    result = result < 0 ? result : copy_file(&copy, *is_done ? aside->last_bytes : UINT64_MAX);
-    result = result < 0 || !*is_done ? result : copy_others(&copy);
-    if (result < 0) {
-        (void)clear_folder(&copy);
-        return dgraft_why_running(why, &storage->disk, "copy the log to", DGRAFT_ASIDE_LOG_FOLDER, result);
-    }
-    return DGRAFT_OK;
+    return result < 0 ? dgraft_why_running(why, &storage->disk, "copy the log to", aside->name, result) : DGRAFT_OK;
 }

@@ -1,12 +1,16 @@
-/* Copies the log after the newest snapshot into the folder `aside-log`, before a suspect snapshot replaces it. A restore
- * can continue that snapshot with it. This is not a public interface. */
+/* Copies the log after the newest snapshot into a folder, before a suspect snapshot replaces it. A restore can continue
+ * that snapshot with it. The folder is named after its last entry, so equal names mean equal entries, and a complete copy
+ * is never replaced. This is not a public interface. */
 #ifndef DGRAFT_STORAGE_LOG_ASIDE_H
 #define DGRAFT_STORAGE_LOG_ASIDE_H
+
+#include "file_names.h"
 
 #include <dgraft/storage.h>
 
 struct log_aside {
-    uint64_t first; /* the sequences of the segments */
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES]; /* of the folder */
+    uint64_t first;                        /* the sequences of the segments */
     uint64_t next;
     uint64_t last;
     uint64_t last_bytes; /* the part of the last one that has batches */
@@ -14,10 +18,11 @@ struct log_aside {
 };
 
 /* Only for the owner. No snapshot may be adopted before the last step. */
-struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, bool skips_damage);
+struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, struct dgraft_position last,
+                                       bool skips_damage);
 
-/* Copies one segment, on the thread that works on snapshots. The first step removes an earlier copy, and a failure removes
- * this one. Returns OK, FULL or IO. */
+/* Copies one segment, on the thread that works on snapshots. The first step removes what an interrupted copy has left,
+ * and a failure removes this one. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct log_aside *aside,
                                                          bool *is_done, struct dgraft_why *why);
 

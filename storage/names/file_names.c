@@ -9,13 +9,12 @@
 #define POSITION_MAX  UINT64_C(9999999999999999999) /* for index and term in a snapshot's name */
 
 static const char *const METADATA_FILES[] = {
-    DGRAFT_MOVED_FILE,       DGRAFT_MOVED_DRAFT,     DGRAFT_PROGRAM_FILE,     DGRAFT_ORIGIN_FILE,
-    DGRAFT_CLUSTER_FILE,     DGRAFT_APPLY_FILE,      DGRAFT_EXTRAS_FILE,      DGRAFT_EXTRAS_DRAFT,
-    DGRAFT_SUSPECT_FILE,     DGRAFT_SUSPECT_DRAFT,   DGRAFT_ASIDE_FIRST_FILE, DGRAFT_ASIDE_LAST_FILE,
-    DGRAFT_KEPT_FOLDER,      DGRAFT_MEMBERS_FILE,    DGRAFT_SESSIONS_FILE,    DGRAFT_LOST_FILE,
-    DGRAFT_REBUILT_FILE,     DGRAFT_REBUILT_DRAFT,   DGRAFT_UNSAVED_FILE,     DGRAFT_EMPTY_FILE,
-    DGRAFT_ASSUMED_FILE,     DGRAFT_ASSUMED_DRAFT,   DGRAFT_COPYING_FILE,     DGRAFT_ASIDE_TRUSTED_FILE,
-    DGRAFT_ASIDE_STATE_FILE, DGRAFT_ASIDE_LOG_FOLDER};
+    DGRAFT_MOVED_FILE,   DGRAFT_MOVED_DRAFT,   DGRAFT_PROGRAM_FILE,     DGRAFT_ORIGIN_FILE,
+    DGRAFT_CLUSTER_FILE, DGRAFT_APPLY_FILE,    DGRAFT_EXTRAS_FILE,      DGRAFT_EXTRAS_DRAFT,
+    DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT, DGRAFT_ASIDE_FIRST_FILE, DGRAFT_ASIDE_LAST_FILE,
+    DGRAFT_KEPT_FOLDER,  DGRAFT_MEMBERS_FILE,  DGRAFT_SESSIONS_FILE,    DGRAFT_LOST_FILE,
+    DGRAFT_REBUILT_FILE, DGRAFT_REBUILT_DRAFT, DGRAFT_UNSAVED_FILE,     DGRAFT_EMPTY_FILE,
+    DGRAFT_ASSUMED_FILE, DGRAFT_ASSUMED_DRAFT, DGRAFT_COPYING_FILE,     DGRAFT_ASIDE_TRUSTED_FILE};
 
 static bool has_prefix(const char *name, const char *prefix)
 {
@@ -124,9 +123,15 @@ static bool matches_metadata(const char *name, bool (*matches)(const char *, con
     return false;
 }
 
+static bool is_rescue_copy(const char *name)
+{
+    return has_prefix(name, DGRAFT_REPLACED_PREFIX) || has_prefix(name, DGRAFT_ASIDE_STATE_PREFIX) ||
+           has_prefix(name, DGRAFT_ASIDE_LOG_PREFIX);
+}
+
 bool dgraft_name_is_metadata(const char *name)
 {
-    return matches_metadata(name, equals) || has_prefix(name, DGRAFT_REPLACED_PREFIX);
+    return matches_metadata(name, equals) || is_rescue_copy(name);
 }
 
 bool dgraft_name_resembles_segment(const char *name)
@@ -148,6 +153,6 @@ bool dgraft_name_is_restored(const char *name)
 bool dgraft_name_is_reserved(const char *name)
 {
     return dgraft_name_is_restored(name) || has_prefix(name, "snapshot") || has_prefix(name, DGRAFT_STATE_FILE) ||
-           has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_RESTORE_FOLDER) ||
-           has_prefix(name, DGRAFT_REPLACED_PREFIX) || matches_metadata(name, has_prefix);
+           has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_RESTORE_FOLDER) || is_rescue_copy(name) ||
+           matches_metadata(name, has_prefix);
 }

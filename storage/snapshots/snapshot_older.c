@@ -55,12 +55,6 @@ static int choose_name(struct dgraft_disk *disk, const char *name, const char **
     return condition > held || (condition == held && index >= held_index) ? NAME_TAKEN : -EALREADY;
 }
 
-bool dgraft_snapshot_has_newer_aside(struct dgraft_disk *disk, dgraft_index index)
-{
-    dgraft_index held_index = 0;
-    return examine(disk, DGRAFT_ASIDE_STATE_FILE, &held_index) == TRUSTED && held_index > index;
-}
-
 bool dgraft_snapshot_would_overwrite(struct dgraft_disk *disk, struct dgraft_position position)
 {
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];

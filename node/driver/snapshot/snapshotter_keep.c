@@ -27,8 +27,7 @@ static dgraft_index last_replaced(const struct snapshotter *snapshotter)
     return snapshotter->log->durable < index ? snapshotter->log->durable : index;
 }
 
-/* The log after a suspect snapshot must not replace the copy of that before it. Such a state does not count as wrong while
- * it is lost. */
+/* The log after a suspect snapshot is not worth the room. Such a state does not count as wrong while it is lost. */
 static bool has_unsaved_entries(const struct snapshotter *snapshotter)
 {
     const struct applier *applier = snapshotter->applier;
@@ -93,9 +92,9 @@ static bool finish_keeping(void *owner, const struct job_result *result, struct 
     }
     if (keeping->stage == KEEP_DONE && keeping->keeper.keep == NULL) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                        "%s/" DGRAFT_ASIDE_LOG_FOLDER " has the entries %llu to %llu, which node %u could not save "
+                        "%s/%s has the entries %llu to %llu, which node %u could not save "
                         "and may have been confirmed, because it needs a snapshot that may hold a wrong state",
-                        base->options.directory, (unsigned long long)keeping->after + 1,
+                        base->options.directory, keeping->log.name, (unsigned long long)keeping->after + 1,
                         (unsigned long long)keeping->last, base->identity.node);
     }
     return false;
@@ -111,12 +110,14 @@ bool dgraft_keep_plan(struct snapshotter *snapshotter)
         return false;
     }
     if (keeping->stage != KEEP_BEGUN || !is_planned(snapshotter)) {
+        const dgraft_index last = last_replaced(snapshotter);
+        const struct dgraft_position end = {.index = last, .term = dgraft_log_term_at(snapshotter->log, last)};
         *keeping = (struct snapshot_keeping){
             .stage = KEEP_BEGUN,
             .keeper = keeper != NULL ? *keeper : (struct dgraft_machine_keeper){.keep = NULL},
-            .log = dgraft_log_aside_plan(snapshotter->log->storage, keeping->status == DGRAFT_STATUS_IO),
+            .log = dgraft_log_aside_plan(snapshotter->log->storage, end, keeping->status == DGRAFT_STATUS_IO),
             .after = dgraft_quarantine_newest(snapshotter->quarantine),
-            .last = last_replaced(snapshotter),
+            .last = last,
             .term = snapshotter->receiving.offered_in,
             .is_saved = !dgraft_keep_replaces_save(snapshotter) && !has_unsaved_entries(snapshotter),
             .status = keeping->status};

@@ -1,8 +1,8 @@
 /* Which snapshots a member that is behind gets while others have a wrong state, and which of them it trusts. */
-#include "stored_rig.h"
+#include "file_names.h"
+#include "stored_strand.h"
 
 #include <dgraft/inspect.h>
-#include <dgraft/stored_state.h>
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -15,27 +15,6 @@ static uint64_t no_digest(void *state, unsigned version)
 {
     (void)state, (void)version;
     return DGRAFT_REPLICA_NO_DIGEST;
-}
-
-/* Members 1 and 2 load wrongly while 3 is down. */
-static void load_two_wrongly(void)
-{
-    stored_kill(3);
-    for (dgraft_node_id id = 1; id <= 2; id++) {
-        stored_save(id);
-        members[id].disk = (struct stored_data){.count = 0};
-        members[id].load_is_bad = true;
-        cluster.nodes[id].options.snapshot_every = 5;
-        stored_start(id);
-    }
-}
-
-/* They then have only suspect snapshots. */
-static void strand_the_third(void)
-{
-    stored_add(1, 30);
-    rig_run(&cluster, 1000);
-    cr_assert(stored_snapshot_is_suspect(1) && stored_snapshot_is_suspect(2));
 }
 
 Test(stored_suspect, a_member_that_is_behind_takes_a_suspect_snapshot_if_there_is_no_other)
@@ -134,8 +113,16 @@ static dgraft_index index_in(dgraft_node_id id, const char *path)
     return summary.snapshot.index;
 }
 
-/* Member 3 is killed before it has stored that its last command is committed, so it cannot make a snapshot. */
-Test(stored_suspect, a_right_state_that_is_ahead_of_its_log_is_saved_before_it_is_replaced)
+static bool has_copy_of_state(dgraft_index index)
+{
+    char path[MEMORY_PATH_BYTES];
+    (void)snprintf(path, sizeof path, "node/" DGRAFT_ASIDE_STATE_FORMAT, index);
+    return stored_has_file(3, path + strlen("node/")) && index_in(3, path) == index;
+}
+
+/* Member 3 is killed before it has stored that its last command is committed, so it cannot make a snapshot. Returns the
+ * last entry of its state. */
+static dgraft_index catch_up_from_ahead_of_the_log(void)
 {
     stored_add(stored_begin(3), 20);
     stored_await_count(3, 21, 1000);
@@ -145,7 +132,29 @@ Test(stored_suspect, a_right_state_that_is_ahead_of_its_log_is_saved_before_it_i
     stored_start(3);
     cr_assert(dgraft_applier_machine_ahead(&cluster.nodes[3].driver->applier));
     stored_await_count(3, 51, 5000);
-    cr_assert_eq(index_in(3, "node/aside.state"), applied);
+    return applied;
+}
+
+Test(stored_suspect, a_right_state_that_is_ahead_of_its_log_is_saved_before_it_is_replaced)
+{
+    cr_assert(has_copy_of_state(catch_up_from_ahead_of_the_log()));
+}
+
+Test(stored_suspect, a_wrong_state_that_has_lost_its_marks_does_not_replace_the_copy_of_the_right_one)
+{
+    const dgraft_index right = catch_up_from_ahead_of_the_log();
+    cluster.nodes[3].driver->base.options.snapshot_every = 0;
+    stored_add(1, 2);
+    stored_await_count(3, 53, 1000);
+    const struct dgraft_position snapshot = rig_status(&cluster, 3).core.snapshot.position;
+    stored_kill(3);
+    damage_header_of(snapshot);
+    delete_file("node/" DGRAFT_SUSPECT_FILE);
+    delete_file("node/" DGRAFT_LOST_FILE);
+    strand_the_third();
+    stored_start(3);
+    stored_await_count(3, 83, 10000);
+    cr_assert(has_copy_of_state(right) && count_names(DGRAFT_ASIDE_STATE_PREFIX) == 2, "%s", members[3].log);
 }
 
 /* Member 3 has applied nothing since its snapshot. Returns the last entry of that. */
@@ -173,23 +182,13 @@ static dgraft_index catch_up_with_damaged_snapshot(bool in_header)
 Test(stored_suspect, a_right_state_whose_snapshot_has_a_damaged_header_is_saved_before_it_is_replaced)
 {
     const dgraft_index saved = catch_up_with_damaged_snapshot(true);
-    cr_assert_eq(index_in(3, "node/aside.state"), saved);
+    cr_assert(has_copy_of_state(saved));
 }
 
 Test(stored_suspect, a_right_state_whose_snapshot_is_damaged_unnoticed_is_saved_before_it_is_replaced)
 {
     const dgraft_index saved = catch_up_with_damaged_snapshot(false);
-    cr_assert_eq(index_in(3, stored_has_file(3, "aside.state") ? "node/aside.state" : "node/aside.first"), saved);
-}
-
-static void start_the_third_behind(enum stored_save save)
-{
-    stored_begin(3);
-    rig_run(&cluster, 1000);
-    load_two_wrongly();
-    strand_the_third();
-    members[3].save = save;
-    stored_start(3);
+    cr_assert(has_copy_of_state(saved) || index_in(3, "node/aside.first") == saved);
 }
 
 static void see_the_third_wait_for_its_save(enum stored_save save)
@@ -248,157 +247,7 @@ Test(stored_suspect, a_lost_state_is_rebuilt_and_saved_before_its_log_is_replace
 Test(stored_suspect, a_lost_state_that_was_ahead_of_its_log_is_copied_before_the_log_is_replaced)
 {
     const dgraft_index last = catch_up_after_a_loss(0);
-    cr_assert_eq(index_in(3, "node/aside.state"), last);
-}
-
-/* Member 3 stores commands that it does not know to be committed, and is stranded. Returns its last entry. */
-static dgraft_index strand_the_third_with_entries(unsigned commands)
-{
-    static struct stored_call calls[60];
-    dgraft_node_id leader = stored_begin(3);
-    while (leader != 3) {
-        stored_start(leader);
-        rig_run(&cluster, 3000);
-        leader = rig_lead(&cluster);
-    }
-    stored_save(3);
-    stored_add(3, 5);
-    rig_run(&cluster, 1000);
-    cluster.cut = dgraft_node_set_of(3);
-    for (unsigned i = 0; i < commands; i++) {
-        stored_submit(&calls[i], 3, NULL, 1000);
-    }
-    rig_run(&cluster, 20);
-    const struct dgraft_core_status core = rig_status(&cluster, 3).core;
-    cr_assert_geq(core.durable, core.commit + commands);
-    load_two_wrongly();
-    cluster.cut = 0;
-    stored_add(1, commands);
-    strand_the_third();
-    return core.durable;
-}
-
-static struct dgraft_stored_state restore_aside(void)
-{
-    const struct dgraft_stored_source source = {.path = "node/aside-log", .backup = "node/aside.first"};
-    struct dgraft_stored_state state;
-    struct dgraft_why why;
-    cr_assert_eq(dgraft_stored_state_load_to(memory_fs_seam(cluster.nodes[3].disk), &source, NULL, &state, &why),
-                 DGRAFT_OK, "%s", why.text);
-    return state;
-}
-
-Test(stored_suspect, entries_that_no_save_has_are_set_aside_and_can_be_restored)
-{
-    const dgraft_index last = strand_the_third_with_entries(60);
-    memory_fs_put(cluster.nodes[3].disk, "node/aside-log", "node/aside-log/log-0000000000000099",
-                  (const uint8_t *)"old", 3);
-    stored_start(3);
-    stored_await_count(3, members[1].now.count, 5000);
-    const struct dgraft_stored_state state = restore_aside();
-    cr_assert(state.applied.index == last && state.base < last && state.summary.segments > 1 &&
-              !state.summary.end_lost);
-    cr_assert_not(stored_has_file(3, "aside-log/log-0000000000000099"));
-    cr_assert(stored_has_logged(3, "aside-log has the entries"));
-}
-
-/* Until it is rebuilt, nothing says that its state is wrong. */
-static void take_another_after_a_loss(bool with_damaged_snapshot)
-{
-    char path[MEMORY_PATH_BYTES];
-    uint64_t size = 0;
-    const dgraft_index last = strand_the_third_with_entries(1);
-    stored_start(3);
-    stored_await_count(3, members[1].now.count, 5000);
-    cluster.nodes[3].driver->base.options.snapshot_every = 0;
-    stored_add(1, 2);
-    rig_run(&cluster, 1000);
-    const struct dgraft_driver_status before = rig_status(&cluster, 3);
-    cr_assert_gt(before.core.durable, before.core.snapshot.position.index);
-    stored_kill(3);
-    stored_damage_last_command(3);
-    (void)snprintf(path, sizeof path, "node/" DGRAFT_SNAPSHOT_FORMAT, before.core.snapshot.position.index,
-                   before.core.snapshot.position.term);
-    memory_fs_bytes(cluster.nodes[3].disk, path, &size)[20] ^= with_damaged_snapshot;
-    strand_the_third();
-    members[3].disk = (struct stored_data){.count = 0};
-    stored_start(3);
-    stored_await_count(3, members[1].now.count, 10000);
-    cr_assert_eq(restore_aside().applied.index, last);
-}
-
-Test(stored_suspect, the_log_after_a_suspect_snapshot_does_not_replace_the_one_before)
-{
-    take_another_after_a_loss(false);
-}
-
-Test(stored_suspect, the_log_after_a_damaged_suspect_snapshot_does_not_replace_the_one_before)
-{
-    take_another_after_a_loss(true);
-}
-
-Test(stored_suspect, a_log_that_is_saved_is_not_set_aside)
-{
-    start_the_third_behind(SAVE_WORKS);
-    stored_await_count(3, 31, 5000);
-    cr_assert(stored_has_file(3, "aside.first") && !stored_has_file(3, "aside-log/state"));
-}
-
-static const struct dgraft_fs_ops *real_ops;
-static int failure;                          /* of the copy */
-static int segment_copied;                   /* the file that it reads */
-static char segment_path[MEMORY_PATH_BYTES]; /* and the one that it writes */
-
-static int open_for_copy(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
-{
-    static int opened_before;
-    if (failure == -ENOSPC && strcmp(path, "node/aside-log/state") == 0) {
-        return failure;
-    }
-    segment_copied = strstr(path, "aside-log/log-") != NULL && mode == DGRAFT_FS_CREATE ? opened_before : -1;
-    if (segment_copied >= 0) {
-        (void)snprintf(segment_path, sizeof segment_path, "%s", path);
-    }
-    opened_before = real_ops->open(fs, path, mode);
-    return opened_before;
-}
-
-static ssize_t read_for_copy(struct dgraft_fs *fs, int file, void *bytes, size_t size, uint64_t offset)
-{
-    return failure == -EIO && file == segment_copied ? failure : real_ops->pread(fs, file, bytes, size, offset);
-}
-
-static void start_the_third_with_failing_copy(int error)
-{
-    static struct dgraft_fs_ops ops;
-    stored_start(3);
-    struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[3].disk);
-    real_ops = fs->ops;
-    ops = *real_ops;
-    ops.open = open_for_copy;
-    ops.pread = read_for_copy;
-    fs->ops = &ops;
-    failure = error;
-}
-
-Test(stored_suspect, a_log_is_not_replaced_until_there_is_room_to_set_it_aside)
-{
-    const dgraft_index last = strand_the_third_with_entries(1);
-    start_the_third_with_failing_copy(-ENOSPC);
-    rig_run(&cluster, 30000);
-    cr_assert(members[3].replaced == 0 && rig_status(&cluster, 3).lacks_room && stored_has_logged(3, "cannot copy"));
-    cr_assert_not(stored_has_file(3, segment_path + strlen("node/")));
-    failure = 0;
-    stored_await_count(3, members[1].now.count, 5000);
-    cr_assert_eq(restore_aside().applied.index, last);
-}
-
-Test(stored_suspect, a_log_that_cannot_be_read_does_not_hold_a_snapshot_back)
-{
-    (void)strand_the_third_with_entries(1);
-    start_the_third_with_failing_copy(-EIO);
-    stored_await_count(3, members[1].now.count, 10000);
-    cr_assert(stored_has_logged(3, "cannot copy"));
+    cr_assert(has_copy_of_state(last));
 }
 
 static enum dgraft_status keeping;
@@ -438,7 +287,7 @@ Test(stored_suspect, a_keeper_is_told_of_entries_that_the_save_lacks)
     stored_start(3);
     give_the_third_a_keeper();
     stored_await_count(3, members[1].now.count, 5000);
-    cr_assert(kept == 1 && !stored_has_file(3, "aside-log/state"));
+    cr_assert(kept == 1 && count_names(DGRAFT_ASIDE_LOG_PREFIX) == 0);
 }
 
 /* As if the leader had loaded that snapshot again, and rightly. It then sends the same one without an offer. */

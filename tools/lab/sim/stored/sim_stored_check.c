@@ -3,10 +3,12 @@
 #include "file_names.h"
 #include "sim_stored.h"
 
+#include <stdio.h>
 #include <string.h>
 
-#define SNAPSHOT_PREFIX SIM_STORED_DIRECTORY "/snapshot-"
-#define REPLACED_PREFIX SIM_STORED_DIRECTORY "/" DGRAFT_REPLACED_PREFIX
+#define SNAPSHOT_PREFIX  SIM_STORED_DIRECTORY "/snapshot-"
+#define REPLACED_PREFIX  SIM_STORED_DIRECTORY "/" DGRAFT_REPLACED_PREFIX
+#define ASIDE_LOG_PREFIX SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_LOG_PREFIX
 
 /* A member with room has written its marks this long after it was outvoted. A failed write is repeated after 1 s. */
 #define MARKED_NS (1500 * NS_PER_MS)
@@ -68,15 +70,31 @@ static bool gives_up_unsaved_state(const struct sim_stored_member *member, const
            sim_stored_trusted_to(member) < index_at(member->world, process->started_with);
 }
 
+static bool has_log_aside(struct sim_disk *disk, dgraft_index after, dgraft_index last)
+{
+    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+        struct dgraft_inspect_summary summary;
+        struct dgraft_why why;
+        char folder[SIM_DISK_PATH_BYTES];
+        const char *file = strrchr(name->path, '/');
+        if (name->now < 0 || strncmp(name->path, ASIDE_LOG_PREFIX, sizeof ASIDE_LOG_PREFIX - 1) != 0 ||
+            strcmp(file + 1, DGRAFT_STATE_FILE) != 0) {
+            continue;
+        }
+        (void)snprintf(folder, sizeof folder, "%.*s", (int)(file - name->path), name->path);
+        if (dgraft_inspect(&disk->fs, folder, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &why) ==
+                DGRAFT_OK &&
+            summary.first.index <= after + 1 && summary.last.index >= last) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void check_log_aside(struct sim_stored_member *member, dgraft_index after, dgraft_index last)
 {
-    struct dgraft_inspect_summary summary = {.segments = 0};
-    struct dgraft_why why;
-    const enum dgraft_status status =
-        dgraft_inspect(&member->disk->fs, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_LOG_FOLDER,
-                       &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &why);
     sim_stored_note(member, SIM_COUNT_STORED_LOG_ASIDE);
-    if (status != DGRAFT_OK || summary.first.index > after + 1 || summary.last.index < last) {
+    if (!has_log_aside(member->disk, after, last)) {
         sim_stored_fail(member, "I-SUSPECT", "gives up its entries %llu to %llu for a suspect snapshot",
                         (unsigned long long)after + 1, (unsigned long long)last);
     }
