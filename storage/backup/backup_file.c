@@ -99,7 +99,7 @@ enum dgraft_status dgraft_backup_file_keep_aside(struct dgraft_storage *storage,
 {
     const struct dgraft_snapshot *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN].header.snapshot;
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
-    (void)snprintf(name, sizeof name, DGRAFT_ASIDE_STATE_FORMAT, draft->position.index);
+    (void)snprintf(name, sizeof name, DGRAFT_ASIDE_STATE_FORMAT, draft->position.index, draft->digest);
     return dgraft_backup_file_keep(storage, name, draft->digest | 1, SNAPSHOT_TRUSTED, why);
 }
 

@@ -45,7 +45,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage
                                                            uint64_t cluster, enum snapshot_trust trust,
                                                            struct dgraft_why *why);
 
-/* The same as aside.state-INDEX. A copy of another entry stays, because either may be the last right state. */
+/* The same as aside.state-INDEX-HASH. A copy with other contents stays, because either may be the last right state. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_keep_aside(struct dgraft_storage *storage,
                                                                  struct dgraft_why *why);
 

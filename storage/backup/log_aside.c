@@ -17,19 +17,17 @@ static const char *const OTHER_FILES[] = {DGRAFT_PROGRAM_FILE, DGRAFT_ORIGIN_FIL
 struct copy {
     struct dgraft_disk *disk;
     struct dgraft_disk folder;
+    char path[DGRAFT_DISK_PATH_BYTES]; /* of the folder */
     bool skips_damage;
     char name[DGRAFT_SEGMENT_NAME_BYTES]; /* of the file that is removed next */
 };
 
-struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, struct dgraft_position last,
-                                       bool skips_damage)
+struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, bool skips_damage)
 {
     const uint64_t first = dgraft_storage_first_needed(storage, storage->snapshot.position.index);
     const struct dgraft_batch *newest = &storage->log.newest;
     const uint64_t blocks = (newest->offset + newest->length) / DGRAFT_BLOCK_BYTES + 2; /* with the zeros after it */
-    struct log_aside aside = {"", first, first, storage->segments, blocks * DGRAFT_BLOCK_BYTES, skips_damage};
-    (void)snprintf(aside.name, sizeof aside.name, DGRAFT_ASIDE_LOG_FORMAT, last.index, last.term);
-    return aside;
+    return (struct log_aside){first, first, storage->segments, blocks * DGRAFT_BLOCK_BYTES, skips_damage, ""};
 }
 
 static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
@@ -52,21 +50,21 @@ static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
     return result < 0 ? (int)result : dgraft_disk_sync(&copy->folder, to);
 }
 
-/* A missing file is left out. */
+/* A missing file is left out, and one that cannot be opened gets an empty copy. */
 static int copy_file(struct copy *copy, const char *name, const char *copy_name, uint64_t most)
 {
     const int from = dgraft_disk_open(copy->disk, name, DGRAFT_FS_READ);
-    if (from < 0) {
-        return from == -ENOENT || (from == -EIO && copy->skips_damage) ? 0 : from;
+    if (from < 0 && !(from == -EIO && copy->skips_damage)) {
+        return from == -ENOENT ? 0 : from;
     }
     const int to = dgraft_disk_open(&copy->folder, copy_name, DGRAFT_FS_CREATE);
-    const int result = to < 0 ? to : copy_blocks(copy, from, to, most);
+    const int result = to < 0 ? to : from < 0 ? 0 : copy_blocks(copy, from, to, most);
     dgraft_disk_close(&copy->folder, to);
     dgraft_disk_close(copy->disk, from);
     return result;
 }
 
-/* `state` is copied last, because a batch may name the newest save of it. Its name says that the copy is complete. */
+/* `state` comes last, because a batch may name the newest save of it. */
 static int copy_others(struct copy *copy)
 {
     int result = 0;
@@ -74,9 +72,7 @@ static int copy_others(struct copy *copy)
         result = copy_file(copy, OTHER_FILES[i], OTHER_FILES[i], UINT64_MAX);
     }
     result = result < 0 ? result : copy_file(copy, DGRAFT_STATE_FILE, DGRAFT_STATE_DRAFT, UINT64_MAX);
-    result = result < 0 ? result : dgraft_disk_sync_directory(&copy->folder);
-    result = result < 0 ? result : dgraft_disk_rename(&copy->folder, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE);
-    return result == -ENOENT && copy->skips_damage ? 0 : result;
+    return result < 0 ? result : dgraft_disk_sync_directory(&copy->folder);
 }
 
 /* Files that an operator has put there stay. */
@@ -120,26 +116,40 @@ static int is_state(void *unused, const char *name)
     return strcmp(name, DGRAFT_STATE_FILE) == 0;
 }
 
-/* Returns 1 if it has a complete copy, 0, or a negative errno. */
-static int open_folder(struct dgraft_disk *folder)
+static void name_folder(struct copy *copy, const char *name)
 {
-    const int result = dgraft_disk_make_directory(folder);
-    return result < 0 && result != -EEXIST ? result : dgraft_disk_list(folder, is_state, NULL);
+    (void)snprintf(copy->path, sizeof copy->path, "%s/%s", copy->disk->place, name);
+    dgraft_disk_init(&copy->folder, copy->disk->fs, copy->path);
+}
+
+/* Takes the first folder that has no complete copy. */
+static int choose_folder(struct copy *copy, struct log_aside *aside)
+{
+    int result = 1;
+    for (unsigned number = 1; result > 0; number++) {
+        (void)snprintf(aside->name, sizeof aside->name, DGRAFT_ASIDE_LOG_PREFIX "%u", number);
+        name_folder(copy, aside->name);
+        result = dgraft_disk_make_directory(&copy->folder);
+        result = result < 0 && result != -EEXIST ? result : dgraft_disk_list(&copy->folder, is_state, NULL);
+    }
+    return result;
+}
+
+/* The name `state` says that the copy is complete. A rename that reports an error may have given it, so the files stay. */
+static int complete_copy(struct copy *copy)
+{
+    int result = dgraft_disk_rename(&copy->folder, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE);
+    result = result < 0 ? result : dgraft_disk_sync_directory(&copy->folder);
+    return result < 0 ? result : dgraft_disk_sync_directory(copy->disk);
 }
 
 enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct log_aside *aside, bool *is_done,
                                          struct dgraft_why *why)
 {
     struct copy copy = {.disk = &storage->disk, .skips_damage = aside->skips_damage};
-    char path[DGRAFT_DISK_PATH_BYTES];
-    (void)snprintf(path, sizeof path, "%s/%s", storage->disk.place, aside->name);
-    dgraft_disk_init(&copy.folder, storage->disk.fs, path);
-    int result = aside->next == aside->first ? open_folder(&copy.folder) : 0;
-    *is_done = result > 0;
-    result = result != 0 ? result : copy_next(&copy, aside, is_done);
-    if (result >= 0 && *is_done) {
-        result = dgraft_disk_sync_directory(&copy.folder);
-        result = result < 0 ? result : dgraft_disk_sync_directory(copy.disk);
-    }
+    int result = aside->next == aside->first ? choose_folder(&copy, aside) : 0;
+    name_folder(&copy, aside->name);
+    result = result < 0 ? result : copy_next(&copy, aside, is_done);
+    result = result < 0 || !*is_done ? result : complete_copy(&copy);
     return result < 0 ? dgraft_why_running(why, &storage->disk, "copy the log to", aside->name, result) : DGRAFT_OK;
 }

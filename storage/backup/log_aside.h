@@ -1,25 +1,22 @@
-/* Copies the log after the newest snapshot into a folder, before a suspect snapshot replaces it. A restore can continue
- * that snapshot with it. The folder is named after its last entry, so equal names mean equal entries, and a complete copy
- * is never replaced. This is not a public interface. */
+/* Copies the log after the newest snapshot into a folder `aside-log-N`, before a suspect snapshot replaces it. A restore can
+ * continue that snapshot with it. A complete copy is never replaced, because a later one may lack its entries, or have
+ * those of a wrong state. This is not a public interface. */
 #ifndef DGRAFT_STORAGE_LOG_ASIDE_H
 #define DGRAFT_STORAGE_LOG_ASIDE_H
-
-#include "file_names.h"
 
 #include <dgraft/storage.h>
 
 struct log_aside {
-    char name[DGRAFT_SNAPSHOT_NAME_BYTES]; /* of the folder */
-    uint64_t first;                        /* the sequences of the segments */
+    uint64_t first; /* the sequences of the segments */
     uint64_t next;
     uint64_t last;
     uint64_t last_bytes; /* the part of the last one that has batches */
     bool skips_damage;   /* what cannot be read is left out, and is no failure */
+    char name[32];       /* of the folder, from the first step on */
 };
 
 /* Only for the owner. No snapshot may be adopted before the last step. */
-struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, struct dgraft_position last,
-                                       bool skips_damage);
+struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, bool skips_damage);
 
 /* Copies one segment, on the thread that works on snapshots. The first step removes what an interrupted copy has left,
  * and a failure removes this one. Returns OK, FULL or IO. */

@@ -36,9 +36,8 @@
 #define DGRAFT_ASIDE_TRUSTED_FILE "aside.trusted"
 #define DGRAFT_ASIDE_LAST_FILE    "aside.last"
 #define DGRAFT_ASIDE_STATE_PREFIX "aside.state-" /* copies of stored states of which no snapshot could be made */
-#define DGRAFT_ASIDE_STATE_FORMAT DGRAFT_ASIDE_STATE_PREFIX "%" PRIu64           /* index */
-#define DGRAFT_ASIDE_LOG_PREFIX   "aside-log-"                                   /* log_aside.h */
-#define DGRAFT_ASIDE_LOG_FORMAT   DGRAFT_ASIDE_LOG_PREFIX "%" PRIu64 "-%" PRIu64 /* index, term */
+#define DGRAFT_ASIDE_STATE_FORMAT DGRAFT_ASIDE_STATE_PREFIX "%" PRIu64 "-%016" PRIx64 /* index, digest */
+#define DGRAFT_ASIDE_LOG_PREFIX   "aside-log-"                                        /* log_aside.h */
 #define DGRAFT_ASSUMED_FILE       "assumed.mark"
 #define DGRAFT_ASSUMED_DRAFT      "assumed.mark.new"
 #define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */

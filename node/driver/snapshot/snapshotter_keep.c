@@ -110,14 +110,12 @@ bool dgraft_keep_plan(struct snapshotter *snapshotter)
         return false;
     }
     if (keeping->stage != KEEP_BEGUN || !is_planned(snapshotter)) {
-        const dgraft_index last = last_replaced(snapshotter);
-        const struct dgraft_position end = {.index = last, .term = dgraft_log_term_at(snapshotter->log, last)};
         *keeping = (struct snapshot_keeping){
             .stage = KEEP_BEGUN,
             .keeper = keeper != NULL ? *keeper : (struct dgraft_machine_keeper){.keep = NULL},
-            .log = dgraft_log_aside_plan(snapshotter->log->storage, end, keeping->status == DGRAFT_STATUS_IO),
+            .log = dgraft_log_aside_plan(snapshotter->log->storage, keeping->status == DGRAFT_STATUS_IO),
             .after = dgraft_quarantine_newest(snapshotter->quarantine),
-            .last = last,
+            .last = last_replaced(snapshotter),
             .term = snapshotter->receiving.offered_in,
             .is_saved = !dgraft_keep_replaces_save(snapshotter) && !has_unsaved_entries(snapshotter),
             .status = keeping->status};

@@ -3,7 +3,7 @@
  *
  * A stored state can be ahead of the sessions after a start, or behind them for lack of room, and a node that needs a
  * snapshot cannot change that. Nor can it end a rebuild that lacks entries. Such a state is copied by itself, as in
- * state_backup.h, and becomes aside.state-INDEX. */
+ * state_backup.h, and becomes aside.state-INDEX-HASH. */
 #include "snapshotter_parts.h"
 
 /* A leader that neither offers nor withholds its snapshot for this long trusts it again. On a slow link, offers are rare. */
@@ -120,9 +120,10 @@ void dgraft_offer_note_copied(struct snapshotter *snapshotter)
     struct base *base = snapshotter->base;
     snapshotter->making.copied = snapshotter->making.snapshot.position.index;
     dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                    "%s/" DGRAFT_ASIDE_STATE_FORMAT " is a backup of the state up to that entry or later, "
+                    "%s/" DGRAFT_ASIDE_STATE_FORMAT " is a backup of the state up to entry %llu or later, "
                     "because node %u needs a snapshot that may hold a wrong state to catch up",
-                    base->options.directory, snapshotter->making.copied, base->identity.node);
+                    base->options.directory, snapshotter->making.copied, snapshotter->making.sealed.digest,
+                    (unsigned long long)snapshotter->making.copied, base->identity.node);
     dgraft_snapshotter_drop_made(snapshotter);
     dgraft_retry_note_stored(snapshotter);
 }

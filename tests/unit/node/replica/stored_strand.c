@@ -35,8 +35,6 @@ void start_the_third_behind(enum stored_save save)
     stored_start(3);
 }
 
-char log_folder[MEMORY_PATH_BYTES / 2];
-
 dgraft_index strand_the_third_with_entries(unsigned commands)
 {
     static struct stored_call calls[60];
@@ -56,7 +54,6 @@ dgraft_index strand_the_third_with_entries(unsigned commands)
     rig_run(&cluster, 20);
     const struct dgraft_core_status core = rig_status(&cluster, 3).core;
     cr_assert_geq(core.durable, core.commit + commands);
-    (void)snprintf(log_folder, sizeof log_folder, "node/" DGRAFT_ASIDE_LOG_FORMAT, core.durable, core.term);
     load_two_wrongly();
     cluster.cut = 0;
     stored_add(1, commands);

@@ -12,10 +12,8 @@ void strand_the_third(void);
 
 void start_the_third_behind(enum stored_save save);
 
-/* Member 3 stores commands that it does not know to be committed, and is stranded. Returns its last entry, and sets
- * `log_folder` to where it will copy them. */
+/* Member 3 stores commands that it does not know to be committed, and is stranded. Returns its last entry. */
 dgraft_index strand_the_third_with_entries(unsigned commands);
-extern char log_folder[MEMORY_PATH_BYTES / 2];
 
 /* These work on the directory of member 3. */
 unsigned count_names(const char *prefix);

@@ -9,11 +9,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#define FOLDER "node/aside-log-1"
+
 TestSuite(stored_aside_log, .fini = stored_close);
 
 static struct dgraft_stored_state restore_aside(void)
 {
-    const struct dgraft_stored_source source = {.path = log_folder, .backup = "node/aside.first"};
+    const struct dgraft_stored_source source = {.path = FOLDER, .backup = "node/aside.first"};
     struct dgraft_stored_state state;
     struct dgraft_why why;
     cr_assert_eq(dgraft_stored_state_load_to(memory_fs_seam(cluster.nodes[3].disk), &source, NULL, &state, &why),
@@ -22,34 +24,34 @@ static struct dgraft_stored_state restore_aside(void)
 }
 
 /* Returns the file's name in the node's directory, which is valid until the next call. */
-static const char *put_in_log_folder(const char *name)
+static const char *put_in_folder(const char *name)
 {
     static char path[MEMORY_PATH_BYTES];
-    (void)snprintf(path, sizeof path, "%s/%s", log_folder, name);
-    memory_fs_put(cluster.nodes[3].disk, log_folder, path, (const uint8_t *)"old", 3);
+    (void)snprintf(path, sizeof path, "%s/%s", FOLDER, name);
+    memory_fs_put(cluster.nodes[3].disk, FOLDER, path, (const uint8_t *)"old", 3);
     return path + strlen("node/");
 }
 
 Test(stored_aside_log, entries_that_no_save_has_are_set_aside_and_can_be_restored)
 {
     const dgraft_index last = strand_the_third_with_entries(60);
-    const char *left_over = put_in_log_folder("log-0000000000000099");
+    const char *left_over = put_in_folder("log-0000000000000099");
     stored_start(3);
     stored_await_count(3, members[1].now.count, 5000);
     const struct dgraft_stored_state state = restore_aside();
     cr_assert(state.applied.index == last && state.base < last && state.summary.segments > 1 &&
               !state.summary.end_lost);
-    cr_assert(!stored_has_file(3, left_over) && stored_has_logged(3, log_folder));
+    cr_assert(!stored_has_file(3, left_over) && stored_has_logged(3, FOLDER));
 }
 
-Test(stored_aside_log, a_complete_copy_of_the_same_entries_is_not_replaced)
+Test(stored_aside_log, a_complete_copy_is_not_replaced)
 {
     (void)strand_the_third_with_entries(1);
-    (void)put_in_log_folder(DGRAFT_STATE_FILE);
-    const char *segment = put_in_log_folder("log-0000000000000099");
+    (void)put_in_folder(DGRAFT_STATE_FILE);
+    const char *segment = put_in_folder("log-0000000000000099");
     stored_start(3);
     stored_await_count(3, members[1].now.count, 5000);
-    cr_assert(stored_has_file(3, segment));
+    cr_assert(stored_has_file(3, segment) && stored_has_file(3, "aside-log-2/state"));
 }
 
 enum forgetting { FORGETS_NOTHING, FORGETS_HEADER, FORGETS_HEADER_AND_MARK };
@@ -113,12 +115,11 @@ static char segment_path[MEMORY_PATH_BYTES]; /* and the one that it writes */
 static int open_for_copy(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
 {
     static int opened_before;
-    if (failure == -ENOSPC && strstr(path, log_folder) != NULL && strstr(path, DGRAFT_STATE_FILE) != NULL) {
+    if (failure == -ENOSPC && strstr(path, FOLDER) != NULL && strstr(path, DGRAFT_STATE_FILE) != NULL) {
         return failure;
     }
-    segment_copied = strstr(path, log_folder) != NULL && strstr(path, "/log-") != NULL && mode == DGRAFT_FS_CREATE
-                         ? opened_before
-                         : -1;
+    segment_copied =
+        strstr(path, FOLDER) != NULL && strstr(path, "/log-") != NULL && mode == DGRAFT_FS_CREATE ? opened_before : -1;
     if (segment_copied >= 0) {
         (void)snprintf(segment_path, sizeof segment_path, "%s", path);
     }
@@ -131,6 +132,12 @@ static ssize_t read_for_copy(struct dgraft_fs *fs, int file, void *bytes, size_t
     return failure == -EIO && file == segment_copied ? failure : real_ops->pread(fs, file, bytes, size, offset);
 }
 
+static int rename_for_copy(struct dgraft_fs *fs, const char *from, const char *to)
+{
+    const int result = real_ops->rename(fs, from, to);
+    return failure == -ETIMEDOUT && strcmp(to, FOLDER "/state") == 0 ? failure : result;
+}
+
 static void start_the_third_with_failing_copy(int error)
 {
     static struct dgraft_fs_ops ops;
@@ -140,6 +147,7 @@ static void start_the_third_with_failing_copy(int error)
     ops = *real_ops;
     ops.open = open_for_copy;
     ops.pread = read_for_copy;
+    ops.rename = rename_for_copy;
     fs->ops = &ops;
     failure = error;
 }
@@ -162,4 +170,12 @@ Test(stored_aside_log, a_log_that_cannot_be_read_does_not_hold_a_snapshot_back)
     start_the_third_with_failing_copy(-EIO);
     stored_await_count(3, members[1].now.count, 10000);
     cr_assert(stored_has_logged(3, "cannot copy"));
+}
+
+Test(stored_aside_log, a_copy_stays_whole_if_its_last_rename_works_and_reports_an_error)
+{
+    const dgraft_index last = strand_the_third_with_entries(1);
+    start_the_third_with_failing_copy(-ETIMEDOUT);
+    stored_await_count(3, members[1].now.count, 10000);
+    cr_assert(stored_has_logged(3, "cannot copy") && restore_aside().applied.index == last);
 }
