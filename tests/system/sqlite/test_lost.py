@@ -17,8 +17,8 @@ PUT_OFF_SECONDS = 60  # until a save that is put off counts as failed
 LAST_COMMIT = "UPDATE t SET x = 'the last commit' WHERE x = 1"
 
 
-def lose_end_of_log():
-    for segment in Path("m3.dgraft/raft").glob("log-*"):
+def lose_end_of_log(member="m3"):
+    for segment in Path(f"{member}.dgraft/raft").glob("log-*"):
         kept, found, rest = segment.read_bytes().partition(b"the last commit")
         segment.write_bytes(kept + bytes(len(found + rest)))
 
@@ -176,6 +176,13 @@ class Ahead(Case):
         self.crash_new_cluster()
         lose_end_of_log()
         self.start_and_find_old_file()
+        for n in (1, 2):  # they lack the commit, too
+            lose_end_of_log(f"m{n}")
+            Path(f"m{n}.dgraft/data").unlink()
+            self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log"))
+        member = self.worker().open("m3")
+        until("its rows", lambda: member.sql("SELECT x FROM t") == [1], despite=Failure)
+        self.assertEqual([path.name for path in Path("m3.dgraft").glob("data.*")], ["data.lost"])
 
     def test_with_a_damaged_checkpoint(self):
         self.crash_new_cluster()
@@ -202,7 +209,51 @@ class Ahead(Case):
         overwrite("m3.dgraft/data", 0, bytes(512))
         self.start_and_find_damaged_file()
 
-    def crash_after_a_save_without_a_checkpoint(self, *statements):
+    def test_with_a_header_of_zeros_and_no_checkpoint(self):
+        self.crash_new_cluster()
+        lose_end_of_log()
+        overwrite("m3.dgraft/data", 0, bytes(4096))
+        Path("m3.dgraft/checkpoint").unlink()
+        self.start_and_find_damaged_file()
+
+    def start_and_find_no_loss(self):
+        for n in (1, 2):
+            self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log"))
+        member = self.worker().open("m3")
+        until("its rows", lambda: member.sql("SELECT x FROM t") == ["the last commit"], despite=Failure)
+        self.assertEqual(list(Path("m3.dgraft").glob("data.lost*")), [])
+
+    def test_a_blank_file_is_not_kept(self):
+        self.crash_new_cluster()
+        Path("m3.dgraft/data").write_bytes(bytes(8192))
+        Path("m3.dgraft/checkpoint").unlink()
+        self.start_and_find_no_loss()
+
+    def test_a_damaged_file_without_a_commit_since_its_checkpoint_is_not_kept(self):
+        members = self.cluster()
+        members[2].sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
+        members[2].end()
+        for member in self.worker().open("m3"), *members[:2]:
+            member.crash()
+        overwrite("m3.dgraft/data", 3000, b"damage")
+        self.start_and_find_no_loss()
+
+    def test_a_member_whose_log_is_older_than_its_checkpoint_is_refused(self):
+        members = self.cluster()
+        members[2].end()
+        shutil.copytree("m3.dgraft/raft", "older")
+        third = self.worker().open("m3")
+        third.sql("INSERT INTO t VALUES (1)")
+        third.end()
+        third = self.worker().open("m3")
+        third.sql(LAST_COMMIT)
+        third.crash()
+        shutil.rmtree("m3.dgraft/raft")
+        Path("older").rename("m3.dgraft/raft")
+        self.assertIn("an older copy", run(TOOL, "serve", "m3", code=1))
+        self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
+
+    def test_with_a_snapshot_that_is_newer_than_the_checkpoint(self):
         members = self.cluster()
         members[2].sql("INSERT INTO t VALUES (1)")
         members[2].end()
@@ -211,13 +262,10 @@ class Ahead(Case):
         members[2].sql("CREATE TABLE large AS SELECT 1 AS x")
         first = Path("m3.dgraft/raft/log-0000000000000001")
         until("a shorter log", lambda: members[2].sql("UPDATE large SET x = randomblob(6000000)") or not first.exists())
-        members[2].sql(*statements)
+        members[2].sql(LAST_COMMIT)
         for member in reversed(members):
             member.crash()
         Path("m3.dgraft/checkpoint.new").rmdir()
-
-    def test_with_a_snapshot_that_is_newer_than_the_checkpoint(self):
-        self.crash_after_a_save_without_a_checkpoint(LAST_COMMIT)
         lose_end_of_log()
         self.start_and_find_old_file()
 

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -73,20 +74,41 @@ bool sql_beside_check_new(const char *path, struct sql_why *why)
                     path);
 }
 
+/* Returns whether a file has only zeros after its first block, as when a crash has interrupted its first commit. */
+static bool is_blank(int file)
+{
+    static const uint8_t zeros[SQL_BLOCK_BYTES];
+    uint8_t bytes[SQL_BLOCK_BYTES];
+    const off_t size = lseek(file, 0, SEEK_END);
+    bool blank = size >= 0;
+    for (uint32_t block = 1; blank && block < sql_block_count((uint64_t)size); block++) {
+        blank = sql_block_read(file, block, bytes) == 0 && memcmp(bytes, zeros, sizeof bytes) == 0;
+    }
+    return blank;
+}
+
+static struct sql_counter read_counter(int file)
+{
+    uint8_t header[SQL_HEADER_BYTES];
+    const ssize_t got = read(file, header, sizeof header);
+    if (got != sizeof header) {
+        return (struct sql_counter){.is_damaged = got < 0 && errno == EIO};
+    }
+    const uint32_t first = sql_header_counter(header);
+    const uint32_t copy = sql_header_counter_copy(header);
+    const uint32_t value = first > copy ? first : copy;
+    return (struct sql_counter){value,
+                                (first != copy || !sql_header_has_magic(header)) && (value != 0 || !is_blank(file))};
+}
+
 struct sql_counter sql_beside_counter(const char *directory, const char *name)
 {
     char path[PATH_MAX];
-    uint8_t header[SQL_HEADER_BYTES];
     const int file = open(sql_directory_path(directory, name, path), O_RDONLY | O_CLOEXEC);
     if (file < 0) {
         return (struct sql_counter){.value = 0};
     }
-    const ssize_t got = read(file, header, sizeof header);
-    const bool has_header = got == sizeof header;
-    const bool is_unreadable = got < 0 && errno == EIO;
+    const struct sql_counter counter = read_counter(file);
     (void)close(file);
-    const uint32_t first = has_header ? sql_header_counter(header) : 0;
-    const uint32_t copy = has_header ? sql_header_counter_copy(header) : 0;
-    return (struct sql_counter){first > copy ? first : copy,
-                                is_unreadable || (has_header && (first != copy || !sql_header_has_magic(header)))};
+    return counter;
 }

@@ -25,7 +25,7 @@ bool sql_beside_check_journals(const char *path, struct sql_why *why);
 bool sql_beside_check_new(const char *path, struct sql_why *why);
 
 struct sql_counter {
-    uint32_t value;  /* 0 for a file that is missing, too short or unreadable */
+    uint32_t value;  /* 0 for a file that is missing, blank or unreadable */
     bool is_damaged; /* the header is damaged; `value` is then the larger of the counter's two copies */
 };
 

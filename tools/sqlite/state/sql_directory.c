@@ -109,13 +109,25 @@ static bool free_lost_name(const char *directory, char lost[PATH_MAX])
     return rename(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), earlier) == 0 || errno == ENOENT;
 }
 
+static bool is_kept_as_lost(const char *directory, const struct stat *file)
+{
+    char lost[PATH_MAX];
+    struct stat facts;
+    return stat(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), &facts) == 0 && facts.st_ino == file->st_ino &&
+           facts.st_dev == file->st_dev && file->st_nlink > 1;
+}
+
 void sql_directory_keep_lost(const char *directory, const char *file)
 {
     char path[PATH_MAX];
     char lost[PATH_MAX];
     struct stat facts;
-    if (stat(sql_directory_path(directory, file, path), &facts) == 0 && facts.st_size > 0 &&
-        free_lost_name(directory, lost)) {
+    if (stat(sql_directory_path(directory, file, path), &facts) != 0 || facts.st_size == 0) {
+        return;
+    }
+    if (is_kept_as_lost(directory, &facts)) {
+        (void)unlink(path);
+    } else if (free_lost_name(directory, lost)) {
         (void)rename(path, lost);
     }
 }

@@ -188,6 +188,14 @@ int sql_image_flush(struct sql_image *image)
     return error;
 }
 
+/* A new file's first block is synced before any other is written. So a file with data has a header of zeros only if it is
+ * damaged, and not after a power failure. */
+static int sync_first_block(struct sql_image *image)
+{
+    const int error = sql_image_flush(image);
+    return error != 0 || fdatasync(image->file) == 0 ? error : errno;
+}
+
 /* The lines that do not change are not checked here: after a crash they may be ahead of the commands. */
 int sql_image_add(struct sql_image *image, const struct sql_change *change)
 {
@@ -198,6 +206,7 @@ int sql_image_add(struct sql_image *image, const struct sql_change *change)
     uint8_t *bytes = cache->bytes + sql_block_offset(slot);
     int error = continues ? 0 : sql_image_flush(image);
     const bool is_cached = cache->blocks[slot] == change->block + 1;
+    const bool is_first = change->block == 0 && sql_map_get(&image->checksums, 0) == 0;
     const bool has_old = is_cached || change->lines != UINT64_MAX;
     cache->blocks[slot] = 0;
     error = error == 0 && has_old && !is_cached ? sql_block_read(image->file, change->block, bytes) : error;
@@ -213,7 +222,7 @@ int sql_image_add(struct sql_image *image, const struct sql_change *change)
         cache->unwritten_begin = offset + SQL_LINE_BYTES * (size_t)__builtin_ctzll(change->lines);
     }
     cache->unwritten_end = offset + SQL_BLOCK_BYTES - SQL_LINE_BYTES * (size_t)__builtin_clzll(change->lines);
-    return 0;
+    return is_first ? sync_first_block(image) : 0;
 }
 
 int sql_image_change(struct sql_image *image, const struct sql_change *change)

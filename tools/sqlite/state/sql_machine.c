@@ -208,10 +208,9 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
     }
     if (!make_room(machine, reader != NULL ? dgraft_replica_bytes_left(reader) : 0)) {
         const struct sql_stream stream = {read_saved, &(struct loading){machine, reader}};
-        struct sql_ledger ledger;
-        uint8_t first[SQL_BLOCK_BYTES];
-        if (machine->free_room != NULL && sql_state_peek(stream, &ledger, first) == 0) {
-            machine->free_room(machine->directory, first);
+        struct sql_peek peek;
+        if (machine->free_room != NULL && sql_state_peek(stream, &peek) == 0) {
+            machine->free_room(machine->directory, peek.first);
         }
         sql_machine_stall(machine, ENOSPC);
         return false;

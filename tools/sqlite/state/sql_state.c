@@ -53,12 +53,6 @@ static int read_staged(struct sql_staged *staged, uint64_t offset, uint8_t *byte
     return error;
 }
 
-int sql_state_read_first_staged(const struct sql_state *state, uint8_t bytes[SQL_CHANGE_BYTES_MAX], size_t *size)
-{
-    *size = sql_min(SQL_CHANGE_BYTES_MAX, state->ledger.staged_bytes);
-    return *size > 0 ? read_staged(state->staged, 0, bytes, *size) : 0;
-}
-
 /* Writes the complete changes among the bytes, and sets *used to their size. */
 static int write_changes(struct sql_image *image, const uint8_t *bytes, size_t size, size_t *used)
 {
@@ -172,20 +166,24 @@ int sql_state_load(struct sql_state *state, enum sql_contents contents, struct s
                                                             : sql_image_resize(state->image, state->ledger.file_bytes);
 }
 
-int sql_state_peek(struct sql_stream stream, struct sql_ledger *ledger, uint8_t first[SQL_BLOCK_BYTES])
+int sql_state_peek(struct sql_stream stream, struct sql_peek *peek)
 {
+    uint8_t skipped[SQL_BLOCK_BYTES];
     uint8_t checksum[4];
-    int error = load_ledger(ledger, stream);
-    for (uint64_t at = 0; error == 0 && at < ledger->staged_bytes; at += SQL_BLOCK_BYTES) {
-        error = stream.transfer(stream.context, first, sql_min(SQL_BLOCK_BYTES, ledger->staged_bytes - at));
+    *peek = (struct sql_peek){.staged_bytes = 0};
+    int error = load_ledger(&peek->ledger, stream);
+    const uint64_t staged = error == 0 ? peek->ledger.staged_bytes : 0;
+    peek->staged_bytes = sql_min(sizeof peek->staged, staged);
+    error = staged == 0 ? error : stream.transfer(stream.context, peek->staged, peek->staged_bytes);
+    for (uint64_t at = peek->staged_bytes; error == 0 && at < staged; at += sizeof skipped) {
+        error = stream.transfer(stream.context, skipped, sql_min(sizeof skipped, staged - at));
     }
-    memset(first, 0, SQL_BLOCK_BYTES);
-    if (error != 0 || ledger->file_bytes == 0) {
+    if (error != 0 || peek->ledger.file_bytes == 0) {
         return error;
     }
     error = stream.transfer(stream.context, checksum, sizeof checksum);
-    error = error != 0 ? error : stream.transfer(stream.context, first, SQL_BLOCK_BYTES);
-    return error == 0 && sql_block_checksum(first) != sql_get(&(const uint8_t *){checksum}, 4) ? EBADMSG : error;
+    error = error != 0 ? error : stream.transfer(stream.context, peek->first, sizeof peek->first);
+    return error == 0 && sql_block_checksum(peek->first) != sql_get(&(const uint8_t *){checksum}, 4) ? EBADMSG : error;
 }
 
 void sql_state_clear(struct sql_state *state)

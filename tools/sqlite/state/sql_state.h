@@ -37,9 +37,6 @@ int sql_state_store(struct sql_state *state, const struct sql_command *command, 
 /* Clears what the state no longer needs, once its ledger shows that command. The file had `old_bytes` before it. */
 int sql_state_trim(struct sql_state *state, uint64_t old_bytes);
 
-/* Reads the first staged change into `bytes`, and sets *size to at least its size; 0: nothing is staged. */
-int sql_state_read_first_staged(const struct sql_state *state, uint8_t bytes[SQL_CHANGE_BYTES_MAX], size_t *size);
-
 void sql_state_open_view(const struct sql_state *state, struct sql_view *view);
 
 uint64_t sql_state_digest(const struct sql_state *state);
@@ -47,8 +44,15 @@ uint64_t sql_state_digest(const struct sql_state *state);
 /* Fills a state that has only its directory and a new image. ENOTSUP: the format is newer. */
 int sql_state_load(struct sql_state *state, enum sql_contents contents, struct sql_stream stream);
 
-/* Reads a saved state only as far as the file's first block, which is all zeros for an empty file. */
-int sql_state_peek(struct sql_stream stream, struct sql_ledger *ledger, uint8_t first[SQL_BLOCK_BYTES]);
+/* The beginning of a saved state. */
+struct sql_peek {
+    struct sql_ledger ledger;
+    uint8_t staged[SQL_CHANGE_BYTES_MAX]; /* has the first staged change */
+    size_t staged_bytes;
+    uint8_t first[SQL_BLOCK_BYTES]; /* the file's first block; all zeros if the file is empty */
+};
+
+int sql_state_peek(struct sql_stream stream, struct sql_peek *peek);
 
 void sql_state_clear(struct sql_state *state);
 

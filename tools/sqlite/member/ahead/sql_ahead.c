@@ -1,6 +1,7 @@
 #include "sql_ahead.h"
 
 #include "only_voter.h"
+#include "replica_bookmark.h"
 #include "sql_beside.h"
 #include "sql_search.h"
 #include "sql_transaction.h"
@@ -19,35 +20,26 @@ static bool votes_alone(const char *replica)
            dgraft_votes_alone(&summary, &members);
 }
 
-/* An only voter that needs a repair is refused, so its file stays in place. */
-static bool lacks_commit(struct sql_search *search)
-{
-    const enum sql_verdict verdict = sql_search_run(search);
-    return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && !votes_alone(search->replica));
-}
-
 /* Such an error says nothing about a file. */
 static bool is_shortage(int error)
 {
     return error == EMFILE || error == ENFILE || error == ENOMEM;
 }
 
-/* Returns whether the file may have later commits than the checkpoint, and moves the search past that. A crash may leave
- * a header of zeros in a file that has never been synced, and that is no damage. */
-static bool is_past_checkpoint(const char *directory, struct sql_search *search)
+/* Returns whether the file may have later commits than the checkpoint, and sets *index to that of its bookmark. */
+static bool is_past_checkpoint(const char *directory, dgraft_index *index)
 {
     struct sql_state state = {.directory = directory};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     uint8_t block[SQL_BLOCK_BYTES];
     char closed[PATH_MAX];
-    const int error = sql_checkpoint_read(&state, O_RDONLY, bookmark);
-    const bool was_synced = error == 0 ? state.ledger.file_bytes > 0 : error != ENOENT;
-    bool is_past = search->counter != 0 || was_synced;
-    if (error == 0) {
+    bool is_past = true;
+    if (sql_checkpoint_read(&state, O_RDONLY, bookmark) == 0) {
+        struct dgraft_bookmark decoded;
         struct sql_view view;
-        sql_search_skip(search, &state, bookmark);
+        *index = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded.position.index : 0;
         sql_state_open_view(&state, &view);
-        is_past = is_past && access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
+        is_past = access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
                   (view.size == 0 || sql_view_read(&view, 0, block) != 0);
         sql_view_close(&view);
     }
@@ -78,7 +70,7 @@ static void keep_whole(const char *path, const char *directory)
     if (!votes_alone(sql_directory_path(directory, SQL_REPLICA_NAME, replica))) {
         sql_explain(
             &why,
-            "the disk has lost confirmed writes, so that file also stays as %s/" SQL_LOST_DATA_NAME
+            "the disk has lost or damaged confirmed writes, so that file also stays as %s/" SQL_LOST_DATA_NAME
             ", and may hold half a transaction: check the disk, and delete the file if the cluster has its data",
             directory);
         sql_log(SQLITE_WARNING, path, why.text);
@@ -87,13 +79,17 @@ static void keep_whole(const char *path, const char *directory)
     }
 }
 
+/* A member that will be refused keeps its file in place, and its checkpoint, which may be the reason. */
 static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
 {
     char replica[PATH_MAX];
-    struct sql_search search =
-        sql_search_from_start(sql_directory_path(directory, SQL_REPLICA_NAME, replica), counter->value);
-    return (counter->value != 0 || counter->is_damaged) && is_past_checkpoint(directory, &search) &&
-           lacks_commit(&search);
+    dgraft_index bookmark = 0;
+    if ((counter->value == 0 && !counter->is_damaged) || !is_past_checkpoint(directory, &bookmark)) {
+        return false;
+    }
+    const enum sql_verdict verdict =
+        sql_search_commit(sql_directory_path(directory, SQL_REPLICA_NAME, replica), counter->value, bookmark);
+    return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && !votes_alone(replica));
 }
 
 int sql_ahead_protect(const char *path, const char *directory)
@@ -123,10 +119,10 @@ bool sql_ahead_settle(const char *path, const char *directory)
 {
     errno = 0;
     const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    const bool is_known = old.value != 0 || errno == 0 || errno == EIO;
+    const bool is_known = old.value != 0 || errno == 0;
     const uint32_t lost = old.value != 0 ? old.value - sql_beside_counter(directory, SQL_DATA_NAME).value : 0;
     struct sql_why why;
-    if (lost != 0 && old.is_damaged) { /* a header of zeros, as after a power failure, does not get here */
+    if (old.is_damaged && (lost != 0 || old.value == 0)) {
         keep_damaged(path, directory, SQL_OLD_DATA_NAME);
         return false;
     }

@@ -1,7 +1,6 @@
 #include "sql_search.h"
 
 #include "file_names.h"
-#include "replica_bookmark.h"
 #include "snapshot_state.h"
 #include "sql_directory.h"
 #include "sql_transaction.h"
@@ -9,6 +8,16 @@
 #include <dgraft/log_walk.h>
 #include <errno.h>
 #include <stdio.h>
+
+struct search {
+    const char *replica;
+    uint32_t counter;
+    dgraft_index bookmark;
+    dgraft_index next;
+    struct sql_ledger ledger; /* before that entry */
+    bool has_gap;             /* entries were missing, so the ledger cannot tell which commits are refused */
+    uint64_t transaction;     /* that sets the counter; 0: none was seen */
+};
 
 /* The program's state in a snapshot file. */
 struct saved_state {
@@ -21,32 +30,12 @@ struct listing {
     void *context;
 };
 
-/* The header is in the first line of a transaction's first change. The next commit counts, too: a power failure may have
- * left the header of one that the log has dropped. */
+/* The header is in the first line of a transaction's first change. */
 static bool sets_counter(const struct sql_command *command, uint32_t counter)
 {
     struct sql_change change;
     return counter != 0 && sql_change_decode(command->changes, command->change_bytes, &change) != 0 &&
-           change.block == 0 && (change.lines & 1) != 0 && sql_header_counter(change.bytes) - counter <= 1;
-}
-
-struct sql_search sql_search_from_start(const char *replica, uint32_t counter)
-{
-    return (struct sql_search){.replica = replica, .counter = counter, .next = 1};
-}
-
-/* The log may have dropped the beginning of a large transaction that the checkpoint has staged. */
-void sql_search_skip(struct sql_search *search, const struct sql_state *state, const uint8_t *bookmark)
-{
-    uint8_t first[SQL_CHANGE_BYTES_MAX];
-    struct sql_command staged = {.changes = first};
-    struct dgraft_bookmark decoded;
-    search->next = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded.position.index + 1 : 1;
-    search->ledger = state->ledger;
-    if (sql_state_read_first_staged(state, first, &staged.change_bytes) == 0 &&
-        sets_counter(&staged, search->counter)) {
-        search->transaction = state->ledger.staged_transaction;
-    }
+           change.block == 0 && (change.lines & 1) != 0 && sql_header_counter(change.bytes) == counter;
 }
 
 /* ---- The snapshot ---- */
@@ -66,8 +55,7 @@ static int read_saved(void *context, uint8_t *bytes, size_t size)
     return dgraft_snapshot_contents_read(dgraft_fs_posix(), saved->file, saved->offset - size, bytes, size) ? 0 : EIO;
 }
 
-static bool peek_snapshot(const char *replica, struct dgraft_position position, struct sql_ledger *ledger,
-                          uint8_t first[SQL_BLOCK_BYTES])
+static bool peek_snapshot(const char *replica, struct dgraft_position position, struct sql_peek *peek)
 {
     struct dgraft_fs *fs = dgraft_fs_posix();
     char name[NAME_MAX];
@@ -78,32 +66,31 @@ static bool peek_snapshot(const char *replica, struct dgraft_position position, 
         return false;
     }
     saved.offset = dgraft_snapshot_front_find(fs, saved.file).bytes;
-    const int error = sql_state_peek((struct sql_stream){read_saved, &saved}, ledger, first);
+    const int error = sql_state_peek((struct sql_stream){read_saved, &saved}, peek);
     (void)fs->ops->close(fs, saved.file);
     return error == 0;
 }
 
-/* Returns whether a snapshot from after the checkpoint has the commit. If not, the search goes on from there. */
-static bool search_snapshot(struct sql_search *search)
+/* Returns whether the newest snapshot has the commit. If not, the search goes on from there, where a large transaction may be staged. */
+static bool search_snapshot(struct search *search)
 {
     struct dgraft_position newest = {.index = 0};
-    struct sql_ledger ledger;
-    uint8_t first[SQL_BLOCK_BYTES];
+    struct sql_peek peek;
     (void)dgraft_fs_posix()->ops->list(dgraft_fs_posix(), search->replica, note_newest, &newest);
-    if (newest.index < search->next || !peek_snapshot(search->replica, newest, &ledger, first)) {
+    if (newest.index == 0 || !peek_snapshot(search->replica, newest, &peek)) {
         return false;
     }
-    const uint32_t saved = sql_header_counter(first);
+    const struct sql_command staged = {.changes = peek.staged, .change_bytes = peek.staged_bytes};
     search->next = newest.index + 1;
-    search->ledger = ledger;
-    search->transaction = search->counter == saved + 1 && ledger.staged_bytes > 0 ? ledger.staged_transaction : 0;
-    return search->counter != 0 && search->counter <= saved;
+    search->ledger = peek.ledger;
+    search->transaction = sets_counter(&staged, search->counter) ? peek.ledger.staged_transaction : 0;
+    return search->counter != 0 && search->counter <= sql_header_counter(peek.first);
 }
 
 /* ---- The log ---- */
 
 /* Returns whether it is that commit. One that the rules refuse may have had the same counter. */
-static bool take_record(struct sql_search *search, const struct dgraft_record *record)
+static bool take_record(struct search *search, const struct dgraft_record *record)
 {
     struct sql_command command = {.transaction = 0};
     if (!sql_command_decode_record(record, &command) ||
@@ -114,7 +101,7 @@ static bool take_record(struct sql_search *search, const struct dgraft_record *r
     return command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction;
 }
 
-static bool search_walk(struct sql_search *search, struct dgraft_walk *walk)
+static bool search_walk(struct search *search, struct dgraft_walk *walk)
 {
     struct dgraft_walk_step step;
     struct dgraft_why why;
@@ -141,7 +128,7 @@ static int list_without_snapshots(struct dgraft_fs *fs, const char *path, int (*
     return dgraft_fs_posix()->ops->list(fs, path, pass_on_name, &(struct listing){found, context});
 }
 
-static enum sql_verdict search_log(struct sql_search search, struct dgraft_fs *fs)
+static enum sql_verdict search_log(struct search search, struct dgraft_fs *fs)
 {
     const struct dgraft_inspect_visitor visitor = {.trust_batches = true};
     struct dgraft_inspect_summary summary;
@@ -153,18 +140,22 @@ static enum sql_verdict search_log(struct sql_search search, struct dgraft_fs *f
     }
     const bool is_found = search_walk(&search, walk);
     dgraft_walk_close(walk);
-    return is_found                                          ? SQL_LOG_HAS_COMMIT
-           : summary.refused                                 ? SQL_LOG_IS_REFUSED
-           : summary.missing_count > 0 || summary.recovering ? SQL_LOG_NEEDS_REPAIR
-                                                             : SQL_LOG_LACKS_COMMIT;
+    if (is_found) {
+        return SQL_LOG_HAS_COMMIT;
+    }
+    if (summary.refused || (search.bookmark > summary.last.index && search.bookmark > summary.snapshot.index)) {
+        return SQL_LOG_IS_REFUSED;
+    }
+    return summary.missing_count > 0 || summary.recovering ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_LACKS_COMMIT;
 }
 
 /* A walk first reads all of the snapshot. So that is hidden, unless the first try does not find the commit. */
-enum sql_verdict sql_search_run(struct sql_search *search)
+enum sql_verdict sql_search_commit(const char *replica, uint32_t counter, dgraft_index bookmark)
 {
+    struct search search = {.replica = replica, .counter = counter, .bookmark = bookmark, .next = 1};
     struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
     ops.list = list_without_snapshots;
-    return search_snapshot(search) || search_log(*search, &(struct dgraft_fs){&ops}) == SQL_LOG_HAS_COMMIT
+    return search_snapshot(&search) || search_log(search, &(struct dgraft_fs){&ops}) == SQL_LOG_HAS_COMMIT
                ? SQL_LOG_HAS_COMMIT
-               : search_log(*search, dgraft_fs_posix());
+               : search_log(search, dgraft_fs_posix());
 }
