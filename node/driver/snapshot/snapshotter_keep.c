@@ -92,10 +92,11 @@ static bool finish_keeping(void *owner, const struct job_result *result, struct 
     }
     if (keeping->stage == KEEP_DONE && keeping->keeper.keep == NULL) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                        "%s/%s has the entries %llu to %llu, which node %u could not save "
+                        "%s/%s has the entries %llu to %llu%s, which node %u could not save "
                         "and may have been confirmed, because it needs a snapshot that may hold a wrong state",
                         base->options.directory, keeping->log.name, (unsigned long long)keeping->after + 1,
-                        (unsigned long long)keeping->last, base->identity.node);
+                        (unsigned long long)keeping->last,
+                        keeping->log.skips_damage ? " as far as they can be read" : "", base->identity.node);
     }
     return false;
 }

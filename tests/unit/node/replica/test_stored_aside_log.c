@@ -169,7 +169,7 @@ Test(stored_aside_log, a_log_that_cannot_be_read_does_not_hold_a_snapshot_back)
     (void)strand_the_third_with_entries(1);
     start_the_third_with_failing_copy(-EIO);
     stored_await_count(3, members[1].now.count, 10000);
-    cr_assert(stored_has_logged(3, "cannot copy"));
+    cr_assert(stored_has_logged(3, "cannot copy") && stored_has_logged(3, "as far as they can be read"));
 }
 
 Test(stored_aside_log, a_copy_stays_whole_if_its_last_rename_works_and_reports_an_error)
