@@ -11,10 +11,11 @@ if(NOT SQLite3_FOUND)
 endif()
 
 add_library(sql_state STATIC state/sql_apply.c state/sql_aside.c state/sql_block.c state/sql_command.c
-    state/sql_directory.c state/sql_image.c state/sql_machine.c state/sql_map.c state/sql_room.c state/sql_rules.c
-    state/sql_saving.c state/sql_spool.c state/sql_state.c)
+    state/sql_directory.c state/sql_filter.c state/sql_image.c state/sql_machine.c state/sql_map.c state/sql_room.c
+    state/sql_rules.c state/sql_saving.c state/sql_spool.c state/sql_state.c)
 target_include_directories(sql_state PUBLIC state PRIVATE "${PROJECT_SOURCE_DIR}/storage/names")
 target_include_directories(sql_state SYSTEM PUBLIC "${DGRAFT_UTHASH}")
+dgraft_uses_private(sql_state PUBLIC state)
 target_link_libraries(sql_state PUBLIC dgraft::dgraft)
 
 add_library(sql_member STATIC member/ahead/sql_ahead.c member/ahead/sql_search.c
@@ -24,7 +25,7 @@ add_library(sql_member STATIC member/ahead/sql_ahead.c member/ahead/sql_search.c
     member/sql_socket.c member/sql_space.c member/sql_startup.c member/sql_transaction.c)
 target_include_directories(sql_member PUBLIC member PRIVATE member/ahead)
 target_include_directories(sql_member SYSTEM PUBLIC ${SQLite3_INCLUDE_DIRS})
-dgraft_uses_private(sql_member PRIVATE directory replica/base state)
+dgraft_uses_private(sql_member PRIVATE directory replica/base)
 target_link_libraries(sql_member PUBLIC sql_state dgraft_cli)
 
 # The extension has its own copy of libdgraft, so it is one file to load. It exports replica.h for

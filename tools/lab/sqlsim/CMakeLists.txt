@@ -20,6 +20,6 @@ dgraft_compile_options(dgraft_sqlite_sim)
 target_compile_definitions(dgraft_sqlite_sim PRIVATE _GNU_SOURCE)
 target_include_directories(dgraft_sqlite_sim PRIVATE ../../sqlite/include ../../sqlite/vfs
     $<TARGET_PROPERTY:sql_member,INTERFACE_INCLUDE_DIRECTORIES>)
-dgraft_uses_private(dgraft_sqlite_sim PRIVATE directory replica/base state)
+dgraft_uses_private(dgraft_sqlite_sim PRIVATE directory replica/base)
 target_link_libraries(dgraft_sqlite_sim PRIVATE dgraft::sim dgraft_cli SQLite::SQLite3)
 target_link_options(dgraft_sqlite_sim PRIVATE LINKER:--as-needed)

@@ -282,17 +282,26 @@ FAKE(void, dgraft_walk_close, struct dgraft_walk *walk)
     (void)walk;
 }
 
+/* This log has no sessions, so their table in a snapshot is only a gap of this size. */
+enum { FRONT_BYTES = 8 };
+
 FAKE(struct snapshot_front, dgraft_snapshot_front_find, struct dgraft_fs *fs, int file)
 {
     (void)fs, (void)file;
-    return (struct snapshot_front){.bytes = 0};
+    return (struct snapshot_front){.bytes = FRONT_BYTES, .sessions_bytes = FRONT_BYTES};
+}
+
+FAKE(enum dgraft_refusal, dgraft_sessions_decode, const uint8_t *bytes, size_t size, struct sessions *out)
+{
+    (void)bytes, (void)size, (void)out;
+    return DGRAFT_ACCEPT;
 }
 
 FAKE(bool, dgraft_snapshot_contents_read, struct dgraft_fs *fs, int file, uint64_t offset, uint8_t *bytes, size_t size)
 {
-    struct dgraft_replica_reader reader = {world.process->member->snapshot, offset};
+    struct dgraft_replica_reader reader = {world.process->member->snapshot, offset - FRONT_BYTES};
     (void)fs, (void)file;
-    return fake_dgraft_replica_take(&reader, bytes, size) == size;
+    return offset < FRONT_BYTES || fake_dgraft_replica_take(&reader, bytes, size) == size;
 }
 
 FAKE(enum dgraft_status, dgraft_directory_members, struct dgraft_fs *fs, const char *directory,

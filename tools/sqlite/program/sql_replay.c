@@ -3,6 +3,7 @@
 #include "replica_bookmark.h"
 #include "sql_beside.h"
 #include "sql_directory.h"
+#include "sql_filter.h"
 #include "sql_transaction.h"
 
 #include <dgraft/log_walk.h>
@@ -25,18 +26,17 @@ static int open_copy(struct sql_state *state, const char *work)
     return error;
 }
 
-/* Time decides only who has the write token, and the rules themselves refuse a commit that was sent twice. */
-static int apply_record(struct sql_state *state, const struct dgraft_record *record)
+/* Time decides only who has the write token. */
+static int apply_command(struct sql_state *state, const struct sql_command *command)
 {
     struct sql_ledger next = state->ledger;
-    struct sql_command command = {.transaction = 0};
     _Atomic uint64_t progress = 0;
     const uint64_t old_bytes = state->ledger.file_bytes;
-    if (!sql_command_decode_record(record, &command) || !sql_rules_apply(&next, &command, 0)) {
+    if (!sql_rules_apply(&next, command, 0)) {
         return 0;
     }
-    int error = command.kind == SQL_COMMAND_COMMIT ? sql_image_allocate(state->image, command.file_bytes) : 0;
-    error = error != 0 ? error : sql_state_store(state, &command, &progress);
+    int error = command->kind == SQL_COMMAND_COMMIT ? sql_image_allocate(state->image, command->file_bytes) : 0;
+    error = error != 0 ? error : sql_state_store(state, command, &progress);
     state->ledger = next;
     return error != 0 ? error : sql_state_trim(state, old_bytes);
 }
@@ -66,14 +66,26 @@ static int apply_log(struct sql_state *state, const char *directory, dgraft_inde
                          &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &walk, &why) != DGRAFT_OK) {
         return EBADMSG;
     }
+    struct sql_filter filter = {.last = 0};
+    struct sql_peek unused;
+    (void)sql_filter_skip_snapshot(&filter, path, after, &unused);
     const bool has_crashed = access(sql_directory_path(directory, SQL_CLOSED_NAME, path), F_OK) != 0;
     *committed = state->ledger.version;
-    dgraft_walk_seek(walk, after + 1);
-    while (error == 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
-           step.first == ++after && (has_crashed || step.first <= summary.commit)) {
-        error = apply_record(state, &step.record);
+    dgraft_walk_seek(walk, filter.last + 1);
+    while (error == 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what < DGRAFT_WALKED_UNKNOWN) {
+        struct sql_command command;
+        const bool is_command = sql_filter_take(&filter, &step, &command);
+        if (step.last <= after) {
+            continue;
+        }
+        if (step.what != DGRAFT_WALKED_ENTRY || step.first != ++after ||
+            (!has_crashed && step.first > summary.commit)) {
+            break;
+        }
+        error = is_command ? apply_command(state, &command) : 0;
         *committed = step.first <= summary.commit ? state->ledger.version : *committed;
     }
+    sql_filter_free(&filter);
     dgraft_walk_close(walk);
     return error;
 }

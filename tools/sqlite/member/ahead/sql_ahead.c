@@ -10,13 +10,15 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-static bool votes_alone(const char *replica)
+static bool votes_alone(const char *directory)
 {
+    char replica[PATH_MAX];
     struct dgraft_inspect_summary summary;
     struct dgraft_members members;
     dgraft_index index;
     struct dgraft_why why;
-    return dgraft_directory_members(dgraft_fs_posix(), replica, &summary, &members, &index, &why) == DGRAFT_OK &&
+    return dgraft_directory_members(dgraft_fs_posix(), sql_directory_path(directory, SQL_REPLICA_NAME, replica),
+                                    &summary, &members, &index, &why) == DGRAFT_OK &&
            dgraft_votes_alone(&summary, &members);
 }
 
@@ -62,12 +64,11 @@ static void keep_damaged(const char *path, const char *directory, const char *na
 /* If the other members have lost that commit, too, they reuse its counter. So sql_ahead_settle cannot tell. */
 static void keep_whole(const char *path, const char *directory)
 {
-    char replica[PATH_MAX];
     struct sql_why why;
     sql_log(SQLITE_WARNING, path,
             "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
             "`" SQL_OLD_DATA_NAME "` until the member has caught up");
-    if (!votes_alone(sql_directory_path(directory, SQL_REPLICA_NAME, replica))) {
+    if (!votes_alone(directory)) {
         sql_explain(
             &why,
             "the disk has lost or damaged confirmed writes, so that file also stays as %s/" SQL_LOST_DATA_NAME
@@ -82,14 +83,12 @@ static void keep_whole(const char *path, const char *directory)
 /* A member that will be refused keeps its file in place, and its checkpoint, which may be the reason. */
 static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
 {
-    char replica[PATH_MAX];
     dgraft_index bookmark = 0;
     if ((counter->value == 0 && !counter->is_damaged) || !is_past_checkpoint(directory, &bookmark)) {
         return false;
     }
-    const enum sql_verdict verdict =
-        sql_search_commit(sql_directory_path(directory, SQL_REPLICA_NAME, replica), counter->value, bookmark);
-    return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && !votes_alone(replica));
+    const enum sql_verdict verdict = sql_search_commit(directory, counter->value, bookmark);
+    return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && !votes_alone(directory));
 }
 
 int sql_ahead_protect(const char *path, const char *directory)

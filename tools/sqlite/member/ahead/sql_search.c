@@ -1,28 +1,21 @@
 #include "sql_search.h"
 
 #include "file_names.h"
-#include "snapshot_state.h"
 #include "sql_directory.h"
+#include "sql_filter.h"
 #include "sql_transaction.h"
 
-#include <dgraft/log_walk.h>
-#include <errno.h>
-#include <stdio.h>
+#include <fcntl.h>
+#include <unistd.h>
 
 struct search {
-    const char *replica;
+    const char *directory;
+    char replica[PATH_MAX]; /* its directory */
     uint32_t counter;
-    dgraft_index bookmark;
-    dgraft_index next;
-    struct sql_ledger ledger; /* before that entry */
-    bool has_gap;             /* entries were missing, so the ledger cannot tell which commits are refused */
+    dgraft_index unreplaced; /* later entries may have been replaced, by a write that the log has lost */
+    struct sql_filter filter;
+    struct sql_ledger ledger; /* after the filter's last entry; after a gap, it cannot tell which commits are refused */
     uint64_t transaction;     /* that sets the counter; 0: none was seen */
-};
-
-/* The program's state in a snapshot file. */
-struct saved_state {
-    int file;
-    uint64_t offset;
 };
 
 struct listing {
@@ -38,82 +31,90 @@ static bool sets_counter(const struct sql_command *command, uint32_t counter)
            change.block == 0 && (change.lines & 1) != 0 && sql_header_counter(change.bytes) == counter;
 }
 
-/* ---- The snapshot ---- */
-
-static int note_newest(void *context, const char *name)
-{
-    struct dgraft_position *newest = context;
-    const struct dgraft_position named = dgraft_snapshot_named(name);
-    *newest = named.index > newest->index ? named : *newest;
-    return 0;
-}
-
-static int read_saved(void *context, uint8_t *bytes, size_t size)
-{
-    struct saved_state *saved = context;
-    saved->offset += size;
-    return dgraft_snapshot_contents_read(dgraft_fs_posix(), saved->file, saved->offset - size, bytes, size) ? 0 : EIO;
-}
-
-static bool peek_snapshot(const char *replica, struct dgraft_position position, struct sql_peek *peek)
-{
-    struct dgraft_fs *fs = dgraft_fs_posix();
-    char name[NAME_MAX];
-    char path[PATH_MAX];
-    (void)snprintf(name, sizeof name, DGRAFT_SNAPSHOT_FORMAT, position.index, position.term);
-    struct saved_state saved = {.file = fs->ops->open(fs, sql_directory_path(replica, name, path), DGRAFT_FS_READ)};
-    if (saved.file < 0) {
-        return false;
-    }
-    saved.offset = dgraft_snapshot_front_find(fs, saved.file).bytes;
-    const int error = sql_state_peek((struct sql_stream){read_saved, &saved}, peek);
-    (void)fs->ops->close(fs, saved.file);
-    return error == 0;
-}
-
-/* Returns whether the newest snapshot has the commit. If not, the search goes on from there, where a large transaction may be staged. */
+/* Returns whether the newest snapshot has the commit. If not, the search goes on from there, where a large transaction
+ * may be staged. */
 static bool search_snapshot(struct search *search)
 {
-    struct dgraft_position newest = {.index = 0};
     struct sql_peek peek;
-    (void)dgraft_fs_posix()->ops->list(dgraft_fs_posix(), search->replica, note_newest, &newest);
-    if (newest.index == 0 || !peek_snapshot(search->replica, newest, &peek)) {
+    if (!sql_filter_skip_snapshot(&search->filter, search->replica, UINT64_MAX, &peek)) {
         return false;
     }
     const struct sql_command staged = {.changes = peek.staged, .change_bytes = peek.staged_bytes};
-    search->next = newest.index + 1;
     search->ledger = peek.ledger;
     search->transaction = sets_counter(&staged, search->counter) ? peek.ledger.staged_transaction : 0;
     return search->counter != 0 && search->counter <= sql_header_counter(peek.first);
 }
 
-/* ---- The log ---- */
-
-/* Returns whether it is that commit. One that the rules refuse may have had the same counter. */
-static bool take_record(struct search *search, const struct dgraft_record *record)
+static bool is_in_file(const char *directory, const struct sql_command *command)
 {
-    struct sql_command command = {.transaction = 0};
-    if (!sql_command_decode_record(record, &command) ||
-        !(search->has_gap || sql_rules_apply(&search->ledger, &command, 0)) || command.transaction == 0) {
+    char path[PATH_MAX];
+    uint8_t block[SQL_BLOCK_BYTES];
+    struct sql_change change;
+    const int file = open(sql_directory_path(directory, SQL_DATA_NAME, path), O_RDONLY | O_CLOEXEC);
+    if (file < 0) {
+        return false;
+    }
+    bool is_same = true;
+    for (size_t at = 0, size;
+         is_same && (size = sql_change_decode(command->changes + at, command->change_bytes - at, &change)) > 0;
+         at += size) {
+        is_same = sql_block_read(file, change.block, block) == 0 && sql_block_checksum(block) == change.checksum;
+    }
+    (void)close(file);
+    return is_same;
+}
+
+/* Returns whether it is that commit. One that the rules refuse, or that a leader has replaced, may have the same counter. */
+static bool take_step(struct search *search, const struct dgraft_walk_step *step)
+{
+    struct sql_command command;
+    if (!sql_filter_take(&search->filter, step, &command) ||
+        !(search->filter.has_gap || sql_rules_apply(&search->ledger, &command, 0)) || command.transaction == 0) {
         return false;
     }
     search->transaction = sets_counter(&command, search->counter) ? command.transaction : search->transaction;
+    if (command.transaction == search->transaction && step->first > search->unreplaced &&
+        !is_in_file(search->directory, &command)) {
+        search->transaction = 0;
+    }
     return command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction;
 }
 
-static bool search_walk(struct search *search, struct dgraft_walk *walk)
+static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, dgraft_index bookmark)
 {
+    const struct dgraft_inspect_visitor visitor = {.trust_batches = true};
+    struct dgraft_inspect_summary summary;
+    struct dgraft_walk *walk = NULL;
     struct dgraft_walk_step step;
     struct dgraft_why why;
-    dgraft_walk_seek(walk, search->next);
-    while (dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what < DGRAFT_WALKED_UNKNOWN) {
-        search->has_gap = search->has_gap || step.what != DGRAFT_WALKED_ENTRY || step.first != search->next;
-        search->next = step.last + 1;
-        if (step.what == DGRAFT_WALKED_ENTRY && take_record(search, &step.record)) {
-            return true;
-        }
+    bool is_found = false;
+    const enum dgraft_status status = dgraft_walk_open(fs, search->replica, &visitor, &summary, &walk, &why);
+    if (status != DGRAFT_OK) {
+        return status == DGRAFT_STATUS_IO ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_IS_REFUSED;
     }
-    return false;
+    search->unreplaced = summary.term > summary.last.term ? summary.commit : summary.last.index;
+    dgraft_walk_seek(walk, search->filter.last + 1);
+    while (!is_found && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what < DGRAFT_WALKED_UNKNOWN) {
+        is_found = take_step(search, &step);
+    }
+    dgraft_walk_close(walk);
+    if (is_found) {
+        return SQL_LOG_HAS_COMMIT;
+    }
+    if (summary.refused || (bookmark > summary.last.index && bookmark > summary.snapshot.index)) {
+        return SQL_LOG_IS_REFUSED;
+    }
+    return summary.missing_count > 0 || summary.recovering ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_LACKS_COMMIT;
+}
+
+static enum sql_verdict search_directory(struct dgraft_fs *fs, const char *directory, uint32_t counter,
+                                         dgraft_index bookmark)
+{
+    struct search search = {.directory = directory, .counter = counter};
+    (void)sql_directory_path(directory, SQL_REPLICA_NAME, search.replica);
+    const enum sql_verdict verdict = search_snapshot(&search) ? SQL_LOG_HAS_COMMIT : search_log(&search, fs, bookmark);
+    sql_filter_free(&search.filter);
+    return verdict;
 }
 
 static int pass_on_name(void *context, const char *name)
@@ -128,34 +129,12 @@ static int list_without_snapshots(struct dgraft_fs *fs, const char *path, int (*
     return dgraft_fs_posix()->ops->list(fs, path, pass_on_name, &(struct listing){found, context});
 }
 
-static enum sql_verdict search_log(struct search search, struct dgraft_fs *fs)
+/* A walk first reads all of the snapshot. So that is hidden from it, unless the first try does not find the commit. */
+enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, dgraft_index bookmark)
 {
-    const struct dgraft_inspect_visitor visitor = {.trust_batches = true};
-    struct dgraft_inspect_summary summary;
-    struct dgraft_walk *walk = NULL;
-    struct dgraft_why why;
-    const enum dgraft_status status = dgraft_walk_open(fs, search.replica, &visitor, &summary, &walk, &why);
-    if (status != DGRAFT_OK) {
-        return status == DGRAFT_STATUS_IO ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_IS_REFUSED;
-    }
-    const bool is_found = search_walk(&search, walk);
-    dgraft_walk_close(walk);
-    if (is_found) {
-        return SQL_LOG_HAS_COMMIT;
-    }
-    if (summary.refused || (search.bookmark > summary.last.index && search.bookmark > summary.snapshot.index)) {
-        return SQL_LOG_IS_REFUSED;
-    }
-    return summary.missing_count > 0 || summary.recovering ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_LACKS_COMMIT;
-}
-
-/* A walk first reads all of the snapshot. So that is hidden, unless the first try does not find the commit. */
-enum sql_verdict sql_search_commit(const char *replica, uint32_t counter, dgraft_index bookmark)
-{
-    struct search search = {.replica = replica, .counter = counter, .bookmark = bookmark, .next = 1};
     struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
     ops.list = list_without_snapshots;
-    return search_snapshot(&search) || search_log(search, &(struct dgraft_fs){&ops}) == SQL_LOG_HAS_COMMIT
+    return search_directory(&(struct dgraft_fs){&ops}, directory, counter, bookmark) == SQL_LOG_HAS_COMMIT
                ? SQL_LOG_HAS_COMMIT
-               : search_log(search, dgraft_fs_posix());
+               : search_directory(dgraft_fs_posix(), directory, counter, bookmark);
 }

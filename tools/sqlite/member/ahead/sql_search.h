@@ -11,7 +11,7 @@ enum sql_verdict {
     SQL_LOG_IS_REFUSED    /* no start opens the directory, or none with this checkpoint */
 };
 
-/* `replica` is its directory, and `bookmark` the index of the member's checkpoint, or 0. A counter of 0 is never found. */
-enum sql_verdict sql_search_commit(const char *replica, uint32_t counter, dgraft_index bookmark);
+/* `bookmark` is the index of the member's checkpoint, or 0. A counter of 0 is never found. */
+enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, dgraft_index bookmark);
 
 #endif
