@@ -253,6 +253,22 @@ class Ahead(Case):
         self.assertIn("an older copy", run(TOOL, "serve", "m3", code=1))
         self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
 
+    def test_a_member_with_the_longer_log_of_another_history_is_refused(self):
+        other = self.alone()
+        other.sql(*["INSERT INTO t VALUES (2)"] * 20)
+        other.end()
+        Path("m1.dgraft/raft").rename("other")
+        shutil.rmtree("m1.dgraft")
+        Path("m1").unlink()
+        self.alone().end()
+        member = self.worker().open()
+        member.sql(*["INSERT INTO t VALUES (1)"] * 30, LAST_COMMIT)
+        member.crash()
+        shutil.rmtree("m1.dgraft/raft")
+        Path("other").rename("m1.dgraft/raft")
+        self.assertIn("belongs to this directory", run(TOOL, "serve", "m1", code=1))
+        self.assertEqual(last_commit_in("m1.dgraft/data"), ["ok", 30])
+
     def test_with_a_snapshot_that_is_newer_than_the_checkpoint(self):
         members = self.cluster()
         members[2].sql("INSERT INTO t VALUES (1)")
@@ -308,6 +324,15 @@ class Ahead(Case):
         for path, data in segments.items():
             path.write_bytes(data)
         self.start_and_find_old_file()
+
+    def test_an_only_voter_keeps_its_file_at_once(self):
+        self.alone().end()
+        member = self.worker().open()
+        member.sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
+        member.crash()
+        lose_end_of_log("m1")
+        self.assertIn("also stays as", self.worker("--log").open().logged())
+        self.assertEqual(last_commit_in("m1.dgraft/data.lost"), ["ok", 1])
 
     def test_an_only_member_that_is_refused_keeps_its_file_in_place(self):
         self.alone().end()

@@ -318,14 +318,17 @@ FAKE(enum dgraft_status, dgraft_directory_members, struct dgraft_fs *fs, const c
 FAKE(bool, dgraft_replica_bookmark_decode, const uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES],
      struct dgraft_bookmark *bookmark)
 {
+    *bookmark = (struct dgraft_bookmark){.cluster = 0};
     memcpy(&bookmark->position.index, bytes, sizeof bookmark->position.index);
     return true;
 }
 
-FAKE(bool, dgraft_votes_alone, const struct dgraft_inspect_summary *summary, const struct dgraft_members *members)
+FAKE(enum dgraft_status, dgraft_directory_may_repair, struct dgraft_fs *fs, const char *directory,
+     enum start_repair *repair, struct dgraft_why *why)
 {
-    (void)summary;
-    return members->count == 1;
+    (void)fs, (void)directory, (void)why;
+    *repair = world.member_count == 1 ? START_REPAIRS_NOTHING : START_REPAIRS_ALL;
+    return DGRAFT_OK;
 }
 
 /* ---- The replica as a whole ---- */

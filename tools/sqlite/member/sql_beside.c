@@ -74,14 +74,14 @@ bool sql_beside_check_new(const char *path, struct sql_why *why)
                     path);
 }
 
-/* Returns whether a file has only zeros after its first block, as when a crash has interrupted its first commit. */
+/* Returns whether a file has only zeros, as when a crash has interrupted its first commit. */
 static bool is_blank(int file)
 {
     static const uint8_t zeros[SQL_BLOCK_BYTES];
     uint8_t bytes[SQL_BLOCK_BYTES];
     const off_t size = lseek(file, 0, SEEK_END);
     bool blank = size >= 0;
-    for (uint32_t block = 1; blank && block < sql_block_count((uint64_t)size); block++) {
+    for (uint32_t block = 0; blank && block < sql_block_count((uint64_t)size); block++) {
         blank = sql_block_read(file, block, bytes) == 0 && memcmp(bytes, zeros, sizeof bytes) == 0;
     }
     return blank;

@@ -136,7 +136,10 @@ void sql_directory_link_lost(const char *directory)
 {
     char path[PATH_MAX];
     char lost[PATH_MAX];
-    if (free_lost_name(directory, lost) && link(sql_directory_path(directory, SQL_DATA_NAME, path), lost) != 0) {
+    struct stat facts;
+    const bool is_kept =
+        stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) == 0 && is_kept_as_lost(directory, &facts);
+    if (!is_kept && free_lost_name(directory, lost) && link(path, lost) != 0) {
         (void)rename(path, lost);
     }
 }

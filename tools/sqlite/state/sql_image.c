@@ -188,11 +188,11 @@ int sql_image_flush(struct sql_image *image)
     return error;
 }
 
-/* A new file's first block is synced before any other is written. So a file with data has a header of zeros only if it is
+/* A new file's header is synced before anything else is written. So a file with data has a header of zeros only if it is
  * damaged, and not after a power failure. */
-static int sync_first_block(struct sql_image *image)
+static int sync_header(const struct sql_image *image)
 {
-    const int error = sql_image_flush(image);
+    const int error = sql_write_at(image->file, 0, image->cache.bytes, SQL_HEADER_BYTES);
     return error != 0 || fdatasync(image->file) == 0 ? error : errno;
 }
 
@@ -222,7 +222,7 @@ int sql_image_add(struct sql_image *image, const struct sql_change *change)
         cache->unwritten_begin = offset + SQL_LINE_BYTES * (size_t)__builtin_ctzll(change->lines);
     }
     cache->unwritten_end = offset + SQL_BLOCK_BYTES - SQL_LINE_BYTES * (size_t)__builtin_clzll(change->lines);
-    return is_first ? sync_first_block(image) : 0;
+    return is_first ? sync_header(image) : 0;
 }
 
 int sql_image_change(struct sql_image *image, const struct sql_change *change)

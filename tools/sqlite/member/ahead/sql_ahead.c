@@ -10,16 +10,14 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-static bool votes_alone(const char *directory)
+static bool may_be_repaired(const char *directory)
 {
     char replica[PATH_MAX];
-    struct dgraft_inspect_summary summary;
-    struct dgraft_members members;
-    dgraft_index index;
+    enum start_repair repair;
     struct dgraft_why why;
-    return dgraft_directory_members(dgraft_fs_posix(), sql_directory_path(directory, SQL_REPLICA_NAME, replica),
-                                    &summary, &members, &index, &why) == DGRAFT_OK &&
-           dgraft_votes_alone(&summary, &members);
+    (void)sql_directory_path(directory, SQL_REPLICA_NAME, replica);
+    return dgraft_directory_may_repair(dgraft_fs_posix(), replica, &repair, &why) != DGRAFT_OK ||
+           repair != START_REPAIRS_NOTHING;
 }
 
 /* Such an error says nothing about a file. */
@@ -28,8 +26,8 @@ static bool is_shortage(int error)
     return error == EMFILE || error == ENFILE || error == ENOMEM;
 }
 
-/* Returns whether the file may have later commits than the checkpoint, and sets *index to that of its bookmark. */
-static bool is_past_checkpoint(const char *directory, dgraft_index *index)
+/* Returns whether the file may have later commits than the checkpoint, and reads its bookmark, if it has one. */
+static bool is_past_checkpoint(const char *directory, struct dgraft_bookmark *checkpointed)
 {
     struct sql_state state = {.directory = directory};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
@@ -39,7 +37,7 @@ static bool is_past_checkpoint(const char *directory, dgraft_index *index)
     if (sql_checkpoint_read(&state, O_RDONLY, bookmark) == 0) {
         struct dgraft_bookmark decoded;
         struct sql_view view;
-        *index = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded.position.index : 0;
+        *checkpointed = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded : *checkpointed;
         sql_state_open_view(&state, &view);
         is_past = access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
                   (view.size == 0 || sql_view_read(&view, 0, block) != 0);
@@ -61,34 +59,32 @@ static void keep_damaged(const char *path, const char *directory, const char *na
     (void)sql_directory_sync(directory);
 }
 
-/* If the other members have lost that commit, too, they reuse its counter. So sql_ahead_settle cannot tell. */
+/* If the other members lack that commit, too, they may reuse its counter before this one has caught up. So it cannot wait
+ * for sql_ahead_settle. */
 static void keep_whole(const char *path, const char *directory)
 {
     struct sql_why why;
     sql_log(SQLITE_WARNING, path,
             "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
             "`" SQL_OLD_DATA_NAME "` until the member has caught up");
-    if (!votes_alone(directory)) {
-        sql_explain(
-            &why,
-            "the disk has lost or damaged confirmed writes, so that file also stays as %s/" SQL_LOST_DATA_NAME
-            ", and may hold half a transaction: check the disk, and delete the file if the cluster has its data",
-            directory);
-        sql_log(SQLITE_WARNING, path, why.text);
-        sql_directory_link_lost(directory);
-        (void)sql_directory_sync(directory);
-    }
+    sql_explain(&why,
+                "the disk has lost or damaged confirmed writes, so that file also stays as %s/" SQL_LOST_DATA_NAME
+                ", and may hold half a transaction: check the disk, and delete the file if the cluster has its data",
+                directory);
+    sql_log(SQLITE_WARNING, path, why.text);
+    sql_directory_link_lost(directory);
+    (void)sql_directory_sync(directory);
 }
 
 /* A member that will be refused keeps its file in place, and its checkpoint, which may be the reason. */
 static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
 {
-    dgraft_index bookmark = 0;
+    struct dgraft_bookmark bookmark = {.cluster = 0};
     if ((counter->value == 0 && !counter->is_damaged) || !is_past_checkpoint(directory, &bookmark)) {
         return false;
     }
-    const enum sql_verdict verdict = sql_search_commit(directory, counter->value, bookmark);
-    return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && !votes_alone(directory));
+    const enum sql_verdict verdict = sql_search_commit(directory, counter->value, &bookmark);
+    return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && may_be_repaired(directory));
 }
 
 int sql_ahead_protect(const char *path, const char *directory)

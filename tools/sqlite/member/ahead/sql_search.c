@@ -80,7 +80,25 @@ static bool take_step(struct search *search, const struct dgraft_walk_step *step
     return command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction;
 }
 
-static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, dgraft_index bookmark)
+/* A start refuses a bookmark of another cluster or history, and one that is past the end of the log. */
+static bool has_bookmark(struct dgraft_walk *walk, const struct dgraft_inspect_summary *summary,
+                         const struct dgraft_bookmark *bookmark)
+{
+    const struct dgraft_position position = bookmark->position;
+    struct dgraft_walk_step step;
+    struct dgraft_why why;
+    if (position.index == 0) {
+        return true;
+    }
+    dgraft_walk_seek(walk, position.index);
+    const bool differs = dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
+                         step.first == position.index &&
+                         (step.record.entry.term != position.term || step.record.log_time_ns != bookmark->log_time_ns);
+    return !differs && bookmark->cluster == summary->identity.cluster &&
+           (position.index <= summary->last.index || position.index <= summary->snapshot.index);
+}
+
+static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, const struct dgraft_bookmark *bookmark)
 {
     const struct dgraft_inspect_visitor visitor = {.trust_batches = true};
     struct dgraft_inspect_summary summary;
@@ -97,18 +115,16 @@ static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, 
     while (!is_found && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what < DGRAFT_WALKED_UNKNOWN) {
         is_found = take_step(search, &step);
     }
+    const bool is_refused = !is_found && (summary.refused || !has_bookmark(walk, &summary, bookmark));
     dgraft_walk_close(walk);
-    if (is_found) {
-        return SQL_LOG_HAS_COMMIT;
-    }
-    if (summary.refused || (bookmark > summary.last.index && bookmark > summary.snapshot.index)) {
-        return SQL_LOG_IS_REFUSED;
+    if (is_found || is_refused) {
+        return is_found ? SQL_LOG_HAS_COMMIT : SQL_LOG_IS_REFUSED;
     }
     return summary.missing_count > 0 || summary.recovering ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_LACKS_COMMIT;
 }
 
 static enum sql_verdict search_directory(struct dgraft_fs *fs, const char *directory, uint32_t counter,
-                                         dgraft_index bookmark)
+                                         const struct dgraft_bookmark *bookmark)
 {
     struct search search = {.directory = directory, .counter = counter};
     (void)sql_directory_path(directory, SQL_REPLICA_NAME, search.replica);
@@ -130,7 +146,7 @@ static int list_without_snapshots(struct dgraft_fs *fs, const char *path, int (*
 }
 
 /* A walk first reads all of the snapshot. So that is hidden from it, unless the first try does not find the commit. */
-enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, dgraft_index bookmark)
+enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, const struct dgraft_bookmark *bookmark)
 {
     struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
     ops.list = list_without_snapshots;

@@ -2,7 +2,7 @@
 #ifndef SQL_SEARCH_H
 #define SQL_SEARCH_H
 
-#include <dgraft/types.h>
+#include <dgraft/driver.h>
 
 enum sql_verdict {
     SQL_LOG_HAS_COMMIT,
@@ -11,7 +11,7 @@ enum sql_verdict {
     SQL_LOG_IS_REFUSED    /* no start opens the directory, or none with this checkpoint */
 };
 
-/* `bookmark` is the index of the member's checkpoint, or 0. A counter of 0 is never found. */
-enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, dgraft_index bookmark);
+/* `bookmark` is that of the member's checkpoint, or all zero. A counter of 0 is never found. */
+enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, const struct dgraft_bookmark *bookmark);
 
 #endif
