@@ -3,6 +3,7 @@
 
 #include "storage_private.h"
 
+#include <dgraft/inspect.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -27,7 +28,13 @@ struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, boo
     const uint64_t first = dgraft_storage_first_needed(storage, storage->snapshot.position.index);
     const struct dgraft_batch *newest = &storage->log.newest;
     const uint64_t blocks = (newest->offset + newest->length) / DGRAFT_BLOCK_BYTES + 2; /* with the zeros after it */
-    return (struct log_aside){first, first, storage->segments, blocks * DGRAFT_BLOCK_BYTES, skips_damage, ""};
+    return (struct log_aside){.after = storage->snapshot.position.index,
+                              .end = storage->log.last,
+                              .first = first,
+                              .next = first,
+                              .last = storage->segments,
+                              .last_bytes = blocks * DGRAFT_BLOCK_BYTES,
+                              .skips_damage = skips_damage};
 }
 
 static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
@@ -122,34 +129,48 @@ static void name_folder(struct copy *copy, const char *name)
     dgraft_disk_init(&copy->folder, copy->disk->fs, copy->path);
 }
 
-/* Takes the first folder that has no complete copy. */
+/* Logs that end with the same entry have the same entries. */
+static bool has_entries(const struct copy *copy, const struct log_aside *aside)
+{
+    const struct dgraft_inspect_visitor silent = {.context = NULL};
+    struct dgraft_inspect_summary found;
+    struct dgraft_why unread;
+    return dgraft_inspect(copy->disk->fs, copy->path, &silent, &found, &unread) == DGRAFT_OK && !found.refused &&
+           !found.end_lost && !found.recovering && found.first.index <= aside->after + 1 &&
+           found.last.index == aside->end.index && found.last.term == aside->end.term &&
+           (found.missing_count == 0 || found.missing[found.missing_count - 1].last <= aside->after);
+}
+
+/* Takes the first folder that has these entries already, and then returns 1, or that has no complete copy. */
 static int choose_folder(struct copy *copy, struct log_aside *aside)
 {
-    int result = 1;
-    for (unsigned number = 1; result > 0; number++) {
+    for (unsigned number = 1;; number++) {
         (void)snprintf(aside->name, sizeof aside->name, DGRAFT_ASIDE_LOG_PREFIX "%u", number);
         name_folder(copy, aside->name);
-        result = dgraft_disk_make_directory(&copy->folder);
+        int result = dgraft_disk_make_directory(&copy->folder);
         result = result < 0 && result != -EEXIST ? result : dgraft_disk_list(&copy->folder, is_state, NULL);
+        if (result <= 0 || has_entries(copy, aside)) {
+            return result;
+        }
     }
-    return result;
 }
 
-/* The name `state` says that the copy is complete. A rename that reports an error may have given it, so the files stay. */
-static int complete_copy(struct copy *copy)
-{
-    int result = dgraft_disk_rename(&copy->folder, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE);
-    result = result < 0 ? result : dgraft_disk_sync_directory(&copy->folder);
-    return result < 0 ? result : dgraft_disk_sync_directory(copy->disk);
-}
-
+/* The name `state` says that a copy is complete. A rename that reports an error may have given it, so the files stay. */
 enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct log_aside *aside, bool *is_done,
                                          struct dgraft_why *why)
 {
     struct copy copy = {.disk = &storage->disk, .skips_damage = aside->skips_damage};
     int result = aside->next == aside->first ? choose_folder(&copy, aside) : 0;
     name_folder(&copy, aside->name);
-    result = result < 0 ? result : copy_next(&copy, aside, is_done);
-    result = result < 0 || !*is_done ? result : complete_copy(&copy);
+    *is_done = result > 0;
+    if (result == 0) {
+        result = copy_next(&copy, aside, is_done);
+        result =
+            result < 0 || !*is_done ? result : dgraft_disk_rename(&copy.folder, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE);
+    }
+    if (result >= 0 && *is_done) {
+        result = dgraft_disk_sync_directory(&copy.folder);
+        result = result < 0 ? result : dgraft_disk_sync_directory(copy.disk);
+    }
     return result < 0 ? dgraft_why_running(why, &storage->disk, "copy the log to", aside->name, result) : DGRAFT_OK;
 }

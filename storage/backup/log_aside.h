@@ -1,12 +1,14 @@
 /* Copies the log after the newest snapshot into a folder `aside-log-N`, before a suspect snapshot replaces it. A restore can
  * continue that snapshot with it. A complete copy is never replaced, because a later one may lack its entries, or have
- * those of a wrong state. This is not a public interface. */
+ * those of a wrong state. If one has all these entries intact, no other is made. This is not a public interface. */
 #ifndef DGRAFT_STORAGE_LOG_ASIDE_H
 #define DGRAFT_STORAGE_LOG_ASIDE_H
 
 #include <dgraft/storage.h>
 
 struct log_aside {
+    dgraft_index after; /* the entries to keep */
+    struct dgraft_position end;
     uint64_t first; /* the sequences of the segments */
     uint64_t next;
     uint64_t last;

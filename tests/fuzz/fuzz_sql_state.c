@@ -30,8 +30,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sql_state state = {.directory = scratch_path("", directory)};
     struct input input = {memcpy(padded, data, sql_min(size, sizeof padded)), sizeof padded};
     struct input again = input;
+    struct input beginning = input;
+    struct sql_peek peek;
+    const int peeked = sql_state_peek((struct sql_stream){read_input, &beginning}, &peek);
     require(sql_directory_renew(&state) == 0);
     if (sql_state_load(&state, SQL_CONTENTS_ALL, (struct sql_stream){read_input, &input}) == 0) {
+        require(peeked == 0 && peek.ledger.version == state.ledger.version);
         struct sql_frozen frozen;
         const uint64_t digest = sql_state_digest(&state);
         sql_state_freeze(&state, &frozen);

@@ -6,6 +6,10 @@
 
 #define KEEP_AGAIN_NS (2 * NS_PER_S)
 
+/* A bad sector must not keep the node from the snapshot that repairs it. So after I/O errors for this long, a copy leaves
+ * out what cannot be read. */
+#define UNREADABLE_NS (60 * NS_PER_S)
+
 static const struct dgraft_machine_keeper *keeper_of(const struct snapshotter *snapshotter)
 {
     const struct dgraft_machine_extension *extension = snapshotter->base->options.machine.extension;
@@ -78,6 +82,7 @@ static bool finish_keeping(void *owner, const struct job_result *result, struct 
     (void)event;
     if (result->status != DGRAFT_OK && result->status != keeping->status) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", result->why.text);
+        keeping->failed_at_ns = base->now_ns;
     }
     if (result->status == DGRAFT_STATUS_FULL) {
         snapshotter->receiving.no_space_at = snapshotter->applier->applied + 1;
@@ -101,7 +106,6 @@ static bool finish_keeping(void *owner, const struct job_result *result, struct 
     return false;
 }
 
-/* A bad sector must not keep the node from the snapshot that repairs it, so a second try leaves it out. */
 bool dgraft_keep_plan(struct snapshotter *snapshotter)
 {
     static const struct job_kind keep_job = {.work = keep_files, .finish = finish_keeping};
@@ -111,15 +115,18 @@ bool dgraft_keep_plan(struct snapshotter *snapshotter)
         return false;
     }
     if (keeping->stage != KEEP_BEGUN || !is_planned(snapshotter)) {
+        const bool skips_damage =
+            keeping->status == DGRAFT_STATUS_IO && snapshotter->base->now_ns - keeping->failed_at_ns >= UNREADABLE_NS;
         *keeping = (struct snapshot_keeping){
             .stage = KEEP_BEGUN,
             .keeper = keeper != NULL ? *keeper : (struct dgraft_machine_keeper){.keep = NULL},
-            .log = dgraft_log_aside_plan(snapshotter->log->storage, keeping->status == DGRAFT_STATUS_IO),
+            .log = dgraft_log_aside_plan(snapshotter->log->storage, skips_damage),
             .after = dgraft_quarantine_newest(snapshotter->quarantine),
             .last = last_replaced(snapshotter),
             .term = snapshotter->receiving.offered_in,
             .is_saved = !dgraft_keep_replaces_save(snapshotter) && !has_unsaved_entries(snapshotter),
-            .status = keeping->status};
+            .status = keeping->status,
+            .failed_at_ns = keeping->failed_at_ns};
     }
     dgraft_jobs_plan(snapshotter->jobs, &keep_job, snapshotter);
     return true;

@@ -168,14 +168,41 @@ Test(stored_aside_log, a_log_that_cannot_be_read_does_not_hold_a_snapshot_back)
 {
     (void)strand_the_third_with_entries(1);
     start_the_third_with_failing_copy(-EIO);
-    stored_await_count(3, members[1].now.count, 10000);
+    stored_await_count(3, members[1].now.count, 70000);
     cr_assert(stored_has_logged(3, "cannot copy") && stored_has_logged(3, "as far as they can be read"));
 }
 
+Test(stored_aside_log, a_log_that_cannot_be_read_for_a_while_is_copied_whole)
+{
+    const dgraft_index last = strand_the_third_with_entries(1);
+    start_the_third_with_failing_copy(-EIO);
+    rig_run(&cluster, 50000);
+    failure = 0;
+    stored_await_count(3, members[1].now.count, 5000);
+    cr_assert_eq(restore_aside().applied.index, last);
+}
+
+/* Its retry finds that copy, and makes no other. */
 Test(stored_aside_log, a_copy_stays_whole_if_its_last_rename_works_and_reports_an_error)
 {
     const dgraft_index last = strand_the_third_with_entries(1);
     start_the_third_with_failing_copy(-ETIMEDOUT);
     stored_await_count(3, members[1].now.count, 10000);
     cr_assert(stored_has_logged(3, "cannot copy") && restore_aside().applied.index == last);
+    cr_assert_eq(count_names(DGRAFT_ASIDE_LOG_PREFIX), 1u);
+}
+
+/* Its rename works and reports an error, so that the member tries again. */
+Test(stored_aside_log, a_damaged_copy_does_not_stand_in_for_the_next)
+{
+    uint64_t size = 0;
+    (void)strand_the_third_with_entries(1);
+    start_the_third_with_failing_copy(-ETIMEDOUT);
+    for (int tries = 0; tries < 100 && !stored_has_logged(3, "cannot copy"); tries++) {
+        rig_run(&cluster, 100);
+    }
+    failure = 0;
+    memset(memory_fs_bytes(cluster.nodes[3].disk, segment_path, &size), 0, 8192);
+    stored_await_count(3, members[1].now.count, 5000);
+    cr_assert(stored_has_file(3, "aside-log-2/state"));
 }
