@@ -289,8 +289,7 @@ class Ahead(Case):
         self.crash_and_lose_end_of_log()
         self.start_and_find_old_file()
 
-    def replace_a_commit_by_one_with_the_same_counter(self):
-        """Returns the segments of member 3 from before that."""
+    def test_after_a_commit_with_the_same_counter_was_replaced(self):
         first, second, third = self.cluster()
         third.sql("INSERT INTO t VALUES (1)")
         third.end()
@@ -303,26 +302,13 @@ class Ahead(Case):
         until("the entry", lambda: any(b"never committed" in path.read_bytes()
                                        for path in Path("m3.dgraft/raft").glob("log-*")), despite=FileNotFoundError)
         third.crash()
-        segments = {path: path.read_bytes() for path in Path("m3.dgraft/raft").glob("log-*")}
         others = [self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log")) for n in (1, 2)]
         until("a leader", lambda: self.worker().open("m1").sql("SELECT count(*) FROM t") == [1], despite=Failure)
         third = self.worker().open("m3")
         third.sql(LAST_COMMIT)
         for member in third, *others:
             member.crash()
-        return segments
-
-    def test_after_a_commit_with_the_same_counter_was_replaced(self):
-        self.replace_a_commit_by_one_with_the_same_counter()
         lose_end_of_log()
-        self.start_and_find_old_file()
-
-    def test_with_a_log_that_has_lost_the_replacement_too(self):
-        segments = self.replace_a_commit_by_one_with_the_same_counter()
-        for path in Path("m3.dgraft/raft").glob("log-*"):
-            path.unlink()
-        for path, data in segments.items():
-            path.write_bytes(data)
         self.start_and_find_old_file()
 
     def test_an_only_voter_keeps_its_file_at_once(self):

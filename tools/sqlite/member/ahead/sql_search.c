@@ -5,14 +5,9 @@
 #include "sql_filter.h"
 #include "sql_transaction.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 struct search {
-    const char *directory;
     char replica[PATH_MAX]; /* its directory */
     uint32_t counter;
-    dgraft_index unreplaced; /* later entries may have been replaced, by a write that the log has lost */
     struct sql_filter filter;
     struct sql_ledger ledger; /* after the filter's last entry; after a gap, it cannot tell which commits are refused */
     uint64_t transaction;     /* that sets the counter; 0: none was seen */
@@ -45,26 +40,7 @@ static bool search_snapshot(struct search *search)
     return search->counter != 0 && search->counter <= sql_header_counter(peek.first);
 }
 
-static bool is_in_file(const char *directory, const struct sql_command *command)
-{
-    char path[PATH_MAX];
-    uint8_t block[SQL_BLOCK_BYTES];
-    struct sql_change change;
-    const int file = open(sql_directory_path(directory, SQL_DATA_NAME, path), O_RDONLY | O_CLOEXEC);
-    if (file < 0) {
-        return false;
-    }
-    bool is_same = true;
-    for (size_t at = 0, size;
-         is_same && (size = sql_change_decode(command->changes + at, command->change_bytes - at, &change)) > 0;
-         at += size) {
-        is_same = sql_block_read(file, change.block, block) == 0 && sql_block_checksum(block) == change.checksum;
-    }
-    (void)close(file);
-    return is_same;
-}
-
-/* Returns whether it is that commit. One that the rules refuse, or that a leader has replaced, may have the same counter. */
+/* Returns whether it is that commit. One that the rules refuse may have had the same counter. */
 static bool take_step(struct search *search, const struct dgraft_walk_step *step)
 {
     struct sql_command command;
@@ -73,10 +49,6 @@ static bool take_step(struct search *search, const struct dgraft_walk_step *step
         return false;
     }
     search->transaction = sets_counter(&command, search->counter) ? command.transaction : search->transaction;
-    if (command.transaction == search->transaction && step->first > search->unreplaced &&
-        !is_in_file(search->directory, &command)) {
-        search->transaction = 0;
-    }
     return command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction;
 }
 
@@ -110,7 +82,6 @@ static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, 
     if (status != DGRAFT_OK) {
         return status == DGRAFT_STATUS_IO ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_IS_REFUSED;
     }
-    search->unreplaced = summary.term > summary.last.term ? summary.commit : summary.last.index;
     dgraft_walk_seek(walk, search->filter.last + 1);
     while (!is_found && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what < DGRAFT_WALKED_UNKNOWN) {
         is_found = take_step(search, &step);
@@ -126,7 +97,7 @@ static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, 
 static enum sql_verdict search_directory(struct dgraft_fs *fs, const char *directory, uint32_t counter,
                                          const struct dgraft_bookmark *bookmark)
 {
-    struct search search = {.directory = directory, .counter = counter};
+    struct search search = {.counter = counter};
     (void)sql_directory_path(directory, SQL_REPLICA_NAME, search.replica);
     const enum sql_verdict verdict = search_snapshot(&search) ? SQL_LOG_HAS_COMMIT : search_log(&search, fs, bookmark);
     sql_filter_free(&search.filter);
