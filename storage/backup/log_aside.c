@@ -19,7 +19,7 @@ struct copy {
     struct dgraft_disk *disk;
     struct dgraft_disk folder;
     char path[DGRAFT_DISK_PATH_BYTES]; /* of the folder */
-    bool skips_damage;
+    struct log_aside *aside;
     char name[DGRAFT_SEGMENT_NAME_BYTES]; /* of the file that is removed next */
 };
 
@@ -37,6 +37,13 @@ struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, boo
                               .skips_damage = skips_damage};
 }
 
+/* Notes that a read has failed, and returns whether the copy goes on. */
+static bool skips_damage(const struct copy *copy)
+{
+    copy->aside->met_damage = true;
+    return copy->aside->skips_damage;
+}
+
 static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
 {
     uint8_t block[DGRAFT_BLOCK_BYTES];
@@ -47,7 +54,7 @@ static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
         const size_t bytes = end - at < sizeof block ? (size_t)(end - at) : sizeof block;
         memset(block, 0, sizeof block);
         result = dgraft_disk_read(copy->disk, from, block, bytes, at);
-        if (result >= 0 || copy->skips_damage) {
+        if (result >= 0 || skips_damage(copy)) {
             result = dgraft_disk_write(&copy->folder, to, &(struct iovec){block, bytes}, 1, at);
         }
     }
@@ -61,7 +68,7 @@ static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
 static int copy_file(struct copy *copy, const char *name, const char *copy_name, uint64_t most)
 {
     const int from = dgraft_disk_open(copy->disk, name, DGRAFT_FS_READ);
-    if (from < 0 && !(from == -EIO && copy->skips_damage)) {
+    if (from < 0 && !(from == -EIO && skips_damage(copy))) {
         return from == -ENOENT ? 0 : from;
     }
     const int to = dgraft_disk_open(&copy->folder, copy_name, DGRAFT_FS_CREATE);
@@ -103,8 +110,9 @@ static int clear_folder(struct copy *copy)
     return result;
 }
 
-static int copy_next(struct copy *copy, struct log_aside *aside, bool *is_done)
+static int copy_next(struct copy *copy, bool *is_done)
 {
+    struct log_aside *aside = copy->aside;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     int result = aside->next == aside->first ? clear_folder(copy) : 0;
     *is_done = aside->next == aside->last;
@@ -123,33 +131,38 @@ static int is_state(void *unused, const char *name)
     return strcmp(name, DGRAFT_STATE_FILE) == 0;
 }
 
-static void name_folder(struct copy *copy, const char *name)
+static void name_folder(struct copy *copy)
 {
-    (void)snprintf(copy->path, sizeof copy->path, "%s/%s", copy->disk->place, name);
+    (void)snprintf(copy->path, sizeof copy->path, "%s/" DGRAFT_ASIDE_LOG_FORMAT, copy->disk->place,
+                   copy->aside->number);
     dgraft_disk_init(&copy->folder, copy->disk->fs, copy->path);
 }
 
-/* Logs that end with the same entry have the same entries. */
-static bool has_entries(const struct copy *copy, const struct log_aside *aside)
+/* Logs of one directory that end with the same entry have the same entries. */
+static bool has_entries(const struct copy *copy, const struct dgraft_identity *own)
 {
     const struct dgraft_inspect_visitor silent = {.context = NULL};
+    const struct log_aside *aside = copy->aside;
     struct dgraft_inspect_summary found;
     struct dgraft_why unread;
-    return dgraft_inspect(copy->disk->fs, copy->path, &silent, &found, &unread) == DGRAFT_OK && !found.refused &&
-           !found.end_lost && !found.recovering && found.first.index <= aside->after + 1 &&
-           found.last.index == aside->end.index && found.last.term == aside->end.term &&
+    if (dgraft_inspect(copy->disk->fs, copy->path, &silent, &found, &unread) != DGRAFT_OK || found.refused ||
+        found.end_lost || found.recovering || found.identity.store != own->store) {
+        return false;
+    }
+    return found.first.index <= aside->after + 1 && found.last.index == aside->end.index &&
+           found.last.term == aside->end.term &&
            (found.missing_count == 0 || found.missing[found.missing_count - 1].last <= aside->after);
 }
 
 /* Takes the first folder that has these entries already, and then returns 1, or that has no complete copy. */
-static int choose_folder(struct copy *copy, struct log_aside *aside)
+static int choose_folder(struct copy *copy, const struct dgraft_identity *own)
 {
-    for (unsigned number = 1;; number++) {
-        (void)snprintf(aside->name, sizeof aside->name, DGRAFT_ASIDE_LOG_PREFIX "%u", number);
-        name_folder(copy, aside->name);
+    struct log_aside *aside = copy->aside;
+    for (aside->number = 1;; aside->number++) {
+        name_folder(copy);
         int result = dgraft_disk_make_directory(&copy->folder);
         result = result < 0 && result != -EEXIST ? result : dgraft_disk_list(&copy->folder, is_state, NULL);
-        if (result <= 0 || has_entries(copy, aside)) {
+        if (result <= 0 || aside->number == aside->copied_to || has_entries(copy, own)) {
             return result;
         }
     }
@@ -159,18 +172,18 @@ static int choose_folder(struct copy *copy, struct log_aside *aside)
 enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct log_aside *aside, bool *is_done,
                                          struct dgraft_why *why)
 {
-    struct copy copy = {.disk = &storage->disk, .skips_damage = aside->skips_damage};
-    int result = aside->next == aside->first ? choose_folder(&copy, aside) : 0;
-    name_folder(&copy, aside->name);
+    struct copy copy = {.disk = &storage->disk, .aside = aside};
+    int result = aside->next == aside->first ? choose_folder(&copy, &storage->identity) : 0;
+    const bool copies = result == 0;
+    name_folder(&copy);
     *is_done = result > 0;
-    if (result == 0) {
-        result = copy_next(&copy, aside, is_done);
-        result =
-            result < 0 || !*is_done ? result : dgraft_disk_rename(&copy.folder, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE);
-    }
+    result = copies ? copy_next(&copy, is_done) : result;
     if (result >= 0 && *is_done) {
-        result = dgraft_disk_sync_directory(&copy.folder);
+        aside->copied_to = aside->number;
+        result = copies ? dgraft_disk_rename(&copy.folder, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE) : 0;
+        result = result < 0 ? result : dgraft_disk_sync_directory(&copy.folder);
         result = result < 0 ? result : dgraft_disk_sync_directory(copy.disk);
     }
-    return result < 0 ? dgraft_why_running(why, &storage->disk, "copy the log to", aside->name, result) : DGRAFT_OK;
+    return result < 0 ? dgraft_why_running(why, &storage->disk, "copy the log to", strrchr(copy.path, '/') + 1, result)
+                      : DGRAFT_OK;
 }

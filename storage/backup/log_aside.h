@@ -14,7 +14,9 @@ struct log_aside {
     uint64_t last;
     uint64_t last_bytes; /* the part of the last one that has batches */
     bool skips_damage;   /* what cannot be read is left out, and is no failure */
-    char name[32];       /* of the folder, from the first step on */
+    bool met_damage;     /* a file of the node could not be read */
+    unsigned copied_to;  /* the number of a folder that has got all files, also in an earlier try; 0: none */
+    unsigned number;     /* of the folder, from the first step on */
 };
 
 /* Only for the owner. No snapshot may be adopted before the last step. */

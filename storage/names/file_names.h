@@ -38,6 +38,7 @@
 #define DGRAFT_ASIDE_STATE_PREFIX "aside.state-" /* copies of stored states of which no snapshot could be made */
 #define DGRAFT_ASIDE_STATE_FORMAT DGRAFT_ASIDE_STATE_PREFIX "%" PRIu64 "-%016" PRIx64 /* index, digest */
 #define DGRAFT_ASIDE_LOG_PREFIX   "aside-log-"                                        /* log_aside.h */
+#define DGRAFT_ASIDE_LOG_FORMAT   DGRAFT_ASIDE_LOG_PREFIX "%u"
 #define DGRAFT_ASSUMED_FILE       "assumed.mark"
 #define DGRAFT_ASSUMED_DRAFT      "assumed.mark.new"
 #define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */

@@ -169,9 +169,9 @@ struct snapshot_keeping {
     dgraft_index last;
     dgraft_term term;
     bool is_saved;
-    enum dgraft_status status;   /* of the last attempt that has ended */
-    dgraft_time_ns failed_at_ns; /* with that status, for the first time in a row */
-    dgraft_time_ns again_at_ns;  /* after a failure */
+    enum dgraft_status status;  /* of the last attempt that has ended */
+    unsigned unreadable;        /* attempts in a row that could not read the log */
+    dgraft_time_ns again_at_ns; /* after a failure */
 };
 
 struct snapshot_postponing {

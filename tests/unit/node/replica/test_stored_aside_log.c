@@ -115,7 +115,8 @@ static char segment_path[MEMORY_PATH_BYTES]; /* and the one that it writes */
 static int open_for_copy(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
 {
     static int opened_before;
-    if (failure == -ENOSPC && strstr(path, FOLDER) != NULL && strstr(path, DGRAFT_STATE_FILE) != NULL) {
+    if (strstr(path, FOLDER) != NULL &&
+        (failure == -EPROTO || (failure == -ENOSPC && strstr(path, DGRAFT_STATE_FILE) != NULL))) {
         return failure;
     }
     segment_copied =
@@ -135,7 +136,11 @@ static ssize_t read_for_copy(struct dgraft_fs *fs, int file, void *bytes, size_t
 static int rename_for_copy(struct dgraft_fs *fs, const char *from, const char *to)
 {
     const int result = real_ops->rename(fs, from, to);
-    return failure == -ETIMEDOUT && strcmp(to, FOLDER "/state") == 0 ? failure : result;
+    if (failure != -ETIMEDOUT || strcmp(to, FOLDER "/state") != 0) {
+        return result;
+    }
+    cr_assert(real_ops->sync_directory(fs, FOLDER) == 0 && real_ops->sync_directory(fs, "node") == 0);
+    return failure;
 }
 
 static void start_the_third_with_failing_copy(int error)
@@ -175,7 +180,9 @@ Test(stored_aside_log, a_log_that_cannot_be_read_does_not_hold_a_snapshot_back)
 Test(stored_aside_log, a_log_that_cannot_be_read_for_a_while_is_copied_whole)
 {
     const dgraft_index last = strand_the_third_with_entries(1);
-    start_the_third_with_failing_copy(-EIO);
+    start_the_third_with_failing_copy(-EPROTO);
+    rig_run(&cluster, 70000); /* failed writes do not count */
+    failure = -EIO;
     rig_run(&cluster, 50000);
     failure = 0;
     stored_await_count(3, members[1].now.count, 5000);
@@ -192,7 +199,18 @@ Test(stored_aside_log, a_copy_stays_whole_if_its_last_rename_works_and_reports_a
     cr_assert_eq(count_names(DGRAFT_ASIDE_LOG_PREFIX), 1u);
 }
 
-/* Its rename works and reports an error, so that the member tries again. */
+Test(stored_aside_log, a_retry_makes_no_second_copy_of_a_damaged_log)
+{
+    (void)strand_the_third_with_entries(60);
+    stored_start(3); /* so that the damage does not look like an unfinished write */
+    stored_kill(3);
+    stored_damage_last_command(3);
+    start_the_third_with_failing_copy(-ETIMEDOUT);
+    stored_await_count(3, members[1].now.count, 10000);
+    cr_assert(stored_has_logged(3, "cannot copy") && count_names(DGRAFT_ASIDE_LOG_PREFIX) == 1, "%s", members[3].log);
+}
+
+/* Its rename works and reports an error, so that the member has not taken the snapshot when it is killed. */
 Test(stored_aside_log, a_damaged_copy_does_not_stand_in_for_the_next)
 {
     uint64_t size = 0;
@@ -201,8 +219,10 @@ Test(stored_aside_log, a_damaged_copy_does_not_stand_in_for_the_next)
     for (int tries = 0; tries < 100 && !stored_has_logged(3, "cannot copy"); tries++) {
         rig_run(&cluster, 100);
     }
+    stored_kill(3);
     failure = 0;
     memset(memory_fs_bytes(cluster.nodes[3].disk, segment_path, &size), 0, 8192);
+    stored_start(3);
     stored_await_count(3, members[1].now.count, 5000);
     cr_assert(stored_has_file(3, "aside-log-2/state"));
 }
