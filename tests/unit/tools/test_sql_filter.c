@@ -35,13 +35,18 @@ static dgraft_index open_session(void)
     return last;
 }
 
+/* The command is the first PART of a transaction. */
 static bool passes(dgraft_index session, uint64_t sequence)
 {
-    uint8_t bytes[DGRAFT_SESSION_BYTES + SQL_COMMAND_HEAD_BYTES];
+    static const uint8_t before[SQL_BLOCK_BYTES];
+    static const uint8_t after[SQL_BLOCK_BYTES] = {1};
+    uint8_t bytes[DGRAFT_SESSION_BYTES + SQL_COMMAND_HEAD_BYTES + SQL_CHANGE_BYTES_MAX];
     dgraft_session_head_encode(&(struct dgraft_session_head){session, sequence}, bytes);
-    const size_t size =
-        DGRAFT_SESSION_BYTES +
-        sql_command_encode(&(struct sql_command){.kind = SQL_COMMAND_TAKE, .member = 1}, bytes + DGRAFT_SESSION_BYTES);
+    const struct sql_command part = {
+        .kind = SQL_COMMAND_PART, .member = 1, .transaction = sequence, .file_bytes = SQL_BLOCK_BYTES};
+    size_t size = DGRAFT_SESSION_BYTES;
+    size += sql_command_encode(&part, bytes + size);
+    size += sql_change_encode(0, before, after, bytes + size);
     return take((struct dgraft_record){.entry = {.kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = (uint32_t)size},
                                        .flags = DGRAFT_RECORD_IN_SESSION,
                                        .payload = bytes});
@@ -71,5 +76,7 @@ Test(sql_filter, after_a_gap_an_unknown_session_may_have_been_opened)
     cr_assert(passes(known, 1));
     const dgraft_index missed = ++last;
     cr_assert(passes(missed, 1));
+    cr_assert_not(passes(missed, 1));
+    cr_assert(passes(missed, 2));
     cr_assert_not(passes(known, 1));
 }

@@ -64,7 +64,23 @@ bool sql_filter_skip_snapshot(struct sql_filter *filter, const char *replica, dg
     return is_read;
 }
 
-static bool is_fresh(struct sql_filter *filter, const struct dgraft_record *record)
+/* For a command of an unknown session. The rules themselves refuse a repeat of any other. */
+static bool repeats_first_part(struct sql_filter *filter, const struct dgraft_session_head *head,
+                               const struct sql_command *command)
+{
+    if (command->kind != SQL_COMMAND_PART || command->staged_bytes != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < SQL_FILTER_PARTS; i++) {
+        if (filter->parts[i].session == head->session && filter->parts[i].sequence == head->sequence) {
+            return true;
+        }
+    }
+    filter->parts[filter->part_count++ % SQL_FILTER_PARTS] = *head;
+    return false;
+}
+
+static bool is_fresh(struct sql_filter *filter, const struct dgraft_record *record, const struct sql_command *command)
 {
     const struct dgraft_position position = {record->entry.index, record->entry.term};
     struct dgraft_session_head head;
@@ -72,7 +88,8 @@ static bool is_fresh(struct sql_filter *filter, const struct dgraft_record *reco
         return false;
     }
     const enum session_verdict verdict = dgraft_sessions_take(&filter->sessions, &head, position, NULL);
-    return verdict == SESSION_FRESH || (verdict == SESSION_NONE && filter->has_gap);
+    return verdict == SESSION_FRESH ||
+           (verdict == SESSION_NONE && filter->has_gap && !repeats_first_part(filter, &head, command));
 }
 
 bool sql_filter_take(struct sql_filter *filter, const struct dgraft_walk_step *step, struct sql_command *command)
@@ -90,9 +107,10 @@ bool sql_filter_take(struct sql_filter *filter, const struct dgraft_walk_step *s
         filter->has_gap = true;
     }
     *command = (struct sql_command){.transaction = 0};
-    return record->entry.kind == DGRAFT_ENTRY_COMMAND &&
-           ((record->flags & DGRAFT_RECORD_IN_SESSION) == 0 || is_fresh(filter, record)) &&
-           sql_command_decode_record(record, command);
+    const bool is_command = sql_command_decode_record(record, command);
+    const bool is_in_session =
+        record->entry.kind == DGRAFT_ENTRY_COMMAND && (record->flags & DGRAFT_RECORD_IN_SESSION) != 0;
+    return (!is_in_session || is_fresh(filter, record, command)) && is_command;
 }
 
 void sql_filter_free(struct sql_filter *filter)

@@ -10,11 +10,17 @@
 
 #include <dgraft/log_walk.h>
 
+#define SQL_FILTER_PARTS 64u
+
 /* All zero: it begins with the first entry. */
 struct sql_filter {
     struct sessions sessions;
     dgraft_index last; /* the entry that it has seen last */
     bool has_gap;      /* it has missed entries, so it lets the commands of unknown sessions pass */
+
+    /* The newest first PARTs of such sessions, as a ring. */
+    struct dgraft_session_head parts[SQL_FILTER_PARTS];
+    size_t part_count;
 };
 
 /* Makes a new filter begin after the newest snapshot in a replica's directory, and reads the beginning of that. Returns
