@@ -7,7 +7,7 @@
 #include <dgraft/storage.h>
 
 struct log_aside {
-    dgraft_index after; /* the entries to keep */
+    dgraft_index after; /* the entries to keep follow this one, up to `end` */
     struct dgraft_position end;
     uint64_t first; /* the sequences of the segments */
     uint64_t next;
