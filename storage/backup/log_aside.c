@@ -20,10 +20,11 @@ struct copy {
     struct dgraft_disk folder;
     char path[DGRAFT_DISK_PATH_BYTES]; /* of the folder */
     struct log_aside *aside;
-    char name[DGRAFT_SEGMENT_NAME_BYTES]; /* of the file that is removed next */
+    char unread[DGRAFT_SEGMENT_NAME_BYTES]; /* the node's file that could not be read; empty: none */
+    char name[DGRAFT_SEGMENT_NAME_BYTES];   /* of the file that is removed next */
 };
 
-struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, bool skips_damage)
+struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage)
 {
     const uint64_t first = dgraft_storage_first_needed(storage, storage->snapshot.position.index);
     const struct dgraft_batch *newest = &storage->log.newest;
@@ -33,46 +34,43 @@ struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, boo
                               .first = first,
                               .next = first,
                               .last = storage->segments,
-                              .last_bytes = blocks * DGRAFT_BLOCK_BYTES,
-                              .skips_damage = skips_damage};
+                              .last_bytes = blocks * DGRAFT_BLOCK_BYTES};
 }
 
-/* Notes that a read has failed, and returns whether the copy goes on. */
-static bool skips_damage(const struct copy *copy)
+static int note_unread(struct copy *copy, const char *name, int64_t error)
 {
-    copy->aside->met_damage = true;
-    return copy->aside->skips_damage;
+    (void)snprintf(copy->unread, sizeof copy->unread, "%s", name);
+    return (int)error;
 }
 
-static int copy_blocks(struct copy *copy, int from, int to, uint64_t most)
+static int copy_blocks(struct copy *copy, const char *name, int from, int to, uint64_t most)
 {
     uint8_t block[DGRAFT_BLOCK_BYTES];
     const int64_t size = dgraft_disk_size(copy->disk, from);
     const uint64_t end = (uint64_t)size < most ? (uint64_t)size : most;
-    int64_t result = size;
+    int result = size < 0 ? note_unread(copy, name, size) : 0;
     for (uint64_t at = 0; result >= 0 && at < end; at += sizeof block) {
         const size_t bytes = end - at < sizeof block ? (size_t)(end - at) : sizeof block;
         memset(block, 0, sizeof block);
-        result = dgraft_disk_read(copy->disk, from, block, bytes, at);
-        if (result >= 0 || skips_damage(copy)) {
-            result = dgraft_disk_write(&copy->folder, to, &(struct iovec){block, bytes}, 1, at);
-        }
+        const int64_t got = dgraft_disk_read(copy->disk, from, block, bytes, at);
+        result = got < 0 ? note_unread(copy, name, got)
+                         : dgraft_disk_write(&copy->folder, to, &(struct iovec){block, bytes}, 1, at);
     }
     if (result >= 0 && end < (uint64_t)size) { /* a shorter segment would count as damaged */
         result = dgraft_disk_truncate(&copy->folder, to, (uint64_t)size);
     }
-    return result < 0 ? (int)result : dgraft_disk_sync(&copy->folder, to);
+    return result < 0 ? result : dgraft_disk_sync(&copy->folder, to);
 }
 
-/* A missing file is left out, and one that cannot be opened gets an empty copy. */
+/* A missing file is left out. */
 static int copy_file(struct copy *copy, const char *name, const char *copy_name, uint64_t most)
 {
     const int from = dgraft_disk_open(copy->disk, name, DGRAFT_FS_READ);
-    if (from < 0 && !(from == -EIO && skips_damage(copy))) {
-        return from == -ENOENT ? 0 : from;
+    if (from < 0) {
+        return from == -ENOENT ? 0 : note_unread(copy, name, from);
     }
     const int to = dgraft_disk_open(&copy->folder, copy_name, DGRAFT_FS_CREATE);
-    const int result = to < 0 ? to : from < 0 ? 0 : copy_blocks(copy, from, to, most);
+    const int result = to < 0 ? to : copy_blocks(copy, name, from, to, most);
     dgraft_disk_close(&copy->folder, to);
     dgraft_disk_close(copy->disk, from);
     return result;
@@ -183,6 +181,9 @@ enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct 
         result = copies ? dgraft_disk_rename(&copy.folder, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE) : 0;
         result = result < 0 ? result : dgraft_disk_sync_directory(&copy.folder);
         result = result < 0 ? result : dgraft_disk_sync_directory(copy.disk);
+    }
+    if (copy.unread[0] != '\0') {
+        return dgraft_why_running(why, &storage->disk, "copy", copy.unread, result);
     }
     return result < 0 ? dgraft_why_running(why, &storage->disk, "copy the log to", strrchr(copy.path, '/') + 1, result)
                       : DGRAFT_OK;

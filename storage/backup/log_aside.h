@@ -13,17 +13,15 @@ struct log_aside {
     uint64_t next;
     uint64_t last;
     uint64_t last_bytes; /* the part of the last one that has batches */
-    bool skips_damage;   /* what cannot be read is left out, and is no failure */
-    bool met_damage;     /* a file of the node could not be read */
     unsigned copied_to;  /* the number of a folder that has got all files, also in an earlier try; 0: none */
     unsigned number;     /* of the folder, from the first step on */
 };
 
 /* Only for the owner. No snapshot may be adopted before the last step. */
-struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage, bool skips_damage);
+struct log_aside dgraft_log_aside_plan(const struct dgraft_storage *storage);
 
 /* Copies one segment, on the thread that works on snapshots. The first step removes what an interrupted copy has left,
- * and a failure removes this one. Returns OK, FULL or IO. */
+ * and a failure removes this one. A block that cannot be read is a failure, because it may be readable later. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_log_aside_step(struct dgraft_storage *storage, struct log_aside *aside,
                                                          bool *is_done, struct dgraft_why *why);
 

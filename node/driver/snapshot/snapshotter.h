@@ -170,7 +170,6 @@ struct snapshot_keeping {
     dgraft_term term;
     bool is_saved;
     enum dgraft_status status;  /* of the last attempt that has ended */
-    unsigned unreadable;        /* attempts in a row that could not read the log */
     dgraft_time_ns again_at_ns; /* after a failure */
 };
 

@@ -6,10 +6,6 @@
 
 #define KEEP_AGAIN_NS (2 * NS_PER_S)
 
-/* A bad sector must not keep the node from the snapshot that repairs it. So after this many failed reads in a row, a copy
- * leaves out what cannot be read. */
-#define UNREADABLE_TRIES 30u
-
 static const struct dgraft_machine_keeper *keeper_of(const struct snapshotter *snapshotter)
 {
     const struct dgraft_machine_extension *extension = snapshotter->base->options.machine.extension;
@@ -89,20 +85,17 @@ static bool finish_keeping(void *owner, const struct job_result *result, struct 
     if (result->status != DGRAFT_OK) {
         keeping->stage = KEEP_NONE;
         keeping->status = result->status;
-        keeping->unreadable = keeping->log.met_damage ? keeping->unreadable + 1 : 0;
         keeping->again_at_ns = base->now_ns + KEEP_AGAIN_NS;
     } else if (result->complete) {
         keeping->stage = KEEP_DONE;
         keeping->status = DGRAFT_OK;
-        keeping->unreadable = 0;
     }
     if (keeping->stage == KEEP_DONE && keeping->keeper.keep == NULL) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                        "%s/" DGRAFT_ASIDE_LOG_FORMAT " has the entries %llu to %llu%s, which node %u could not save "
+                        "%s/" DGRAFT_ASIDE_LOG_FORMAT " has the entries %llu to %llu, which node %u could not save "
                         "and may have been confirmed, because it needs a snapshot that may hold a wrong state",
                         base->options.directory, keeping->log.number, (unsigned long long)keeping->after + 1,
-                        (unsigned long long)keeping->last, keeping->log.met_damage ? " as far as they can be read" : "",
-                        base->identity.node);
+                        (unsigned long long)keeping->last, base->identity.node);
     }
     return false;
 }
@@ -116,8 +109,7 @@ bool dgraft_keep_plan(struct snapshotter *snapshotter)
         return false;
     }
     if (keeping->stage != KEEP_BEGUN || !is_planned(snapshotter)) {
-        struct log_aside log =
-            dgraft_log_aside_plan(snapshotter->log->storage, keeping->unreadable >= UNREADABLE_TRIES);
+        struct log_aside log = dgraft_log_aside_plan(snapshotter->log->storage);
         log.copied_to = is_planned(snapshotter) ? keeping->log.copied_to : 0;
         *keeping = (struct snapshot_keeping){
             .stage = KEEP_BEGUN,
@@ -127,8 +119,7 @@ bool dgraft_keep_plan(struct snapshotter *snapshotter)
             .last = last_replaced(snapshotter),
             .term = snapshotter->receiving.offered_in,
             .is_saved = !dgraft_keep_replaces_save(snapshotter) && !has_unsaved_entries(snapshotter),
-            .status = keeping->status,
-            .unreadable = keeping->unreadable};
+            .status = keeping->status};
     }
     dgraft_jobs_plan(snapshotter->jobs, &keep_job, snapshotter);
     return true;

@@ -115,8 +115,7 @@ static char segment_path[MEMORY_PATH_BYTES]; /* and the one that it writes */
 static int open_for_copy(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
 {
     static int opened_before;
-    if (strstr(path, FOLDER) != NULL &&
-        (failure == -EPROTO || (failure == -ENOSPC && strstr(path, DGRAFT_STATE_FILE) != NULL))) {
+    if (failure == -ENOSPC && strcmp(path, FOLDER "/" DGRAFT_STATE_DRAFT) == 0) {
         return failure;
     }
     segment_copied =
@@ -169,21 +168,13 @@ Test(stored_aside_log, a_log_is_not_replaced_until_there_is_room_to_set_it_aside
     cr_assert_eq(restore_aside().applied.index, last);
 }
 
-Test(stored_aside_log, a_log_that_cannot_be_read_does_not_hold_a_snapshot_back)
-{
-    (void)strand_the_third_with_entries(1);
-    start_the_third_with_failing_copy(-EIO);
-    stored_await_count(3, members[1].now.count, 70000);
-    cr_assert(stored_has_logged(3, "cannot copy") && stored_has_logged(3, "as far as they can be read"));
-}
-
-Test(stored_aside_log, a_log_that_cannot_be_read_for_a_while_is_copied_whole)
+Test(stored_aside_log, a_log_is_not_replaced_while_it_cannot_be_read)
 {
     const dgraft_index last = strand_the_third_with_entries(1);
-    start_the_third_with_failing_copy(-EPROTO);
-    rig_run(&cluster, 70000); /* failed writes do not count */
-    failure = -EIO;
-    rig_run(&cluster, 50000);
+    start_the_third_with_failing_copy(-EIO);
+    rig_run(&cluster, 70000);
+    cr_assert(members[3].replaced == 0 && stored_has_logged(3, "cannot copy node/log-"), "%s", members[3].log);
+    cr_assert_not_null(strstr(rig_status(&cluster, 3).unhealthy_why, "has received a snapshot"));
     failure = 0;
     stored_await_count(3, members[1].now.count, 5000);
     cr_assert_eq(restore_aside().applied.index, last);
