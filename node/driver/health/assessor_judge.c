@@ -350,7 +350,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     } else if (assessor->quarantine->holds_back) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member has received a snapshot that may hold a wrong state, and takes it when it has saved its "
-                 "own data: if this lasts, see its log, and make room on its disk");
+                 "own data: if this lasts, see the cause in its log, such as a full or failing disk");
     } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0 &&
                dgraft_quarantine_is_offered(assessor->quarantine, core->leader)) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
