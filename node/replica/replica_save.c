@@ -177,6 +177,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .trust = dgraft_replica_trust,
         .is_past_bookmark = replica->extras.is_past_bookmark,
         .keeper = {replica->extras.keep, replica->extras.keeper},
+        .ahead = {replica->extras.ahead_to, replica->extras.keep_ahead, replica->extras.keeper},
         .reserve = replica->extras.reserve.lend != NULL ? &replica->extras.reserve : NULL};
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);

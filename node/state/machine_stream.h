@@ -15,6 +15,15 @@ struct dgraft_machine_keeper {
     void *context;
 };
 
+/* For a stored state that has commands up to entry `last`, although its bookmark is older. Applying the earlier ones again
+ * would undo parts of the later ones, so that waits until `last` is known to be committed. If disks have lost synced
+ * writes, a leader may replace that entry instead. Then `keep` is called within a turn, and the state counts as lost. */
+struct dgraft_machine_ahead {
+    dgraft_index last;
+    void (*keep)(void *context);
+    void *context;
+};
+
 /* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
  * function may be NULL. Those that may take long are called like `apply`. */
 struct dgraft_machine_extension {
@@ -45,6 +54,7 @@ struct dgraft_machine_extension {
 
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
     struct dgraft_machine_keeper keeper;          /* all zero: none */
+    struct dgraft_machine_ahead ahead;            /* all zero: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;

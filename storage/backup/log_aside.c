@@ -152,7 +152,8 @@ static bool has_entries(const struct copy *copy, const struct dgraft_identity *o
            (found.missing_count == 0 || found.missing[found.missing_count - 1].last <= aside->after);
 }
 
-/* Takes the first folder that has these entries already, and then returns 1, or that has no complete copy. */
+/* Skips the folders that have complete copies of other logs. Returns 1 if the chosen one already has these entries, 0 if
+ * they must be copied, or a negative errno. */
 static int choose_folder(struct copy *copy, const struct dgraft_identity *own)
 {
     struct log_aside *aside = copy->aside;

@@ -7,6 +7,7 @@
 bool dgraft_applier_open(struct applier *applier, struct forwarder *forwarder)
 {
     struct requests *requests = forwarder->requests;
+    const struct dgraft_machine_extension *extension = requests->base->options.machine.extension;
     applier->forwarder = forwarder;
     applier->base = requests->base;
     applier->log = requests->log;
@@ -16,6 +17,7 @@ bool dgraft_applier_open(struct applier *applier, struct forwarder *forwarder)
     applier->batch_max = 1;
     applier->bookmark = applier->base->options.machine.bookmark;
     applier->stored.handed_to = applier->bookmark.position.index;
+    applier->awaited = extension != NULL ? extension->ahead.last : 0;
     applier->batch = calloc(APPLY_BATCH_MAX, sizeof *applier->batch);
     applier->remembered = calloc(APPLY_BATCH_MAX, sizeof *applier->remembered);
     applier->awaiting = calloc(APPLY_BATCH_MAX, sizeof(struct driver_command *));
@@ -24,7 +26,7 @@ bool dgraft_applier_open(struct applier *applier, struct forwarder *forwarder)
 
 void dgraft_applier_reset(struct applier *applier)
 {
-    applier->to = applier->applied;
+    applier->offered = applier->to = applier->applied;
     applier->again_at_ns = 0;
 }
 
@@ -40,8 +42,20 @@ void dgraft_applier_close(struct applier *applier)
 
 void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply)
 {
-    assert(apply->first == applier->to + 1);
-    applier->to = apply->last;
+    assert(apply->first == applier->offered + 1);
+    applier->offered = apply->last;
+    applier->awaited = apply->last < applier->awaited ? applier->awaited : 0;
+    const bool waits = applier->awaited != 0 && !dgraft_applier_has_applied(applier, apply->last);
+    applier->to = waits ? applier->bookmark.position.index : apply->last;
+}
+
+void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep)
+{
+    if (keep < applier->awaited) {
+        const struct dgraft_machine_ahead *ahead = &applier->base->options.machine.extension->ahead;
+        ahead->keep(ahead->context);
+        dgraft_applier_report_loss(applier, "it has a command that the leader's log lacks");
+    }
 }
 
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count)
@@ -59,9 +73,19 @@ void dgraft_applier_release_room(struct applier *applier)
     applier->keeps_room = false;
 }
 
+/* Returns whether the state machine needs the snapshot's state. */
+static bool is_newer(const struct applier *applier, const struct snapshot_loader *loader)
+{
+    const struct dgraft_position position = loader->snapshot.position;
+    return loader->machine != NULL &&
+           (!dgraft_applier_has_applied(applier, position.index) ||
+            !dgraft_applier_bookmark_fits(applier, position, loader->state.sessions.log_time_ns));
+}
+
 void dgraft_applier_await_restore(struct applier *applier, const struct snapshot_loader *loader)
 {
-    applier->to = loader->snapshot.position.index;
+    applier->offered = applier->to = loader->snapshot.position.index;
+    applier->awaited = is_newer(applier, loader) ? 0 : applier->awaited;
     dgraft_log_see_time(applier->log, loader->state.sessions.log_time_ns);
 }
 
@@ -93,15 +117,6 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
     dgraft_applier_restart_checkpoints(applier);
     dgraft_applier_restart_watch(applier);
     dgraft_forwarder_note_snapshot(applier->forwarder);
-}
-
-/* Returns whether the state machine needs the snapshot's state. */
-static bool is_newer(const struct applier *applier, const struct snapshot_loader *loader)
-{
-    const struct dgraft_position position = loader->snapshot.position;
-    return loader->machine != NULL &&
-           (!dgraft_applier_has_applied(applier, position.index) ||
-            !dgraft_applier_bookmark_fits(applier, position, loader->state.sessions.log_time_ns));
 }
 
 enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader)
@@ -179,6 +194,8 @@ void dgraft_applier_resume(struct applier *applier)
 void dgraft_applier_lose_state(struct applier *applier)
 {
     applier->state_lost = true;
+    applier->awaited = 0;
+    applier->to = applier->offered;
     dgraft_base_request_turn(applier->base);
 }
 
@@ -191,7 +208,7 @@ void dgraft_applier_clear(struct applier *applier)
     machine->stream->state_clear(machine->context);
     dgraft_applier_rewind(applier);
     dgraft_applier_forget_cluster(applier);
-    applier->to = 0;
+    applier->offered = applier->to = 0;
     applier->state_lost = false;
 }
 

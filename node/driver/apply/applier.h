@@ -116,11 +116,13 @@ struct applier {
     dgraft_index applied;
     _Atomic dgraft_index machine_at; /* what the state machine has applied, for threads that ask outside of a turn */
     struct sessions sessions;        /* after entry `applied` */
-    bool state_lost;  /* the state machine says so, or freed state for a snapshot that was not installed */
-    dgraft_index to;  /* the core wants entries applied up to here */
-    bool put_off;     /* applying was postponed in the last turn, because of a write */
-    uint64_t arrived; /* entries from a leader since the last applying */
-    apply_hook *hook; /* NULL: none */
+    bool state_lost;      /* the state machine says so, or freed state for a snapshot that was not installed */
+    dgraft_index offered; /* the core wants entries applied up to here */
+    dgraft_index to;      /* the same, but not beyond the bookmark while an entry is awaited */
+    dgraft_index awaited; /* `last` of struct dgraft_machine_ahead, until it is offered or the state goes; 0: none */
+    bool put_off;         /* applying was postponed in the last turn, because of a write */
+    uint64_t arrived;     /* entries from a leader since the last applying */
+    apply_hook *hook;     /* NULL: none */
     void *hook_context;
     uint32_t batch_max;    /* how many commands the state machine gets at once, depending on its speed */
     bool in_sessions;      /* the batch has a command of a session */
@@ -161,6 +163,8 @@ bool dgraft_applier_open(struct applier *applier, struct forwarder *forwarder);
 void dgraft_applier_reset(struct applier *applier);
 void dgraft_applier_close(struct applier *applier);
 void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply);
+/* Call it before the entries after `keep` are removed from the log. */
+void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep);
 /* Notes that entries have arrived from a leader. */
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count);
 void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *context);
@@ -233,7 +237,7 @@ void dgraft_applier_watch_loss(struct applier *applier);
 /* Notes that the state was replaced by one at `applied`, or that an attempt at that has failed. */
 void dgraft_applier_note_replaced(struct applier *applier);
 void dgraft_applier_note_not_replaced(struct applier *applier, const char *cause);
-/* At a start: takes the state for lost, although the state machine does not say so. */
+/* Takes the state for lost, although the state machine does not say so. */
 void dgraft_applier_report_loss(struct applier *applier, const char *cause);
 /* Reads a further part of the log after `after`. Returns true when all of it is known to be intact. */
 bool dgraft_applier_check_log(struct applier *applier, dgraft_index after);

@@ -17,8 +17,10 @@ struct replica_extras {
     enum replica_past past;
     struct dgraft_storage_reserve reserve; /* for the log; all zero: none */
     bool is_past_bookmark; /* the state may have later commands than its bookmark says, as after a crash */
-    /* As in struct dgraft_machine_keeper (machine_stream.h); NULL: none. */
+    /* As in struct dgraft_machine_keeper and struct dgraft_machine_ahead (machine_stream.h); NULL and 0: none. */
     enum dgraft_status (*keep)(void *keeper, dgraft_index last, bool is_saved, struct dgraft_why *why);
+    dgraft_index ahead_to;
+    void (*keep_ahead)(void *keeper);
     void *keeper;
 };
 

@@ -289,7 +289,8 @@ class Ahead(Case):
         self.crash_and_lose_end_of_log()
         self.start_and_find_old_file()
 
-    def test_after_a_commit_with_the_same_counter_was_replaced(self):
+    def replace_a_commit_by_one_with_the_same_counter(self):
+        """Returns the segments of member 3 from before that."""
         first, second, third = self.cluster()
         third.sql("INSERT INTO t VALUES (1)")
         third.end()
@@ -302,14 +303,45 @@ class Ahead(Case):
         until("the entry", lambda: any(b"never committed" in path.read_bytes()
                                        for path in Path("m3.dgraft/raft").glob("log-*")), despite=FileNotFoundError)
         third.crash()
+        segments = {path: path.read_bytes() for path in Path("m3.dgraft/raft").glob("log-*")}
         others = [self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log")) for n in (1, 2)]
         until("a leader", lambda: self.worker().open("m1").sql("SELECT count(*) FROM t") == [1], despite=Failure)
         third = self.worker().open("m3")
         third.sql(LAST_COMMIT)
         for member in third, *others:
             member.crash()
+        return segments
+
+    def test_after_a_commit_with_the_same_counter_was_replaced(self):
+        self.replace_a_commit_by_one_with_the_same_counter()
         lose_end_of_log()
         self.start_and_find_old_file()
+
+    def return_and_find_lost_file(self, rows):
+        member = self.worker("--log").open("m3")
+        until("its rows", lambda: member.sql("SELECT x FROM t") == rows, despite=Failure)
+        self.assertEqual(last_commit_in("m3.dgraft/data.lost"), ["ok", 1])
+        self.assertIn("kept as", member.logged())
+
+    def test_with_a_log_that_has_lost_the_replacement_too(self):
+        segments = self.replace_a_commit_by_one_with_the_same_counter()
+        for path in Path("m3.dgraft/raft").glob("log-*"):
+            path.unlink()
+        for path, data in segments.items():
+            path.write_bytes(data)
+        for n in (1, 2):
+            self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log"))
+        self.assertEqual(self.worker().open("m1").sql("SELECT x FROM t"), ["the last commit"])
+        self.return_and_find_lost_file(["the last commit"])
+
+    def test_when_the_others_have_lost_the_last_commit(self):
+        self.crash_new_cluster()
+        for n in (1, 2):
+            lose_end_of_log(f"m{n}")
+            Path(f"m{n}.dgraft/data").unlink()
+            self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log"))
+        self.worker().open("m1").sql("UPDATE t SET x = 2")
+        self.return_and_find_lost_file([2])
 
     def test_an_only_voter_keeps_its_file_at_once(self):
         self.alone().end()

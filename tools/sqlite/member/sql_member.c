@@ -317,9 +317,21 @@ static enum dgraft_status keep_unsaved(void *context, dgraft_index last, bool is
     return DGRAFT_OK;
 }
 
+static void keep_ahead(void *context)
+{
+    struct sql_member *member = context;
+    struct sql_machine *machine = &member->cluster.machine;
+    (void)pthread_mutex_lock(&machine->lock);
+    machine->fault = ESTALE;
+    (void)pthread_mutex_unlock(&machine->lock);
+    if (!was_removed(member)) {
+        sql_ahead_give_up(member->path, member->directory);
+    }
+}
+
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
 static void open_replica(struct sql_member *member, struct dgraft_replica_options options, enum replica_past past,
-                         struct sql_why *why)
+                         dgraft_index last_commit, struct sql_why *why)
 {
     struct sql_cluster *cluster = &member->cluster;
     struct sql_machine *machine = &cluster->machine;
@@ -327,6 +339,8 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
                                           .reserve = {sql_machine_lend_room, machine},
                                           .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
                                           .keep = keep_unsaved,
+                                          .ahead_to = machine->keeps_old_file ? last_commit : 0,
+                                          .keep_ahead = keep_ahead,
                                           .keeper = member};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
@@ -368,10 +382,12 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     cli_card_use_words();
     const bool is_new = !has_log(member->directory);
     const bool has_run_before = has_run(card, member->directory);
+    dgraft_index last_commit = 0;
     if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
         sql_directory_keep_lost(member->directory, SQL_DATA_NAME);
-    } else if (sql_fail_io(why, sql_ahead_protect(member->path, member->directory), member->directory) != SQLITE_OK) {
+    } else if (sql_fail_io(why, sql_ahead_protect(member->path, member->directory, &last_commit), member->directory) !=
+               SQLITE_OK) {
         return false;
     }
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
@@ -382,7 +398,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY
                      : has_run_before ? REPLICA_PAST_HAS_RUN
                                       : REPLICA_PAST_UNKNOWN,
-                     why);
+                     last_commit, why);
     }
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {

@@ -24,7 +24,7 @@ struct sql_filter {
 };
 
 /* Makes a new filter begin after the newest snapshot in a replica's directory, and reads the beginning of that. Returns
- * false, and changes nothing, if there is none up to entry `most`, or it cannot be read. */
+ * false and changes nothing if the newest snapshot is missing, unreadable, or later than entry `most`. */
 bool sql_filter_skip_snapshot(struct sql_filter *filter, const char *replica, dgraft_index most, struct sql_peek *peek);
 
 /* Takes the next step of a walk. Returns whether it is such a command, which is valid as long as the step. */

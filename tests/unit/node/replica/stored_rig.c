@@ -191,6 +191,7 @@ enum dgraft_status stored_try_start(dgraft_node_id id, struct dgraft_why *why)
     cr_assert(dgraft_calls_open(replica) && dgraft_replica_place_mark(replica, memory_fs_seam(node->disk), "node"));
     node->options.machine = dgraft_replica_machine(replica);
     replica->extension.may_predate_log = member->may_predate_log;
+    replica->extension.ahead = member->ahead;
     cr_assert(dgraft_replica_bookmark_decode(member->disk.bookmark, &node->options.machine.bookmark));
     const enum dgraft_status status = rig_start(&cluster, id, why);
     if (status == DGRAFT_OK) {

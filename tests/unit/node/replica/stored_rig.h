@@ -21,6 +21,7 @@ struct stored_member {
     struct stored_data disk;               /* as of the last commit */
     struct stored_data now;
     bool may_predate_log; /* as dgraft_replica_open sets it */
+    struct dgraft_machine_ahead ahead;
     bool in_batch;
     bool is_full; /* commits fail */
     bool apply_is_bad;

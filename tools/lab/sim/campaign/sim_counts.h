@@ -200,6 +200,7 @@
     X(STORED_PAUSED, "members without room that stopped storing")                                                      \
     X(STORED_SAVE_FAILED, "saves of a stored state that failed")                                                       \
     X(STORED_SAVE_PUT_OFF, "saves that were put off")                                                                  \
+    X(STORED_AHEAD, "starts with a stored state that is ahead of its bookmark")                                        \
     X(STORED_SLOW_CALL, "functions of a stored state that took long")                                                  \
     X(STORED_LOST, "stored states that were reported as lost")                                                         \
     X(STORED_CLEARED, "stored states that were cleared")                                                               \

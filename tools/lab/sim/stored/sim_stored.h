@@ -23,6 +23,8 @@
  *   I-ERASE    `load` and `clear` take commands from a state only if it is not trusted, and the log has them undamaged.
  *              They never take an only member's data from before its first start, and take unknown data only
  *              after a backup of it.
+ *   I-AHEAD    A state that may have later commands than its bookmark gets no command until the last of them is known
+ *              to be committed. No leader replaces that one.
  *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted,
  *              also if a rebuild repeats its error. A state that is rebuilt rightly is confirmed without a command.
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
@@ -95,6 +97,7 @@ struct sim_stored_process {
     struct sim_stored_state state; /* with the open batch */
     enum sim_stored_batch batch;
     uint64_t started_with; /* commands in the state after the start */
+    dgraft_index ahead_to; /* as it has told the replica; 0: it has not, or the state was replaced */
     uint32_t losses;       /* reported by this process */
     uint64_t seen;         /* commands that a local read must see */
     bool copy_put_off;     /* by `save`, during the start */
@@ -116,6 +119,7 @@ struct sim_stored_member {
     uint64_t map_bytes;                 /* the state's own limit */
     struct sim_stored_process *process; /* NULL: down */
     uint64_t starts;
+    dgraft_index applied_to;            /* the newest entry that any of its processes has applied */
     struct dgraft_driver_status status; /* after its last turn or start */
 
     /* The synced version, then the later commits. */

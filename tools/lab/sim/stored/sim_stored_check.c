@@ -16,6 +16,17 @@
 /* A notice whose withdrawal is lost counts for five seconds. */
 #define NOTICE_NS (6000 * NS_PER_MS)
 
+static void check_ahead(struct sim_stored_member *member)
+{
+    struct dgraft_driver_status status;
+    dgraft_driver_status(member->process->driver, &status);
+    if (status.core.commit < member->process->ahead_to) {
+        sim_stored_fail(member, "I-AHEAD", "applies a command before entry %llu is known to be committed",
+                        (unsigned long long)member->process->ahead_to);
+    }
+    member->process->ahead_to = 0;
+}
+
 void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number)
 {
     struct sim_stored_world *world = member->world;
@@ -24,6 +35,10 @@ void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number)
     struct dgraft_replica_context context;
     (void)dgraft_replica_get_context(&context);
     sim_trace_event(&world->run->trace, member->id, SIM_EVENT_APPLY, &number, sizeof number);
+    if (member->process->ahead_to != 0) {
+        check_ahead(member);
+    }
+    member->applied_to = context.index > member->applied_to ? context.index : member->applied_to;
     if (place > world->applied && call->place == 0 &&
         (place == 1 || context.index > world->calls[world->order[place - 1]].index)) {
         world->order[++world->applied] = number;

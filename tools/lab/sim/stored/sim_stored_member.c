@@ -135,6 +135,22 @@ static void log_line(void *context, enum dgraft_log_level level, const char *tex
                    text);
 }
 
+static void keep_ahead(void *member)
+{
+    sim_stored_fail(member, "I-AHEAD", "gives up a state whose commands are all committed");
+}
+
+/* Every other start acts like a program that writes in place, and finds its last command in the log. */
+static void tell_ahead(struct sim_stored_member *member, const struct dgraft_bookmark *bookmark)
+{
+    if (member->starts % 2 == 0 && bookmark->position.index != 0 && bookmark->position.index < member->applied_to) {
+        sim_stored_note(member, SIM_COUNT_STORED_AHEAD);
+        member->process->ahead_to = member->applied_to;
+        member->process->replica.extension.ahead =
+            (struct dgraft_machine_ahead){member->applied_to, keep_ahead, member};
+    }
+}
+
 static enum dgraft_status open_driver(struct sim_stored_member *member, struct dgraft_why *why)
 {
     struct sim_stored_world *world = member->world;
@@ -165,6 +181,7 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
     options.core.compact_tail = world->plan.snapshot_every / 4;
     options.core.compact_slow_max = world->plan.snapshot_every;
     (void)dgraft_replica_bookmark_decode(process->state.bookmark, &options.machine.bookmark);
+    tell_ahead(member, &options.machine.bookmark);
     return dgraft_driver_open(&options, world->now_ns, &process->driver, why);
 }
 

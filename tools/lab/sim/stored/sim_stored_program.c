@@ -225,6 +225,7 @@ static bool replace_state(struct sim_stored_member *member, const struct sim_sto
     struct sim_stored_process *process = member->process;
     sim_stored_check_replacing(member, data);
     member->doubted = true;
+    process->ahead_to = 0;
     if (member->world->plan.replaces_in_place && !sim_stored_is_dead(member)) {
         remove_bookmark(member);
     }

@@ -77,21 +77,22 @@ static void keep_whole(const char *path, const char *directory)
 }
 
 /* A member that will be refused keeps its file in place, and its checkpoint, which may be the reason. */
-static bool may_be_ahead(const char *directory, const struct sql_counter *counter)
+static bool may_be_ahead(const char *directory, const struct sql_counter *counter, uint64_t *entry)
 {
     struct dgraft_bookmark bookmark = {.cluster = 0};
     if ((counter->value == 0 && !counter->is_damaged) || !is_past_checkpoint(directory, &bookmark)) {
         return false;
     }
-    const enum sql_verdict verdict = sql_search_commit(directory, counter->value, &bookmark);
+    const enum sql_verdict verdict = sql_search_commit(directory, counter->value, &bookmark, entry);
     return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && may_be_repaired(directory));
 }
 
-int sql_ahead_protect(const char *path, const char *directory)
+int sql_ahead_protect(const char *path, const char *directory, uint64_t *entry)
 {
+    *entry = 0;
     errno = 0;
     const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
-    const bool is_ahead = may_be_ahead(directory, &counter);
+    const bool is_ahead = may_be_ahead(directory, &counter, entry);
     if (is_shortage(errno)) {
         return errno;
     }
@@ -108,6 +109,20 @@ int sql_ahead_protect(const char *path, const char *directory)
     }
     (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     return 0;
+}
+
+void sql_ahead_give_up(const char *path, const char *directory)
+{
+    struct sql_why why;
+    sql_explain(
+        &why,
+        "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes. The "
+        "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check all members' disks, "
+        "and take any missing data from a copy of that file",
+        directory);
+    sql_log(SQLITE_WARNING, path, why.text);
+    sql_directory_keep_lost(directory, SQL_DATA_NAME);
+    (void)sql_directory_sync(directory);
 }
 
 bool sql_ahead_settle(const char *path, const char *directory)

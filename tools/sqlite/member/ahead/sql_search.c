@@ -11,6 +11,7 @@ struct search {
     struct sql_filter filter;
     struct sql_ledger ledger; /* after the filter's last entry; after a gap, it cannot tell which commits are refused */
     uint64_t transaction;     /* that sets the counter; 0: none was seen */
+    dgraft_index entry;       /* of its COMMIT; 0: that was not seen */
 };
 
 struct listing {
@@ -77,15 +78,16 @@ static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, 
     struct dgraft_walk *walk = NULL;
     struct dgraft_walk_step step;
     struct dgraft_why why;
-    bool is_found = false;
     const enum dgraft_status status = dgraft_walk_open(fs, search->replica, &visitor, &summary, &walk, &why);
     if (status != DGRAFT_OK) {
         return status == DGRAFT_STATUS_IO ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_IS_REFUSED;
     }
     dgraft_walk_seek(walk, search->filter.last + 1);
-    while (!is_found && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what < DGRAFT_WALKED_UNKNOWN) {
-        is_found = take_step(search, &step);
+    while (search->entry == 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK &&
+           step.what < DGRAFT_WALKED_UNKNOWN) {
+        search->entry = take_step(search, &step) ? step.first : 0;
     }
+    const bool is_found = search->entry != 0;
     const bool is_refused = !is_found && (summary.refused || !has_bookmark(walk, &summary, bookmark));
     dgraft_walk_close(walk);
     if (is_found || is_refused) {
@@ -95,12 +97,13 @@ static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, 
 }
 
 static enum sql_verdict search_directory(struct dgraft_fs *fs, const char *directory, uint32_t counter,
-                                         const struct dgraft_bookmark *bookmark)
+                                         const struct dgraft_bookmark *bookmark, dgraft_index *entry)
 {
     struct search search = {.counter = counter};
     (void)sql_directory_path(directory, SQL_REPLICA_NAME, search.replica);
     const enum sql_verdict verdict = search_snapshot(&search) ? SQL_LOG_HAS_COMMIT : search_log(&search, fs, bookmark);
     sql_filter_free(&search.filter);
+    *entry = search.entry;
     return verdict;
 }
 
@@ -117,11 +120,12 @@ static int list_without_snapshots(struct dgraft_fs *fs, const char *path, int (*
 }
 
 /* A walk first reads all of the snapshot. So that is hidden from it, unless the first try does not find the commit. */
-enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, const struct dgraft_bookmark *bookmark)
+enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, const struct dgraft_bookmark *bookmark,
+                                   dgraft_index *entry)
 {
     struct dgraft_fs_ops ops = *dgraft_fs_posix()->ops;
     ops.list = list_without_snapshots;
-    return search_directory(&(struct dgraft_fs){&ops}, directory, counter, bookmark) == SQL_LOG_HAS_COMMIT
+    return search_directory(&(struct dgraft_fs){&ops}, directory, counter, bookmark, entry) == SQL_LOG_HAS_COMMIT
                ? SQL_LOG_HAS_COMMIT
-               : search_directory(dgraft_fs_posix(), directory, counter, bookmark);
+               : search_directory(dgraft_fs_posix(), directory, counter, bookmark, entry);
 }

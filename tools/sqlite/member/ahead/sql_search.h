@@ -11,7 +11,9 @@ enum sql_verdict {
     SQL_LOG_IS_REFUSED    /* no start opens the directory, or none with this checkpoint */
 };
 
-/* `bookmark` is that of the member's checkpoint, or all zero. A counter of 0 is never found. */
-enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, const struct dgraft_bookmark *bookmark);
+/* `bookmark` is that of the member's checkpoint, or all zero. A counter of 0 is never found. *entry gets the commit's
+ * index if it is found in the log, and otherwise 0. */
+enum sql_verdict sql_search_commit(const char *directory, uint32_t counter, const struct dgraft_bookmark *bookmark,
+                                   dgraft_index *entry);
 
 #endif
