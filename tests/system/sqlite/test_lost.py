@@ -334,14 +334,28 @@ class Ahead(Case):
         self.assertEqual(self.worker().open("m1").sql("SELECT x FROM t"), ["the last commit"])
         self.return_and_find_lost_file(["the last commit"])
 
-    def test_when_the_others_have_lost_the_last_commit(self):
+    def let_the_others_lose_the_last_commit(self):
         self.crash_new_cluster()
         for n in (1, 2):
             lose_end_of_log(f"m{n}")
             Path(f"m{n}.dgraft/data").unlink()
             self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log"))
         self.worker().open("m1").sql("UPDATE t SET x = 2")
+
+    def test_when_the_others_have_lost_the_last_commit(self):
+        self.let_the_others_lose_the_last_commit()
         self.return_and_find_lost_file([2])
+
+    def test_a_file_that_cannot_be_renamed_is_not_replaced(self):
+        self.let_the_others_lose_the_last_commit()
+        Path("m3.dgraft/data.lost").mkdir()
+        Path("m3.dgraft/data.lost.1").symlink_to("nowhere")  # looks free, but a folder cannot replace it
+        serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
+        until("a failed rebuild", lambda: "Not a directory" in serve.log())
+        self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
+        Path("m3.dgraft/data.lost.1").unlink()
+        until("the rebuild", lambda: "is rebuilt" in serve.log())
+        self.assertEqual(last_commit_in("m3.dgraft/data.lost"), ["ok", 1])
 
     def test_an_only_voter_keeps_its_file_at_once(self):
         self.alone().end()

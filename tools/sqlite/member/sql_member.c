@@ -320,13 +320,7 @@ static enum dgraft_status keep_unsaved(void *context, dgraft_index last, bool is
 static void keep_ahead(void *context)
 {
     struct sql_member *member = context;
-    struct sql_machine *machine = &member->cluster.machine;
-    (void)pthread_mutex_lock(&machine->lock);
-    machine->fault = ESTALE;
-    (void)pthread_mutex_unlock(&machine->lock);
-    if (!was_removed(member)) {
-        sql_ahead_give_up(member->path, member->directory);
-    }
+    sql_ahead_give_up(member->path, &member->cluster.machine);
 }
 
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
@@ -385,7 +379,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     dgraft_index last_commit = 0;
     if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
-        sql_directory_keep_lost(member->directory, SQL_DATA_NAME);
+        (void)sql_directory_keep_lost(member->directory, SQL_DATA_NAME);
     } else if (sql_fail_io(why, sql_ahead_protect(member->path, member->directory, &last_commit), member->directory) !=
                SQLITE_OK) {
         return false;

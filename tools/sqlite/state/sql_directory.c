@@ -117,19 +117,21 @@ static bool is_kept_as_lost(const char *directory, const struct stat *file)
            facts.st_dev == file->st_dev && file->st_nlink > 1;
 }
 
-void sql_directory_keep_lost(const char *directory, const char *file)
+int sql_directory_keep_lost(const char *directory, const char *file)
 {
     char path[PATH_MAX];
     char lost[PATH_MAX];
     struct stat facts;
-    if (stat(sql_directory_path(directory, file, path), &facts) != 0 || facts.st_size == 0) {
-        return;
+    if (stat(sql_directory_path(directory, file, path), &facts) != 0) {
+        return errno == ENOENT ? 0 : errno;
+    }
+    if (facts.st_size == 0) {
+        return 0;
     }
     if (is_kept_as_lost(directory, &facts)) {
-        (void)unlink(path);
-    } else if (free_lost_name(directory, lost)) {
-        (void)rename(path, lost);
+        return unlink(path) == 0 ? 0 : errno;
     }
+    return free_lost_name(directory, lost) && rename(path, lost) == 0 ? 0 : errno;
 }
 
 void sql_directory_link_lost(const char *directory)

@@ -54,8 +54,8 @@ int sql_directory_remove(const char *directory, const char *name);
 /* Renames a `data` that is not empty to `data.old`, because it may be the last copy. An older one is kept instead. Returns 0 or an errno. */
 int sql_directory_set_aside(const char *directory);
 
-/* Renames a file that is not empty to `data.lost`. An older one gets a number. */
-void sql_directory_keep_lost(const char *directory, const char *file);
+/* Renames a file that is not empty to `data.lost`. An older one gets a number. Returns 0 or an errno. */
+int sql_directory_keep_lost(const char *directory, const char *file);
 
 /* Gives `data` that name as a second one, or else renames it. */
 void sql_directory_link_lost(const char *directory);

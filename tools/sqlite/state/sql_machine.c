@@ -197,14 +197,47 @@ static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *
     return sql_directory_publish_data(machine->directory);
 }
 
+/* Returns 0 if the name `data` may be used for another file. */
+static int release_name(struct sql_machine *machine)
+{
+    int error = sql_is_file_at(machine->held, machine->directory) ? 0 : ENOENT;
+    (void)pthread_mutex_lock(&machine->lock);
+    if (error == 0 && machine->is_given_up) {
+        error = sql_directory_keep_lost(machine->directory, SQL_DATA_NAME);
+        error = error != 0 ? error : sql_directory_sync(machine->directory);
+        machine->is_given_up = error != 0;
+    }
+    (void)pthread_mutex_unlock(&machine->lock);
+    return error;
+}
+
+void sql_machine_give_up(struct sql_machine *machine)
+{
+    (void)pthread_mutex_lock(&machine->lock);
+    machine->fault = ESTALE;
+    machine->is_given_up = true;
+    (void)pthread_mutex_unlock(&machine->lock);
+    (void)release_name(machine);
+}
+
+static bool fail_load(struct sql_machine *machine, int error)
+{
+    if (sql_is_full(error)) {
+        sql_machine_stall(machine, error);
+    } else {
+        sql_machine_lose(machine, NULL, error);
+    }
+    return false;
+}
+
 /* Without a reader, the new state is empty. */
 static bool load_state(void *context, struct dgraft_replica_reader *reader)
 {
     struct sql_machine *machine = context;
     struct sql_state loaded = {.directory = machine->directory};
-    if (!sql_is_file_at(machine->held, machine->directory)) {
-        sql_machine_lose(machine, NULL, ENOENT);
-        return false;
+    int error = release_name(machine);
+    if (error != 0) {
+        return fail_load(machine, error);
     }
     if (!make_room(machine, reader != NULL ? dgraft_replica_bytes_left(reader) : 0)) {
         const struct sql_stream stream = {read_saved, &(struct loading){machine, reader}};
@@ -212,19 +245,13 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
         if (machine->free_room != NULL && sql_state_peek(stream, &peek) == 0) {
             machine->free_room(machine->directory, peek.first);
         }
-        sql_machine_stall(machine, ENOSPC);
-        return false;
+        return fail_load(machine, ENOSPC);
     }
-    const int error = load_file(machine, reader, &loaded);
+    error = load_file(machine, reader, &loaded);
     if (error != 0) {
         sql_state_clear(&loaded);
         (void)sql_directory_remove(machine->directory, SQL_NEW_DATA_NAME);
-        if (sql_is_full(error)) {
-            sql_machine_stall(machine, error);
-        } else {
-            sql_machine_lose(machine, NULL, error);
-        }
-        return false;
+        return fail_load(machine, error);
     }
     (void)pthread_mutex_lock(&machine->lock);
     drop_state(machine);

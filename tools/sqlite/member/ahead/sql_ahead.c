@@ -55,7 +55,7 @@ static void keep_damaged(const char *path, const char *directory, const char *na
                 "%s/" SQL_LOST_DATA_NAME ": check the disk",
                 directory);
     sql_log(SQLITE_WARNING, path, why.text);
-    sql_directory_keep_lost(directory, name);
+    (void)sql_directory_keep_lost(directory, name);
     (void)sql_directory_sync(directory);
 }
 
@@ -111,7 +111,7 @@ int sql_ahead_protect(const char *path, const char *directory, uint64_t *entry)
     return 0;
 }
 
-void sql_ahead_give_up(const char *path, const char *directory)
+void sql_ahead_give_up(const char *path, struct sql_machine *machine)
 {
     struct sql_why why;
     sql_explain(
@@ -119,10 +119,9 @@ void sql_ahead_give_up(const char *path, const char *directory)
         "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes. The "
         "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check all members' disks, "
         "and take any missing data from a copy of that file",
-        directory);
+        machine->directory);
     sql_log(SQLITE_WARNING, path, why.text);
-    sql_directory_keep_lost(directory, SQL_DATA_NAME);
-    (void)sql_directory_sync(directory);
+    sql_machine_give_up(machine);
 }
 
 bool sql_ahead_settle(const char *path, const char *directory)
@@ -146,7 +145,7 @@ bool sql_ahead_settle(const char *path, const char *directory)
         "the missing data from a copy of that file",
         lost, lost == 1 ? "" : "s", directory);
     sql_log(SQLITE_WARNING, path, why.text);
-    sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
+    (void)sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
     (void)sql_directory_sync(directory);
     return false;
 }
