@@ -16,7 +16,7 @@ struct dgraft_machine_keeper {
 };
 
 /* For a stored state that has commands up to entry `last`, although its bookmark is older. Applying the earlier ones again
- * would undo parts of the later ones, so that waits until `last` is known to be committed. If disks have lost synced
+ * would undo parts of the later ones, so that and any rebuild wait until `last` is known to be committed. If disks have lost synced
  * writes, a leader may replace that entry instead. Then `keep` is called within a turn, and the state counts as lost. */
 struct dgraft_machine_ahead {
     dgraft_index last;

@@ -45,14 +45,19 @@ void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_acti
     assert(apply->first == applier->offered + 1);
     applier->offered = apply->last;
     applier->awaited = apply->last < applier->awaited ? applier->awaited : 0;
-    const bool waits = applier->awaited != 0 && !dgraft_applier_has_applied(applier, apply->last);
-    applier->to = waits ? applier->bookmark.position.index : apply->last;
+    if (applier->awaited == 0 || dgraft_applier_has_applied(applier, apply->last)) {
+        applier->to = apply->last;
+    } else if (dgraft_applier_has_applied(applier, applier->to)) {
+        applier->to = applier->bookmark.position.index;
+    }
 }
 
 void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep)
 {
     if (keep < applier->awaited) {
         const struct dgraft_machine_ahead *ahead = &applier->base->options.machine.extension->ahead;
+        applier->awaited = 0;
+        applier->to = applier->offered;
         ahead->keep(ahead->context);
         dgraft_applier_report_loss(applier, "it has a command that the leader's log lacks");
     }
@@ -85,7 +90,9 @@ static bool is_newer(const struct applier *applier, const struct snapshot_loader
 void dgraft_applier_await_restore(struct applier *applier, const struct snapshot_loader *loader)
 {
     applier->offered = applier->to = loader->snapshot.position.index;
-    applier->awaited = is_newer(applier, loader) ? 0 : applier->awaited;
+    if (applier->to >= applier->awaited || (applier->base->turns != 0 && is_newer(applier, loader))) {
+        applier->awaited = 0; /* another member's snapshot cannot be compared with the entry */
+    }
     dgraft_log_see_time(applier->log, loader->state.sessions.log_time_ns);
 }
 
@@ -194,8 +201,6 @@ void dgraft_applier_resume(struct applier *applier)
 void dgraft_applier_lose_state(struct applier *applier)
 {
     applier->state_lost = true;
-    applier->awaited = 0;
-    applier->to = applier->offered;
     dgraft_base_request_turn(applier->base);
 }
 

@@ -119,7 +119,7 @@ struct applier {
     bool state_lost;      /* the state machine says so, or freed state for a snapshot that was not installed */
     dgraft_index offered; /* the core wants entries applied up to here */
     dgraft_index to;      /* the same, but not beyond the bookmark while an entry is awaited */
-    dgraft_index awaited; /* `last` of struct dgraft_machine_ahead, until it is offered or the state goes; 0: none */
+    dgraft_index awaited; /* `last` of struct dgraft_machine_ahead, until it is offered or replaced; 0: none */
     bool put_off;         /* applying was postponed in the last turn, because of a write */
     uint64_t arrived;     /* entries from a leader since the last applying */
     apply_hook *hook;     /* NULL: none */

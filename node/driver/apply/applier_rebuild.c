@@ -93,7 +93,6 @@ void dgraft_applier_watch_loss(struct applier *applier)
 void dgraft_applier_note_replaced(struct applier *applier)
 {
     applier->doubted.index = 0;
-    applier->awaited = 0;
     if (dgraft_machine_starts_quickly(&applier->base->options.machine)) {
         dgraft_applier_stamp_state(applier);
     }

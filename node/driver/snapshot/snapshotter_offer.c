@@ -24,13 +24,14 @@ bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter)
            (index > newest || (index == newest && snapshotter->making.replace)) && index > snapshotter->making.copied;
 }
 
-/* Returns whether a rebuild is yet to give more than the newest snapshot has. A damaged log may need the offered one. */
+/* Returns whether a rebuild is yet to give more than the newest snapshot has. A damaged log may need the offered one,
+ * and so does a node that awaits an entry. */
 static bool awaits_rebuild(const struct snapshotter *snapshotter)
 {
     const struct applier *applier = snapshotter->applier;
     struct dgraft_core_status core;
     dgraft_core_status(snapshotter->base->core, &core);
-    return dgraft_applier_rebuilds(applier) && !has_replayed_all(applier) && !core.repairing &&
+    return dgraft_applier_rebuilds(applier) && !has_replayed_all(applier) && !core.repairing && applier->awaited == 0 &&
            applier->to > dgraft_quarantine_newest(snapshotter->quarantine);
 }
 

@@ -21,8 +21,8 @@ static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_s
     dgraft_loader_end(&loader);
 }
 
-/* A snapshot that was received may be ahead of the entries that the core has handed out. While entries are missing, the
- * program's state may be the best copy of them. */
+/* A snapshot that was received may be ahead of the entries that the core has handed out. While entries are missing or
+ * awaited, the program's state may be the best copy of them. */
 static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot)
 {
     const struct base *base = snapshotter->base;
@@ -30,7 +30,8 @@ static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft
     dgraft_core_status(base->core, &core);
     return core.repairing || base->now_ns < snapshotter->applier->rebuild.at_ns || base->health.poisoned ||
            base->health.damage.noticed || base->health.damage.reported || atomic_load(&snapshotter->making.stopped) ||
-           snapshotter->unverified || snapshot->position.index > snapshotter->applier->to;
+           snapshotter->unverified || snapshotter->applier->awaited != 0 ||
+           snapshot->position.index > snapshotter->applier->to;
 }
 
 void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)

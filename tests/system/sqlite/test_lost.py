@@ -346,6 +346,17 @@ class Ahead(Case):
         self.let_the_others_lose_the_last_commit()
         self.return_and_find_lost_file([2])
 
+    def test_when_the_others_have_lost_the_last_commit_and_the_checkpoint_is_gone(self):
+        self.let_the_others_lose_the_last_commit()
+        Path("m3.dgraft/checkpoint").unlink()
+        self.return_and_find_lost_file([2])
+
+    def test_when_the_others_have_lost_the_last_commit_and_the_log_is_damaged(self):
+        self.let_the_others_lose_the_last_commit()
+        for segment in Path("m3.dgraft/raft").glob("log-*"):
+            segment.write_bytes(segment.read_bytes().replace(b"CREATE TABLE", b"damaged here"))
+        self.return_and_find_lost_file([2])
+
     def test_a_file_that_cannot_be_renamed_is_not_replaced(self):
         self.let_the_others_lose_the_last_commit()
         Path("m3.dgraft/data.lost").mkdir()

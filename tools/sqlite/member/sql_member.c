@@ -333,7 +333,7 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
                                           .reserve = {sql_machine_lend_room, machine},
                                           .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
                                           .keep = keep_unsaved,
-                                          .ahead_to = machine->keeps_old_file ? last_commit : 0,
+                                          .ahead_to = last_commit,
                                           .keep_ahead = keep_ahead,
                                           .keeper = member};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];

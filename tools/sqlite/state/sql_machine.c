@@ -197,27 +197,30 @@ static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *
     return sql_directory_publish_data(machine->directory);
 }
 
-/* Returns 0 if the name `data` may be used for another file. */
-static int release_name(struct sql_machine *machine)
+/* Returns 0 if the directory is ready for a new file. */
+static int prepare_directory(struct sql_machine *machine)
 {
     int error = sql_is_file_at(machine->held, machine->directory) ? 0 : ENOENT;
     (void)pthread_mutex_lock(&machine->lock);
-    if (error == 0 && machine->is_given_up) {
-        error = sql_directory_keep_lost(machine->directory, SQL_DATA_NAME);
+    if (error == 0 && machine->given_up != NULL) {
+        error = sql_directory_keep_lost(machine->directory, machine->given_up);
         error = error != 0 ? error : sql_directory_sync(machine->directory);
-        machine->is_given_up = error != 0;
+        machine->given_up = error != 0 ? machine->given_up : NULL;
     }
     (void)pthread_mutex_unlock(&machine->lock);
     return error;
 }
 
-void sql_machine_give_up(struct sql_machine *machine)
+bool sql_machine_give_up(struct sql_machine *machine)
 {
+    char path[PATH_MAX];
     (void)pthread_mutex_lock(&machine->lock);
     machine->fault = ESTALE;
-    machine->is_given_up = true;
+    machine->given_up = machine->keeps_old_file ? SQL_DATA_NAME : SQL_OLD_DATA_NAME;
+    const bool exists = access(sql_directory_path(machine->directory, machine->given_up, path), F_OK) == 0;
     (void)pthread_mutex_unlock(&machine->lock);
-    (void)release_name(machine);
+    (void)prepare_directory(machine);
+    return exists;
 }
 
 static bool fail_load(struct sql_machine *machine, int error)
@@ -235,7 +238,7 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
 {
     struct sql_machine *machine = context;
     struct sql_state loaded = {.directory = machine->directory};
-    int error = release_name(machine);
+    int error = prepare_directory(machine);
     if (error != 0) {
         return fail_load(machine, error);
     }

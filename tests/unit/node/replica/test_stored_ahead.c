@@ -46,6 +46,18 @@ Test(stored_ahead, the_replay_waits_until_the_last_command_is_committed)
     cr_assert(kept == 0 && members[id].replaced == 0);
 }
 
+Test(stored_ahead, a_rebuild_waits_too)
+{
+    const dgraft_node_id id = restart_the_leader_cut_off();
+    stored_kill((id + 1) % 3 + 1);
+    dgraft_replica_note_loss(&members[id].replica, "it is damaged");
+    rig_run(&cluster, 3000);
+    cr_assert(members[id].replaced == 0 && stored_has_logged(id, "it is damaged"));
+    cluster.cut = 0;
+    stored_await_count(id, 7, 10000);
+    cr_assert(kept == 0 && members[id].replaced == 1);
+}
+
 Test(stored_ahead, the_state_is_kept_and_rebuilt_if_a_leader_replaces_that_command)
 {
     const dgraft_node_id id = restart_the_leader_cut_off();

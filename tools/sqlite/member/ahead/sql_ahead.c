@@ -114,14 +114,16 @@ int sql_ahead_protect(const char *path, const char *directory, uint64_t *entry)
 void sql_ahead_give_up(const char *path, struct sql_machine *machine)
 {
     struct sql_why why;
-    sql_explain(
-        &why,
-        "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes. The "
-        "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check all members' disks, "
-        "and take any missing data from a copy of that file",
-        machine->directory);
-    sql_log(SQLITE_WARNING, path, why.text);
-    sql_machine_give_up(machine);
+    sql_log(SQLITE_WARNING, path,
+            "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes: "
+            "check all members' disks");
+    if (sql_machine_give_up(machine)) {
+        sql_explain(&why,
+                    "the file is kept as %s/" SQL_LOST_DATA_NAME
+                    ", and may hold half a transaction: take any missing data from a copy of it",
+                    machine->directory);
+        sql_log(SQLITE_WARNING, path, why.text);
+    }
 }
 
 bool sql_ahead_settle(const char *path, const char *directory)
