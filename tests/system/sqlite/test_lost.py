@@ -167,10 +167,12 @@ class Ahead(Case):
         self.assertTrue(Path("m3.dgraft/data.lost").samefile("m3.dgraft/data.old"))
 
     def crash_new_cluster(self):
-        members = self.cluster()
-        members[2].sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
-        for member in reversed(members):
-            member.crash()
+        """Member 1 is away, because an election between the crashes would record where the logs end."""
+        first, second, third = self.cluster()
+        first.end()
+        third.sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
+        third.crash()
+        second.crash()
 
     def test_in_a_new_cluster(self):
         self.crash_new_cluster()
@@ -321,7 +323,9 @@ class Ahead(Case):
         member = self.worker("--log").open("m3")
         until("its rows", lambda: member.sql("SELECT x FROM t") == rows, despite=Failure)
         self.assertEqual(last_commit_in("m3.dgraft/data.lost"), ["ok", 1])
-        self.assertIn("kept as", member.logged())
+        logged = member.logged()
+        self.assertIn("kept as", logged)
+        return logged
 
     def test_with_a_log_that_has_lost_the_replacement_too(self):
         segments = self.replace_a_commit_by_one_with_the_same_counter()
@@ -331,7 +335,8 @@ class Ahead(Case):
             path.write_bytes(data)
         for n in (1, 2):
             self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log"))
-        self.assertEqual(self.worker().open("m1").sql("SELECT x FROM t"), ["the last commit"])
+        first = self.worker().open("m1")
+        until("a leader", lambda: first.sql("SELECT x FROM t") == ["the last commit"], despite=Failure)
         self.return_and_find_lost_file(["the last commit"])
 
     def let_the_others_lose_the_last_commit(self):
@@ -340,7 +345,8 @@ class Ahead(Case):
             lose_end_of_log(f"m{n}")
             Path(f"m{n}.dgraft/data").unlink()
             self.spawn(TOOL, "serve", f"m{n}", log=Path(f"m{n}.log"))
-        self.worker().open("m1").sql("UPDATE t SET x = 2")
+        first = self.worker().open("m1")
+        until("a commit", lambda: first.sql("UPDATE t SET x = 2", "SELECT x FROM t") == [2], despite=Failure)
 
     def test_when_the_others_have_lost_the_last_commit(self):
         self.let_the_others_lose_the_last_commit()
@@ -355,7 +361,7 @@ class Ahead(Case):
         self.let_the_others_lose_the_last_commit()
         for segment in Path("m3.dgraft/raft").glob("log-*"):
             segment.write_bytes(segment.read_bytes().replace(b"CREATE TABLE", b"damaged here"))
-        self.return_and_find_lost_file([2])
+        self.assertIn("until the log is repaired", self.return_and_find_lost_file([2]))
 
     def test_a_file_that_cannot_be_renamed_is_not_replaced(self):
         self.let_the_others_lose_the_last_commit()
