@@ -16,11 +16,12 @@ struct dgraft_machine_keeper {
 };
 
 /* For a stored state that has commands up to entry `last`, although its bookmark is older. Applying the earlier ones again
- * would undo parts of the later ones, so that and any rebuild wait until `last` is known to be committed. If disks have lost synced
- * writes, a leader may replace that entry instead. Then `keep` is called within a turn, and the state counts as lost. */
+ * would undo parts of the later ones, so replays and rebuilds wait until `last` is known to be committed. If disks have lost synced
+ * writes, a leader may replace that entry instead. Then `keep` is called within a turn, and the state counts as lost.
+ * If `keep` fails, the node stops before it changes its log. */
 struct dgraft_machine_ahead {
     dgraft_index last;
-    void (*keep)(void *context);
+    enum dgraft_status (*keep)(void *context, struct dgraft_why *why);
     void *context;
 };
 

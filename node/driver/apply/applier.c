@@ -54,13 +54,19 @@ void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_acti
 
 void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep)
 {
-    if (keep < applier->awaited) {
-        const struct dgraft_machine_ahead *ahead = &applier->base->options.machine.extension->ahead;
-        applier->awaited = 0;
-        applier->to = applier->offered;
-        ahead->keep(ahead->context);
-        dgraft_applier_report_loss(applier, "it has a command that the leader's log lacks");
+    if (keep >= applier->awaited) {
+        return;
     }
+    const struct dgraft_machine_ahead *ahead = &applier->base->options.machine.extension->ahead;
+    struct dgraft_why why;
+    if (ahead->keep(ahead->context, &why) != DGRAFT_OK) {
+        dgraft_health_notice_fatal(applier->base, &why);
+        dgraft_base_request_turn(applier->base);
+        return;
+    }
+    applier->awaited = 0;
+    applier->to = applier->offered;
+    dgraft_applier_report_loss(applier, "it has a command that the leader's log lacks");
 }
 
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count)

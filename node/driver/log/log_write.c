@@ -137,7 +137,7 @@ bool dgraft_log_plan_write(struct log *log, dgraft_index membership, struct dgra
     struct log_running_write *writing = &log->writing;
     const struct base *base = log->base;
     bool mark = wants_mark(log);
-    if (dgraft_log_write_state(log) != WRITE_IDLE || base->health.poisoned ||
+    if (dgraft_log_write_state(log) != WRITE_IDLE || base->health.poisoned || base->health.damage.fatal ||
         (pending->seq == 0 && log->repair.count == 0 && !mark)) {
         return true;
     }

@@ -87,8 +87,8 @@ static enum dgraft_status recall_loss(struct quarantine *quarantine, const struc
     } else if (bookmark == 0 && found->damage_count > 0 && replaceable) {
         dgraft_applier_report_loss(applier, "it has no bookmark, and is kept as it is until the log is repaired");
     } else if (extension->is_past_bookmark && found->damage_count > 0 && replaceable) {
-        dgraft_applier_report_loss(applier,
-                                   "it may be newer than its bookmark, and is kept as it is until the log is repaired");
+        dgraft_applier_report_loss(applier, "it may be newer than its bookmark, and is kept as it is until the log is "
+                                            "repaired and a majority is heard");
     }
     return DGRAFT_OK;
 }

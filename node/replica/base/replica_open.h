@@ -20,7 +20,7 @@ struct replica_extras {
     /* As in struct dgraft_machine_keeper and struct dgraft_machine_ahead (machine_stream.h); NULL and 0: none. */
     enum dgraft_status (*keep)(void *keeper, dgraft_index last, bool is_saved, struct dgraft_why *why);
     dgraft_index ahead_to;
-    void (*keep_ahead)(void *keeper);
+    enum dgraft_status (*keep_ahead)(void *keeper, struct dgraft_why *why);
     void *keeper;
 };
 

@@ -340,7 +340,6 @@ class Ahead(Case):
         self.return_and_find_lost_file(["the last commit"])
 
     def let_the_others_lose_the_last_commit(self):
-        self.crash_new_cluster()
         for n in (1, 2):
             lose_end_of_log(f"m{n}")
             Path(f"m{n}.dgraft/data").unlink()
@@ -349,30 +348,43 @@ class Ahead(Case):
         until("a commit", lambda: first.sql("UPDATE t SET x = 2", "SELECT x FROM t") == [2], despite=Failure)
 
     def test_when_the_others_have_lost_the_last_commit(self):
+        self.crash_new_cluster()
         self.let_the_others_lose_the_last_commit()
         self.return_and_find_lost_file([2])
 
     def test_when_the_others_have_lost_the_last_commit_and_the_checkpoint_is_gone(self):
+        self.crash_new_cluster()
         self.let_the_others_lose_the_last_commit()
         Path("m3.dgraft/checkpoint").unlink()
         self.return_and_find_lost_file([2])
 
+    def test_when_the_others_have_lost_the_last_commit_of_a_file_that_was_set_aside(self):
+        self.crash_new_cluster()
+        Path("m3.dgraft/checkpoint").unlink()
+        serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
+        until("the old file", Path("m3.dgraft/data.old").exists)
+        serve.crash()
+        self.let_the_others_lose_the_last_commit()
+        self.return_and_find_lost_file([2])
+
     def test_when_the_others_have_lost_the_last_commit_and_the_log_is_damaged(self):
+        self.crash_new_cluster()
         self.let_the_others_lose_the_last_commit()
         for segment in Path("m3.dgraft/raft").glob("log-*"):
             segment.write_bytes(segment.read_bytes().replace(b"CREATE TABLE", b"damaged here"))
         self.assertIn("until the log is repaired", self.return_and_find_lost_file([2]))
 
     def test_a_file_that_cannot_be_renamed_is_not_replaced(self):
+        self.crash_new_cluster()
         self.let_the_others_lose_the_last_commit()
         Path("m3.dgraft/data.lost").mkdir()
         Path("m3.dgraft/data.lost.1").symlink_to("nowhere")  # looks free, but a folder cannot replace it
         serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
-        until("a failed rebuild", lambda: "Not a directory" in serve.log())
-        self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
+        until("its stop", lambda: "stops taking part" in serve.log())
+        self.assertIn("Not a directory", serve.log())
+        serve.crash()
         Path("m3.dgraft/data.lost.1").unlink()
-        until("the rebuild", lambda: "is rebuilt" in serve.log())
-        self.assertEqual(last_commit_in("m3.dgraft/data.lost"), ["ok", 1])
+        self.return_and_find_lost_file([2])
 
     def test_an_only_voter_keeps_its_file_at_once(self):
         self.alone().end()

@@ -45,6 +45,7 @@ struct sql_member {
     unsigned wait_ms; /* from its card */
     int lock;
     struct stat identity; /* of the directory */
+    struct sql_last_commit last_commit;
     char path[PATH_MAX];
     char directory[PATH_MAX];
 };
@@ -317,15 +318,27 @@ static enum dgraft_status keep_unsaved(void *context, dgraft_index last, bool is
     return DGRAFT_OK;
 }
 
-static void keep_ahead(void *context)
+static enum dgraft_status keep_ahead(void *context, struct dgraft_why *why)
 {
     struct sql_member *member = context;
-    sql_ahead_give_up(member->path, &member->cluster.machine);
+    struct sql_machine *machine = &member->cluster.machine;
+    (void)pthread_mutex_lock(&machine->lock);
+    const char *file =
+        machine->keeps_old_file && !member->last_commit.is_in_old_file ? SQL_DATA_NAME : SQL_OLD_DATA_NAME;
+    machine->fault = ESTALE;
+    (void)pthread_mutex_unlock(&machine->lock);
+    const int error = was_removed(member) ? ENOENT : sql_ahead_give_up(member->path, member->directory, file);
+    *why = (struct dgraft_why){.code = error == 0 ? DGRAFT_OK : DGRAFT_STATUS_IO};
+    (void)snprintf(why->text, sizeof why->text,
+                   "%.200s/%s has a commit that the leader lacks, and cannot be renamed to `" SQL_LOST_DATA_NAME
+                   "`: %s",
+                   member->directory, file, strerror(error));
+    return why->code;
 }
 
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
 static void open_replica(struct sql_member *member, struct dgraft_replica_options options, enum replica_past past,
-                         dgraft_index last_commit, struct sql_why *why)
+                         struct sql_why *why)
 {
     struct sql_cluster *cluster = &member->cluster;
     struct sql_machine *machine = &cluster->machine;
@@ -333,7 +346,7 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
                                           .reserve = {sql_machine_lend_room, machine},
                                           .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
                                           .keep = keep_unsaved,
-                                          .ahead_to = last_commit,
+                                          .ahead_to = member->last_commit.entry,
                                           .keep_ahead = keep_ahead,
                                           .keeper = member};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
@@ -376,12 +389,11 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     cli_card_use_words();
     const bool is_new = !has_log(member->directory);
     const bool has_run_before = has_run(card, member->directory);
-    dgraft_index last_commit = 0;
     if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
         (void)sql_directory_keep_lost(member->directory, SQL_DATA_NAME);
-    } else if (sql_fail_io(why, sql_ahead_protect(member->path, member->directory, &last_commit), member->directory) !=
-               SQLITE_OK) {
+    } else if (sql_fail_io(why, sql_ahead_protect(member->path, member->directory, &member->last_commit),
+                           member->directory) != SQLITE_OK) {
         return false;
     }
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
@@ -392,7 +404,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY
                      : has_run_before ? REPLICA_PAST_HAS_RUN
                                       : REPLICA_PAST_UNKNOWN,
-                     last_commit, why);
+                     why);
     }
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {

@@ -197,50 +197,14 @@ static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *
     return sql_directory_publish_data(machine->directory);
 }
 
-/* Returns 0 if the directory is ready for a new file. */
-static int prepare_directory(struct sql_machine *machine)
-{
-    int error = sql_is_file_at(machine->held, machine->directory) ? 0 : ENOENT;
-    (void)pthread_mutex_lock(&machine->lock);
-    if (error == 0 && machine->given_up != NULL) {
-        error = sql_directory_keep_lost(machine->directory, machine->given_up);
-        error = error != 0 ? error : sql_directory_sync(machine->directory);
-        machine->given_up = error != 0 ? machine->given_up : NULL;
-    }
-    (void)pthread_mutex_unlock(&machine->lock);
-    return error;
-}
-
-bool sql_machine_give_up(struct sql_machine *machine)
-{
-    char path[PATH_MAX];
-    (void)pthread_mutex_lock(&machine->lock);
-    machine->fault = ESTALE;
-    machine->given_up = machine->keeps_old_file ? SQL_DATA_NAME : SQL_OLD_DATA_NAME;
-    const bool exists = access(sql_directory_path(machine->directory, machine->given_up, path), F_OK) == 0;
-    (void)pthread_mutex_unlock(&machine->lock);
-    (void)prepare_directory(machine);
-    return exists;
-}
-
-static bool fail_load(struct sql_machine *machine, int error)
-{
-    if (sql_is_full(error)) {
-        sql_machine_stall(machine, error);
-    } else {
-        sql_machine_lose(machine, NULL, error);
-    }
-    return false;
-}
-
 /* Without a reader, the new state is empty. */
 static bool load_state(void *context, struct dgraft_replica_reader *reader)
 {
     struct sql_machine *machine = context;
     struct sql_state loaded = {.directory = machine->directory};
-    int error = prepare_directory(machine);
-    if (error != 0) {
-        return fail_load(machine, error);
+    if (!sql_is_file_at(machine->held, machine->directory)) {
+        sql_machine_lose(machine, NULL, ENOENT);
+        return false;
     }
     if (!make_room(machine, reader != NULL ? dgraft_replica_bytes_left(reader) : 0)) {
         const struct sql_stream stream = {read_saved, &(struct loading){machine, reader}};
@@ -248,13 +212,19 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
         if (machine->free_room != NULL && sql_state_peek(stream, &peek) == 0) {
             machine->free_room(machine->directory, peek.first);
         }
-        return fail_load(machine, ENOSPC);
+        sql_machine_stall(machine, ENOSPC);
+        return false;
     }
-    error = load_file(machine, reader, &loaded);
+    const int error = load_file(machine, reader, &loaded);
     if (error != 0) {
         sql_state_clear(&loaded);
         (void)sql_directory_remove(machine->directory, SQL_NEW_DATA_NAME);
-        return fail_load(machine, error);
+        if (sql_is_full(error)) {
+            sql_machine_stall(machine, error);
+        } else {
+            sql_machine_lose(machine, NULL, error);
+        }
+        return false;
     }
     (void)pthread_mutex_lock(&machine->lock);
     drop_state(machine);

@@ -71,7 +71,6 @@ struct sql_machine {
     int full;               /* why the next command or a saved state cannot be stored; 0: they can */
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     bool keeps_old_file;     /* the one that it had before its start */
-    const char *given_up;    /* the name of a file that must become `data.lost` before the next load; NULL: none */
     bool is_rebuilding;      /* the file may be older than a version that was shown */
     bool unconfirmed;        /* the member did not close properly, and has not caught up since */
     int fault;               /* why the state is lost; 0: it is not */
@@ -110,10 +109,6 @@ int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, u
 /* Has the replica rebuild the state, if this error of a view shows damage. Call it without the lock. */
 void sql_machine_report(struct sql_machine *machine, struct dgraft_replica *replica, const struct sql_view *view,
                         int error);
-
-/* Takes the state for lost, and renames the file from before the start to `data.lost`. If that fails, each load tries
- * it again first. Returns false if that file is gone. */
-bool sql_machine_give_up(struct sql_machine *machine);
 
 /* Writes a checkpoint, and frees the state. The replica must be closed. */
 void sql_machine_close(struct sql_machine *machine);

@@ -2,17 +2,20 @@
 #include "stored_rig.h"
 
 #include <criterion/criterion.h>
+#include <string.h>
 
 TestSuite(stored_ahead, .fini = stored_close);
 
 static unsigned kept;
+static enum dgraft_status keeping;
 
-static void keep(void *context)
+static enum dgraft_status keep(void *context, struct dgraft_why *why)
 {
     const struct stored_member *member = context;
-    cr_assert_eq(member->now.count, member->disk.count);
     cr_assert(member->now.count == 1 && member->replaced == 0);
-    kept++;
+    kept += keeping == DGRAFT_OK;
+    *why = (struct dgraft_why){.code = keeping, .text = "the file cannot be kept"};
+    return keeping;
 }
 
 /* Its bookmark is that of the first command. It knows five more to be committed, and is the only one to have the last. */
@@ -58,12 +61,30 @@ Test(stored_ahead, a_rebuild_waits_too)
     cr_assert(kept == 0 && members[id].replaced == 1);
 }
 
-Test(stored_ahead, the_state_is_kept_and_rebuilt_if_a_leader_replaces_that_command)
+static dgraft_node_id replace_the_last_command(void)
 {
     const dgraft_node_id id = restart_the_leader_cut_off();
     rig_run(&cluster, 3000);
     stored_add(id % 3 + 1, 3);
     cluster.cut = 0;
+    return id;
+}
+
+Test(stored_ahead, the_state_is_kept_and_rebuilt_if_a_leader_replaces_that_command)
+{
+    const dgraft_node_id id = replace_the_last_command();
     stored_await_count(id, 9, 5000);
     cr_assert(kept == 1 && members[id].replaced == 1 && stored_has_logged(id, "the leader's log lacks"));
+}
+
+Test(stored_ahead, a_member_that_cannot_keep_its_state_stops_with_its_log_unchanged)
+{
+    keeping = DGRAFT_STATUS_IO;
+    const dgraft_node_id id = replace_the_last_command();
+    rig_run(&cluster, 3000);
+    cr_assert_not_null(strstr(rig_status(&cluster, id).unhealthy_why, "cannot be kept"));
+    keeping = DGRAFT_OK;
+    stored_start(id);
+    stored_await_count(id, 9, 5000);
+    cr_assert_eq(kept, 1u);
 }

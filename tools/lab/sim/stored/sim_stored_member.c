@@ -135,9 +135,11 @@ static void log_line(void *context, enum dgraft_log_level level, const char *tex
                    text);
 }
 
-static void keep_ahead(void *member)
+static enum dgraft_status keep_ahead(void *member, struct dgraft_why *why)
 {
+    (void)why;
     sim_stored_fail(member, "I-AHEAD", "gives up a state whose commands are all committed");
+    return DGRAFT_OK;
 }
 
 /* Every other start acts like a program that writes in place, and finds its last command in the log. */

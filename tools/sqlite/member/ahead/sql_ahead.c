@@ -87,16 +87,28 @@ static bool may_be_ahead(const char *directory, const struct sql_counter *counte
     return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && may_be_repaired(directory));
 }
 
-int sql_ahead_protect(const char *path, const char *directory, uint64_t *entry)
+/* An earlier start may have set the file aside, and ended before it had caught up. */
+static void search_old_file(const char *directory, struct sql_last_commit *last)
 {
-    *entry = 0;
+    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
+    dgraft_index entry = 0;
+    if (old.value != 0) {
+        (void)sql_search_commit(directory, old.value, &(struct dgraft_bookmark){.cluster = 0}, &entry);
+    }
+    *last = entry > last->entry ? (struct sql_last_commit){entry, .is_in_old_file = true} : *last;
+}
+
+int sql_ahead_protect(const char *path, const char *directory, struct sql_last_commit *last)
+{
+    *last = (struct sql_last_commit){.entry = 0};
     errno = 0;
     const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
-    const bool is_ahead = may_be_ahead(directory, &counter, entry);
+    const bool is_ahead = may_be_ahead(directory, &counter, &last->entry);
     if (is_shortage(errno)) {
         return errno;
     }
     if (!is_ahead) {
+        search_old_file(directory, last);
         return 0;
     }
     if (counter.is_damaged) {
@@ -111,19 +123,25 @@ int sql_ahead_protect(const char *path, const char *directory, uint64_t *entry)
     return 0;
 }
 
-void sql_ahead_give_up(const char *path, struct sql_machine *machine)
+/* The file is gone if the start had to load a snapshot. */
+int sql_ahead_give_up(const char *path, const char *directory, const char *file)
 {
+    char name[PATH_MAX];
     struct sql_why why;
+    const bool exists = access(sql_directory_path(directory, file, name), F_OK) == 0;
+    const int error = sql_directory_keep_lost(directory, file);
+    (void)sql_directory_sync(directory);
     sql_log(SQLITE_WARNING, path,
             "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes: "
             "check all members' disks");
-    if (sql_machine_give_up(machine)) {
+    if (exists && error == 0) {
         sql_explain(&why,
                     "the file is kept as %s/" SQL_LOST_DATA_NAME
                     ", and may hold half a transaction: take any missing data from a copy of it",
-                    machine->directory);
+                    directory);
         sql_log(SQLITE_WARNING, path, why.text);
     }
+    return error;
 }
 
 bool sql_ahead_settle(const char *path, const char *directory)

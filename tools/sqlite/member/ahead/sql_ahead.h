@@ -9,15 +9,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct sql_machine;
+/* The newest commit in the files from before a crash. */
+struct sql_last_commit {
+    uint64_t entry; /* 0: there is none that the cluster could lack */
+    bool is_in_old_file;
+};
 
 /* Call it before the state is opened. If the file may be ahead, it removes the checkpoint: the state is then rebuilt in a
- * new file, and this one becomes `data.old`. Otherwise *entry gets the index of the file's last commit, or 0 if no replay can
- * undo that. Warnings are about the database at `path`. Returns 0 or an errno. */
-int sql_ahead_protect(const char *path, const char *directory, uint64_t *entry);
+ * new file, and this one becomes `data.old`. Warnings are about the database at `path`. Returns 0 or an errno. */
+int sql_ahead_protect(const char *path, const char *directory, struct sql_last_commit *last);
 
-/* Keeps the file as `data.lost`, because a leader replaces that entry. */
-void sql_ahead_give_up(const char *path, struct sql_machine *machine);
+/* Renames a file to `data.lost`, because a leader replaces its last commit. Returns 0 or an errno. */
+int sql_ahead_give_up(const char *path, const char *directory, const char *file);
 
 /* Call it when the member has caught up, before it can commit. A `data.old` with later commits becomes `data.lost`. Returns true if there is one that may be removed. */
 bool sql_ahead_settle(const char *path, const char *directory);
