@@ -29,6 +29,11 @@ def overwrite(path, offset, data):
         file.write(data)
 
 
+def block_the_name_for_lost_data():
+    Path("m3.dgraft/data.lost").mkdir()
+    Path("m3.dgraft/data.lost.1").symlink_to("nowhere")  # looks free, but a folder cannot replace it
+
+
 def last_commit_in(path):
     """Returns the verdict of a check of the file, and how many rows LAST_COMMIT has changed in it."""
     with closing(sqlite3.connect(shutil.copy(path, "copy"))) as copy:
@@ -377,14 +382,21 @@ class Ahead(Case):
     def test_a_file_that_cannot_be_renamed_is_not_replaced(self):
         self.crash_new_cluster()
         self.let_the_others_lose_the_last_commit()
-        Path("m3.dgraft/data.lost").mkdir()
-        Path("m3.dgraft/data.lost.1").symlink_to("nowhere")  # looks free, but a folder cannot replace it
+        block_the_name_for_lost_data()
         serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
         until("its stop", lambda: "stops taking part" in serve.log())
         self.assertIn("Not a directory", serve.log())
         serve.crash()
         Path("m3.dgraft/data.lost.1").unlink()
         self.return_and_find_lost_file([2])
+
+    def test_a_start_that_cannot_keep_the_file_fails(self):
+        self.crash_new_cluster()
+        block_the_name_for_lost_data()
+        for lose in lose_end_of_log, lambda: shutil.rmtree("m3.dgraft/raft"):
+            lose()
+            self.assertIn("Not a directory", run(TOOL, "serve", "m3", "--directory-lost", code=1))
+            self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
 
     def test_an_only_voter_keeps_its_file_at_once(self):
         self.alone().end()

@@ -330,9 +330,9 @@ static enum dgraft_status keep_ahead(void *context, struct dgraft_why *why)
     const int error = was_removed(member) ? ENOENT : sql_ahead_give_up(member->path, member->directory, file);
     *why = (struct dgraft_why){.code = error == 0 ? DGRAFT_OK : DGRAFT_STATUS_IO};
     (void)snprintf(why->text, sizeof why->text,
-                   "%.200s/%s has a commit that the leader lacks, and cannot be renamed to `" SQL_LOST_DATA_NAME
-                   "`: %s",
-                   member->directory, file, strerror(error));
+                   "copy the file `%s` from %.200s now, because it has a commit that the leader lacks, and cannot be "
+                   "kept as `" SQL_LOST_DATA_NAME "`: %s",
+                   file, member->directory, strerror(error));
     return why->code;
 }
 
@@ -391,9 +391,10 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     const bool has_run_before = has_run(card, member->directory);
     if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
-        (void)sql_directory_keep_lost(member->directory, SQL_DATA_NAME);
-    } else if (sql_fail_io(why, sql_ahead_protect(member->path, member->directory, &member->last_commit),
-                           member->directory) != SQLITE_OK) {
+    }
+    const int error = is_new ? sql_directory_keep_lost(member->directory, SQL_DATA_NAME)
+                             : sql_ahead_protect(member->path, member->directory, &member->last_commit);
+    if (sql_fail_io(why, error, member->directory) != SQLITE_OK) {
         return false;
     }
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);

@@ -134,16 +134,15 @@ int sql_directory_keep_lost(const char *directory, const char *file)
     return free_lost_name(directory, lost) && rename(path, lost) == 0 ? 0 : errno;
 }
 
-void sql_directory_link_lost(const char *directory)
+int sql_directory_link_lost(const char *directory)
 {
     char path[PATH_MAX];
     char lost[PATH_MAX];
     struct stat facts;
     const bool is_kept =
         stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) == 0 && is_kept_as_lost(directory, &facts);
-    if (!is_kept && free_lost_name(directory, lost) && link(path, lost) != 0) {
-        (void)rename(path, lost);
-    }
+    return is_kept || (free_lost_name(directory, lost) && (link(path, lost) == 0 || rename(path, lost) == 0)) ? 0
+                                                                                                              : errno;
 }
 
 int sql_directory_discard_data(const char *directory)

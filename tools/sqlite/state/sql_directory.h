@@ -57,8 +57,8 @@ int sql_directory_set_aside(const char *directory);
 /* Renames a file that is not empty to `data.lost`. An older one gets a number. Returns 0 or an errno. */
 int sql_directory_keep_lost(const char *directory, const char *file);
 
-/* Gives `data` that name as a second one, or else renames it. */
-void sql_directory_link_lost(const char *directory);
+/* Gives `data` that name as a second one, or else renames it. Returns 0 or an errno. */
+int sql_directory_link_lost(const char *directory);
 
 /* Gives a cleared state a new, empty file without a checkpoint. Open views keep the old file. */
 int sql_directory_renew(struct sql_state *state);

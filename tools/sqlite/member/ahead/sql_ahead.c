@@ -47,23 +47,35 @@ static bool is_past_checkpoint(const char *directory, struct dgraft_bookmark *ch
     return is_past;
 }
 
-static void keep_damaged(const char *path, const char *directory, const char *name)
+static int keep_damaged(const char *path, const char *directory, const char *name)
 {
     struct sql_why why;
+    const int error = sql_directory_keep_lost(directory, name);
+    if (error != 0) {
+        return error;
+    }
+    (void)sql_directory_sync(directory);
     sql_explain(&why,
                 "the database file has a damaged header, and may hold commits that the log lacks. The file is kept as "
                 "%s/" SQL_LOST_DATA_NAME ": check the disk",
                 directory);
     sql_log(SQLITE_WARNING, path, why.text);
-    (void)sql_directory_keep_lost(directory, name);
-    (void)sql_directory_sync(directory);
+    return 0;
 }
 
 /* If the other members lack that commit, too, they may reuse its counter before this one has caught up. So it cannot wait
  * for sql_ahead_settle. */
-static void keep_whole(const char *path, const char *directory)
+static int keep_whole(const char *path, const char *directory)
 {
     struct sql_why why;
+    if (sql_ahead_settle(path, directory)) {
+        (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
+    }
+    const int error = sql_directory_link_lost(directory);
+    if (error != 0) {
+        return error;
+    }
+    (void)sql_directory_sync(directory);
     sql_log(SQLITE_WARNING, path,
             "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
             "`" SQL_OLD_DATA_NAME "` until the member has caught up");
@@ -72,8 +84,7 @@ static void keep_whole(const char *path, const char *directory)
                 ", and may hold half a transaction: check the disk, and delete the file if the cluster has its data",
                 directory);
     sql_log(SQLITE_WARNING, path, why.text);
-    sql_directory_link_lost(directory);
-    (void)sql_directory_sync(directory);
+    return 0;
 }
 
 /* A member that will be refused keeps its file in place, and its checkpoint, which may be the reason. */
@@ -111,16 +122,11 @@ int sql_ahead_protect(const char *path, const char *directory, struct sql_last_c
         search_old_file(directory, last);
         return 0;
     }
-    if (counter.is_damaged) {
-        keep_damaged(path, directory, SQL_DATA_NAME);
-    } else {
-        if (sql_ahead_settle(path, directory)) {
-            (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
-        }
-        keep_whole(path, directory);
+    const int error = counter.is_damaged ? keep_damaged(path, directory, SQL_DATA_NAME) : keep_whole(path, directory);
+    if (error == 0) {
+        (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     }
-    (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
-    return 0;
+    return error;
 }
 
 /* The file is gone if the start had to load a snapshot. */
@@ -152,7 +158,7 @@ bool sql_ahead_settle(const char *path, const char *directory)
     const uint32_t lost = old.value != 0 ? old.value - sql_beside_counter(directory, SQL_DATA_NAME).value : 0;
     struct sql_why why;
     if (old.is_damaged && (lost != 0 || old.value == 0)) {
-        keep_damaged(path, directory, SQL_OLD_DATA_NAME);
+        (void)keep_damaged(path, directory, SQL_OLD_DATA_NAME);
         return false;
     }
     if (lost == 0 || lost > INT32_MAX) {
