@@ -395,7 +395,7 @@ class Ahead(Case):
         block_the_name_for_lost_data()
         for lose in lose_end_of_log, lambda: shutil.rmtree("m3.dgraft/raft"):
             lose()
-            self.assertIn("Not a directory", run(TOOL, "serve", "m3", "--directory-lost", code=1))
+            self.assertIn("Do not delete it", run(TOOL, "serve", "m3", "--directory-lost", code=1))
             self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
 
     def test_an_only_voter_keeps_its_file_at_once(self):

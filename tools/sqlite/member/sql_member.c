@@ -394,8 +394,12 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     }
     const int error = is_new ? sql_directory_keep_lost(member->directory, SQL_DATA_NAME)
                              : sql_ahead_protect(member->path, member->directory, &member->last_commit);
-    if (sql_fail_io(why, error, member->directory) != SQLITE_OK) {
-        return false;
+    if (error != 0) {
+        return SQL_FAIL(why, false,
+                        "%s/" SQL_DATA_NAME
+                        " may have commits that the log lacks, and cannot be checked or kept as `" SQL_LOST_DATA_NAME
+                        "`: %s. Do not delete it; mend the cause, and start again",
+                        member->directory, strerror(error));
     }
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
     cluster->first_counter = counter.is_damaged ? 0 : counter.value;

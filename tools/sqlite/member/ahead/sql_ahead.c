@@ -164,15 +164,16 @@ bool sql_ahead_settle(const char *path, const char *directory)
     if (lost == 0 || lost > INT32_MAX) {
         return is_known;
     }
+    const bool is_kept = sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME) == 0;
+    (void)sql_directory_sync(directory);
     sql_explain(
         &why,
         "the database file had %u commit%s more than the log gives, so the disk has lost confirmed writes. That "
-        "file is kept as %s/" SQL_LOST_DATA_NAME ", and may hold half a transaction: check the disk, and take "
+        "file is %s %s/%s, and may hold half a transaction: check the disk, and take "
         "the missing data from a copy of that file",
-        lost, lost == 1 ? "" : "s", directory);
+        lost, lost == 1 ? "" : "s", is_kept ? "kept as" : "safe only until the next start, as", directory,
+        is_kept ? SQL_LOST_DATA_NAME : SQL_OLD_DATA_NAME);
     sql_log(SQLITE_WARNING, path, why.text);
-    (void)sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME);
-    (void)sql_directory_sync(directory);
     return false;
 }
 
