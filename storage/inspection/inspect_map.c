@@ -79,9 +79,13 @@ bool dgraft_map_fill(struct dgraft_map *map, const struct dgraft_log_index *log,
             found.last = at->last < found.last ? at->last : found.last;
             found.sequence = at->sequence;
             found.offset = at->offset;
-        } else { /* entries that a snapshot holds and the log does not */
-            next = at != NULL && at->first < holed ? at->first : holed;
-            continue;
+        } else { /* entries that a snapshot holds, and the log does not or only in a broken batch */
+            const dgraft_index end = at != NULL && at->first < holed ? at->first : holed;
+            found = in_hole((struct dgraft_hole){next, end - 1}, salvage, salvage_count);
+            if (found.sequence == 0) {
+                next = found.last + 1;
+                continue;
+            }
         }
         if (!push(map, found)) {
             return false;

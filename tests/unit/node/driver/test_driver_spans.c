@@ -5,6 +5,7 @@
 
 #include <criterion/criterion.h>
 #include <dgraft/history.h>
+#include <dgraft/stored_state.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,6 +108,13 @@ static dgraft_index walk_from(dgraft_index first, const struct dgraft_identity *
     return next - 1;
 }
 
+static bool can_restore(dgraft_index last)
+{
+    const struct dgraft_stored_source source = {.path = "node", .last_index = last};
+    struct dgraft_stored_state state;
+    return dgraft_stored_state_load_to(disk(), &source, NULL, &state, &why) == DGRAFT_OK && state.applied.index == last;
+}
+
 static void compare_answers(void)
 {
     const struct dgraft_driver_status status = rig_status(&cluster, 1);
@@ -126,6 +134,7 @@ static void compare_answers(void)
         const struct dgraft_history_span *span = &report.earlier.items[i];
         const dgraft_index reached = walk_from(span->first, &summary.identity, span->last, &time_ns);
         EXPECT(reached >= span->last && (span->last_wall_ns <= time_ns || span->last_wall_ns == span->first_wall_ns));
+        EXPECT(span->first > 1 || can_restore(span->last));
         EXPECT(reached < (i + 1 < report.earlier.count ? span[1].first : first));
         EXPECT(status.earlier_history.items[i].first == span->first &&
                status.earlier_history.items[i].last == span->last);
@@ -194,5 +203,42 @@ Test(history_spans, survive_a_crash_with_one_batch_in_the_log)
         rig_run(&cluster, 1000);
         compare_answers();
     }
+    rig_close(&cluster);
+}
+
+static void damage_entry(dgraft_index index)
+{
+    struct dgraft_inspect_summary summary;
+    struct dgraft_walk *walk;
+    struct dgraft_walk_step step;
+    uint64_t size;
+    char path[64];
+    EXPECT(dgraft_walk_open(disk(), "node", &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &walk, &why) ==
+           DGRAFT_OK);
+    dgraft_walk_seek(walk, index);
+    EXPECT(dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY);
+    dgraft_walk_close(walk);
+    uint8_t *bytes = find_segment(step.sequence, path, &size);
+    EXPECT(bytes != NULL && summary.snapshot.index > index);
+    bytes[step.offset + DGRAFT_RECORD_HEADER_BYTES]++;
+    memory_fs_put(cluster.nodes[1].disk, "node", path, bytes, size);
+}
+
+/* A member that catches up stores several committed entries in one batch. */
+Test(history_spans, a_restore_reaches_the_intact_entries_of_a_damaged_batch_before_the_snapshot)
+{
+    rig_open(&cluster, 3, 20, 100, 65536);
+    cluster.nodes[1].options.storage.keep_log_ns = 3600000 * RIG_MS;
+    rig_start_all(&cluster);
+    rig_commit(&cluster, 1);
+    rig_kill(&cluster, 1, NULL, NULL);
+    rig_commit(&cluster, 4);
+    const dgraft_index damaged = rig_status(&cluster, rig_lead(&cluster)).core.commit;
+    EXPECT(rig_start(&cluster, 1, &why) == DGRAFT_OK && rig_settled(&cluster, 20000));
+    rig_commit(&cluster, 30);
+    rig_run(&cluster, 1000);
+    rig_kill(&cluster, 1, NULL, NULL);
+    damage_entry(damaged);
+    EXPECT(can_restore(damaged - 1) && !can_restore(damaged));
     rig_close(&cluster);
 }
