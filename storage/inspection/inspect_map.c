@@ -79,7 +79,7 @@ bool dgraft_map_fill(struct dgraft_map *map, const struct dgraft_log_index *log,
             found.last = at->last < found.last ? at->last : found.last;
             found.sequence = at->sequence;
             found.offset = at->offset;
-        } else { /* entries that a snapshot holds, and the log does not or only in a broken batch */
+        } else { /* entries before the snapshot that the log lacks; a broken batch may still have some */
             const dgraft_index end = at != NULL && at->first < holed ? at->first : holed;
             found = in_hole((struct dgraft_hole){next, end - 1}, salvage, salvage_count);
             if (found.sequence == 0) {
