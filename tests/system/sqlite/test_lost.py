@@ -372,6 +372,13 @@ class Ahead(Case):
         self.let_the_others_lose_the_last_commit()
         self.return_and_find_lost_file([2])
 
+    def test_when_the_others_have_lost_the_last_commit_and_an_older_file_was_set_aside(self):
+        self.crash_new_cluster()
+        shutil.copy("m1.dgraft/data", "m3.dgraft/data.old")
+        Path("m3.dgraft/checkpoint").unlink()
+        self.let_the_others_lose_the_last_commit()
+        self.return_and_find_lost_file([2])
+
     def test_when_the_others_have_lost_the_last_commit_and_the_log_is_damaged(self):
         self.crash_new_cluster()
         self.let_the_others_lose_the_last_commit()
@@ -398,6 +405,29 @@ class Ahead(Case):
             self.assertIn("Do not delete it", run(TOOL, "serve", "m3", "--directory-lost", code=1))
             self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
 
+    def keep_a_file_that_was_set_aside(self, spoil):
+        """The first start cannot keep it. The second one does so before the others can reuse its counter."""
+        self.crash_new_cluster()
+        Path("m3.dgraft/data").rename("m3.dgraft/data.old")
+        shutil.copy("m1.dgraft/data", "m3.dgraft/data")  # as if it were half rebuilt
+        Path("m3.dgraft/checkpoint").unlink()
+        spoil()
+        newest = Path("m3.dgraft/data.old").read_bytes()
+        block_the_name_for_lost_data()
+        self.assertIn("Do not delete it", run(TOOL, "serve", "m3", "--directory-lost", code=1))
+        Path("m3.dgraft/data.lost.1").unlink()
+        self.spawn(TOOL, "serve", "m3", "--directory-lost", log=Path("serve.log"))
+        until("the kept file", lambda: Path("m3.dgraft/data.lost").read_bytes() == newest, despite=OSError)
+
+    def test_a_file_that_was_set_aside_is_kept_if_the_log_loses_its_end(self):
+        self.keep_a_file_that_was_set_aside(lose_end_of_log)
+
+    def test_a_file_that_was_set_aside_is_kept_if_the_log_is_lost(self):
+        self.keep_a_file_that_was_set_aside(lambda: shutil.rmtree("m3.dgraft/raft"))
+
+    def test_a_file_that_was_set_aside_is_kept_if_its_header_is_damaged(self):
+        self.keep_a_file_that_was_set_aside(lambda: overwrite("m3.dgraft/data.old", 0, bytes(512)))
+
     def test_an_only_voter_keeps_its_file_at_once(self):
         self.alone().end()
         member = self.worker().open()
@@ -417,6 +447,19 @@ class Ahead(Case):
                 segment.write_bytes(b"damage" + segment.read_bytes()[6:])
         self.assertIn("keep the directory", run(TOOL, "serve", "m1", code=1))
         self.assertEqual(last_commit_in("m1.dgraft/data"), ["ok", 1])
+
+    def test_an_only_member_that_is_refused_keeps_an_older_file_too(self):
+        self.alone().end()
+        shutil.copy("m1.dgraft/data", "older")
+        member = self.worker().open()
+        member.sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
+        member.crash()
+        shutil.copy("older", "m1.dgraft/data.old")
+        for segment in Path("m1.dgraft/raft").glob("log-*"):
+            overwrite(segment, 0, b"damage")
+        run(TOOL, "serve", "m1", code=1)
+        self.assertEqual(last_commit_in("m1.dgraft/data"), ["ok", 1])
+        self.assertEqual(Path("m1.dgraft/data.old").read_bytes(), Path("older").read_bytes())
 
     def test_with_a_damaged_snapshot(self):
         self.crash_and_lose_end_of_log()

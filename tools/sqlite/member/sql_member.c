@@ -251,6 +251,11 @@ static bool has_bytes(const char *directory, const char *name)
     return stat(sql_directory_path(directory, name, path), &found) == 0 && found.st_size > 0;
 }
 
+static bool has_database(const char *directory)
+{
+    return has_bytes(directory, SQL_DATA_NAME) || has_bytes(directory, SQL_OLD_DATA_NAME);
+}
+
 static int is_segment(void *context, const char *name)
 {
     (void)context;
@@ -284,7 +289,7 @@ static bool has_run(const struct sql_card *card, const char *directory)
 {
     return sql_card_text(card, SQL_SETTING_STARTED) != NULL
                ? sql_card_number(card, SQL_SETTING_STARTED) == sql_card_number(card, SQL_SETTING_ID)
-               : has_bytes(directory, SQL_DATA_NAME) || has_bytes(directory, SQL_LOST_DATA_NAME);
+               : has_database(directory) || has_bytes(directory, SQL_LOST_DATA_NAME);
 }
 
 /* After a crash, the file and the log may have commits that no snapshot has, even if there was nothing to save. */
@@ -297,8 +302,7 @@ static enum dgraft_status keep_unsaved(void *context, dgraft_index last, bool is
     (void)pthread_mutex_lock(&machine->lock);
     const bool is_needed = !is_saved || machine->unconfirmed;
     (void)pthread_mutex_unlock(&machine->lock);
-    if (!is_needed || (last == 0 && !has_bytes(member->directory, SQL_DATA_NAME) &&
-                       !has_bytes(member->directory, SQL_OLD_DATA_NAME))) {
+    if (!is_needed || (last == 0 && !has_database(member->directory))) {
         return DGRAFT_OK;
     }
     const int error = was_removed(member) ? ENOENT : sql_aside_keep(member->directory, kept);
@@ -321,12 +325,8 @@ static enum dgraft_status keep_unsaved(void *context, dgraft_index last, bool is
 static enum dgraft_status keep_ahead(void *context, struct dgraft_why *why)
 {
     struct sql_member *member = context;
-    struct sql_machine *machine = &member->cluster.machine;
-    (void)pthread_mutex_lock(&machine->lock);
-    const char *file =
-        machine->keeps_old_file && !member->last_commit.is_in_old_file ? SQL_DATA_NAME : SQL_OLD_DATA_NAME;
-    machine->fault = ESTALE;
-    (void)pthread_mutex_unlock(&machine->lock);
+    const bool had_old_file = sql_machine_abandon(&member->cluster.machine);
+    const char *file = had_old_file && !member->last_commit.is_in_old_file ? SQL_DATA_NAME : SQL_OLD_DATA_NAME;
     const int error = was_removed(member) ? ENOENT : sql_ahead_give_up(member->path, member->directory, file);
     *why = (struct dgraft_why){.code = error == 0 ? DGRAFT_OK : DGRAFT_STATUS_IO};
     (void)snprintf(why->text, sizeof why->text,
@@ -392,13 +392,11 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     if (is_new) {
         (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
     }
-    const int error = is_new ? sql_directory_keep_lost(member->directory, SQL_DATA_NAME)
-                             : sql_ahead_protect(member->path, member->directory, &member->last_commit);
+    const int error = sql_ahead_protect(member->path, member->directory, !is_new, &member->last_commit);
     if (error != 0) {
         return SQL_FAIL(why, false,
-                        "%s/" SQL_DATA_NAME
-                        " may have commits that the log lacks, and cannot be checked or kept as `" SQL_LOST_DATA_NAME
-                        "`: %s. Do not delete it; mend the cause, and start again",
+                        "a database file in %s may have commits that the log lacks, and cannot be checked or kept as "
+                        "`" SQL_LOST_DATA_NAME "`: %s. Do not delete it; mend the cause, and start again",
                         member->directory, strerror(error));
     }
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);

@@ -40,6 +40,15 @@ void sql_machine_lose(struct sql_machine *machine, struct dgraft_replica *replic
     dgraft_replica_state_lost(replica, explain(machine, error, why));
 }
 
+bool sql_machine_abandon(struct sql_machine *machine)
+{
+    (void)pthread_mutex_lock(&machine->lock);
+    const bool keeps_old_file = machine->keeps_old_file;
+    machine->fault = ESTALE;
+    (void)pthread_mutex_unlock(&machine->lock);
+    return keeps_old_file;
+}
+
 void sql_machine_stall(struct sql_machine *machine, int error)
 {
     char why[DGRAFT_REPLICA_WHY_BYTES];

@@ -110,6 +110,9 @@ int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, u
 void sql_machine_report(struct sql_machine *machine, struct dgraft_replica *replica, const struct sql_view *view,
                         int error);
 
+/* Stops all use of the state until the replica rebuilds it. Returns whether its file is the one from before the start. */
+bool sql_machine_abandon(struct sql_machine *machine);
+
 /* Writes a checkpoint, and frees the state. The replica must be closed. */
 void sql_machine_close(struct sql_machine *machine);
 

@@ -8,7 +8,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <unistd.h>
+
+#define DAMAGED_TEXT "the database file has a damaged header, and may hold commits that the log lacks"
+#define LACKING_TEXT "the log lacks the last commit of the database file from before the rebuild"
+#define REPLACED_TEXT                                                                                                  \
+    "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes"
 
 static bool may_be_repaired(const char *directory)
 {
@@ -47,20 +53,29 @@ static bool is_past_checkpoint(const char *directory, struct dgraft_bookmark *ch
     return is_past;
 }
 
-static int keep_damaged(const char *path, const char *directory, const char *name)
+/* Returns by how many commits one counter is ahead of another, or 0. */
+static uint32_t lead(uint32_t counter, uint32_t other)
+{
+    return counter != 0 && counter - other <= INT32_MAX ? counter - other : 0;
+}
+
+/* Renames a file to `data.lost`, and warns. Returns 0 or an errno. */
+static int keep(const char *path, const char *directory, const char *name, const char *cause)
 {
     struct sql_why why;
     const int error = sql_directory_keep_lost(directory, name);
-    if (error != 0) {
-        return error;
+    if (error == 0) {
+        (void)sql_directory_sync(directory);
+        sql_explain(&why,
+                    "%s. The file is kept as %s/" SQL_LOST_DATA_NAME
+                    ", and may hold half a transaction: check the disks, and take any missing data from a copy of it",
+                    cause, directory);
+    } else {
+        sql_explain(&why, "%s. The file cannot be kept as `" SQL_LOST_DATA_NAME "` (%s): copy %s/%s now", cause,
+                    strerror(error), directory, name);
     }
-    (void)sql_directory_sync(directory);
-    sql_explain(&why,
-                "the database file has a damaged header, and may hold commits that the log lacks. The file is kept as "
-                "%s/" SQL_LOST_DATA_NAME ": check the disk",
-                directory);
     sql_log(SQLITE_WARNING, path, why.text);
-    return 0;
+    return error;
 }
 
 /* If the other members lack that commit, too, they may reuse its counter before this one has caught up. So it cannot wait
@@ -68,9 +83,6 @@ static int keep_damaged(const char *path, const char *directory, const char *nam
 static int keep_whole(const char *path, const char *directory)
 {
     struct sql_why why;
-    if (sql_ahead_settle(path, directory)) {
-        (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME); /* its name is needed */
-    }
     const int error = sql_directory_link_lost(directory);
     if (error != 0) {
         return error;
@@ -87,93 +99,112 @@ static int keep_whole(const char *path, const char *directory)
     return 0;
 }
 
-/* A member that will be refused keeps its file in place, and its checkpoint, which may be the reason. */
-static bool may_be_ahead(const char *directory, const struct sql_counter *counter, uint64_t *entry)
+/* A member that will be refused keeps its files in place, and its checkpoint, which may be the reason. */
+static bool log_lacks(const char *directory, uint32_t counter, const struct dgraft_bookmark *bookmark, uint64_t *entry)
 {
-    struct dgraft_bookmark bookmark = {.cluster = 0};
-    if ((counter->value == 0 && !counter->is_damaged) || !is_past_checkpoint(directory, &bookmark)) {
-        return false;
-    }
-    const enum sql_verdict verdict = sql_search_commit(directory, counter->value, &bookmark, entry);
+    const enum sql_verdict verdict = sql_search_commit(directory, counter, bookmark, entry);
     return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && may_be_repaired(directory));
 }
 
-/* An earlier start may have set the file aside, and ended before it had caught up. */
-static void search_old_file(const char *directory, struct sql_last_commit *last)
+/* Keeps a file if it may be ahead of the log. Otherwise it notes its last commit, if that is the newest so far. */
+static int protect_file(const char *path, const char *directory, const char *name, struct sql_last_commit *last)
 {
-    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    dgraft_index entry = 0;
-    if (old.value != 0) {
-        (void)sql_search_commit(directory, old.value, &(struct dgraft_bookmark){.cluster = 0}, &entry);
-    }
-    *last = entry > last->entry ? (struct sql_last_commit){entry, .is_in_old_file = true} : *last;
-}
-
-int sql_ahead_protect(const char *path, const char *directory, struct sql_last_commit *last)
-{
-    *last = (struct sql_last_commit){.entry = 0};
+    const bool is_old = strcmp(name, SQL_OLD_DATA_NAME) == 0;
+    struct dgraft_bookmark bookmark = {.cluster = 0};
+    uint64_t entry = 0;
     errno = 0;
-    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
-    const bool is_ahead = may_be_ahead(directory, &counter, &last->entry);
+    const struct sql_counter counter = sql_beside_counter(directory, name);
+    const bool is_ahead = (counter.value != 0 || counter.is_damaged) &&
+                          (is_old || is_past_checkpoint(directory, &bookmark)) &&
+                          log_lacks(directory, counter.value, &bookmark, &entry);
     if (is_shortage(errno)) {
         return errno;
     }
     if (!is_ahead) {
-        search_old_file(directory, last);
+        *last = entry > last->entry ? (struct sql_last_commit){entry, .is_in_old_file = is_old} : *last;
         return 0;
     }
-    const int error = counter.is_damaged ? keep_damaged(path, directory, SQL_DATA_NAME) : keep_whole(path, directory);
-    if (error == 0) {
+    const int error = counter.is_damaged ? keep(path, directory, name, DAMAGED_TEXT)
+                      : is_old           ? keep(path, directory, name, LACKING_TEXT)
+                                         : keep_whole(path, directory);
+    if (error == 0 && !is_old) {
         (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
     }
     return error;
+}
+
+/* Reads the counter of `data.old`. Returns false if the file is missing or cannot be read. */
+static bool read_old_counter(const char *directory, struct sql_counter *old)
+{
+    errno = 0;
+    *old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
+    return old->value != 0 || errno == 0;
+}
+
+static bool has_checkpoint(const char *directory)
+{
+    struct dgraft_bookmark bookmark = {.cluster = 0};
+    (void)is_past_checkpoint(directory, &bookmark);
+    return bookmark.cluster != 0;
+}
+
+/* A start without a checkpoint keeps only one file, and prefers `data.old`. So that must go if `data` has overtaken it. */
+static int drop_overtaken(const char *path, const char *directory)
+{
+    struct sql_counter old;
+    const bool is_read = read_old_counter(directory, &old);
+    if ((!is_read && errno == ENOENT) || lead(sql_beside_counter(directory, SQL_DATA_NAME).value, old.value) == 0 ||
+        has_checkpoint(directory)) {
+        return 0;
+    }
+    return is_read && !old.is_damaged ? sql_directory_remove(directory, SQL_OLD_DATA_NAME)
+                                      : keep(path, directory, SQL_OLD_DATA_NAME, DAMAGED_TEXT);
+}
+
+/* The file with more commits comes last, so that it gets the name without a number. */
+int sql_ahead_protect(const char *path, const char *directory, bool has_log, struct sql_last_commit *last)
+{
+    const bool is_old_first = lead(sql_beside_counter(directory, SQL_DATA_NAME).value,
+                                   sql_beside_counter(directory, SQL_OLD_DATA_NAME).value) > 0;
+    const char *const names[] = {is_old_first ? SQL_OLD_DATA_NAME : SQL_DATA_NAME,
+                                 is_old_first ? SQL_DATA_NAME : SQL_OLD_DATA_NAME};
+    int error = 0;
+    *last = (struct sql_last_commit){.entry = 0};
+    for (size_t i = 0; error == 0 && i < sizeof names / sizeof *names; i++) {
+        error = has_log ? protect_file(path, directory, names[i], last) : sql_directory_keep_lost(directory, names[i]);
+    }
+    return error != 0 ? error : drop_overtaken(path, directory);
 }
 
 /* The file is gone if the start had to load a snapshot. */
 int sql_ahead_give_up(const char *path, const char *directory, const char *file)
 {
     char name[PATH_MAX];
-    struct sql_why why;
-    const bool exists = access(sql_directory_path(directory, file, name), F_OK) == 0;
-    const int error = sql_directory_keep_lost(directory, file);
-    (void)sql_directory_sync(directory);
-    sql_log(SQLITE_WARNING, path,
-            "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes: "
-            "check all members' disks");
-    if (exists && error == 0) {
-        sql_explain(&why,
-                    "the file is kept as %s/" SQL_LOST_DATA_NAME
-                    ", and may hold half a transaction: take any missing data from a copy of it",
-                    directory);
-        sql_log(SQLITE_WARNING, path, why.text);
+    if (access(sql_directory_path(directory, file, name), F_OK) != 0 && errno == ENOENT) {
+        sql_log(SQLITE_WARNING, path, REPLACED_TEXT ": check all members' disks");
+        return 0;
     }
-    return error;
+    return keep(path, directory, file, REPLACED_TEXT);
 }
 
 bool sql_ahead_settle(const char *path, const char *directory)
 {
-    errno = 0;
-    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    const bool is_known = old.value != 0 || errno == 0;
-    const uint32_t lost = old.value != 0 ? old.value - sql_beside_counter(directory, SQL_DATA_NAME).value : 0;
-    struct sql_why why;
-    if (old.is_damaged && (lost != 0 || old.value == 0)) {
-        (void)keep_damaged(path, directory, SQL_OLD_DATA_NAME);
+    struct sql_counter old;
+    const bool is_read = read_old_counter(directory, &old);
+    const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME).value;
+    const uint32_t lost = lead(old.value, counter);
+    struct sql_why cause;
+    if (old.is_damaged && (old.value != counter || old.value == 0)) {
+        (void)keep(path, directory, SQL_OLD_DATA_NAME, DAMAGED_TEXT);
         return false;
     }
-    if (lost == 0 || lost > INT32_MAX) {
-        return is_known;
+    if (lost == 0) {
+        return is_read;
     }
-    const bool is_kept = sql_directory_keep_lost(directory, SQL_OLD_DATA_NAME) == 0;
-    (void)sql_directory_sync(directory);
-    sql_explain(
-        &why,
-        "the database file had %u commit%s more than the log gives, so the disk has lost confirmed writes. That "
-        "file is %s %s/%s, and may hold half a transaction: check the disk, and take "
-        "the missing data from a copy of that file",
-        lost, lost == 1 ? "" : "s", is_kept ? "kept as" : "safe only until the next start, as", directory,
-        is_kept ? SQL_LOST_DATA_NAME : SQL_OLD_DATA_NAME);
-    sql_log(SQLITE_WARNING, path, why.text);
+    sql_explain(&cause,
+                "the database file had %u commit%s more than the log gives, so a disk has lost confirmed writes", lost,
+                lost == 1 ? "" : "s");
+    (void)keep(path, directory, SQL_OLD_DATA_NAME, cause.text);
     return false;
 }
 

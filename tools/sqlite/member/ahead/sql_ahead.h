@@ -11,13 +11,13 @@
 
 /* The newest commit in the files from before a crash. */
 struct sql_last_commit {
-    uint64_t entry; /* 0: there is none that the cluster could lack */
+    uint64_t entry; /* its index in the log; 0 if no commit has to be awaited */
     bool is_in_old_file;
 };
 
 /* Call it before the state is opened. If the file may be ahead, it removes the checkpoint: the state is then rebuilt in a
- * new file, and this one becomes `data.old`. Warnings are about the database at `path`. Returns 0 or an errno. */
-int sql_ahead_protect(const char *path, const char *directory, struct sql_last_commit *last);
+ * new file, and this one becomes `data.old`. A `data.old` from an earlier start is checked, too. Without a log, both become `data.lost`. Warnings are about the database at `path`. Returns 0 or an errno. */
+int sql_ahead_protect(const char *path, const char *directory, bool has_log, struct sql_last_commit *last);
 
 /* Renames a file to `data.lost`, because a leader replaces its last commit. Returns 0 or an errno. */
 int sql_ahead_give_up(const char *path, const char *directory, const char *file);
