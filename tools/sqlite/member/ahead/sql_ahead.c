@@ -100,9 +100,13 @@ static int keep_whole(const char *path, const char *directory)
 }
 
 /* A member that will be refused keeps its files in place, and its checkpoint, which may be the reason. */
-static bool log_lacks(const char *directory, uint32_t counter, const struct dgraft_bookmark *bookmark, uint64_t *entry)
+static bool may_be_ahead(const char *directory, bool is_old, const struct sql_counter *counter, uint64_t *entry)
 {
-    const enum sql_verdict verdict = sql_search_commit(directory, counter, bookmark, entry);
+    struct dgraft_bookmark bookmark = {.cluster = 0};
+    if ((counter->value == 0 && !counter->is_damaged) || (!is_old && !is_past_checkpoint(directory, &bookmark))) {
+        return false;
+    }
+    const enum sql_verdict verdict = sql_search_commit(directory, counter->value, &bookmark, entry);
     return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && may_be_repaired(directory));
 }
 
@@ -110,13 +114,10 @@ static bool log_lacks(const char *directory, uint32_t counter, const struct dgra
 static int protect_file(const char *path, const char *directory, const char *name, struct sql_last_commit *last)
 {
     const bool is_old = strcmp(name, SQL_OLD_DATA_NAME) == 0;
-    struct dgraft_bookmark bookmark = {.cluster = 0};
     uint64_t entry = 0;
     errno = 0;
     const struct sql_counter counter = sql_beside_counter(directory, name);
-    const bool is_ahead = (counter.value != 0 || counter.is_damaged) &&
-                          (is_old || is_past_checkpoint(directory, &bookmark)) &&
-                          log_lacks(directory, counter.value, &bookmark, &entry);
+    const bool is_ahead = may_be_ahead(directory, is_old, &counter, &entry);
     if (is_shortage(errno)) {
         return errno;
     }
