@@ -65,7 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int ends[2];
     const uint8_t choice = input_byte(&input);
     cluster = (struct sql_cluster){.path = scratch_path("card", path), .id = 1, .settled_epoch = 1};
-    require(sql_machine_open(&cluster.machine, scratch_path("", directory)) == 0);
+    require(sql_machine_open(&cluster.machine, scratch_path("", directory), NULL, NULL) == 0);
     cluster.machine.unconfirmed = false;
     const int card = open(path, O_CREAT | (choice & 1 ? O_RDONLY : O_RDWR), 0600);
     require(card >= 0 && socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);

@@ -17,9 +17,9 @@ PUT_OFF_SECONDS = 60  # until a save that is put off counts as failed
 LAST_COMMIT = "UPDATE t SET x = 'the last commit' WHERE x = 1"
 
 
-def lose_end_of_log(member="m3"):
+def lose_end_of_log(member="m3", first_lost=b"the last commit"):
     for segment in Path(f"{member}.dgraft/raft").glob("log-*"):
-        kept, found, rest = segment.read_bytes().partition(b"the last commit")
+        kept, found, rest = segment.read_bytes().partition(first_lost)
         segment.write_bytes(kept + bytes(len(found + rest)))
 
 
@@ -402,8 +402,18 @@ class Ahead(Case):
         block_the_name_for_lost_data()
         for lose in lose_end_of_log, lambda: shutil.rmtree("m3.dgraft/raft"):
             lose()
-            self.assertIn("Do not delete it", run(TOOL, "serve", "m3", "--directory-lost", code=1))
+            self.assertIn("Delete neither", run(TOOL, "serve", "m3", "--directory-lost", code=1))
             self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
+
+    def test_a_start_that_cannot_remove_the_checkpoint_fails(self):
+        self.crash_new_cluster()
+        lose_end_of_log()
+        self.preload("hindered_writes")
+        Path("pin").touch()
+        with self.fails("SQLITE_CANTOPEN"):
+            self.worker().open("m3")
+        Path("pin").unlink()
+        self.start_and_find_old_file()
 
     def keep_a_file_that_was_set_aside(self, spoil):
         """The first start cannot keep it. The second one does so before the others can reuse its counter."""
@@ -414,7 +424,7 @@ class Ahead(Case):
         spoil()
         newest = Path("m3.dgraft/data.old").read_bytes()
         block_the_name_for_lost_data()
-        self.assertIn("Do not delete it", run(TOOL, "serve", "m3", "--directory-lost", code=1))
+        self.assertIn("Delete neither", run(TOOL, "serve", "m3", "--directory-lost", code=1))
         Path("m3.dgraft/data.lost.1").unlink()
         self.spawn(TOOL, "serve", "m3", "--directory-lost", log=Path("serve.log"))
         until("the kept file", lambda: Path("m3.dgraft/data.lost").read_bytes() == newest, despite=OSError)
@@ -448,18 +458,46 @@ class Ahead(Case):
         self.assertIn("keep the directory", run(TOOL, "serve", "m1", code=1))
         self.assertEqual(last_commit_in("m1.dgraft/data"), ["ok", 1])
 
-    def test_an_only_member_that_is_refused_keeps_an_older_file_too(self):
+    def crash_alone_with_two_files(self, newest):
+        """The file of that name has the last commit, and the other one is a commit behind."""
         self.alone().end()
-        shutil.copy("m1.dgraft/data", "older")
         member = self.worker().open()
-        member.sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
+        member.sql("INSERT INTO t VALUES (1)", "INSERT INTO t VALUES ('next to last')")
+        shutil.copy("m1.dgraft/data", "older")
+        member.sql(LAST_COMMIT)
         member.crash()
-        shutil.copy("older", "m1.dgraft/data.old")
+        Path("m1.dgraft/data").rename(f"m1.dgraft/{newest}")
+        shutil.copy("older", "m1.dgraft/data" if newest == "data.old" else "m1.dgraft/data.old")
+
+    def be_refused_and_keep_both_files(self):
         for segment in Path("m1.dgraft/raft").glob("log-*"):
-            overwrite(segment, 0, b"damage")
+            overwrite(segment, 0, bytes(65536))
+        before = {path.read_bytes() for path in Path("m1.dgraft").glob("data*")}
         run(TOOL, "serve", "m1", code=1)
-        self.assertEqual(last_commit_in("m1.dgraft/data"), ["ok", 1])
-        self.assertEqual(Path("m1.dgraft/data.old").read_bytes(), Path("older").read_bytes())
+        self.assertEqual({path.read_bytes() for path in Path("m1.dgraft").glob("data*")} - {b""}, before)
+
+    def test_a_refused_member_keeps_an_older_file_too(self):
+        self.crash_alone_with_two_files(newest="data")
+        self.be_refused_and_keep_both_files()
+
+    def test_a_refused_member_does_not_trust_a_counter_that_damage_has_raised(self):
+        self.crash_alone_with_two_files(newest="data.old")
+        Path("m1.dgraft/checkpoint").unlink()
+        overwrite("m1.dgraft/data", 26, b"\1")
+        self.be_refused_and_keep_both_files()
+
+    def test_a_refused_member_does_not_trust_a_counter_that_damage_has_erased(self):
+        self.crash_alone_with_two_files(newest="data")
+        Path("m1.dgraft/checkpoint").unlink()
+        overwrite("m1.dgraft/data", 0, bytes(512))
+        self.be_refused_and_keep_both_files()
+
+    def test_of_two_lost_files_the_newer_one_gets_no_number(self):
+        self.crash_alone_with_two_files(newest="data.old")
+        lose_end_of_log("m1", b"next to last")
+        self.assertEqual(self.worker().open().sql("SELECT x FROM t"), [1])
+        self.assertEqual(last_commit_in("m1.dgraft/data.lost"), ["ok", 1])
+        self.assertEqual(Path("m1.dgraft/data.lost.1").read_bytes(), Path("older").read_bytes())
 
     def test_with_a_damaged_snapshot(self):
         self.crash_and_lose_end_of_log()

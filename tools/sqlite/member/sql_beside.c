@@ -106,7 +106,7 @@ struct sql_counter sql_beside_counter(const char *directory, const char *name)
     char path[PATH_MAX];
     const int file = open(sql_directory_path(directory, name, path), O_RDONLY | O_CLOEXEC);
     if (file < 0) {
-        return (struct sql_counter){.value = 0};
+        return (struct sql_counter){.is_damaged = errno == EIO};
     }
     const struct sql_counter counter = read_counter(file);
     (void)close(file);

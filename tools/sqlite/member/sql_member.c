@@ -336,6 +336,12 @@ static enum dgraft_status keep_ahead(void *context, struct dgraft_why *why)
     return why->code;
 }
 
+static int choose_file(void *context)
+{
+    const struct sql_member *member = context;
+    return sql_ahead_choose_file(member->path, member->directory);
+}
+
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
 static void open_replica(struct sql_member *member, struct dgraft_replica_options options, enum replica_past past,
                          struct sql_why *why)
@@ -395,13 +401,15 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     const int error = sql_ahead_protect(member->path, member->directory, !is_new, &member->last_commit);
     if (error != 0) {
         return SQL_FAIL(why, false,
-                        "a database file in %s may have commits that the log lacks, and cannot be checked or kept as "
-                        "`" SQL_LOST_DATA_NAME "`: %s. Do not delete it; mend the cause, and start again",
+                        "`" SQL_DATA_NAME "` or `" SQL_OLD_DATA_NAME
+                        "` in %s may have commits that the log lacks, and cannot be checked or kept as "
+                        "`" SQL_LOST_DATA_NAME "`: %s. Delete neither; mend the cause, and start again",
                         member->directory, strerror(error));
     }
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
     cluster->first_counter = counter.is_damaged ? 0 : counter.value;
-    if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory), member->directory) == SQLITE_OK) {
+    if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory, choose_file, member),
+                    member->directory) == SQLITE_OK) {
         cluster->machine.free_room = sql_ahead_free_room;
         open_replica(member, options,
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY

@@ -31,7 +31,7 @@ static bool check_io(const struct conversion *job, int error, const char *what)
 
 static bool open_state(struct conversion *job)
 {
-    const int error = sql_machine_open(&job->machine, job->target.work);
+    const int error = sql_machine_open(&job->machine, job->target.work, NULL, NULL);
     job->machine.unconfirmed = false;
     return check_io(job, error, job->target.work);
 }

@@ -277,7 +277,8 @@ struct dgraft_replica_options sql_machine_options(struct sql_machine *machine)
                                            .digest = digest_state};
 }
 
-int sql_machine_open(struct sql_machine *machine, const char *directory)
+int sql_machine_open(struct sql_machine *machine, const char *directory, int (*choose_file)(void *context),
+                     void *context)
 {
     char path[PATH_MAX];
     *machine = (struct sql_machine){.directory = directory,
@@ -296,7 +297,8 @@ int sql_machine_open(struct sql_machine *machine, const char *directory)
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);
         machine->is_rebuilding = true;
-        error = sql_directory_set_aside(directory);
+        error = choose_file != NULL ? choose_file(context) : 0;
+        error = error != 0 ? error : sql_directory_set_aside(directory);
         error = error != 0 ? error : sql_directory_renew(&machine->state);
         machine->checkpoints.has_none = true;
     }

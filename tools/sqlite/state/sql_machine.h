@@ -78,8 +78,9 @@ struct sql_machine {
     struct sql_awaited *awaited;
 };
 
-/* Opens the stored state, or an empty one if there is no usable checkpoint. */
-int sql_machine_open(struct sql_machine *machine, const char *directory);
+/* Opens the stored state, or an empty one if there is no usable checkpoint. In that case `data` is set aside, unless there is a `data.old` already. `choose_file` is called before that, and returns 0 or an errno; it may be NULL. */
+int sql_machine_open(struct sql_machine *machine, const char *directory, int (*choose_file)(void *context),
+                     void *context);
 
 /* Returns the options that concern the state. */
 struct dgraft_replica_options sql_machine_options(struct sql_machine *machine);

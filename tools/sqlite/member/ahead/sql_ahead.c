@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define DAMAGED_TEXT "the database file has a damaged header, and may hold commits that the log lacks"
-#define LACKING_TEXT "the log lacks the last commit of the database file from before the rebuild"
+#define LACKING_TEXT "the log lacks the last commit of a database file"
 #define REPLACED_TEXT                                                                                                  \
     "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes"
 
@@ -79,11 +79,12 @@ static int keep(const char *path, const char *directory, const char *name, const
 }
 
 /* If the other members lack that commit, too, they may reuse its counter before this one has caught up. So it cannot wait
- * for sql_ahead_settle. */
+ * for sql_ahead_settle. With a checkpoint, the replay would go into the kept file. */
 static int keep_whole(const char *path, const char *directory)
 {
     struct sql_why why;
-    const int error = sql_directory_link_lost(directory);
+    const int removed = sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
+    const int error = removed != 0 && removed != ENOENT ? removed : sql_directory_link_lost(directory);
     if (error != 0) {
         return error;
     }
@@ -111,7 +112,8 @@ static bool may_be_ahead(const char *directory, bool is_old, const struct sql_co
 }
 
 /* Keeps a file if it may be ahead of the log. Otherwise it notes its last commit, if that is the newest so far. */
-static int protect_file(const char *path, const char *directory, const char *name, struct sql_last_commit *last)
+static int protect_file(const char *path, const char *directory, const char *name, bool is_newer,
+                        struct sql_last_commit *last)
 {
     const bool is_old = strcmp(name, SQL_OLD_DATA_NAME) == 0;
     uint64_t entry = 0;
@@ -125,13 +127,9 @@ static int protect_file(const char *path, const char *directory, const char *nam
         *last = entry > last->entry ? (struct sql_last_commit){entry, .is_in_old_file = is_old} : *last;
         return 0;
     }
-    const int error = counter.is_damaged ? keep(path, directory, name, DAMAGED_TEXT)
-                      : is_old           ? keep(path, directory, name, LACKING_TEXT)
-                                         : keep_whole(path, directory);
-    if (error == 0 && !is_old) {
-        (void)sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
-    }
-    return error;
+    return counter.is_damaged    ? keep(path, directory, name, DAMAGED_TEXT)
+           : is_old || !is_newer ? keep(path, directory, name, LACKING_TEXT)
+                                 : keep_whole(path, directory);
 }
 
 /* Reads the counter of `data.old`. Returns false if the file is missing or cannot be read. */
@@ -142,24 +140,30 @@ static bool read_old_counter(const char *directory, struct sql_counter *old)
     return old->value != 0 || errno == 0;
 }
 
-static bool has_checkpoint(const char *directory)
+static bool is_refused(const char *directory)
 {
-    struct dgraft_bookmark bookmark = {.cluster = 0};
-    (void)is_past_checkpoint(directory, &bookmark);
-    return bookmark.cluster != 0;
+    uint64_t entry;
+    const enum sql_verdict verdict = sql_search_commit(directory, 0, &(struct dgraft_bookmark){.cluster = 0}, &entry);
+    return verdict == SQL_LOG_IS_REFUSED || (verdict == SQL_LOG_NEEDS_REPAIR && !may_be_repaired(directory));
 }
 
-/* A start without a checkpoint keeps only one file, and prefers `data.old`. So that must go if `data` has overtaken it. */
-static int drop_overtaken(const char *path, const char *directory)
+int sql_ahead_choose_file(const char *path, const char *directory)
 {
     struct sql_counter old;
     const bool is_read = read_old_counter(directory, &old);
-    if ((!is_read && errno == ENOENT) || lead(sql_beside_counter(directory, SQL_DATA_NAME).value, old.value) == 0 ||
-        has_checkpoint(directory)) {
+    if (!is_read && errno == ENOENT) {
         return 0;
     }
-    return is_read && !old.is_damaged ? sql_directory_remove(directory, SQL_OLD_DATA_NAME)
-                                      : keep(path, directory, SQL_OLD_DATA_NAME, DAMAGED_TEXT);
+    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    if (counter.value == 0 && !counter.is_damaged) {
+        return is_shortage(errno) ? errno : 0;
+    }
+    const char *older = lead(counter.value, old.value) > 0 ? SQL_OLD_DATA_NAME : SQL_DATA_NAME;
+    if (!is_read || is_refused(directory)) {
+        return keep(path, directory, older,
+                    "a database file must make way for another, and the log may not rebuild it");
+    }
+    return sql_directory_remove(directory, older);
 }
 
 /* The file with more commits comes last, so that it gets the name without a number. */
@@ -172,9 +176,10 @@ int sql_ahead_protect(const char *path, const char *directory, bool has_log, str
     int error = 0;
     *last = (struct sql_last_commit){.entry = 0};
     for (size_t i = 0; error == 0 && i < sizeof names / sizeof *names; i++) {
-        error = has_log ? protect_file(path, directory, names[i], last) : sql_directory_keep_lost(directory, names[i]);
+        error = has_log ? protect_file(path, directory, names[i], i > 0, last)
+                        : sql_directory_keep_lost(directory, names[i]);
     }
-    return error != 0 ? error : drop_overtaken(path, directory);
+    return error;
 }
 
 /* The file is gone if the start had to load a snapshot. */

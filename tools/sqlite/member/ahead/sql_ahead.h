@@ -19,6 +19,9 @@ struct sql_last_commit {
  * new file, and this one becomes `data.old`. A `data.old` from an earlier start is checked, too. Without a log, both become `data.lost`. Warnings are about the database at `path`. Returns 0 or an errno. */
 int sql_ahead_protect(const char *path, const char *directory, bool has_log, struct sql_last_commit *last);
 
+/* A start without a checkpoint can set only one file aside. Of `data` and an earlier `data.old`, this removes the one with fewer commits, or renames it to `data.lost` if the start will be refused. Returns 0 or an errno. */
+int sql_ahead_choose_file(const char *path, const char *directory);
+
 /* Renames a file to `data.lost`, because a leader replaces its last commit. Returns 0 or an errno. */
 int sql_ahead_give_up(const char *path, const char *directory, const char *file);
 
