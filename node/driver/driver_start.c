@@ -201,6 +201,11 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     if (status == DGRAFT_OK) {
         status = check_alone(&found, &start->membership, why);
     }
+    if (status == DGRAFT_OK) {
+        const dgraft_index saved = found.snapshot.position.index;
+        status =
+            dgraft_applier_note_log_end(&driver->applier, found.last.index > saved ? found.last.index : saved, why);
+    }
     if (status != DGRAFT_OK) {
         return status;
     }

@@ -52,21 +52,28 @@ void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_acti
     }
 }
 
-void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep)
+enum dgraft_status dgraft_applier_note_log_end(struct applier *applier, dgraft_index keep, struct dgraft_why *why)
 {
     if (keep >= applier->awaited) {
-        return;
+        return DGRAFT_OK;
     }
     const struct dgraft_machine_ahead *ahead = &applier->base->options.machine.extension->ahead;
+    const enum dgraft_status status = ahead->keep(ahead->context, why);
+    if (status == DGRAFT_OK) {
+        applier->awaited = 0;
+        applier->to = applier->offered;
+        dgraft_applier_report_loss(applier, "it may have a command that the log no longer has");
+    }
+    return status;
+}
+
+void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep)
+{
     struct dgraft_why why;
-    if (ahead->keep(ahead->context, &why) != DGRAFT_OK) {
+    if (dgraft_applier_note_log_end(applier, keep, &why) != DGRAFT_OK) {
         dgraft_health_notice_fatal(applier->base, &why);
         dgraft_base_request_turn(applier->base);
-        return;
     }
-    applier->awaited = 0;
-    applier->to = applier->offered;
-    dgraft_applier_report_loss(applier, "it has a command that the leader's log lacks");
 }
 
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count)

@@ -163,7 +163,9 @@ bool dgraft_applier_open(struct applier *applier, struct forwarder *forwarder);
 void dgraft_applier_reset(struct applier *applier);
 void dgraft_applier_close(struct applier *applier);
 void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply);
-/* Call it before the entries after `keep` are removed from the log. */
+/* Has a state kept and rebuilt if it is ahead of a log that ends at `keep` (struct dgraft_machine_ahead). */
+enum dgraft_status dgraft_applier_note_log_end(struct applier *applier, dgraft_index keep, struct dgraft_why *why);
+/* The same before the entries after `keep` are removed from the log. A failure is fatal. */
 void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep);
 /* Notes that entries have arrived from a leader. */
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count);

@@ -74,7 +74,7 @@ Test(stored_ahead, the_state_is_kept_and_rebuilt_if_a_leader_replaces_that_comma
 {
     const dgraft_node_id id = replace_the_last_command();
     stored_await_count(id, 9, 5000);
-    cr_assert(kept == 1 && members[id].replaced == 1 && stored_has_logged(id, "the leader's log lacks"));
+    cr_assert(kept == 1 && members[id].replaced == 1 && stored_has_logged(id, "the log no longer has"));
 }
 
 Test(stored_ahead, a_member_that_cannot_keep_its_state_stops_with_its_log_unchanged)
@@ -87,4 +87,17 @@ Test(stored_ahead, a_member_that_cannot_keep_its_state_stops_with_its_log_unchan
     stored_start(id);
     stored_await_count(id, 9, 5000);
     cr_assert_eq(kept, 1u);
+}
+
+Test(stored_ahead, the_state_is_kept_and_rebuilt_if_a_start_finds_the_log_shorter)
+{
+    const dgraft_node_id id = stored_begin(1);
+    const struct stored_data first = members[id].disk;
+    stored_add(id, 5);
+    members[id].ahead = (struct dgraft_machine_ahead){rig_status(&cluster, id).core.durable + 1, keep, &members[id]};
+    stored_kill(id);
+    members[id].disk = first;
+    stored_start(id);
+    stored_await_count(id, 6, 5000);
+    cr_assert(kept == 1 && members[id].replaced == 1);
 }
