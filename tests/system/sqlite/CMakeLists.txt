@@ -23,7 +23,8 @@ set_tests_properties(sqlite/signals sqlite/card_sync sqlite/shim PROPERTIES LABE
 
 # Debian's Python can load extensions, unlike many others. It cannot load one that has sanitizers.
 if(NOT DGRAFT_SANITIZE)
-    foreach(preloaded stopped_log_time fast_watcher hindered_writes held_start killed_midway wrong_digest)
+    foreach(preloaded stopped_log_time fast_watcher hindered_writes held_start killed_midway wrong_digest
+                      failing_call)
         add_library(${preloaded} MODULE preloaded/${preloaded}.c)
         dgraft_compile_options(${preloaded})
         target_compile_definitions(${preloaded} PRIVATE _GNU_SOURCE)
@@ -40,7 +41,7 @@ if(NOT DGRAFT_SANITIZE)
     add_test(NAME sqlite/no_room COMMAND ${DGRAFT_SYSTEM_PYTHON} -B "${CMAKE_CURRENT_SOURCE_DIR}/test_no_room.py" -v)
     set_tests_properties(sqlite/no_room PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
                          ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
-    dgraft_long_tests(60 sqlite/no_room)
+    dgraft_long_tests(60 sqlite/no_room sqlite/lost)
     dgraft_long_tests(30 sqlite/serve sqlite/import sqlite/members sqlite/waits)
     set_tests_properties(sqlite/readme sqlite/guide PROPERTIES LABELS unit) # short enough for the usual kinds
 endif()

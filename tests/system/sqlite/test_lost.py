@@ -1,9 +1,10 @@
 """No empty database is founded in place of one whose directories are lost."""
 
+import itertools
 import shutil
 import sqlite3
 import subprocess
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 from harness import run, until
@@ -27,6 +28,11 @@ def overwrite(path, offset, data):
     with open(path, "r+b") as file:
         file.seek(offset)
         file.write(data)
+
+
+def ruin_log():
+    for segment in Path("m1.dgraft/raft").glob("log-*"):
+        overwrite(segment, 0, bytes(65536))
 
 
 def block_the_name_for_lost_data():
@@ -405,16 +411,6 @@ class Ahead(Case):
             self.assertIn("Delete neither", run(TOOL, "serve", "m3", "--directory-lost", code=1))
             self.assertEqual(last_commit_in("m3.dgraft/data"), ["ok", 1])
 
-    def test_a_start_that_cannot_remove_the_checkpoint_fails(self):
-        self.crash_new_cluster()
-        lose_end_of_log()
-        self.preload("hindered_writes")
-        Path("pin").touch()
-        with self.fails("SQLITE_CANTOPEN"):
-            self.worker().open("m3")
-        Path("pin").unlink()
-        self.start_and_find_old_file()
-
     def keep_a_file_that_was_set_aside(self, spoil):
         """The first start cannot keep it. The second one does so before the others can reuse its counter."""
         self.crash_new_cluster()
@@ -458,6 +454,16 @@ class Ahead(Case):
         self.assertIn("keep the directory", run(TOOL, "serve", "m1", code=1))
         self.assertEqual(last_commit_in("m1.dgraft/data"), ["ok", 1])
 
+    def test_with_a_damaged_snapshot(self):
+        self.crash_and_lose_end_of_log()
+        for path in Path("m3.dgraft/raft").glob("snapshot-*"):
+            overwrite(path, 500000, b"damage")
+        self.start_and_find_old_file()
+
+
+class Alone(Case):
+    """An only member keeps its last commit in some file, whatever else goes wrong with its start."""
+
     def crash_alone_with_two_files(self, newest):
         """The file of that name has the last commit, and the other one is a commit behind."""
         self.alone().end()
@@ -470,8 +476,7 @@ class Ahead(Case):
         shutil.copy("older", "m1.dgraft/data" if newest == "data.old" else "m1.dgraft/data.old")
 
     def be_refused_and_keep_both_files(self):
-        for segment in Path("m1.dgraft/raft").glob("log-*"):
-            overwrite(segment, 0, bytes(65536))
+        ruin_log()
         before = {path.read_bytes() for path in Path("m1.dgraft").glob("data*")}
         run(TOOL, "serve", "m1", code=1)
         self.assertEqual({path.read_bytes() for path in Path("m1.dgraft").glob("data*")} - {b""}, before)
@@ -499,11 +504,44 @@ class Ahead(Case):
         self.assertEqual(last_commit_in("m1.dgraft/data.lost"), ["ok", 1])
         self.assertEqual(Path("m1.dgraft/data.lost.1").read_bytes(), Path("older").read_bytes())
 
-    def test_with_a_damaged_snapshot(self):
-        self.crash_and_lose_end_of_log()
-        for path in Path("m3.dgraft/raft").glob("snapshot-*"):
-            overwrite(path, 500000, b"damage")
-        self.start_and_find_old_file()
+    def fail_each_call(self, check, name=""):
+        """Starts from the same files again and again, and lets another call fail each time."""
+        run("cp", "-a", "--sparse=always", "m1.dgraft", "before")
+        self.preload("failing_call")
+        for call in itertools.count(1):
+            self.environment.update(FAILING_CALL=str(call), FAILING_NAME=name)
+            member = self.worker("--log")
+            with suppress(Failure):
+                member.open()
+                check(member)
+            member.crash()
+            with self.subTest(call=call):
+                self.assertTrue(any(b"the last commit" in path.read_bytes()
+                                    for path in Path("m1.dgraft").glob("data*")))
+            if not Path("failed").exists():
+                return self.assertGreater(call, 10)
+            for folder in "failed", "m1.dgraft":
+                shutil.rmtree(folder)
+            run("cp", "-a", "before", "m1.dgraft")
+
+    def test_any_call_may_fail_when_the_log_has_lost_its_end(self):
+        self.crash_alone_with_two_files(newest="data")
+        Path("m1.dgraft/data.old").unlink()
+        lose_end_of_log("m1")
+        self.fail_each_call(lambda member: member.sql("UPDATE t SET x = 'a later commit!'"))
+
+    def test_any_call_on_a_database_file_may_fail_when_the_log_is_refused(self):
+        self.crash_alone_with_two_files(newest="data")
+        for name in "data.old", "checkpoint":
+            Path(f"m1.dgraft/{name}").unlink()
+        ruin_log()
+        self.fail_each_call(lambda member: self.fail("it has started"), name="/data")
+
+    def test_no_member_runs_whose_files_still_say_that_it_is_closed(self):
+        member = self.alone()
+        member.sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
+        member.end()
+        self.fail_each_call(lambda member: self.assertFalse(Path("m1.dgraft/closed").exists()))
 
 
 class Suspect(Case):

@@ -87,18 +87,25 @@ static bool is_blank(int file)
     return blank;
 }
 
+/* File systems with checksums report damage by the last two. */
+static struct sql_counter unread_counter(int error)
+{
+    const bool is_damaged = error == EIO || error == EBADMSG || error == EUCLEAN;
+    return (struct sql_counter){.is_damaged = is_damaged, .error = is_damaged ? 0 : error};
+}
+
 static struct sql_counter read_counter(int file)
 {
     uint8_t header[SQL_HEADER_BYTES];
     const ssize_t got = read(file, header, sizeof header);
     if (got != sizeof header) {
-        return (struct sql_counter){.is_damaged = got < 0 && errno == EIO};
+        return unread_counter(got < 0 ? errno : 0);
     }
     const uint32_t first = sql_header_counter(header);
     const uint32_t copy = sql_header_counter_copy(header);
     const uint32_t value = first > copy ? first : copy;
-    return (struct sql_counter){value,
-                                (first != copy || !sql_header_has_magic(header)) && (value != 0 || !is_blank(file))};
+    return (struct sql_counter){value, .is_damaged = (first != copy || !sql_header_has_magic(header)) &&
+                                                     (value != 0 || !is_blank(file))};
 }
 
 struct sql_counter sql_beside_counter(const char *directory, const char *name)
@@ -106,7 +113,7 @@ struct sql_counter sql_beside_counter(const char *directory, const char *name)
     char path[PATH_MAX];
     const int file = open(sql_directory_path(directory, name, path), O_RDONLY | O_CLOEXEC);
     if (file < 0) {
-        return (struct sql_counter){.is_damaged = errno == EIO};
+        return unread_counter(errno);
     }
     const struct sql_counter counter = read_counter(file);
     (void)close(file);

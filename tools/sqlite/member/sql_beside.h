@@ -27,6 +27,7 @@ bool sql_beside_check_new(const char *path, struct sql_why *why);
 struct sql_counter {
     uint32_t value;  /* 0 for a file that is missing, blank or unreadable */
     bool is_damaged; /* the header is damaged; `value` is then the larger of the counter's two copies */
+    int error;       /* why the file was not read, unless that is damage; ENOENT: it is missing */
 };
 
 /* Returns the change counter of a database file in a member's directory. */

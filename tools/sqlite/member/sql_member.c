@@ -50,6 +50,12 @@ struct sql_member {
     char directory[PATH_MAX];
 };
 
+struct protection {
+    struct sql_member *member;
+    bool has_log;
+    int error;
+};
+
 static struct sql_member *members; /* closed ones stay, because connections point to them */
 static atomic_bool exiting;
 
@@ -330,16 +336,37 @@ static enum dgraft_status keep_ahead(void *context, struct dgraft_why *why)
     const int error = was_removed(member) ? ENOENT : sql_ahead_give_up(member->path, member->directory, file);
     *why = (struct dgraft_why){.code = error == 0 ? DGRAFT_OK : DGRAFT_STATUS_IO};
     (void)snprintf(why->text, sizeof why->text,
-                   "copy the file `%s` from %.200s now, because it has a commit that the leader lacks, and cannot be "
+                   "copy the file `%s` from %.200s now, because it has a commit that a log lacks, and cannot be "
                    "kept as `" SQL_LOST_DATA_NAME "`: %s",
                    file, member->directory, strerror(error));
     return why->code;
 }
 
-static int choose_file(void *context)
+static int protect_files(void *context)
 {
-    const struct sql_member *member = context;
-    return sql_ahead_choose_file(member->path, member->directory);
+    struct protection *protection = context;
+    struct sql_member *member = protection->member;
+    protection->error =
+        sql_ahead_protect(member->path, &member->cluster.machine, protection->has_log, &member->last_commit);
+    return protection->error;
+}
+
+static bool open_machine(struct sql_member *member, bool is_new, struct sql_why *why)
+{
+    struct sql_cluster *cluster = &member->cluster;
+    struct protection protection = {member, .has_log = !is_new};
+    const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
+    cluster->first_counter = counter.is_damaged ? 0 : counter.value;
+    const int error = sql_machine_open(&cluster->machine, member->directory, protect_files, &protection);
+    cluster->machine.free_room = sql_ahead_free_room;
+    if (protection.error != 0) {
+        return SQL_FAIL(why, false,
+                        "`" SQL_DATA_NAME "` or `" SQL_OLD_DATA_NAME
+                        "` in %s may have commits that the log lacks, and cannot be checked or kept as "
+                        "`" SQL_LOST_DATA_NAME "`: %s. Delete neither; mend the cause, and start again",
+                        member->directory, strerror(error));
+    }
+    return sql_fail_io(why, error, member->directory) == SQLITE_OK;
 }
 
 /* A start on a full disk borrows from the reserve. Space that is lent in vain may be taken by another program. */
@@ -395,22 +422,8 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     cli_card_use_words();
     const bool is_new = !has_log(member->directory);
     const bool has_run_before = has_run(card, member->directory);
-    if (is_new) {
-        (void)sql_directory_remove(member->directory, SQL_CHECKPOINT_NAME);
-    }
-    const int error = sql_ahead_protect(member->path, member->directory, !is_new, &member->last_commit);
-    if (error != 0) {
-        return SQL_FAIL(why, false,
-                        "`" SQL_DATA_NAME "` or `" SQL_OLD_DATA_NAME
-                        "` in %s may have commits that the log lacks, and cannot be checked or kept as "
-                        "`" SQL_LOST_DATA_NAME "`: %s. Delete neither; mend the cause, and start again",
-                        member->directory, strerror(error));
-    }
-    const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
-    cluster->first_counter = counter.is_damaged ? 0 : counter.value;
-    if (sql_fail_io(why, sql_machine_open(&cluster->machine, member->directory, choose_file, member),
-                    member->directory) == SQLITE_OK) {
-        cluster->machine.free_room = sql_ahead_free_room;
+    const bool is_open = open_machine(member, is_new, why);
+    if (is_open) {
         open_replica(member, options,
                      !is_new          ? REPLICA_PAST_BEGAN_EMPTY
                      : has_run_before ? REPLICA_PAST_HAS_RUN
@@ -419,7 +432,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     }
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {
-        if (has_run_before && start->directory_lost && cluster->machine.state.ledger.version == 0) {
+        if (is_open && has_run_before && start->directory_lost && cluster->machine.state.ledger.version == 0) {
             const struct sql_why cause = *why;
             sql_explain(why, "%s. " ALL_LOST_TEXT, cause.text);
         }

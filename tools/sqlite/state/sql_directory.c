@@ -84,11 +84,13 @@ int sql_directory_set_aside(const char *directory)
     char path[PATH_MAX];
     char aside[PATH_MAX];
     struct stat facts;
-    if (stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) == 0 && facts.st_size > 0 &&
-        access(sql_directory_path(directory, SQL_OLD_DATA_NAME, aside), F_OK) != 0) {
-        return rename(path, aside) == 0 ? 0 : errno;
+    if (stat(sql_directory_path(directory, SQL_DATA_NAME, path), &facts) != 0) {
+        return errno == ENOENT ? 0 : errno;
     }
-    return 0;
+    if (facts.st_size == 0 || access(sql_directory_path(directory, SQL_OLD_DATA_NAME, aside), F_OK) == 0) {
+        return 0;
+    }
+    return errno == ENOENT && rename(path, aside) == 0 ? 0 : errno;
 }
 
 const char *sql_directory_numbered_path(const char *directory, const char *stem, char path[PATH_MAX])

@@ -277,8 +277,7 @@ struct dgraft_replica_options sql_machine_options(struct sql_machine *machine)
                                            .digest = digest_state};
 }
 
-int sql_machine_open(struct sql_machine *machine, const char *directory, int (*choose_file)(void *context),
-                     void *context)
+int sql_machine_open(struct sql_machine *machine, const char *directory, int (*protect)(void *context), void *context)
 {
     char path[PATH_MAX];
     *machine = (struct sql_machine){.directory = directory,
@@ -288,17 +287,19 @@ int sql_machine_open(struct sql_machine *machine, const char *directory, int (*c
     machine->held = sql_above_stdio(open(directory, O_PATH | O_CLOEXEC));
     (void)sql_directory_remove(directory, SQL_NEW_DATA_NAME);
     const int closed = sql_directory_remove(directory, SQL_CLOSED_NAME);
-    int error =
-        closed != 0 && closed != ENOENT ? closed : sql_checkpoint_read(&machine->state, O_RDWR, machine->bookmark);
-    machine->unconfirmed = closed != 0 || error != 0;
-    machine->keeps_old_file = error == 0;
+    const int loaded = sql_checkpoint_read(&machine->state, O_RDWR, machine->bookmark);
+    const bool is_unusable = loaded == ENOENT || loaded == EBADMSG || loaded == ENOTSUP || loaded == EIO;
+    int error = closed != 0 && closed != ENOENT ? closed : is_unusable ? 0 : loaded;
+    machine->unconfirmed = closed != 0;
+    machine->keeps_old_file = loaded == 0;
     machine->is_rebuilding = access(sql_directory_path(directory, SQL_REBUILDING_NAME, path), F_OK) == 0;
-    if (error == ENOENT || error == EBADMSG || error == ENOTSUP || error == EIO) {
+    error = error != 0 || protect == NULL ? error : protect(context);
+    if (error == 0 && !machine->keeps_old_file) {
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);
+        machine->unconfirmed = true;
         machine->is_rebuilding = true;
-        error = choose_file != NULL ? choose_file(context) : 0;
-        error = error != 0 ? error : sql_directory_set_aside(directory);
+        error = sql_directory_set_aside(directory);
         error = error != 0 ? error : sql_directory_renew(&machine->state);
         machine->checkpoints.has_none = true;
     }

@@ -78,9 +78,8 @@ struct sql_machine {
     struct sql_awaited *awaited;
 };
 
-/* Opens the stored state, or an empty one if there is no usable checkpoint. In that case `data` is set aside, unless there is a `data.old` already. `choose_file` is called before that, and returns 0 or an errno; it may be NULL. */
-int sql_machine_open(struct sql_machine *machine, const char *directory, int (*choose_file)(void *context),
-                     void *context);
+/* Opens the stored state, or an empty one if there is no usable checkpoint. `protect` may be NULL. It is called after the checkpoint is read and before a database file is changed, and returns 0 or an errno. It may clear `keeps_old_file` to get an empty state. */
+int sql_machine_open(struct sql_machine *machine, const char *directory, int (*protect)(void *context), void *context);
 
 /* Returns the options that concern the state. */
 struct dgraft_replica_options sql_machine_options(struct sql_machine *machine);

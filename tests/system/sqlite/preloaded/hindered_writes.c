@@ -1,7 +1,6 @@
 /* Preloaded into a member, it hinders the writes to its database file from 64 KiB on. While the file "refuse" exists they
- * find no space. While "hold" exists they wait, and make the directory "held". While "pin" exists, its checkpoint cannot be removed. */
+ * find no space. While "hold" exists they wait, and make the directory "held". */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -30,14 +29,4 @@ ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
         return -1;
     }
     return syscall(SYS_pwrite64, fd, buf, n, offset);
-}
-
-int unlink(const char *name)
-{
-    const char *last = strrchr(name, '/');
-    if (last != NULL && strcmp(last, "/checkpoint") == 0 && access("pin", F_OK) == 0) {
-        errno = EIO;
-        return -1;
-    }
-    return unlinkat(AT_FDCWD, name, 0);
 }

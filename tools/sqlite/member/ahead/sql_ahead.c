@@ -7,14 +7,13 @@
 #include "sql_transaction.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 #define DAMAGED_TEXT "the database file has a damaged header, and may hold commits that the log lacks"
 #define LACKING_TEXT "the log lacks the last commit of a database file"
 #define REPLACED_TEXT                                                                                                  \
-    "the leader's log does not match the database file's last commit, so a disk has lost confirmed writes"
+    "the database file's last commit has vanished from the log or from the leader's, so a disk has failed"
 
 static bool may_be_repaired(const char *directory)
 {
@@ -32,24 +31,19 @@ static bool is_shortage(int error)
     return error == EMFILE || error == ENFILE || error == ENOMEM;
 }
 
-/* Returns whether the file may have later commits than the checkpoint, and reads its bookmark, if it has one. */
-static bool is_past_checkpoint(const char *directory, struct dgraft_bookmark *checkpointed)
+/* Returns whether `data` may have later commits than the checkpoint, and gives its bookmark, if there is one. */
+static bool is_past_checkpoint(struct sql_machine *machine, struct dgraft_bookmark *checkpointed)
 {
-    struct sql_state state = {.directory = directory};
-    uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     uint8_t block[SQL_BLOCK_BYTES];
-    char closed[PATH_MAX];
-    bool is_past = true;
-    if (sql_checkpoint_read(&state, O_RDONLY, bookmark) == 0) {
-        struct dgraft_bookmark decoded;
-        struct sql_view view;
-        *checkpointed = dgraft_replica_bookmark_decode(bookmark, &decoded) ? decoded : *checkpointed;
-        sql_state_open_view(&state, &view);
-        is_past = access(sql_directory_path(directory, SQL_CLOSED_NAME, closed), F_OK) != 0 &&
-                  (view.size == 0 || sql_view_read(&view, 0, block) != 0);
-        sql_view_close(&view);
+    struct dgraft_bookmark decoded;
+    struct sql_view view;
+    if (!machine->keeps_old_file) {
+        return true;
     }
-    sql_state_clear(&state);
+    *checkpointed = dgraft_replica_bookmark_decode(machine->bookmark, &decoded) ? decoded : *checkpointed;
+    sql_state_open_view(&machine->state, &view);
+    const bool is_past = machine->unconfirmed && (view.size == 0 || sql_view_read(&view, 0, block) != 0);
+    sql_view_close(&view);
     return is_past;
 }
 
@@ -79,12 +73,11 @@ static int keep(const char *path, const char *directory, const char *name, const
 }
 
 /* If the other members lack that commit, too, they may reuse its counter before this one has caught up. So it cannot wait
- * for sql_ahead_settle. With a checkpoint, the replay would go into the kept file. */
+ * for sql_ahead_settle. */
 static int keep_whole(const char *path, const char *directory)
 {
     struct sql_why why;
-    const int removed = sql_directory_remove(directory, SQL_CHECKPOINT_NAME);
-    const int error = removed != 0 && removed != ENOENT ? removed : sql_directory_link_lost(directory);
+    const int error = sql_directory_link_lost(directory);
     if (error != 0) {
         return error;
     }
@@ -100,26 +93,32 @@ static int keep_whole(const char *path, const char *directory)
     return 0;
 }
 
-/* A member that will be refused keeps its files in place, and its checkpoint, which may be the reason. */
-static bool may_be_ahead(const char *directory, bool is_old, const struct sql_counter *counter, uint64_t *entry)
+/* A member that will be refused keeps its files in place, and its checkpoint, which may be the reason. The replica reads the log again, and may not be refused after all. It then finds that its log lacks *entry, and gives the file up. */
+static bool may_be_ahead(struct sql_machine *machine, bool is_old, const struct sql_counter *counter, uint64_t *entry)
 {
+    const char *directory = machine->directory;
     struct dgraft_bookmark bookmark = {.cluster = 0};
-    if ((counter->value == 0 && !counter->is_damaged) || (!is_old && !is_past_checkpoint(directory, &bookmark))) {
+    if ((counter->value == 0 && !counter->is_damaged) || (!is_old && !is_past_checkpoint(machine, &bookmark))) {
         return false;
     }
     const enum sql_verdict verdict = sql_search_commit(directory, counter->value, &bookmark, entry);
+    *entry = verdict == SQL_LOG_HAS_COMMIT ? *entry : UINT64_MAX;
     return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && may_be_repaired(directory));
 }
 
 /* Keeps a file if it may be ahead of the log. Otherwise it notes its last commit, if that is the newest so far. */
-static int protect_file(const char *path, const char *directory, const char *name, bool is_newer,
+static int protect_file(const char *path, struct sql_machine *machine, const char *name, bool is_newer,
                         struct sql_last_commit *last)
 {
+    const char *directory = machine->directory;
     const bool is_old = strcmp(name, SQL_OLD_DATA_NAME) == 0;
     uint64_t entry = 0;
-    errno = 0;
     const struct sql_counter counter = sql_beside_counter(directory, name);
-    const bool is_ahead = may_be_ahead(directory, is_old, &counter, &entry);
+    if (counter.error != 0) {
+        return counter.error == ENOENT ? 0 : counter.error;
+    }
+    errno = 0;
+    const bool is_ahead = may_be_ahead(machine, is_old, &counter, &entry);
     if (is_shortage(errno)) {
         return errno;
     }
@@ -127,17 +126,10 @@ static int protect_file(const char *path, const char *directory, const char *nam
         *last = entry > last->entry ? (struct sql_last_commit){entry, .is_in_old_file = is_old} : *last;
         return 0;
     }
+    machine->keeps_old_file = machine->keeps_old_file && is_old;
     return counter.is_damaged    ? keep(path, directory, name, DAMAGED_TEXT)
            : is_old || !is_newer ? keep(path, directory, name, LACKING_TEXT)
                                  : keep_whole(path, directory);
-}
-
-/* Reads the counter of `data.old`. Returns false if the file is missing or cannot be read. */
-static bool read_old_counter(const char *directory, struct sql_counter *old)
-{
-    errno = 0;
-    *old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    return old->value != 0 || errno == 0;
 }
 
 static bool is_refused(const char *directory)
@@ -147,19 +139,17 @@ static bool is_refused(const char *directory)
     return verdict == SQL_LOG_IS_REFUSED || (verdict == SQL_LOG_NEEDS_REPAIR && !may_be_repaired(directory));
 }
 
-int sql_ahead_choose_file(const char *path, const char *directory)
+/* A rebuild can set only one file aside. So the one with fewer commits goes, unless damage hides which that is, or the start will be refused. */
+static int choose_file(const char *path, const char *directory)
 {
-    struct sql_counter old;
-    const bool is_read = read_old_counter(directory, &old);
-    if (!is_read && errno == ENOENT) {
-        return 0;
-    }
+    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
     const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
-    if (counter.value == 0 && !counter.is_damaged) {
-        return is_shortage(errno) ? errno : 0;
+    const int error = old.error != 0 ? old.error : counter.error;
+    if (error != 0 || (counter.value == 0 && !counter.is_damaged)) {
+        return error == ENOENT ? 0 : error;
     }
     const char *older = lead(counter.value, old.value) > 0 ? SQL_OLD_DATA_NAME : SQL_DATA_NAME;
-    if (!is_read || is_refused(directory)) {
+    if (counter.value == 0 || (old.value == 0 && old.is_damaged) || is_refused(directory)) {
         return keep(path, directory, older,
                     "a database file must make way for another, and the log may not rebuild it");
     }
@@ -167,19 +157,21 @@ int sql_ahead_choose_file(const char *path, const char *directory)
 }
 
 /* The file with more commits comes last, so that it gets the name without a number. */
-int sql_ahead_protect(const char *path, const char *directory, bool has_log, struct sql_last_commit *last)
+int sql_ahead_protect(const char *path, struct sql_machine *machine, bool has_log, struct sql_last_commit *last)
 {
+    const char *directory = machine->directory;
     const bool is_old_first = lead(sql_beside_counter(directory, SQL_DATA_NAME).value,
                                    sql_beside_counter(directory, SQL_OLD_DATA_NAME).value) > 0;
     const char *const names[] = {is_old_first ? SQL_OLD_DATA_NAME : SQL_DATA_NAME,
                                  is_old_first ? SQL_DATA_NAME : SQL_OLD_DATA_NAME};
     int error = 0;
     *last = (struct sql_last_commit){.entry = 0};
+    machine->keeps_old_file = machine->keeps_old_file && has_log;
     for (size_t i = 0; error == 0 && i < sizeof names / sizeof *names; i++) {
-        error = has_log ? protect_file(path, directory, names[i], i > 0, last)
-                        : sql_directory_keep_lost(directory, names[i]);
+        error =
+            has_log ? protect_file(path, machine, names[i], i > 0, last) : sql_directory_keep_lost(directory, names[i]);
     }
-    return error;
+    return error != 0 || machine->keeps_old_file ? error : choose_file(path, directory);
 }
 
 /* The file is gone if the start had to load a snapshot. */
@@ -195,8 +187,7 @@ int sql_ahead_give_up(const char *path, const char *directory, const char *file)
 
 bool sql_ahead_settle(const char *path, const char *directory)
 {
-    struct sql_counter old;
-    const bool is_read = read_old_counter(directory, &old);
+    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
     const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME).value;
     const uint32_t lost = lead(old.value, counter);
     struct sql_why cause;
@@ -205,7 +196,7 @@ bool sql_ahead_settle(const char *path, const char *directory)
         return false;
     }
     if (lost == 0) {
-        return is_read;
+        return old.error == 0;
     }
     sql_explain(&cause,
                 "the database file had %u commit%s more than the log gives, so a disk has lost confirmed writes", lost,

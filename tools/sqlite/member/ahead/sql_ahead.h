@@ -6,23 +6,21 @@
 #ifndef SQL_AHEAD_H
 #define SQL_AHEAD_H
 
+#include "sql_machine.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
 /* The newest commit in the files from before a crash. */
 struct sql_last_commit {
-    uint64_t entry; /* its index in the log; 0 if no commit has to be awaited */
+    uint64_t entry; /* its index in the log; 0 if no commit has to be awaited; UINT64_MAX if it was not found */
     bool is_in_old_file;
 };
 
-/* Call it before the state is opened. If the file may be ahead, it removes the checkpoint: the state is then rebuilt in a
- * new file, and this one becomes `data.old`. A `data.old` from an earlier start is checked, too. Without a log, both become `data.lost`. Warnings are about the database at `path`. Returns 0 or an errno. */
-int sql_ahead_protect(const char *path, const char *directory, bool has_log, struct sql_last_commit *last);
+/* Is the `protect` of sql_machine_open. A `data` or `data.old` that may be ahead of the log becomes `data.lost`, as both do without a log. If that is `data`, the state is rebuilt in a new file. Warnings are about the database at `path`. Returns 0 or an errno. */
+int sql_ahead_protect(const char *path, struct sql_machine *machine, bool has_log, struct sql_last_commit *last);
 
-/* A start without a checkpoint can set only one file aside. Of `data` and an earlier `data.old`, this removes the one with fewer commits, or renames it to `data.lost` if the start will be refused. Returns 0 or an errno. */
-int sql_ahead_choose_file(const char *path, const char *directory);
-
-/* Renames a file to `data.lost`, because a leader replaces its last commit. Returns 0 or an errno. */
+/* Renames a file to `data.lost`, because the replica finds that the log loses its last commit. Returns 0 or an errno. */
 int sql_ahead_give_up(const char *path, const char *directory, const char *file);
 
 /* Call it when the member has caught up, before it can commit. A `data.old` with later commits becomes `data.lost`. Returns true if there is one that may be removed. */
