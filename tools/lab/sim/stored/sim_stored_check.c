@@ -123,11 +123,14 @@ void sim_stored_check_giving_up_log(struct sim_stored_member *member, dgraft_ind
     while (index_at(member->world, logged) > status->core.applied) {
         logged--;
     }
-    if (member->process->usable && status->wrong_from == 0 && sim_stored_is_lost(member) && !status->core.repairing &&
-        kept >= status->core.snapshot.position.index && kept < index_at(member->world, logged)) {
+    const dgraft_index newest = status->core.snapshot.position.index;
+    const bool needs_log = member->process->usable && status->wrong_from == 0 && sim_stored_is_lost(member) &&
+                           !status->core.repairing && kept >= newest && kept < index_at(member->world, logged);
+    if (needs_log && status->core.commit < member->process->ahead_to) { /* it may not rebuild yet */
+        check_log_aside(member, newest, index_at(member->world, logged));
+    } else if (needs_log) {
         sim_stored_fail(member, "I-SUSPECT", "gives up the log that would rebuild it for a suspect snapshot");
     }
-    const dgraft_index newest = status->core.snapshot.position.index;
     const dgraft_index last = status->core.durable < index ? status->core.durable : index;
     const bool is_right = status->wrong_from == 0 && member->process->state.data.error == 0;
     if (is_right && member->damaged == 0 && kept >= newest && last > kept) {
