@@ -31,7 +31,8 @@
 #define ALL_LOST_TEXT                                                                                                  \
     "If no member can supply the data, set all members up again under a new name: with `" SQL_PROGRAM                  \
     " restore` from a backup, or with `" SQL_PROGRAM " import` from the newest `" SQL_LOST_DATA_NAME                   \
-    "` or `" SQL_DATA_NAME "` in their directories that is not empty; after a crash it may hold half a transaction"
+    "`, `" SQL_OLD_DATA_NAME "` or `" SQL_DATA_NAME                                                                    \
+    "` in their directories that is not empty; after a crash it may hold half a transaction"
 
 struct sql_member {
     struct sql_cluster cluster; /* first, because it is passed to `hand_over` */

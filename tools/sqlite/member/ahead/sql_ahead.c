@@ -149,9 +149,15 @@ static int choose_file(const char *path, const char *directory)
         return error == ENOENT ? 0 : error;
     }
     const char *older = lead(counter.value, old.value) > 0 ? SQL_OLD_DATA_NAME : SQL_DATA_NAME;
-    if (counter.value == 0 || (old.value == 0 && old.is_damaged) || is_refused(directory)) {
+    errno = 0;
+    const bool is_needed = counter.value == 0 || (old.value == 0 && old.is_damaged) || is_refused(directory);
+    if (is_shortage(errno)) {
+        return errno;
+    }
+    if (is_needed) {
         return keep(path, directory, older,
-                    "a database file must make way for another, and the log may not rebuild it");
+                    "a database file must make way for `" SQL_OLD_DATA_NAME
+                    "`, which seems newer, and the log may not rebuild it");
     }
     return sql_directory_remove(directory, older);
 }
@@ -188,15 +194,18 @@ int sql_ahead_give_up(const char *path, const char *directory, const char *file)
 bool sql_ahead_settle(const char *path, const char *directory)
 {
     const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    const uint32_t counter = sql_beside_counter(directory, SQL_DATA_NAME).value;
-    const uint32_t lost = lead(old.value, counter);
+    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    const uint32_t lost = lead(old.value, counter.value);
     struct sql_why cause;
-    if (old.is_damaged && (old.value != counter || old.value == 0)) {
+    if (old.error != 0 || counter.error != 0) {
+        return false;
+    }
+    if (old.is_damaged && (old.value != counter.value || old.value == 0)) {
         (void)keep(path, directory, SQL_OLD_DATA_NAME, DAMAGED_TEXT);
         return false;
     }
     if (lost == 0) {
-        return old.error == 0;
+        return true;
     }
     sql_explain(&cause,
                 "the database file had %u commit%s more than the log gives, so a disk has lost confirmed writes", lost,
