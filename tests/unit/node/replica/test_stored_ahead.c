@@ -91,9 +91,12 @@ Test(stored_ahead, a_member_that_cannot_keep_its_state_stops_with_its_log_unchan
 
 Test(stored_ahead, the_state_is_kept_and_rebuilt_if_a_start_finds_the_log_shorter)
 {
-    const dgraft_node_id id = stored_begin(1);
+    const dgraft_node_id leader = stored_begin(3);
+    const dgraft_node_id id = leader % 3 + 1;
+    rig_run(&cluster, 1000);
     const struct stored_data first = members[id].disk;
-    stored_add(id, 5);
+    stored_add(leader, 5);
+    rig_run(&cluster, 3000); /* no further write is due, which would have the same effect */
     members[id].ahead = (struct dgraft_machine_ahead){rig_status(&cluster, id).core.durable + 1, keep, &members[id]};
     stored_kill(id);
     members[id].disk = first;

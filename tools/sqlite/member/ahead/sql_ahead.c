@@ -106,7 +106,7 @@ static bool may_be_ahead(struct sql_machine *machine, bool is_old, const struct 
     return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && may_be_repaired(directory));
 }
 
-/* Keeps a file if it may be ahead of the log. Otherwise it notes its last commit, if that is the newest so far. */
+/* Keeps a file if it may be ahead of the log. Otherwise it notes its last commit, if that has to be awaited. */
 static int protect_file(const char *path, struct sql_machine *machine, const char *name, bool is_newer,
                         struct sql_last_commit *last)
 {
@@ -123,7 +123,7 @@ static int protect_file(const char *path, struct sql_machine *machine, const cha
         return errno;
     }
     if (!is_ahead) {
-        *last = entry > last->entry ? (struct sql_last_commit){entry, .is_in_old_file = is_old} : *last;
+        *last = entry != 0 ? (struct sql_last_commit){entry, .is_in_old_file = is_old} : *last;
         return 0;
     }
     machine->keeps_old_file = machine->keeps_old_file && is_old;
@@ -162,7 +162,7 @@ static int choose_file(const char *path, const char *directory)
     return sql_directory_remove(directory, older);
 }
 
-/* The file with more commits comes last, so that it gets the name without a number. */
+/* The file with more commits comes last, so that it decides *last, and gets the name without a number. */
 int sql_ahead_protect(const char *path, struct sql_machine *machine, bool has_log, struct sql_last_commit *last)
 {
     const char *directory = machine->directory;
