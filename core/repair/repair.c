@@ -237,6 +237,14 @@ void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_f
     core->fetch_at_ns = core->now_ns;
 }
 
+/* A fetched entry does not say which one is before it. If disks were set back, the leader may differ even in committed
+ * entries, and its entries must not be joined to them. This node cannot have acknowledged an entry that contradicts its
+ * log, so the leader's appends will come back to the entry before it, and either confirm it or halt this node. */
+static bool awaits_confirmation(const struct dgraft_core *core, const struct dgraft_entry *first)
+{
+    return first->index == core->commit + 1 && core->verified < core->commit && contradicts(core, first);
+}
+
 bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
@@ -266,6 +274,9 @@ bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_messag
             reopen(core, 0); /* the next START reports their terms, which show where the logs differ */
         }
         return true;
+    }
+    if (awaits_confirmation(core, &append.entries[0])) {
+        return false;
     }
     if (!dgraft_core_entries_overwrite(step, &append)) {
         /* The previous membership was damaged. If it was repaired since, the next START reports it. */

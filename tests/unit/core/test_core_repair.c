@@ -527,6 +527,37 @@ Test(repair, a_leader_that_does_not_hold_the_entry_behind_shows_a_conflict)
     rig_close(&rig);
 }
 
+/* Returns whether the node takes the entries 5 and 6 of leader 2 in place of its damaged ones. */
+static bool takes_the_leaders_two(struct rig *rig)
+{
+    const struct dgraft_entry entries[] = {{.index = 5, .term = 4, .kind = DGRAFT_ENTRY_COMMAND},
+                                           {.index = 6, .term = 4, .kind = DGRAFT_ENTRY_COMMAND}};
+    struct dgraft_message given = answer(2, DGRAFT_FETCH_HAVE, 5, (struct dgraft_position){6, 4});
+    given.term = 4;
+    given.u.fetch_answer.entries = entries;
+    given.u.fetch_answer.count = 2;
+    rig_receive(rig, given);
+    return rig_action(rig, DGRAFT_ACTION_WRITE, 0) != NULL;
+}
+
+Test(repair, a_leaders_entries_are_not_joined_to_a_committed_one_that_it_has_not_confirmed)
+{
+    for (int differs = 0; differs <= 1; differs++) {
+        struct rig rig;
+        struct dgraft_message said = answer(2, DGRAFT_FETCH_HAVE_NOT, 5, (struct dgraft_position){6, 2});
+        rig_open_damaged(&rig, 5, 6, 4);
+        append(&rig, 4, (struct dgraft_position){9, 4}, 0, 0, 9);
+        said.term = 4;
+        said.u.fetch_answer.here = (struct dgraft_position){6, 4};
+        rig_receive(&rig, said);
+        cr_assert_not(takes_the_leaders_two(&rig));
+        append(&rig, 4, (struct dgraft_position){4, differs ? 4 : 2}, 0, 0, 9);
+        cr_assert_eq(rig_status(&rig).poisoned, differs);
+        cr_assert_eq(takes_the_leaders_two(&rig), !differs);
+        rig_close(&rig);
+    }
+}
+
 /* 1. 2 is a candidate in term 4, and its log ends at 5. 2. It says so. 3. It is elected, and then its answer arrives:
  * by now its log goes on behind 5, which both may hold. */
 Test(repair, what_a_node_said_before_it_led_shows_nothing)
