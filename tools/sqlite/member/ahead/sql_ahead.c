@@ -197,7 +197,7 @@ bool sql_ahead_settle(const char *path, const char *directory)
     const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
     const uint32_t lost = lead(old.value, counter.value);
     struct sql_why cause;
-    if (old.error != 0 || counter.error != 0) {
+    if (old.error != 0 || counter.error != 0 || counter.is_damaged) {
         return false;
     }
     if (old.is_damaged && (old.value != counter.value || old.value == 0)) {
