@@ -239,7 +239,8 @@ void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_f
 
 /* A fetched entry does not say which one is before it. If disks were set back, the leader may differ even in committed
  * entries, and its entries must not be joined to them. This node cannot have acknowledged an entry that contradicts its
- * log, so the leader's appends will come back to the entry before it, and either confirm it or halt this node. */
+ * log, so the leader's appends will come back to the entry before it, and either confirm it or halt this node. For
+ * other entries they may never come back, so those cannot wait. */
 static bool awaits_confirmation(const struct dgraft_core *core, const struct dgraft_entry *first)
 {
     return first->index == core->commit + 1 && core->verified < core->commit && contradicts(core, first);

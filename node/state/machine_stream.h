@@ -15,10 +15,11 @@ struct dgraft_machine_keeper {
     void *context;
 };
 
-/* For a stored state that has commands up to entry `last`, although its bookmark is older. Applying the earlier ones again
- * would undo parts of the later ones, so replays and rebuilds wait until `last` is known to be committed. If disks have lost synced
- * writes, a leader may replace that entry instead. Then `keep` is called within a turn, and the state counts as lost.
- * The same happens at a start whose log ends before `last`, unless it is refused. If `keep` fails, the node stops before it changes its log. */
+/* For a stored state that has commands up to entry `last`, although its bookmark is older. Applying the earlier ones
+ * again would undo parts of the later ones, so replays and rebuilds wait until `last` is known to be committed. If
+ * disks have lost synced writes, a leader may replace that entry instead. Then `keep` is called within a turn, and the
+ * state counts as lost. The same happens at a start whose log ends before `last`, unless it is refused. If `keep`
+ * fails, the node stops before it changes its log. */
 struct dgraft_machine_ahead {
     dgraft_index last;
     enum dgraft_status (*keep)(void *context, struct dgraft_why *why);

@@ -78,7 +78,9 @@ struct sql_machine {
     struct sql_awaited *awaited;
 };
 
-/* Opens the stored state, or an empty one if there is no usable checkpoint. `protect` may be NULL. It is called after the checkpoint is read and before a database file is changed, and returns 0 or an errno. It may clear `keeps_old_file` to get an empty state. */
+/* Opens the stored state, or an empty one if there is no usable checkpoint. `protect` may be NULL. It is called after
+ * the checkpoint is read and before a database file is changed, and returns 0 or an errno. It may clear
+ * `keeps_old_file` to get an empty state. */
 int sql_machine_open(struct sql_machine *machine, const char *directory, int (*protect)(void *context), void *context);
 
 /* Returns the options that concern the state. */
@@ -110,7 +112,8 @@ int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, u
 void sql_machine_report(struct sql_machine *machine, struct dgraft_replica *replica, const struct sql_view *view,
                         int error);
 
-/* Stops all use of the state until the replica rebuilds it. Returns whether its file is the one from before the start. */
+/* Stops all use of the state until the replica rebuilds it. Returns whether its file is the one from before the
+ * start. */
 bool sql_machine_abandon(struct sql_machine *machine);
 
 /* Writes a checkpoint, and frees the state. The replica must be closed. */

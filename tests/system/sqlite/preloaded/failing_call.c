@@ -1,5 +1,6 @@
 /* Preloaded into a member, it makes one call that names a file in the member's directory fail with EIO. FAILING_CALL
- * says which, counted from 1 among those whose path contains FAILING_NAME. The directory "failed" is made when that call has come. */
+ * says which, counted from 1 among those whose path contains FAILING_NAME. The directory "failed" is made when that
+ * call has come. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>

@@ -93,7 +93,9 @@ static int keep_whole(const char *path, const char *directory)
     return 0;
 }
 
-/* A member that will be refused keeps its files in place, and its checkpoint, which may be the reason. The replica reads the log again, and may not be refused after all. It then finds that its log lacks *entry, and gives the file up. */
+/* A member that will be refused keeps its files in place, and its checkpoint, which may be the reason. The replica
+ * reads the log again, and may not be refused after all. It then finds that its log lacks *entry, and gives the file
+ * up. */
 static bool may_be_ahead(struct sql_machine *machine, bool is_old, const struct sql_counter *counter, uint64_t *entry)
 {
     const char *directory = machine->directory;
@@ -139,7 +141,8 @@ static bool is_refused(const char *directory)
     return verdict == SQL_LOG_IS_REFUSED || (verdict == SQL_LOG_NEEDS_REPAIR && !may_be_repaired(directory));
 }
 
-/* A rebuild can set only one file aside. So the one with fewer commits goes, unless damage hides which that is, or the start will be refused. */
+/* A rebuild can set only one file aside. So the one with fewer commits goes, unless damage hides which that is, or the
+ * start will be refused. */
 static int choose_file(const char *path, const char *directory)
 {
     const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);

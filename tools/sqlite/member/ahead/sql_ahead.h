@@ -17,10 +17,12 @@ struct sql_last_commit {
     bool is_in_old_file;
 };
 
-/* Is the `protect` of sql_machine_open. A `data` or `data.old` that may be ahead of the log becomes `data.lost`, as both do without a log. If that is `data`, the state is rebuilt in a new file. Warnings are about the database at `path`. Returns 0 or an errno. */
+/* Is the `protect` of sql_machine_open. A `data` or `data.old` that may be ahead of the log becomes `data.lost`, as
+ * both do without a log. If that is `data`, the state is rebuilt in a new file. Warnings are about the database at
+ * `path`. Returns 0 or an errno. */
 int sql_ahead_protect(const char *path, struct sql_machine *machine, bool has_log, struct sql_last_commit *last);
 
-/* Renames a file to `data.lost`, because the replica finds that the log loses its last commit. Returns 0 or an errno. */
+/* Renames a file to `data.lost`, because its last commit has vanished from the log. Returns 0 or an errno. */
 int sql_ahead_give_up(const char *path, const char *directory, const char *file);
 
 /* Call it when the member has caught up, before it can commit. A `data.old` with later commits becomes `data.lost`. Returns true if there is one that may be removed. */
