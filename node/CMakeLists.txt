@@ -31,8 +31,8 @@ node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c for
 node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_cache.c applier_checkpoints.c
     applier_entries.c applier_rebuild.c applier_stall.c applier_watchdog.c comparison.c)
 node_folder(driver/compact compactor.c compactor_history.c)
-node_folder(driver/quarantine quarantine.c quarantine_copy.c quarantine_marks.c quarantine_peers.c
-    quarantine_publish.c state_backup.c)
+node_folder(driver/reconcile reconcile.c reconcile_table.c state_backup.c)
+node_folder(driver/quarantine quarantine.c quarantine_marks.c quarantine_peers.c quarantine_publish.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
     snapshotter_first.c snapshotter_keep.c snapshotter_load.c snapshotter_make.c snapshotter_offer.c snapshotter_postpone.c
     snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_send.c

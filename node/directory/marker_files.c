@@ -32,7 +32,6 @@ static const struct marker_format {
     [MARKER_EXTRAS] = {DGRAFT_EXTRAS_FILE, DGRAFT_EXTRAS_DRAFT, "dgex", true, 3},
     [MARKER_SUSPECT] = {DGRAFT_SUSPECT_FILE, DGRAFT_SUSPECT_DRAFT, "dgsu", true, 2},
     [MARKER_REBUILT] = {DGRAFT_REBUILT_FILE, DGRAFT_REBUILT_DRAFT, "dgrb", true, 2},
-    [MARKER_ASSUMED] = {DGRAFT_ASSUMED_FILE, DGRAFT_ASSUMED_DRAFT, "dgas", true, 2},
 };
 _Static_assert(sizeof formats / sizeof formats[0] == MARKER_KINDS, "each kind has a row");
 
@@ -345,11 +344,7 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     struct marker_bytes unsaved = {.exists = false};
     struct marker_bytes empty = {.exists = false};
     struct marker rebuilt = {.kind = MARKER_REBUILT, .disk_id = disk_id};
-    struct marker assumed = {.kind = MARKER_ASSUMED, .disk_id = disk_id};
     enum dgraft_status status = read_marker_file(fs, directory, DGRAFT_LOST_FILE, &lost, why);
-    if (status == DGRAFT_OK) {
-        status = read_marker(fs, directory, &assumed, why);
-    }
     if (status == DGRAFT_OK) {
         status = read_marker(fs, directory, &rebuilt, why);
     }
@@ -362,8 +357,6 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     *marks = (struct loss_marks){.lost = lost.exists,
                                  .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
                                  .damaged = rebuilt.damaged,
-                                 .assumed = {assumed.numbers[0], assumed.numbers[1]},
-                                 .assumption_damaged = assumed.damaged,
                                  .beginning = empty.exists     ? BEGINNING_EMPTY
                                               : unsaved.exists ? BEGINNING_UNSAVED
                                                                : BEGINNING_UNKNOWN};
@@ -376,14 +369,6 @@ enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, const char *direct
     const struct marker marker = {
         .kind = MARKER_REBUILT, .disk_id = disk_id, .numbers = {rebuilt.void_to, rebuilt.stamp}};
     return write_marker(fs, directory, marker, NULL);
-}
-
-enum dgraft_status dgraft_assumption_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                           struct assumption assumed, struct dgraft_why *why)
-{
-    const struct marker marker = {
-        .kind = MARKER_ASSUMED, .disk_id = disk_id, .numbers = {assumed.missed_at, assumed.found_at}};
-    return write_marker(fs, directory, marker, why);
 }
 
 /* A file that exists is not made again, because a crash in between would leave none. */
@@ -409,44 +394,9 @@ enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *direc
     return write_empty(fs, directory, beginning == BEGINNING_EMPTY ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE, why);
 }
 
-/* empty.mark overrides the other, so a start after a crash repeats this. */
-enum dgraft_status dgraft_assumption_revoke(struct dgraft_fs *fs, const char *directory, struct dgraft_why *why)
-{
-    char path[PATH_MAX];
-    const enum dgraft_status status = dgraft_beginning_mark(fs, directory, BEGINNING_UNSAVED, why);
-    if (status != DGRAFT_OK) {
-        return status;
-    }
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_EMPTY_FILE, directory);
-    int result = fs->ops->unlink(fs, path);
-    result = result < 0 && result != -ENOENT ? result : fs->ops->sync_directory(fs, directory);
-    return result < 0 ? fail_io("remove", path, -result, why) : DGRAFT_OK;
-}
-
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOST_FILE, directory);
     (void)fs->ops->unlink(fs, path);
-}
-
-void dgraft_copying_mark(struct dgraft_fs *fs, const char *directory)
-{
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_COPYING_FILE, directory);
-    const int file = fs->ops->open(fs, path, DGRAFT_FS_CREATE);
-    if (file >= 0) {
-        (void)fs->ops->close(fs, file);
-    }
-}
-
-bool dgraft_copying_unmark(struct dgraft_fs *fs, const char *directory)
-{
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_COPYING_FILE, directory);
-    if (fs->ops->unlink(fs, path) != 0) {
-        return false;
-    }
-    (void)fs->ops->sync_directory(fs, directory);
-    return true;
 }

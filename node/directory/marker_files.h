@@ -20,7 +20,6 @@ enum marker_kind {
     MARKER_EXTRAS,  /* the fields of struct snapshot_extras */
     MARKER_SUSPECT, /* the fields of struct suspect_snapshots */
     MARKER_REBUILT, /* the fields of struct rebuilt_state */
-    MARKER_ASSUMED, /* the fields of struct assumption */
     MARKER_KINDS
 };
 
@@ -119,20 +118,12 @@ enum state_beginning {
     BEGINNING_UNSAVED /* the state may have data from before the first start, which the log lacks */
 };
 
-/* What an only member had to assume about its state, if its directory does not record whether it began empty. */
-struct assumption {
-    dgraft_index missed_at; /* the state was missing, and is taken to have begun empty; the log ended here */
-    dgraft_index found_at;  /* a state up to here may be the real one or a stand-in of version 0.3.0 */
-};
-
 /* What a directory says about the state that its program stores. */
 struct loss_marks {
     bool lost; /* the state was lost, or was being replaced, or was loaded wrongly */
     struct rebuilt_state rebuilt;
     bool damaged; /* that file is, so `rebuilt` is unknown */
     enum state_beginning beginning;
-    struct assumption assumed;
-    bool assumption_damaged;
 };
 
 /* Returns whether the state with this bookmark must be replaced. */
@@ -146,11 +137,6 @@ static inline bool dgraft_loss_voids(const struct loss_marks *marks, const struc
 DGRAFT_MUST_USE enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                         struct rebuilt_state rebuilt);
 
-/* Returns OK, FULL or IO. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_assumption_write(struct dgraft_fs *fs, const char *directory,
-                                                           uint64_t disk_id, struct assumption assumed,
-                                                           struct dgraft_why *why);
-
 /* Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
                                                     struct loss_marks *marks, struct dgraft_why *why);
@@ -163,16 +149,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const 
 DGRAFT_MUST_USE enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory,
                                                          enum state_beginning beginning, struct dgraft_why *why);
 
-/* Changes a `beginning` that was assumed to be empty to BEGINNING_UNSAVED. Returns OK, FULL or IO. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_assumption_revoke(struct dgraft_fs *fs, const char *directory,
-                                                            struct dgraft_why *why);
-
 /* Clears `lost`. If that fails or is not durable, the next start only rebuilds the state again. */
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory);
-
-/* Set and clear a mark, which stays if the process dies while it copies its state. The second returns whether it was
- * set. */
-void dgraft_copying_mark(struct dgraft_fs *fs, const char *directory);
-bool dgraft_copying_unmark(struct dgraft_fs *fs, const char *directory);
 
 #endif

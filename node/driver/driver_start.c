@@ -182,9 +182,8 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "%s belongs to node %u, not to node %u",
                               driver->base.options.directory, found.identity.node, driver->base.options.core.self);
     }
-    status = dgraft_applier_check_bookmark(&driver->applier, &found, why);
-    if (status == DGRAFT_OK && driver->base.turns == 0 &&
-        (found.snapshot.position.index != 0 || found.inherited != 0)) {
+    dgraft_applier_load_identity(&driver->applier, &found);
+    if (driver->base.turns == 0 && (found.snapshot.position.index != 0 || found.inherited != 0)) {
         status = dgraft_peers_load_marks(&driver->peers, driver->applier.disk_id, why);
     }
     if (status == DGRAFT_OK) {
@@ -224,10 +223,10 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     if (driver->recorder.flight == NULL && !driver->recorder.failed) {
         status = dgraft_driver_flight_open(driver, why);
     }
-    status = status != DGRAFT_OK ? status : dgraft_snapshotter_mark_beginning(&driver->snapshotter, &found, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+    dgraft_snapshotter_mark_beginning(&driver->snapshotter, &found);
     (void)dgraft_core_init(driver->core, &driver->base.options.core); /* it may have continued from an earlier start */
     dgraft_forwarder_start(&driver->forwarder, start->term);
     step_start(driver, &found, &event);

@@ -184,6 +184,25 @@ static bool take_bookmark(const struct dgraft_replica *replica, struct dgraft_bo
     return false;
 }
 
+/* A refusal would break a program that empties its own state before each start. */
+static void warn_of_missing_callbacks(const struct dgraft_replica *replica)
+{
+    const struct dgraft_replica_options *program = &replica->program;
+    if (program->commit == NULL || (program->clear != NULL && program->is_empty != NULL)) {
+        return;
+    }
+    const char *missing = "`clear` and `is_empty`";
+    if (program->clear != NULL) {
+        missing = "`is_empty`";
+    } else if (program->is_empty != NULL) {
+        missing = "`clear`";
+    }
+    dgraft_replica_log(replica,
+                       "the program has `commit`, but lacks %s, so a state without a bookmark cannot always be rebuilt "
+                       "safely: see docs/state-on-disk.md",
+                       missing);
+}
+
 /* `keys` are the cluster's two keys; NULL: datagrams are not sealed. */
 static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *keys, struct dgraft_why *why)
 {
@@ -216,6 +235,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }
+    warn_of_missing_callbacks(replica);
     enum dgraft_status opened = dgraft_replica_is_unfinished(replica)
                                     ? DGRAFT_STATUS_NOT_FOUND
                                     : dgraft_node_open_replica(&options, &replica->node, why);

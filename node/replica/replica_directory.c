@@ -2,6 +2,7 @@
 #include "marker_files.h"
 #include "node_private.h"
 #include "only_voter.h"
+#include "reconcile_table.h"
 #include "replica_top.h"
 
 #include <dgraft/restore.h>
@@ -19,15 +20,24 @@ bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica)
     return was_left && access(path, F_OK) != 0;
 }
 
-static bool refuse_bookmark(const struct dgraft_replica *replica, struct dgraft_why *why)
+static void explain_missing_directory(const struct dgraft_replica *replica, const struct reconcile_facts *facts,
+                                      struct dgraft_why *why)
 {
-    (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                         "%.200s is missing or empty, and the state has a `bookmark`: correct %s. If it is lost, %s",
-                         replica->program.directory, dgraft_words()->directory,
-                         replica->list->count > 1
-                             ? "move the state aside and keep it, then start with an empty one and `directory_lost`"
-                             : "keep the state, and " FROM_STATE_TEXT);
-    return false;
+    if (facts->bookmark == BOOKMARK_PARTIAL) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                             REPLICA_PARTIAL_TEXT ", and remove its bookmark. Then restore again");
+    } else if (facts->bookmark != BOOKMARK_NONE) {
+        (void)dgraft_why_set(
+            why, DGRAFT_STATUS_FOREIGN,
+            "%.200s is missing or empty, and the state has a `bookmark`: correct %s. If it is lost, %s",
+            replica->program.directory, dgraft_words()->directory,
+            facts->is_alone ? "keep the state, and " FROM_STATE_TEXT
+                            : "move the state aside and keep it, then start with an empty one and `directory_lost`");
+    } else if (facts->copy == COPY_NOT_TRIED) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
+    } else if (facts->copy == COPY_FAILED) {
+        dgraft_why_remedy(why, "; ", "its data must be saved at the first start: start again when `save` works");
+    }
 }
 
 /* Makes the state the first snapshot, with the log after it, so that every later member gets its data. The bookmark
@@ -66,37 +76,43 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
     return DGRAFT_OK;
 }
 
-/* A program without `is_empty` may be one that cannot save before it runs. The driver then saves as soon as it can. */
+static enum reconcile_copy try_founding(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
+                                        struct dgraft_why *why)
+{
+    if (!dgraft_replica_check_start(replica, why)) {
+        return COPY_BLOCKED;
+    }
+    const enum dgraft_status status = found_with_state(replica, machine, why);
+    if (status == DGRAFT_OK) {
+        return COPY_MADE;
+    }
+    return status == DGRAFT_STATUS_UNSUPPORTED ? COPY_FAILED : COPY_BLOCKED;
+}
+
 bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
                                    const struct dgraft_key *keys, struct dgraft_why *why)
 {
     const struct dgraft_replica_options *program = &replica->program;
-    if (machine->bookmark.position.index != 0) {
-        return refuse_bookmark(replica, why);
-    }
-    if (machine->bookmark.position.term == REPLICA_RESTORING_TERM) {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                             REPLICA_PARTIAL_TEXT ", and remove its bookmark. Then restore again");
-        return false;
-    }
-    if (program->commit == NULL || (program->is_empty != NULL && machine->extension->is_empty(replica))) {
+    if (program->commit == NULL) {
         return dgraft_replica_bootstrap(replica, keys, why);
     }
-    if (replica->list->count <= 1 && program->save != NULL) {
-        const enum dgraft_status status =
-            dgraft_replica_check_start(replica, why) ? found_with_state(replica, machine, why) : DGRAFT_STATUS_CONFIG;
-        if (status != DGRAFT_STATUS_UNSUPPORTED || program->is_empty != NULL) {
-            if (status == DGRAFT_STATUS_UNSUPPORTED) {
-                dgraft_why_remedy(why, "; ",
-                                  "its data must be saved at the first start: start again when `save` works");
-            }
-            return status == DGRAFT_OK;
-        }
-    } else if (program->is_empty != NULL) {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
+    struct reconcile_facts facts = {.source = SOURCE_NO_DIRECTORY,
+                                    .bookmark = dgraft_reconcile_bookmark(machine->bookmark.position, 0),
+                                    .is_alone = replica->list->count <= 1,
+                                    .has_save = program->save != NULL,
+                                    .has_is_empty = program->is_empty != NULL};
+    if (dgraft_reconcile_decide(&facts).verdict == RECONCILE_ASK_IS_EMPTY) {
+        facts.contents = machine->extension->is_empty(replica) ? CONTENTS_EMPTY : CONTENTS_DATA;
+    }
+    if (dgraft_reconcile_decide(&facts).verdict == RECONCILE_FOUND) {
+        facts.copy = try_founding(replica, machine, why);
+    }
+    const enum reconcile_verdict verdict = dgraft_reconcile_decide(&facts).verdict;
+    if (verdict == RECONCILE_REFUSE) {
+        explain_missing_directory(replica, &facts, why);
         return false;
     }
-    return dgraft_replica_bootstrap(replica, keys, why);
+    return verdict == RECONCILE_RESUME || dgraft_replica_bootstrap(replica, keys, why);
 }
 
 /* Commands could make the state fail, or take the room that its snapshot needs. */

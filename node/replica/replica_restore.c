@@ -294,9 +294,10 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
         return false;
     }
     if (source->version == 0 && restoring->replica.program.version > 1) {
-        dgraft_replica_log(&restoring->replica,
-                           "the state is saved in version 1, which the first start loads. If it has newer fields, do "
-                           "not start: delete the new directory, and restore with the source's `version`");
+        dgraft_replica_log(
+            &restoring->replica,
+            "the state is saved in version 1, so the first start drops any newer fields. If it has some, do "
+            "not start: delete the new directory, and restore with the source's `version`");
     }
     if (restoring->has_bookmark && !continues) {
         dgraft_replica_log(&restoring->replica,
@@ -305,7 +306,7 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
     return true;
 }
 
-/* The state ends without a position, so the first start loads what all members have. Without `is_empty`, only the
+/* The state ends without a position, so the first start compares it with the snapshot. Without `is_empty`, only the
  * bookmark can keep a repeated restore from applying the log twice. */
 static bool remove_bookmark(struct restoring *restoring, struct dgraft_why *why)
 {

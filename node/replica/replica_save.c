@@ -72,6 +72,7 @@ static void begin_replacing(struct dgraft_replica *replica, const char *function
     dgraft_replica_enter(replica, "save");
     dgraft_replica_await_thaw(replica);
     atomic_store(&replica->lost, false);
+    atomic_store(&replica->mark.applies, true);
     dgraft_replica_distrust(replica);
     atomic_store(&replica->batch.lacks_room, false);
     replica->batch.open = replica->batch.replaces = replica->program.commit != NULL;
@@ -88,11 +89,35 @@ static bool end_replacing(struct dgraft_replica *replica, bool replaced)
     return true;
 }
 
+static bool call_clear(void *context)
+{
+    struct dgraft_replica *replica = context;
+    begin_replacing(replica, "clear");
+    const bool cleared = end_replacing(replica, replica->program.clear(replica->program.state));
+    if (cleared && replica->program.commit != NULL) {
+        dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});
+    }
+    return cleared && !atomic_load(&replica->lost);
+}
+
+/* An atomic load needs room beside the old state, which is lost by now. LMDB reuses pages only two commits after they
+ * were freed, so this precedes every further try. If it fails, the load may fit all the same. */
+static void make_room_for_load(struct dgraft_replica *replica)
+{
+    if (!atomic_load(&replica->batch.lacks_room) || replica->program.commit == NULL || replica->program.clear == NULL) {
+        return;
+    }
+    if (replica->batch.is_final || replica->extras.makes_room) {
+        return; /* a restore has no lost.mark, and such a program knows when clearing would not help */
+    }
+    (void)call_clear(replica);
+}
+
 static bool call_load(struct dgraft_replica_reader *reader)
 {
     struct dgraft_replica *replica = reader->replica;
     const struct dgraft_replica_options *program = &replica->program;
-    atomic_store(&replica->mark.applies, true);
+    make_room_for_load(replica);
     begin_replacing(replica, program->load != NULL ? "load" : "load_from");
     const bool loaded = program->load != NULL ? program->load(program->state, reader->bytes, reader->size)
                                               : program->load_from(program->state, reader);
@@ -130,17 +155,6 @@ size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, si
 uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader)
 {
     return reader->loader != NULL ? dgraft_loader_bytes_left(reader->loader) : reader->size;
-}
-
-static bool call_clear(void *context)
-{
-    struct dgraft_replica *replica = context;
-    begin_replacing(replica, "clear");
-    const bool cleared = end_replacing(replica, replica->program.clear(replica->program.state));
-    if (cleared && replica->program.commit != NULL) {
-        dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});
-    }
-    return cleared && !atomic_load(&replica->lost);
 }
 
 static bool call_is_empty(void *context)

@@ -273,8 +273,7 @@ static void judge_markers(const struct judging *judging)
     if (name != NULL) {
         struct dgraft_finding *finding =
             add_finding(verdict, DGRAFT_FINDING_MARKER, "", "check the disk, and delete that file");
-        append(finding->text, "`%s` is damaged, and a start %s", name,
-               strcmp(name, DGRAFT_ASSUMED_FILE) == 0 ? "copies any state that it replaces" : "ignores it");
+        append(finding->text, "`%s` is damaged, and a start ignores it", name);
         append(finding->remedy, "%s",
                strcmp(name, DGRAFT_MOVED_FILE) == 0 ? "; then give the members their new addresses again" : "");
     }

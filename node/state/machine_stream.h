@@ -60,7 +60,7 @@ struct dgraft_machine_extension {
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;
-    bool copies_state;     /* before a start replaces one that may have data of its own (quarantine_copy.c) */
+    bool copies_state;     /* before a start replaces one that may have data of its own (reconcile_table.h) */
     bool is_past_bookmark; /* at the start, the stored state may have later commands than its bookmark says */
 };
 

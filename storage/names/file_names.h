@@ -23,7 +23,7 @@
 #define DGRAFT_REBUILT_FILE       "rebuilt.mark"
 #define DGRAFT_REBUILT_DRAFT      "rebuilt.mark.new"
 #define DGRAFT_UNSAVED_FILE       "unsaved.mark"
-#define DGRAFT_COPYING_FILE       "copying.mark"
+#define DGRAFT_COPYING_FILE       "copying.mark" /* reserved: only version 0.4.0 wrote it */
 #define DGRAFT_EMPTY_FILE         "empty.mark"
 #define DGRAFT_CLUSTER_FILE       "cluster.mark"
 #define DGRAFT_APPLY_FILE         "apply.mark"
@@ -39,7 +39,7 @@
 #define DGRAFT_ASIDE_STATE_FORMAT DGRAFT_ASIDE_STATE_PREFIX "%" PRIu64 "-%016" PRIx64 /* index, digest */
 #define DGRAFT_ASIDE_LOG_PREFIX   "aside-log-"                                        /* log_aside.h */
 #define DGRAFT_ASIDE_LOG_FORMAT   DGRAFT_ASIDE_LOG_PREFIX "%u"
-#define DGRAFT_ASSUMED_FILE       "assumed.mark"
+#define DGRAFT_ASSUMED_FILE       "assumed.mark" /* reserved: only version 0.4.0 wrote it */
 #define DGRAFT_ASSUMED_DRAFT      "assumed.mark.new"
 #define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */
 #define DGRAFT_RESTORE_FOLDER     "partial"

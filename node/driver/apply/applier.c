@@ -155,7 +155,7 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
     adopt_snapshot(applier, loader, newer);
     if (newer && step == LOADER_DONE) {
         dgraft_applier_note_replaced(applier);
-        dgraft_applier_set_bookmark(applier, loader->snapshot.position);
+        dgraft_applier_give_bookmark(applier, loader->snapshot.position, applier->sessions.log_time_ns);
     }
     return LOADER_DONE;
 }

@@ -89,9 +89,8 @@ struct apply_stored {
     bool owes_empty_mark;
     dgraft_index handed_to; /* the highest bookmark that the program may have stored */
     struct rebuilt_state rebuilt;
-    dgraft_index assumed_to; /* up to here, bookmarks say that this state may only stand in for a missing one */
-    uint32_t stamps;         /* drawn since the start */
-    bool unconfirmed;        /* that replacement has not been confirmed, so a start would repeat it */
+    uint32_t stamps;  /* drawn since the start */
+    bool unconfirmed; /* that replacement has not been confirmed, so a start would repeat it */
 };
 
 /* What a call of a durable state machine costs, however few commands it has. */
@@ -245,6 +244,8 @@ void dgraft_applier_report_loss(struct applier *applier, const char *cause);
 bool dgraft_applier_check_log(struct applier *applier, dgraft_index after);
 /* Replaces a lost state by that before the first entry. */
 void dgraft_applier_rebuild_empty(struct applier *applier);
+/* Makes no further attempt at a rebuild, and names this remedy. A leader's snapshot may still replace the state. */
+void dgraft_applier_await_operator(struct applier *applier, const char *remedy);
 
 /* applier_bookmark.c */
 
@@ -254,8 +255,8 @@ bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index inde
 bool dgraft_applier_machine_ahead(const struct applier *applier);
 /* The same, or the machine may have stored an older bookmark than its state's, and be applying commands a second time. */
 bool dgraft_applier_may_be_ahead(const struct applier *applier);
-/* Makes the state machine store a bookmark after it took the state of a snapshot that ends here. */
-void dgraft_applier_set_bookmark(struct applier *applier, struct dgraft_position position);
+/* Makes the state machine store a bookmark, because it has the state of a snapshot that ends here. */
+void dgraft_applier_give_bookmark(struct applier *applier, struct dgraft_position position, uint64_t log_time_ns);
 struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier, struct dgraft_position position,
                                                   uint64_t log_time_ns);
 /* Returns false if the bookmark names another entry at this position. */
@@ -274,6 +275,8 @@ void dgraft_applier_defer_empty_mark(struct applier *applier);
 void dgraft_applier_confirm_state(struct applier *applier);
 /* Logs why a stored state is about to be replaced by the snapshot that ends with `index`; 0: by an empty one. */
 void dgraft_applier_log_replacement(const struct applier *applier, dgraft_index index);
+/* Takes what bookmarks need to know of the storage, each time it was opened. */
+void dgraft_applier_load_identity(struct applier *applier, const struct dgraft_found *found);
 /* Checks the bookmark against the storage's contents. */
 enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const struct dgraft_found *found,
                                                  struct dgraft_why *why);

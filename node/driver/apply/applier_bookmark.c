@@ -17,9 +17,8 @@
 #include <remedies.h>
 #include <stdio.h>
 
-/* A stamp is the disk id with other bits from this one up (marker_files.h). */
-#define STAMP_SHIFT  40u
-#define STAND_IN_BIT (UINT64_C(1) << 63)
+/* A stamp is the disk id with other bits from this one up (marker_files.h). Version 0.4.0 could also flip the highest. */
+#define STAMP_SHIFT 40u
 
 bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index)
 {
@@ -49,25 +48,27 @@ struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier,
                                                   uint64_t log_time_ns)
 {
     const struct rebuilt_state *rebuilt = &applier->stored.rebuilt;
-    const uint64_t own =
-        applier->disk_id ^ (begins_by(applier, position, applier->stored.assumed_to) ? STAND_IN_BIT : 0);
     return (struct dgraft_bookmark){.cluster = applier->base->identity.cluster,
-                                    .store = begins_by(applier, position, rebuilt->void_to) ? rebuilt->stamp : own,
+                                    .store = begins_by(applier, position, rebuilt->void_to) ? rebuilt->stamp
+                                                                                            : applier->disk_id,
                                     .position = position,
                                     .log_time_ns = log_time_ns};
 }
 
-void dgraft_applier_set_bookmark(struct applier *applier, struct dgraft_position position)
+/* The state is there even if its bookmark finds no room. The next one counts then. */
+void dgraft_applier_give_bookmark(struct applier *applier, struct dgraft_position position, uint64_t log_time_ns)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
-    const struct dgraft_bookmark bookmark =
-        dgraft_applier_bookmark_at(applier, position, applier->sessions.log_time_ns);
-    if (machine->apply_durably != NULL) {
-        machine->apply_durably(machine->context, NULL, 0, &bookmark);
-        applier->bookmark = bookmark;
-        applier->stored.handed_to =
-            position.index > applier->stored.handed_to ? position.index : applier->stored.handed_to;
+    const struct dgraft_bookmark bookmark = dgraft_applier_bookmark_at(applier, position, log_time_ns);
+    if (machine->apply_durably == NULL) {
+        return;
     }
+    machine->apply_durably(machine->context, NULL, 0, &bookmark);
+    if (machine->extension != NULL && machine->extension->rolled_back != NULL) {
+        (void)machine->extension->rolled_back(machine->context, &(struct dgraft_bookmark){.cluster = 0}, NULL);
+    }
+    applier->bookmark = bookmark;
+    applier->stored.handed_to = position.index > applier->stored.handed_to ? position.index : applier->stored.handed_to;
 }
 
 void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last)
@@ -182,16 +183,20 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
     return DGRAFT_STATUS_FOREIGN;
 }
 
+void dgraft_applier_load_identity(struct applier *applier, const struct dgraft_found *found)
+{
+    applier->disk_id = found->made_store;
+    if (applier->base->turns == 0 && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
+        applier->doubted = found->last;
+    }
+}
+
 enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const struct dgraft_found *found,
                                                  struct dgraft_why *why)
 {
     const struct dgraft_bookmark *bookmark = &applier->bookmark;
     const dgraft_index index = bookmark->position.index;
     const char *directory = applier->base->options.directory;
-    applier->disk_id = found->made_store;
-    if (applier->base->turns == 0 && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
-        applier->doubted = found->last;
-    }
     if (!dgraft_applier_machine_ahead(applier)) {
         return DGRAFT_OK;
     }

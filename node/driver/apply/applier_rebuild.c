@@ -139,20 +139,16 @@ bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
     return false;
 }
 
+void dgraft_applier_await_operator(struct applier *applier, const char *remedy)
+{
+    dgraft_why_remedy(&applier->rebuild.why, "; ", remedy);
+    await_attempt(applier);
+    applier->rebuild.at_ns = UINT64_MAX;
+}
+
 void dgraft_applier_rebuild_empty(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
-    const bool is_unsaved = applier->base->beginning == BEGINNING_UNSAVED;
-    if (machine->extension->clear == NULL || is_unsaved) {
-        dgraft_why_remedy(
-            &applier->rebuild.why, "; ",
-            is_unsaved ? UNSAVED_TEXT
-                       : "there is no saved state yet, and the program has no `clear`: start it again with an empty "
-                         "state and no `bookmark`");
-        await_attempt(applier);
-        applier->rebuild.at_ns = UINT64_MAX;
-        return;
-    }
     dgraft_applier_log_replacement(applier, 0);
     (void)dgraft_base_write_lines(applier->base);
     dgraft_applier_begin_snapshot_call(applier);

@@ -79,7 +79,6 @@ struct base {
     bool more_waits; /* the next turn is due at once */
     bool closing;
     enum state_beginning beginning; /* see snapshotter_first.c */
-    struct assumption assumed;
     struct base_callbacks calls;
     struct base_lines lines;
     struct health health;

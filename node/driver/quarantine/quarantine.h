@@ -123,17 +123,9 @@ bool dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_in
 void dgraft_quarantine_set_aside(struct quarantine *quarantine);
 void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced);
 
-/* quarantine_copy.c */
-
-/* Returns whether commands may have changed a state that has no bookmark. */
-bool dgraft_quarantine_may_have_commands(const struct quarantine *quarantine, const struct dgraft_found *found);
-/* Returns OK, or why the state cannot be copied, so that the start must be refused. */
-enum dgraft_status dgraft_quarantine_protect(const struct quarantine *quarantine, const struct dgraft_found *found,
-                                             const struct loss_marks *loss, struct dgraft_why *why);
-
 /* quarantine_marks.c */
 
-/* Reads the marks at a start, before a snapshot is loaded. Returns OK, or why they cannot be read. */
+/* Reads which snapshots are suspect, at a start and before a snapshot is loaded. Returns OK, or why they cannot be read. */
 enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct dgraft_why *why);
 /* Once a turn, after applying: removes the mark of a stored state that was replaced, and found to be right. */

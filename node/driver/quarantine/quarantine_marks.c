@@ -10,92 +10,9 @@
 
 #define WRITE_AGAIN_NS NS_PER_S
 
-/* An only member has once missed its state, and built a stand-in from the log alone (snapshotter_first.c). The stand-in
- * stamps its bookmarks until there is a snapshot, and always up to where the log ended then. So a bookmark without a
- * stamp belongs to the missing state, which may have earlier data. Whichever of the two is saved first stays. */
-static enum dgraft_status recall_assumption(struct quarantine *quarantine, const struct dgraft_found *found,
-                                            struct loss_marks *loss, struct dgraft_why *why)
-{
-    struct base *base = quarantine->base;
-    struct applier *applier = quarantine->applier;
-    const dgraft_index index = applier->bookmark.position.index;
-    const dgraft_index snapshot = found->snapshot.position.index;
-    const dgraft_index stamped_to = snapshot == 0 ? UINT64_MAX : loss->assumed.missed_at;
-    const bool is_stamped = index != 0 && applier->bookmark.store != applier->disk_id;
-    const bool voided = dgraft_loss_voids(loss, &applier->bookmark);
-    base->assumed = loss->assumed;
-    if (loss->assumption_damaged) {
-        base->assumed.found_at = UINT64_MAX;
-        dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                        "%s/" DGRAFT_ASSUMED_FILE " is damaged, so an outdated state is copied before it is replaced. "
-                        "If the state had no data before its first start, delete that file",
-                        base->options.directory);
-    }
-    if (loss->assumed.missed_at == 0 || loss->beginning == BEGINNING_UNSAVED) { /* the missing one is back */
-        return loss->assumed.missed_at == 0 || !is_stamped || snapshot != 0
-                   ? DGRAFT_OK
-                   : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                                    "this state only stood in for another, which has been back since, and has not "
-                                    "been saved yet: start with that one");
-    }
-    if (index == 0 || is_stamped || index > stamped_to) {
-        loss->beginning = BEGINNING_EMPTY;
-        applier->stored.assumed_to = stamped_to;
-        return DGRAFT_OK;
-    }
-    if (voided || snapshot != 0) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "this state was missing at an earlier start, so another was built from the log alone. "
-                              "The other may have later commands, but lacks any data from before the first start. Keep "
-                              "both. To go on with the other, start with it, or with an empty state");
-    }
-    loss->beginning = BEGINNING_UNSAVED;
-    return dgraft_assumption_revoke(base->options.fs, base->place, why);
-}
-
-/* A state whose log is damaged may be the best copy of the entries. It is replaced only when they are repaired. */
-static enum dgraft_status recall_loss(struct quarantine *quarantine, const struct dgraft_found *found,
-                                      struct dgraft_why *why)
-{
-    struct base *base = quarantine->base;
-    struct applier *applier = quarantine->applier;
-    const dgraft_index bookmark = applier->bookmark.position.index;
-    struct loss_marks loss;
-    if (dgraft_loss_read(base->options.fs, base->place, applier->disk_id, &loss, why) != DGRAFT_OK ||
-        recall_assumption(quarantine, found, &loss, why) != DGRAFT_OK) {
-        return why->code;
-    }
-    if (loss.damaged) {
-        dgraft_base_log(base, DGRAFT_LOG_ERROR,
-                        "%s/" DGRAFT_REBUILT_FILE " is damaged, and is ignored. If the power failed just after this "
-                        "member had rebuilt its state, start it with an empty one. Then delete that file",
-                        base->options.directory);
-    }
-    const bool voided = dgraft_loss_voids(&loss, &applier->bookmark);
-    const struct dgraft_machine_extension *extension = base->options.machine.extension;
-    const bool replaceable = found->snapshot.position.index != 0 || extension->clear != NULL;
-    dgraft_applier_recall_rebuilt(applier, loss.rebuilt);
-    base->beginning = loss.beginning;
-    if (voided) {
-        dgraft_applier_void_bookmark(applier, found->last.index);
-    }
-    if (dgraft_quarantine_protect(quarantine, found, &loss, why) != DGRAFT_OK) {
-        return why->code;
-    }
-    if (voided && bookmark != 0 && (found->damage_count > 0 || !replaceable)) {
-        dgraft_applier_report_loss(applier, "the program reported that before this start");
-    } else if (bookmark == 0 && found->damage_count > 0 && replaceable) {
-        dgraft_applier_report_loss(applier, "it has no bookmark, and is kept as it is until the log is repaired");
-    } else if (extension->is_past_bookmark && found->damage_count > 0 && replaceable) {
-        dgraft_applier_report_loss(applier, "it may be newer than its bookmark, and is kept as it is until the log is "
-                                            "repaired and a majority is heard");
-    }
-    return DGRAFT_OK;
-}
-
 /* A damaged mark may have named any snapshot and state. */
-static enum dgraft_status recall_suspects(struct quarantine *quarantine, const struct dgraft_found *found,
-                                          struct dgraft_why *why)
+enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,
+                                            struct dgraft_why *why)
 {
     struct base *base = quarantine->base;
     struct quarantine_marks *marks = &quarantine->marks;
@@ -121,14 +38,6 @@ static enum dgraft_status recall_suspects(struct quarantine *quarantine, const s
         quarantine->suspects = (struct suspect_snapshots){0, 0};
     }
     return status;
-}
-
-enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,
-                                            struct dgraft_why *why)
-{
-    const bool is_stored = dgraft_machine_starts_quickly(&quarantine->base->options.machine);
-    const enum dgraft_status status = recall_suspects(quarantine, found, why);
-    return status == DGRAFT_OK && is_stored ? recall_loss(quarantine, found, why) : status;
 }
 
 /* A bookmark before the newest snapshot is void anyway. */

@@ -15,86 +15,43 @@ static bool is_alone(const struct snapshotter *snapshotter, const struct dgraft_
     return members->count == 1 && members->items[0].id == found->identity.node;
 }
 
-/* Returns whether the state is about to be built from the log alone. It must not be saved for that reason: if it only
- * stands in for one on a missing volume, its snapshot would replace the real one. */
-static bool is_built_from_log(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+static void mark_beginning(struct base *base, enum state_beginning beginning)
 {
-    const struct applier *applier = snapshotter->applier;
-    return applier->bookmark.position.index == 0 && is_alone(snapshotter, found) &&
-           (applier->stored.unconfirmed || dgraft_log_has_command(snapshotter->log, found));
-}
-
-/* Version 0.3.0 did not stamp a stand-in, so any state that this version finds may be one. The real state can go on until
- * this version finds a snapshot, or rebuilds the state, so it is no newer than the log is then. If the mark cannot be
- * written, every state may be the real one. */
-static void note_found(const struct snapshotter *snapshotter, const struct dgraft_found *found)
-{
-    struct base *base = snapshotter->base;
-    if (base->assumed.found_at == 0 && base->beginning != BEGINNING_EMPTY &&
-        snapshotter->peers->admission.origin == 0 && is_alone(snapshotter, found)) {
-        base->assumed.found_at = found->last.index;
-        (void)!dgraft_assumption_write(base->options.fs, base->place, snapshotter->applier->disk_id, base->assumed,
-                                       NULL);
+    struct dgraft_why why;
+    base->beginning = beginning;
+    if (dgraft_beginning_mark(base->options.fs, base->place, beginning, &why) != DGRAFT_OK) {
+        dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", why.text);
     }
-}
-
-static enum dgraft_status note_assumption(const struct snapshotter *snapshotter, const struct dgraft_found *found,
-                                          struct dgraft_why *why)
-{
-    struct base *base = snapshotter->base;
-    struct applier *applier = snapshotter->applier;
-    dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                    "the state is built from the log alone, and so counts as having begun empty. If the real one is "
-                    "only missing, and had data before its first start, stop this member and put it back");
-    if (base->options.machine.bookmark.position.index != 0) {
-        note_found(snapshotter, found);
-        return DGRAFT_OK;
-    }
-    applier->stored.assumed_to = UINT64_MAX;
-    base->assumed.missed_at = found->last.index;
-    return dgraft_assumption_write(base->options.fs, base->place, applier->disk_id, base->assumed, why);
-}
-
-static enum state_beginning find_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found)
-{
-    const struct applier *applier = snapshotter->applier;
-    if (is_built_from_log(snapshotter, found) ||
-        (snapshotter->base->options.machine.extension->is_empty != NULL &&
-         (applier->bookmark.position.index == 0 || !dgraft_log_has_command(snapshotter->log, found)))) {
-        return BEGINNING_EMPTY;
-    }
-    return is_alone(snapshotter, found) && !applier->stored.unconfirmed ? BEGINNING_UNSAVED : BEGINNING_UNKNOWN;
 }
 
 /* A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next
  * start assumes data, unless the state is lost by then. */
-enum dgraft_status dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found,
-                                                     struct dgraft_why *why)
+void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     struct base *base = snapshotter->base;
+    struct applier *applier = snapshotter->applier;
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
-    struct dgraft_why unmarked;
-    if (base->turns != 0 || extension == NULL || !extension->may_predate_log) {
-        return DGRAFT_OK;
+    if (base->turns != 0 || extension == NULL || !extension->may_predate_log || found->snapshot.position.index != 0 ||
+        base->beginning != BEGINNING_UNKNOWN || applier->state_lost) {
+        return;
     }
-    if (found->snapshot.position.index != 0) {
-        note_found(snapshotter, found);
-        return DGRAFT_OK;
+    const bool has_bookmark = applier->bookmark.position.index != 0;
+    const bool has_command = dgraft_log_has_command(snapshotter->log, found);
+    const bool was_asked = extension->is_empty != NULL && (!has_bookmark || !has_command);
+    if (!is_alone(snapshotter, found)) {
+        if (was_asked) {
+            mark_beginning(base, BEGINNING_EMPTY);
+        }
+    } else if (!has_bookmark && (has_command || applier->stored.unconfirmed)) {
+        dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                        "the state is built from the log alone, and so lacks any data from before its first start");
+        mark_beginning(base, BEGINNING_EMPTY);
+    } else if (was_asked) {
+        base->beginning = BEGINNING_EMPTY;
+        dgraft_applier_defer_empty_mark(applier);
+    } else {
+        mark_beginning(base, BEGINNING_UNSAVED);
     }
-    if (base->beginning != BEGINNING_UNKNOWN || snapshotter->applier->state_lost) {
-        return DGRAFT_OK;
-    }
-    if (is_built_from_log(snapshotter, found) && note_assumption(snapshotter, found, why) != DGRAFT_OK) {
-        return why->code;
-    }
-    base->beginning = find_beginning(snapshotter, found);
-    if (base->beginning == BEGINNING_EMPTY && is_alone(snapshotter, found) && !is_built_from_log(snapshotter, found)) {
-        dgraft_applier_defer_empty_mark(snapshotter->applier);
-    } else if (base->beginning != BEGINNING_UNKNOWN &&
-               dgraft_beginning_mark(base->options.fs, base->place, base->beginning, &unmarked) != DGRAFT_OK) {
-        dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", unmarked.text);
-    }
-    return DGRAFT_OK;
 }
 
 bool dgraft_first_is_missing(const struct snapshotter *snapshotter)

@@ -1,4 +1,5 @@
 /* Gives a snapshot's state to the state machine, and loads the snapshot that a start begins with. */
+#include "reconcile.h"
 #include "snapshotter_parts.h"
 
 /* A start has more urgent things to read than a snapshot that it does not need. */
@@ -127,45 +128,16 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
     return status;
 }
 
-/* Decides about a stored state without a bookmark, which no snapshot replaces. It may hold a part of the log's commands.
- * If there are none, its data was there before the first start, and nothing could rebuild it. A state that is
- * not cleared must be empty. */
-static enum dgraft_status clear_if_unmarked(struct snapshotter *snapshotter, const struct dgraft_found *found,
-                                            struct dgraft_why *why)
-{
-    const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    struct applier *applier = snapshotter->applier;
-    if (snapshotter->base->turns != 0 || !dgraft_machine_starts_quickly(machine) ||
-        applier->bookmark.position.index != 0 || applier->state_lost) {
-        return DGRAFT_OK;
-    }
-    const bool is_partial = machine->bookmark.position.index == 0 && machine->bookmark.position.term != 0; /* restore */
-    const bool may_have_commands = dgraft_quarantine_may_have_commands(snapshotter->quarantine, found);
-    /* An earlier start that has led has stored a bookmark, so this may be another state. */
-    if (snapshotter->base->beginning == BEGINNING_UNSAVED && (may_have_commands || found->last.index > 1)) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);
-    }
-    if (machine->extension->clear == NULL || !may_have_commands) {
-        const bool is_empty =
-            !is_partial && (machine->extension->is_empty == NULL || machine->extension->is_empty(machine->context));
-        return is_empty ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
-    }
-    dgraft_applier_log_replacement(applier, 0);
-    if (!machine->extension->clear(machine->context)) {
-        const bool awaits_room = dgraft_applier_notice_loss(applier) && applier->rebuild.why.code == DGRAFT_STATUS_FULL;
-        return awaits_room ? DGRAFT_OK
-                           : dgraft_why_set(why, DGRAFT_STATUS_IO,
-                                            "the state has no `bookmark`, and the program's `clear` has failed");
-    }
-    dgraft_applier_note_replaced(applier);
-    return DGRAFT_OK;
-}
-
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why)
 {
     enum dgraft_status status =
         snapshotter->base->turns == 0 ? dgraft_quarantine_recall(snapshotter->quarantine, found, why) : DGRAFT_OK;
+    if (status == DGRAFT_OK) {
+        const enum snapshot_trust trust =
+            snapshotter->quarantine->suspects.first != 0 ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
+        status = dgraft_reconcile_start(snapshotter->applier, found, trust, why);
+    }
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -179,7 +151,7 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     }
     const bool is_newer = found->snapshot.position.index > snapshotter->applier->applied;
     const bool begins = is_newer || snapshotter->applier->applied == 0;
-    status = is_newer ? load_snapshot(snapshotter, found, why) : clear_if_unmarked(snapshotter, found, why);
+    status = is_newer ? load_snapshot(snapshotter, found, why) : DGRAFT_OK;
     if (status != DGRAFT_OK || !begins) {
         return status;
     }

@@ -1,5 +1,6 @@
 /* Replaces a state that the program has reported as lost by the newest snapshot (applier_rebuild.c). The snapshot and
  * the log are checked first, because they are on a disk that may just have damaged the state. */
+#include "reconcile.h"
 #include "snapshotter_parts.h"
 
 static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot)
@@ -61,9 +62,7 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
         return;
     }
     snapshotter->rebuild_verified = false;
-    if (snapshot.position.index == 0) {
-        dgraft_applier_rebuild_empty(applier);
-    } else {
+    if (dgraft_reconcile_rebuild(applier, snapshot.position.index)) {
         load_snapshot(snapshotter, &snapshot);
     }
     dgraft_quarantine_note_loaded(snapshotter->quarantine);

@@ -1,10 +1,13 @@
 /* Keeps the state in a database, so that a start continues where the database stopped. docs/state-on-disk.md is the
- * guide. These options of replica.h belong here:
+ * guide. These options of replica.h belong here. With `commit`, set `roll_back`, `is_empty` and `clear`, too; if one of
+ * the last two is missing, `log` gets a warning.
  *
  * `commit` ends a transaction of a state on a disk. It follows a *batch*, on the same thread: up to 256 calls of
  * `apply`, or one of `load` or `clear`. Store their effects and the DGRAFT_REPLICA_BOOKMARK_BYTES at `bookmark`,
- * together or not at all; no sync is needed. Until it returns, those commands do not end, and no function but `apply`
- * receives the state. If it fails, call dgraft_replica_not_stored or _state_lost. NULL: each start rebuilds the state.
+ * together or not at all. A power failure may undo the newest commits, but must leave the state as of an earlier one;
+ * the guide names such a mode for common databases. Until it returns, those commands do not end, and no function but
+ * `apply` receives the state. If it fails, call dgraft_replica_not_stored or _state_lost. NULL: each start rebuilds the
+ * state.
  *
  * If commands can be applied twice, you may store an older bookmark than the state's. A retry may then get the second
  * result, and a local read see the state in between. If it is older than the last save, a start loads that.
@@ -12,21 +15,22 @@
  * `bookmark` is the bookmark that was stored last: commands up to it are not applied again. It is needed only until
  * dgraft_replica_open returns. NULL, or all zero: no bookmark. For the first start, see `is_empty`. At a later one
  * the state must be empty, unless `load` or `clear` replaces it. If these are not atomic, they must remove the stored
- * bookmark first. `load` must not restore another member's bookmark. Before a start replaces a state that may have data
- * of its own, it calls `save` on the caller's thread, and keeps a backup `replaced-*` in the directory. `is_empty` and
- * `save` may meet the remains of an interrupted `load` or `clear`; to avoid their backup, delete them before you open.
+ * bookmark first. `load` must not restore another member's bookmark. A start without a bookmark may call `save`, on
+ * the caller's thread. If that gives the bytes of the newest saved state, the state stays as it is. Otherwise data that
+ * `is_empty` reports is kept as a backup `replaced-*` in the directory, unless the state was lost or being replaced.
  *
  * `roll_back` undoes all changes since the last `commit`, if there are any. It ends a batch that has failed, on that
  * batch's thread, as LMDB needs. NULL: roll back yourself, before you report the failure.
  *
  * `is_empty` returns whether a state on a disk is as before the first command. It is asked at a start without a
  * `bookmark`. If the member has neither a command nor a saved state yet, data that is there comes from before dgraft.
- * A single member with `save` makes it the first saved state of its new cluster, which begins with its `version`. Any
- * other member is refused: give each the data with `from_state`. NULL: a single member with `save` saves its state at
- * the first start, or as soon as it can, in version 1. In all other cases the state must be empty: a rebuild erases it.
+ * A single member with `save` makes it the first saved state of its new cluster, which begins with its `version`. Add
+ * the other members afterwards: one of several is refused. NULL: a single member with `save` saves its state at the
+ * first start, or as soon as it can, in version 1. In all other cases the state must be empty: a rebuild erases it.
  *
  * `clear` makes the state as it was before the first command, without a bookmark. It stands in for `load` while there
- * is no saved state: after dgraft_replica_state_lost, or at a restart without a `bookmark`. False: it failed.
+ * is no saved state: after dgraft_replica_state_lost, or at a restart without a `bookmark`. It also makes room for a
+ * `load` that has reported dgraft_replica_not_stored. False: it failed.
  *
  * `freeze` returns a view of the state that later commands do not change; NULL: it has failed, or has called
  * dgraft_replica_save_later. `save` then receives the view instead of `state`, on a thread of its own, while your other
@@ -72,6 +76,9 @@ uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
  * Its other calls wait. It applies the commands again at least once a second. While a majority commits without it, it
  * stores no new commands. In `load` or `clear`, in the `commit` after them, and in a program without `commit`, this means
  * the same as dgraft_replica_state_lost, with pauses of up to 2 s.
+ *
+ * If your database must be opened again after a failed write, as LevelDB must, end the process instead of calling this,
+ * and have it started again.
  *
  * Call it also before `freeze` or `save` fails for lack of room. A start then does not take the state for damaged. */
 void dgraft_replica_not_stored(struct dgraft_replica *replica, const char *why);

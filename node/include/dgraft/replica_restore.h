@@ -29,8 +29,10 @@ struct dgraft_replica_source {
      * if it goes back to an earlier state. Otherwise it counts from the beginning, and `log` gets a warning. */
     bool continue_log;
     /* Instead of files: the cluster begins with `options->state` as it is, for data that was never replicated or whose
-     * directory is lost. Several members need `digest`, by which those with different states refuse each other.
-     * Only a single member can continue the log, from its `bookmark`. That is removed once the directory is made. */
+     * directory is lost. Several members need `digest`, by which those with different states refuse each other; it
+     * must be computed from the data. Only a single member can continue the log, from its `bookmark`. That is removed once
+     * the directory is made. The first start leaves a stored state alone if `save` gives the same bytes again, in the
+     * program's `version`. Otherwise it backs the state up, and loads what was saved. */
     bool from_state;
     bool state_only; /* fills `options->state`, and makes no directory: for an export */
     /* Accepts a saved state that its member knew to be wrong: see `digest`. `accept_loss` does not. */

@@ -49,8 +49,8 @@ struct replica_leader {
 struct replica_mark {
     struct dgraft_fs *fs; /* NULL: there is no such file, because no state is stored or there is no directory */
     char *place;          /* of the directory */
-    /* The state has had a bookmark, or a load has begun. Before that, a start clears it anyway, and it may only stand in
-     * for one on a missing volume, which the file would condemn when it returns. */
+    /* The state has had a bookmark, or its replacement has begun. Before that, it may have data that no log has, and
+     * the file would let the next start erase it without a backup. */
     atomic_bool applies;
     pthread_mutex_t lock; /* for the file, and for changing the rest */
     bool wanted;

@@ -30,4 +30,3 @@ dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)
 set_tests_properties(unit/node PROPERTIES
     ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/unit/wire/nng.supp:print_suppressions=0")
 dgraft_test_program(replica FOLDER replica SOURCES replica/stored_rig.c replica/stored_strand.c LINKS driver_rig)
-target_link_options(test_replica PRIVATE LINKER:--wrap=fstatvfs)

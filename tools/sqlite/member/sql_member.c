@@ -378,6 +378,7 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
     struct sql_machine *machine = &cluster->machine;
     const struct replica_extras extras = {.past = past,
                                           .reserve = {sql_machine_lend_room, machine},
+                                          .makes_room = true,
                                           .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
                                           .keep = keep_unsaved,
                                           .ahead_to = member->last_commit.entry,

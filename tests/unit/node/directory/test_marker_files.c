@@ -234,15 +234,6 @@ Test(rebuilt_mark, keeps_its_format)
     cr_assert(marker.numbers[0] == 300 && marker.numbers[1] == (UINT64_C(5) << 40 | 7) && !marker.damaged);
 }
 
-Test(assumed_mark, keeps_its_format)
-{
-    static const uint8_t stored[] = {0x64, 0x67, 0x61, 0x73, 0xb1, 0xf5, 0x05, 0xab, 0x07, 0x00, 0x00,
-                                     0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
-                                     0x00, 0x00, 0x2c, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00};
-    const struct marker marker = dgraft_marker_decode(MARKER_ASSUMED, 7, stored, sizeof stored);
-    cr_assert(marker.numbers[0] == 0 && marker.numbers[1] == 300 && !marker.damaged);
-}
-
 Test(suspect_mark, keeps_its_format_and_counts_only_if_intact_and_of_this_disk)
 {
     static const uint8_t stored[] = {0x64, 0x67, 0x73, 0x75, 0x3a, 0x8a, 0x6a, 0x47, 0x07, 0x00, 0x00,

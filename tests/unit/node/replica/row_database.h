@@ -31,6 +31,7 @@ static struct database {
     bool load_fails;
     bool loads_in_place;
     bool commit_fails;
+    unsigned failing_commits; /* only so many do */
 } db;
 
 static inline size_t apply(void *state, const void *command, size_t size, void *result)
@@ -50,7 +51,8 @@ static inline void commit(void *state, const void *bookmark)
 {
     (void)state;
     db.touches++;
-    if (db.commit_fails) {
+    if (db.commit_fails || db.failing_commits > 0) {
+        db.failing_commits -= db.failing_commits > 0;
         dgraft_replica_not_stored(NULL, "no room for a commit");
         return;
     }

@@ -67,13 +67,14 @@ static bool clear(void *state)
     member->in_batch = true;
     member->now = (struct stored_data){.count = 0};
     member->replaced++;
+    member->clears_to_fit -= member->clears_to_fit > 0;
     return true;
 }
 
 static bool load(void *state, const void *bytes, size_t size)
 {
     struct stored_member *member = state;
-    if (member->load_lacks_room) {
+    if (member->load_lacks_room || member->clears_to_fit > 0) {
         dgraft_replica_not_stored(NULL, "the map is full");
         return false;
     }

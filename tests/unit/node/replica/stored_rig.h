@@ -27,6 +27,7 @@ struct stored_member {
     bool apply_is_bad;
     bool load_is_bad;
     bool load_lacks_room;
+    unsigned clears_to_fit; /* a load lacks room until `clear` was called so many times more */
     enum stored_save save;
     uint32_t padding; /* bytes that it saves besides */
     bool tells_size;

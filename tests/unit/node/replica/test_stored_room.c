@@ -166,6 +166,23 @@ Test(stored_room, a_load_without_room_is_repeated)
     cr_assert(rig_status(&cluster, 1).healthy && members[1].disk.count == 3);
 }
 
+/* LMDB reuses the pages of the old state only after a second commit. */
+Test(stored_room, a_load_without_room_is_repeated_after_clear_every_time)
+{
+    const dgraft_node_id leader = stored_begin(3);
+    const dgraft_node_id id = leader % RIG_NODES + 1;
+    stored_kill(id);
+    stored_add(leader, 5);
+    stored_save(leader);
+    members[id].clears_to_fit = 2;
+    stored_start(id);
+    stored_await_count(id, 6, 10000);
+    cr_assert_eq(members[id].replaced, 3);
+    dgraft_replica_state_lost(&members[id].replica, "it is damaged");
+    rig_run(&cluster, 5000);
+    cr_assert(members[id].replaced == 4 && rig_status(&cluster, id).healthy, "a load that fits needs no `clear`");
+}
+
 Test(stored_room, a_start_goes_on_if_its_load_has_no_room)
 {
     stored_begin(1);

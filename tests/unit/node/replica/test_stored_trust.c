@@ -34,7 +34,7 @@ Test(stored_trust, data_from_before_the_first_start_is_refused_or_left_alone)
     struct dgraft_why why;
     stored_open(1);
     members[1].disk.count = 1000;
-    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "from_state") != NULL);
+    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "add the others") != NULL);
     members[1].program.is_empty = NULL;
     for (int starts = 0; starts < 3; starts++) {
         stored_start(1);
@@ -158,7 +158,7 @@ Test(stored_trust, a_state_that_could_never_be_saved_is_not_cleared)
     stored_await_count(1, 1, 2000);
 }
 
-Test(stored_trust, a_missing_state_that_was_never_saved_gets_no_stand_in)
+Test(stored_trust, a_missing_state_that_was_never_saved_is_not_built_from_the_log)
 {
     struct dgraft_why why;
     stored_open(1);
@@ -166,101 +166,45 @@ Test(stored_trust, a_missing_state_that_was_never_saved_gets_no_stand_in)
     members[1].save = SAVE_FAILS;
     members[1].may_predate_log = true;
     stored_start(1);
-    rig_run(&cluster, 1000);
+    stored_add(1, 1);
     stored_kill(1);
     memset(&members[1].disk, 0, sizeof members[1].disk);
     cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && strstr(why.text, "unsaved.mark") != NULL);
 }
 
-/* Starts an only member of version 0.3.0 without its state, which had begun with this count. Returns that state. */
-static __typeof__(members[1].disk) miss_state(uint64_t count)
+/* The directory is one of version 0.3.0, which does not say how its state began. */
+Test(stored_trust, a_state_that_is_built_from_the_log_alone_counts_as_having_begun_empty)
 {
     stored_open(1);
     members[1].program.is_empty = NULL;
-    members[1].disk.count = count;
     stored_start(1);
     stored_add(1, 1);
     stored_kill(1);
-    const __typeof__(members[1].disk) real = members[1].disk;
     memset(&members[1].disk, 0, sizeof members[1].disk);
     members[1].may_predate_log = true;
     stored_start(1);
-    return real;
+    cr_assert(stored_has_logged(1, "from the log alone") && stored_has_file(1, "empty.mark"));
+    rig_run(&cluster, 1000);
+    cr_assert(members[1].saves == 0 && members[1].disk.count == 1);
 }
 
-Test(stored_trust, a_stand_in_is_not_saved_in_place_of_the_real_state)
+/* Version 0.4.0 flipped that bit in a state that it had built from the log alone. */
+Test(stored_trust, the_highest_bit_of_a_bookmarks_disk_id_is_ignored)
 {
-    const __typeof__(members[1].disk) real = miss_state(1000);
-    rig_run(&cluster, 1000);
-    stored_start(1);
-    rig_run(&cluster, 1000);
-    cr_assert_eq(members[1].saves, 0);
-    stored_kill(1);
-    members[1].disk = real;
-    stored_start(1);
-    rig_run(&cluster, 1000);
-    cr_assert(members[1].saves == 1 && members[1].disk.count == 1001, "%s", members[1].log);
-    stored_kill(1);
-    memset(&members[1].disk, 0, sizeof members[1].disk);
-    stored_start(1);
-    rig_run(&cluster, 1000);
-    cr_assert_eq(members[1].disk.count, 1001);
-}
-
-Test(stored_trust, a_stand_in_is_refused_while_the_real_state_waits_for_its_first_save)
-{
-    struct dgraft_why why;
-    const __typeof__(members[1].disk) real = miss_state(1000);
-    stored_add(1, 2);
-    stored_kill(1);
-    const __typeof__(members[1].disk) stand_in = members[1].disk;
-    members[1].disk = real;
-    const __typeof__(members[1].save) works = members[1].save;
-    members[1].save = SAVE_FAILS;
-    stored_start(1);
-    stored_add(1, 4);
-    stored_kill(1);
-    const __typeof__(members[1].disk) later = members[1].disk;
-    members[1].disk = stand_in;
-    members[1].save = works;
-    cr_assert_eq(stored_try_start(1, &why), DGRAFT_STATUS_FOREIGN);
-    members[1].disk = later;
-    stored_start(1);
-    rig_run(&cluster, 1000);
-    stored_kill(1);
-    members[1].disk = stand_in;
-    stored_start(1);
-    rig_run(&cluster, 1000);
-    cr_assert_eq(members[1].disk.count, 1007);
-}
-
-Test(stored_trust, an_older_copy_of_a_stand_in_is_not_taken_for_the_real_state)
-{
-    (void)miss_state(0);
-    rig_run(&cluster, 1000);
-    const __typeof__(members[1].disk) older = members[1].disk;
-    stored_add(1, 2);
-    stored_save(1);
-    stored_kill(1);
+    struct dgraft_bookmark bookmark;
+    stored_begin(1);
+    struct stored_data older = members[1].disk;
+    cr_assert(dgraft_replica_bookmark_decode(older.bookmark, &bookmark));
+    bookmark.store ^= UINT64_C(1) << 63;
+    dgraft_replica_bookmark_encode(&bookmark, older.bookmark);
     members[1].disk = older;
     stored_start(1);
-    rig_run(&cluster, 1000);
-    cr_assert_eq(members[1].disk.count, 3);
-}
-
-Test(stored_trust, the_real_state_is_refused_and_kept_once_its_stand_in_has_been_saved)
-{
-    struct dgraft_why why;
-    const __typeof__(members[1].disk) real = miss_state(1000);
-    stored_add(1, 2);
+    stored_add(1, 300);
+    cr_assert_eq(members[1].replaced, 0);
     stored_save(1);
-    stored_kill(1);
-    members[1].disk = real;
-    cr_assert(stored_try_start(1, &why) == DGRAFT_STATUS_FOREIGN && members[1].disk.count == 1001, "%s", why.text);
-    memset(&members[1].disk, 0, sizeof members[1].disk);
+    members[1].disk = older;
     stored_start(1);
-    rig_run(&cluster, 1000);
-    cr_assert_eq(members[1].disk.count, 3);
+    cr_assert(members[1].replaced == 1 && members[1].disk.count == 301);
 }
 
 Test(stored_trust, a_state_that_may_have_commands_and_has_no_bookmark_is_cleared)

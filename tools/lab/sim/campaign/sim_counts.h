@@ -206,6 +206,7 @@
     X(STORED_CLEARED, "stored states that were cleared")                                                               \
     X(STORED_UNSAVED, "states that were lost before their first save")                                                 \
     X(STORED_NOT_EMPTY, "first starts that were refused for their data")                                               \
+    X(STORED_RESTORED, "starts with the state of the snapshot, and no bookmark")                                       \
     X(STORED_LOG_DAMAGED, "logs that were damaged before a rebuild")                                                   \
     X(STORED_SNAPSHOT_DAMAGED, "snapshots that were damaged before they were set aside")                               \
     X(STORED_MARK_UNWRITTEN, "marks of a loss that could not be written")                                              \

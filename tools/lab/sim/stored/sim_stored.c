@@ -50,6 +50,7 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     plan->work_ms = 8 + draw_rate(random, 400000, 150);
     plan->call_every_ns = sim_random_between(random, 25, 80) * NS_PER_MS;
     plan->fault_every_ns = sim_random_between(random, 150, 800) * NS_PER_MS;
+    plan->loads_after_clear = plan->has_clear && !plan->replaces_in_place && sim_random_chance(random, 200000);
     if (plan->members == 1 && sim_random_chance(random, 500000)) {
         plan->has_is_empty = false;
         plan->has_earlier_data = sim_random_chance(random, 600000);
@@ -172,9 +173,16 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     return sim_stored_recovers(world);
 }
 
+/* A power failure brings back a mark whose removal was not synced. */
+static bool syncs_marks_away(struct sim_stored_member *member)
+{
+    struct dgraft_fs *fs = &member->disk->fs;
+    return fs->ops->sync_directory(fs, SIM_STORED_DIRECTORY) == 0 &&
+           sim_disk_peek(member->disk, SIM_STORED_DIRECTORY "/" DGRAFT_LOST_FILE, &(uint64_t){0}) == NULL;
+}
+
 /* I-ERASE: a database that the cluster has never seen takes the place of a state. The first starts with it meet a full
- * disk or a power failure. After a loss, a program without `is_empty` must recover in spite of those, as it did with
- * version 0.3.0, so it is owed a backup only without them. */
+ * disk or a power failure. */
 static bool keeps_foreign_data(struct sim_stored_world *world)
 {
     struct sim_stored_member *member = &world->members[1];
@@ -182,24 +190,52 @@ static bool keeps_foreign_data(struct sim_stored_world *world)
         (!world->plan.has_is_empty && world->plan.members > 1)) {
         return true;
     }
-    if (sim_random_chance(world->random, 300000)) {
-        sim_stored_lose_state(member);
-    }
     sim_stored_crash(member, SIM_CRASH_PROCESS);
+    if (!syncs_marks_away(member)) {
+        return sim_stored_recovers(world);
+    }
     member->versions[0] = (struct sim_stored_state){.damage = SIM_STORED_FOREIGN};
     member->newest = 0;
-    if (world->plan.has_is_empty || !member->doubted) {
-        member->disk_bytes = sim_stored_measure(member) + sim_random_below(world->random, 10000);
-        sim_stored_start(member);
-        sim_stored_crash(member, SIM_CRASH_POWER);
-        sim_stored_end_faults(world);
-        member->disk->crash_in = sim_random_between(world->random, 1, 40);
-    }
+    member->disk_bytes = sim_stored_measure(member) + sim_random_below(world->random, 10000);
+    sim_stored_start(member);
+    sim_stored_crash(member, SIM_CRASH_POWER);
+    sim_stored_end_faults(world);
+    member->disk->crash_in = sim_random_between(world->random, 1, 40);
     sim_stored_start(member);
     sim_stored_crash(member, SIM_CRASH_POWER);
     sim_stored_end_faults(world);
     return sim_stored_recovers(world) &&
            (sim_stored_has_copy(member) || sim_stored_fail(member, "I-ERASE", "has no backup of the foreign data"));
+}
+
+/* I-ERASE: the state is that of the snapshot, and has no bookmark, as after a restore. A power failure may undo the
+ * bookmark that the first start gives it. */
+static bool keeps_restored_state(struct sim_stored_world *world)
+{
+    struct sim_stored_member *member = &world->members[1];
+    struct sim_stored_state restored = {.damage = SIM_STORED_WHOLE};
+    uint64_t size = 0;
+    if (member->status.core.snapshot.size == 0 || world->errors > 0 || world->plan.rotting == member->id ||
+        !world->plan.has_clear) {
+        return true;
+    }
+    sim_stored_crash(member, SIM_CRASH_PROCESS);
+    if (!syncs_marks_away(member)) {
+        return sim_stored_recovers(world);
+    }
+    const uint8_t *bytes = sim_disk_peek(member->disk, sim_stored_snapshot_before(member, NULL), &size);
+    memcpy(&restored.data, bytes + size - sizeof restored.data, sizeof restored.data);
+    member->versions[0] = restored;
+    member->newest = 0;
+    for (int starts = 0; starts < 2 && restored.data.count > 0; starts++) {
+        sim_stored_start(member);
+        sim_stored_note(member, SIM_COUNT_STORED_RESTORED);
+        if (member->process != NULL && member->process->replacements > 0) {
+            return sim_stored_fail(member, "I-ERASE", "replaces it, although it equals the snapshot");
+        }
+        sim_stored_crash(member, SIM_CRASH_POWER);
+    }
+    return sim_stored_recovers(world);
 }
 
 /* I-ERASE: the marks of a member that has recovered make no start replace its state. */
@@ -215,7 +251,7 @@ static bool keeps_states(struct sim_stored_world *world)
         member->doubted = member->process->state.misloaded_in != 0 || sim_stored_is_lost(member);
         sim_stored_crash(member, SIM_CRASH_PROCESS);
     }
-    return sim_stored_recovers(world) && keeps_foreign_data(world);
+    return sim_stored_recovers(world) && keeps_restored_state(world) && keeps_foreign_data(world);
 }
 
 /* I-ERASE: the state of an only member is the last copy of the entries that its log has lost. */

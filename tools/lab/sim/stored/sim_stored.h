@@ -22,7 +22,8 @@
  *   I-BATCH    A batch ends with `commit` or `roll_back`, before its turn ends and before anything else sees the state.
  *   I-ERASE    `load` and `clear` take commands from a state only if it is not trusted, and the log has them undamaged.
  *              They never take an only member's data from before its first start, and take unknown data only
- *              after a backup of it.
+ *              after a backup of it, or if the start has found lost.mark. A state that equals the snapshot stays.
+ *   I-COPY     A start that finds lost.mark does not call `save`.
  *   I-AHEAD    A state that may have later commands than its bookmark gets no command until the last of them is known
  *              to be committed. No leader replaces that one.
  *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted,
@@ -96,16 +97,20 @@ struct sim_stored_process {
 
     struct sim_stored_state state; /* with the open batch */
     enum sim_stored_batch batch;
-    uint64_t started_with; /* commands in the state after the start */
-    dgraft_index ahead_to; /* as it has told the replica; 0: it has not, or the state was replaced */
-    uint32_t losses;       /* reported by this process */
-    uint64_t seen;         /* commands that a local read must see */
-    bool copy_put_off;     /* by `save`, during the start */
-    bool digested;         /* in the call that has just ended */
-    bool took_suspect;     /* `load` has, in this turn */
-    uint64_t saved_error;  /* in its last save, if it knew of it; otherwise 0 */
-    uint64_t knows_ns;     /* since when it has known of its error, and has had room for a mark; 0: it has not */
-    uint64_t installed;    /* as in the last status, like the next */
+    uint64_t started_with;          /* commands in the state after the start */
+    dgraft_index ahead_to;          /* as it has told the replica; 0: it has not, or the state was replaced */
+    uint32_t losses;                /* reported by this process */
+    uint64_t seen;                  /* commands that a local read must see */
+    bool found_lost_mark;           /* at its start */
+    bool load_lacked_room;          /* the last `load` has, */
+    struct sim_stored_data loading; /* for this */
+    uint32_t replacements;          /* calls of `load` and `clear` */
+    bool copy_put_off;              /* by `save`, during the start */
+    bool digested;                  /* in the call that has just ended */
+    bool took_suspect;              /* `load` has, in this turn */
+    uint64_t saved_error;           /* in its last save, if it knew of it; otherwise 0 */
+    uint64_t knows_ns;  /* since when it has known of its error, and has had room for a mark; 0: it has not */
+    uint64_t installed; /* as in the last status, like the next */
     dgraft_index snapshot;
 };
 
@@ -159,6 +164,7 @@ struct sim_stored_plan {
     uint32_t members;
     bool has_digest, has_roll_back, has_clear, has_is_empty, has_load_from;
     bool replaces_in_place; /* `load` and `clear` cannot be rolled back */
+    bool loads_after_clear; /* a `load` has no room beside a state with commands */
     bool has_earlier_data;  /* an only member's state does not begin empty, and nothing tells the library */
     bool has_map;           /* states run into a limit of their own, too */
     uint32_t relief;        /* how often room is given back, for every two times that it is taken */
@@ -270,6 +276,8 @@ bool sim_stored_is_lost(const struct sim_stored_member *member);
 uint64_t sim_stored_measure(struct sim_stored_member *member);
 
 /* sim_stored_files.c */
+/* Returns the path of the newest snapshot before the one at `path` (NULL: of all); empty: there is none. */
+const char *sim_stored_snapshot_before(const struct sim_stored_member *member, const char *path);
 void sim_stored_watch_files(struct sim_stored_member *member);
 void sim_stored_check_unloaded(struct sim_stored_member *member);
 /* Returns the last entry of the newest file that has a whole and trusted snapshot. */

@@ -147,7 +147,8 @@ void sim_stored_check_replacing(struct sim_stored_member *member, const struct s
         sim_stored_fail(member, "I-BATCH", "replaces it within a batch");
     } else if (member->world->plan.has_earlier_data && data->earlier == 0) {
         sim_stored_fail(member, "I-ERASE", "erases its data from before the first start");
-    } else if ((process->state.damage == SIM_STORED_FOREIGN && !sim_stored_has_copy(member)) ||
+    } else if ((process->state.damage == SIM_STORED_FOREIGN && !process->found_lost_mark &&
+                !sim_stored_has_copy(member)) ||
                (count < before && !member->doubted)) {
         sim_stored_fail(member, "I-ERASE", "erases it, although it is whole");
     } else if (index_at(member->world, count) < member->damaged && member->damaged <= index_at(member->world, before) &&

@@ -81,23 +81,30 @@ static bool can_be_loaded(const struct sim_stored_member *member, const char *pa
     return is_loaded;
 }
 
-/* Notes the trusted snapshot that a suspect one succeeds. The numbers in the names have a fixed width. */
+/* The numbers in the names have a fixed width. */
+const char *sim_stored_snapshot_before(const struct sim_stored_member *member, const char *path)
+{
+    const char *newest = "";
+    for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
+        if (name->now >= 0 && has_prefix(name->path, SNAPSHOT_PREFIX) &&
+            (path == NULL || strcmp(name->path, path) < 0) && strcmp(name->path, newest) > 0) {
+            newest = name->path;
+        }
+    }
+    return newest;
+}
+
+/* Notes the trusted snapshot that a suspect one succeeds. */
 static void note_published(struct sim_stored_member *member, const char *draft, const char *path)
 {
     const bool is_unloaded = strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT &&
                              member->status.wrong_from != 0;
-    const char *previous = "";
+    const char *previous = sim_stored_snapshot_before(member, path);
     if (strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == SUSPECT_SNAPSHOT && member->process != NULL) {
         sim_stored_check_giving_up_log(member, index_of(member, path));
     }
     member->aside_failed = false;
     (void)snprintf(member->unloaded, sizeof member->unloaded, "%s", is_unloaded ? path : "");
-    for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
-        if (name->now >= 0 && has_prefix(name->path, SNAPSHOT_PREFIX) && strcmp(name->path, path) < 0 &&
-            strcmp(name->path, previous) > 0) {
-            previous = name->path;
-        }
-    }
     if (kind_of(member, path) == TRUSTED_SNAPSHOT) {
         member->last_trusted[0] = '\0';
     } else if (previous[0] != '\0' && kind_of(member, previous) == TRUSTED_SNAPSHOT && is_whole(member, previous)) {

@@ -60,6 +60,7 @@ static void report_no_room(struct sim_stored_member *member, enum sim_count coun
 {
     if (member->process->batch == SIM_STORED_REPLACES) {
         count_loss(member);
+        member->process->load_lacked_room = true;
     }
     sim_stored_note(member, count);
     fail_batch(member);
@@ -168,23 +169,34 @@ static void commit(void *state, const void *bookmark)
     crash_perhaps(member);
 }
 
-/* A start may copy any state that it replaces. */
+static void write_padding(struct dgraft_replica_writer *writer, const struct sim_stored_data *data)
+{
+    static const uint8_t padding[PADDING_MAX];
+    dgraft_replica_write(writer, padding, data->count * 8 < PADDING_MAX ? data->count * 8 : PADDING_MAX);
+}
+
+/* A start compares a state without a bookmark with the snapshot, and may copy it. */
 static bool save_copy(struct sim_stored_member *member, struct dgraft_replica_writer *writer)
 {
     struct sim_stored_process *process = member->process;
+    if (process->found_lost_mark) {
+        return sim_stored_fail(member, "I-COPY", "saves it, although it is marked as lost");
+    }
     crash_perhaps(member);
     process->copy_put_off = happens(member, member->world->plan.late_saves);
     if (process->copy_put_off) {
         dgraft_replica_save_later(0);
     } else if (process->state.damage == SIM_STORED_FOREIGN) {
         dgraft_replica_write(writer, SIM_STORED_FOREIGN_BYTES, sizeof SIM_STORED_FOREIGN_BYTES);
+    } else if (process->state.damage == SIM_STORED_WHOLE) {
+        write_padding(writer, &process->state.data);
+        dgraft_replica_write(writer, &process->state.data, sizeof process->state.data);
     }
     return !process->copy_put_off;
 }
 
 static bool save(void *state, struct dgraft_replica_writer *writer)
 {
-    static const uint8_t padding[PADDING_MAX];
     struct sim_stored_member *member = state;
     struct sim_stored_data data = member->process->state.data;
     if (member->process->driver == NULL) {
@@ -203,7 +215,7 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
     data.known = data.error != 0 && is_known;
     data.misloaded = member->process->state.misloaded_in != 0;
     member->process->saved_error = data.known != 0 ? data.error : 0;
-    dgraft_replica_write(writer, padding, data.count * 8 < PADDING_MAX ? data.count * 8 : PADDING_MAX);
+    write_padding(writer, &data);
     if (happens(member, member->world->plan.failed_saves)) {
         sim_stored_note(member, SIM_COUNT_STORED_SAVE_FAILED);
         return false;
@@ -223,7 +235,8 @@ static void remove_bookmark(struct sim_stored_member *member)
 static bool replace_state(struct sim_stored_member *member, const struct sim_stored_data *data)
 {
     struct sim_stored_process *process = member->process;
-    sim_stored_check_replacing(member, data);
+    const bool has_commands = member->versions[member->newest].data.count > 0;
+    process->replacements++;
     member->doubted = true;
     process->ahead_to = 0;
     if (member->world->plan.replaces_in_place && !sim_stored_is_dead(member)) {
@@ -232,7 +245,8 @@ static bool replace_state(struct sim_stored_member *member, const struct sim_sto
     process->batch = SIM_STORED_REPLACES;
     process->state = (struct sim_stored_state){.data = *data};
     crash_perhaps(member);
-    if (!has_room(member) && sim_random_chance(member->world->random, 500000)) {
+    if ((member->world->plan.loads_after_clear && has_commands && data->count > 0) ||
+        (!has_room(member) && sim_random_chance(member->world->random, 500000))) {
         report_no_room(member, SIM_COUNT_STORED_FULL_IN_LOAD);
         return false;
     }
@@ -247,6 +261,9 @@ static bool load(void *state, const void *bytes, size_t size)
     memcpy(&data, (const uint8_t *)bytes + size - sizeof data, sizeof data);
     sim_trace_line(&member->world->run->trace, member->id, "stored: loads %llu commands, with error %llu",
                    (unsigned long long)data.count, (unsigned long long)data.error);
+    sim_stored_check_replacing(member, &data);
+    process->loading = data;
+    process->load_lacked_room = false;
     if (!replace_state(member, &data)) {
         return false;
     }
@@ -268,10 +285,14 @@ static bool load_from(void *state, struct dgraft_replica_reader *reader)
     return size >= sizeof(struct sim_stored_data) && load(state, bytes, size);
 }
 
+/* One that makes room for a load may take whatever that load may. */
 static bool clear(void *state)
 {
-    sim_stored_note(state, SIM_COUNT_STORED_CLEARED);
-    return replace_state(state, &(struct sim_stored_data){.count = 0});
+    static const struct sim_stored_data empty = {.count = 0};
+    struct sim_stored_member *member = state;
+    sim_stored_note(member, SIM_COUNT_STORED_CLEARED);
+    sim_stored_check_replacing(member, member->process->load_lacked_room ? &member->process->loading : &empty);
+    return replace_state(member, &empty);
 }
 
 static bool is_empty(void *state)

@@ -14,17 +14,16 @@
 
 /* A program that never passes a bookmark would get another backup at each start. So there are at most this many of each
  * trust, and a second one must leave room for several snapshots. Those of less than half the size do not count, so that
- * empty and half loaded states do not take the place of real data. */
+ * empty states do not take the place of real data. */
 #define BACKUPS_MAX 3u
 #define FREE_TIMES  4u
 
 #define SUSPECT_SUFFIX ".suspect"
 #define NAME_BYTES     64u
 
-struct state_sum {
+struct summing {
     XXH3_state_t *hasher;
     uint64_t bytes;
-    uint64_t hash;
 };
 
 struct earlier_backups {
@@ -33,34 +32,37 @@ struct earlier_backups {
     unsigned count; /* of those with the same trust as the wanted one */
 };
 
-static bool begin_sum(struct state_sum *sum)
+static bool begin_sum(struct summing *summing)
 {
-    *sum = (struct state_sum){.hasher = XXH3_createState()};
-    return sum->hasher != NULL && XXH3_64bits_reset(sum->hasher) == XXH_OK;
+    *summing = (struct summing){.hasher = XXH3_createState()};
+    return summing->hasher != NULL && XXH3_64bits_reset(summing->hasher) == XXH_OK;
 }
 
 static bool add_to_sum(void *context, const uint8_t *bytes, size_t size)
 {
-    struct state_sum *sum = context;
-    sum->bytes += size;
-    return size == 0 || XXH3_64bits_update(sum->hasher, bytes, size) == XXH_OK;
+    struct summing *summing = context;
+    summing->bytes += size;
+    return size == 0 || XXH3_64bits_update(summing->hasher, bytes, size) == XXH_OK;
 }
 
-static void end_sum(struct state_sum *sum)
+static struct state_sum end_sum(struct summing *summing)
 {
-    sum->hash = XXH3_64bits_digest(sum->hasher);
-    (void)XXH3_freeState(sum->hasher);
+    const struct state_sum sum = {.bytes = summing->bytes, .hash = XXH3_64bits_digest(summing->hasher)};
+    (void)XXH3_freeState(summing->hasher);
+    return sum;
 }
 
-static enum dgraft_status sum_state(const struct dgraft_state_machine *machine, uint32_t version, struct state_sum *sum,
+enum dgraft_status dgraft_state_sum(const struct dgraft_state_machine *machine, struct state_sum *sum,
                                     struct dgraft_why *why)
 {
-    struct dgraft_snapshot_writer writer = {.pass_on = add_to_sum, .context = sum, .version = version};
-    if (!begin_sum(sum)) {
+    struct summing summing;
+    struct dgraft_snapshot_writer writer = {
+        .pass_on = add_to_sum, .context = &summing, .version = dgraft_machine_version(machine)};
+    if (!begin_sum(&summing)) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
     const bool saved = machine->snapshot != NULL && machine->snapshot(machine->context, &writer);
-    end_sum(sum);
+    *sum = end_sum(&summing);
     return saved ? DGRAFT_OK
                  : dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                                   "`save` is missing, has failed, lacks room, or was put off or cancelled");
@@ -72,44 +74,34 @@ static bool read_snapshot(void *storage, uint64_t offset, uint8_t *bytes, size_t
     return dgraft_storage_snapshot_read(storage, offset, bytes, size, &got, NULL) == DGRAFT_OK;
 }
 
-static bool has_saved_bytes(struct dgraft_storage *storage, uint64_t offset, const struct state_sum *state)
+static bool snapshot_ends_with(struct dgraft_storage *storage, uint64_t offset, const struct state_sum *state)
 {
     uint8_t bytes[16384];
     size_t got = 0;
-    struct state_sum sum;
-    if (!begin_sum(&sum)) {
+    struct summing summing;
+    if (offset + state->bytes != dgraft_storage_snapshot(storage).size || !begin_sum(&summing)) {
         return false;
     }
-    while (sum.bytes < state->bytes &&
-           dgraft_storage_snapshot_read(storage, offset + sum.bytes, bytes, sizeof bytes, &got, NULL) == DGRAFT_OK &&
+    while (summing.bytes < state->bytes &&
+           dgraft_storage_snapshot_read(storage, offset + summing.bytes, bytes, sizeof bytes, &got, NULL) ==
+               DGRAFT_OK &&
            got > 0) {
-        const uint64_t left = state->bytes - sum.bytes;
-        (void)add_to_sum(&sum, bytes, got < left ? got : (size_t)left);
+        (void)add_to_sum(&summing, bytes, got);
     }
-    end_sum(&sum);
-    return sum.hash == state->hash;
+    return end_sum(&summing).hash == state->hash;
 }
 
-/* Only a save in the program's own version shows all of the state. But a program without `is_empty` must start after a
- * restore without room for a backup, as it did with version 0.3.0. So it saves in the snapshot's version, and if that is
- * older, only the whole snapshot counts. */
-bool dgraft_state_is_in_snapshot(const struct dgraft_state_machine *machine, struct dgraft_storage *storage)
+bool dgraft_state_is_snapshot(struct dgraft_storage *storage, const struct state_sum *sum, uint64_t *log_time_ns)
 {
     const struct dgraft_snapshot snapshot = dgraft_storage_snapshot(storage);
     struct snapshot_loader loader;
-    struct state_sum sum;
-    bool is_read = dgraft_loader_begin(&loader, NULL, &snapshot);
+    const bool has_begun = dgraft_loader_begin(&loader, NULL, &snapshot);
     loader.source = (struct loader_source){read_snapshot, storage};
-    is_read = is_read && snapshot.position.index != 0 && dgraft_loader_take_all(&loader) == LOADER_DONE;
-    const uint32_t version = is_read && machine->extension->is_empty == NULL
-                                 ? dgraft_sessions_version(&loader.state.sessions)
-                                 : dgraft_machine_version(machine);
-    const bool is_in =
-        sum_state(machine, version, &sum, NULL) == DGRAFT_OK && is_read &&
-        (version == dgraft_machine_version(machine) || loader.state.front_bytes + sum.bytes == snapshot.size) &&
-        has_saved_bytes(storage, loader.state.front_bytes, &sum);
+    const bool is_same = has_begun && snapshot.position.index != 0 && dgraft_loader_take_all(&loader) == LOADER_DONE &&
+                         snapshot_ends_with(storage, loader.state.front_bytes, sum);
+    *log_time_ns = loader.state.sessions.log_time_ns;
     dgraft_loader_end(&loader);
-    return is_in;
+    return is_same;
 }
 
 static int note_backup(void *context, const char *name)
@@ -160,50 +152,40 @@ static enum dgraft_status write_draft(const struct base *base, struct dgraft_sto
     return status;
 }
 
-/* Returns the free space that a backup and the load after it need. A small state has yet to grow. */
-static uint64_t room_for_load(uint64_t bytes, uint64_t load_bytes)
-{
-    return bytes < load_bytes ? FREE_TIMES * load_bytes : bytes / 2 < load_bytes ? bytes + load_bytes : 0;
-}
-
-/* Returns whether the earlier backups leave a place for this one, and whether it leaves room for a load of that size. */
-static bool has_place(const struct base *base, struct dgraft_storage *storage, const char *name, uint64_t bytes,
-                      uint64_t load_bytes)
+/* Returns whether the earlier backups leave a place for this one. */
+static bool has_place(const struct base *base, struct dgraft_storage *storage, const char *name, uint64_t bytes)
 {
     struct dgraft_fs *fs = base->options.fs;
     struct earlier_backups earlier = {.wanted = name, .bytes_min = bytes / 2};
-    const uint64_t room = dgraft_storage_free_bytes(storage);
     (void)fs->ops->list(fs, base->place, note_backup, &earlier);
-    return earlier.count < BACKUPS_MAX && (earlier.count == 0 || room / FREE_TIMES >= bytes) &&
-           room >= room_for_load(bytes, load_bytes);
+    if (earlier.count == 0) {
+        return true;
+    }
+    return earlier.count < BACKUPS_MAX && dgraft_storage_free_bytes(storage) / FREE_TIMES >= bytes;
 }
 
 /* The hash serves as the backup's cluster id. So no log continues it, and members that are restored from different ones
  * refuse each other. */
-enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage, enum snapshot_trust trust,
-                                        uint64_t load_bytes, struct dgraft_why *why)
+enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage, const struct state_sum *sum,
+                                        enum snapshot_trust trust, struct dgraft_why *why)
 {
-    struct state_sum sum;
     char name[NAME_BYTES];
-    if (sum_state(&base->options.machine, dgraft_machine_version(&base->options.machine), &sum, why) != DGRAFT_OK) {
-        return why->code;
-    }
-    if (!find_backup(base, &sum, "", name) &&
-        !(trust == SNAPSHOT_SUSPECT && find_backup(base, &sum, SUSPECT_SUFFIX, name))) {
-        if (!has_place(base, storage, name, sum.bytes, load_bytes)) {
+    if (!find_backup(base, sum, "", name) &&
+        !(trust == SNAPSHOT_SUSPECT && find_backup(base, sum, SUSPECT_SUFFIX, name))) {
+        if (!has_place(base, storage, name, sum->bytes)) {
             return dgraft_why_set(why, DGRAFT_STATUS_BUSY,
                                   "its disk, or the files `" DGRAFT_REPLACED_PREFIX
                                   "*` in its directory, leave no room for a backup");
         }
         if (write_draft(base, storage, why) != DGRAFT_OK ||
-            dgraft_backup_file_keep(storage, name, sum.hash | 1, trust, why) != DGRAFT_OK) {
+            dgraft_backup_file_keep(storage, name, sum->hash | 1, trust, why) != DGRAFT_OK) {
             return why->code;
         }
     }
     dgraft_base_log(base, DGRAFT_LOG_WARNING,
                     "the state may hold data that the log and the snapshot lack, so %.250s/%s is a backup of it. %s",
                     base->options.directory, name,
-                    trust == SNAPSHOT_SUSPECT ? "It may be damaged or half loaded: delete it unless you miss data"
+                    trust == SNAPSHOT_SUSPECT ? "It may be wrong: delete it unless you miss data"
                                               : "Restore from that if you miss data; otherwise delete it");
     return DGRAFT_OK;
 }
