@@ -177,8 +177,7 @@ static bool commits_with_full_members(struct sim_stored_world *world)
 static bool syncs_marks_away(struct sim_stored_member *member)
 {
     struct dgraft_fs *fs = &member->disk->fs;
-    return fs->ops->sync_directory(fs, SIM_STORED_DIRECTORY) == 0 &&
-           sim_disk_peek(member->disk, SIM_STORED_DIRECTORY "/" DGRAFT_LOST_FILE, &(uint64_t){0}) == NULL;
+    return fs->ops->sync_directory(fs, SIM_STORED_DIRECTORY) == 0 && !sim_stored_has_lost_mark(member);
 }
 
 /* I-ERASE: a database that the cluster has never seen takes the place of a state. The first starts with it meet a full

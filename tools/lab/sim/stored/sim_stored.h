@@ -276,6 +276,7 @@ bool sim_stored_is_lost(const struct sim_stored_member *member);
 uint64_t sim_stored_measure(struct sim_stored_member *member);
 
 /* sim_stored_files.c */
+bool sim_stored_has_lost_mark(const struct sim_stored_member *member);
 /* Returns the path of the newest snapshot before the one at `path` (NULL: of all); empty: there is none. */
 const char *sim_stored_snapshot_before(const struct sim_stored_member *member, const char *path);
 void sim_stored_watch_files(struct sim_stored_member *member);

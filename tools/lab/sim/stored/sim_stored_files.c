@@ -81,6 +81,16 @@ static bool can_be_loaded(const struct sim_stored_member *member, const char *pa
     return is_loaded;
 }
 
+bool sim_stored_has_lost_mark(const struct sim_stored_member *member)
+{
+    for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
+        if (name->now >= 0 && strcmp(name->path, SIM_STORED_DIRECTORY "/" DGRAFT_LOST_FILE) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The numbers in the names have a fixed width. */
 const char *sim_stored_snapshot_before(const struct sim_stored_member *member, const char *path)
 {

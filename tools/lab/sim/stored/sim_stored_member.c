@@ -287,8 +287,7 @@ void sim_stored_start(struct sim_stored_member *member)
     member->starts++;
     member->process->state = member->versions[member->newest];
     member->process->due_ns = UINT64_MAX;
-    member->process->found_lost_mark =
-        sim_disk_peek(member->disk, SIM_STORED_DIRECTORY "/" DGRAFT_LOST_FILE, &(uint64_t){0}) != NULL;
+    member->process->found_lost_mark = sim_stored_has_lost_mark(member);
     if (member->process->state.data.count > world->skipped) {
         world->skipped = member->process->state.data.count;
     }

@@ -295,10 +295,11 @@ static bool clear(void *state)
     return replace_state(member, &empty);
 }
 
+/* What remove_bookmark leaves of a state with commands is not empty. */
 static bool is_empty(void *state)
 {
-    const struct sim_stored_member *member = state;
-    return member->process->state.data.count == 0 && member->process->state.damage != SIM_STORED_FOREIGN;
+    const struct sim_stored_state *now = &((const struct sim_stored_member *)state)->process->state;
+    return now->data.count == 0 && now->damage != SIM_STORED_FOREIGN && now->damage != SIM_STORED_MARKED;
 }
 
 static uint64_t digest(void *state, unsigned version)
