@@ -4,11 +4,14 @@
  * one process for each *run*, one after the other. The first run records its results and digests in shared memory, and
  * the others compare theirs with these. A *point* is a number of commands: point 0 is before the first one.
  *
+ * If a program without `digest` passes, the runs are repeated with a *tally* of its saved bytes as the digest.
+ *
  *   replica_check.c          the caller's side
  *   replica_check_input.c    collects the commands
  *   replica_check_plan.c     chooses the runs, and narrows a difference down to one command
  *   replica_check_process.c  makes and watches processes
  *   replica_check_run.c      calls the program's functions
+ *   replica_check_save.c     saves and loads in a run
  *   replica_check_vary.c     changes unset memory, the time zone and the like
  *   replica_check_report.c   describes the outcome */
 #ifndef REPLICA_CHECK_H
@@ -21,6 +24,9 @@
 #include <stdatomic.h>
 
 enum { CHECK_SAVES_MAX = 7 }; /* points at which the state is saved */
+
+/* Unset memory holds these bytes, in the second run and in all others. */
+enum { CHECK_FILL_SECOND = 0x5a, CHECK_FILL_OTHERS = 0xa5 };
 
 #define CHECK_NO_POINT SIZE_MAX
 
@@ -60,7 +66,8 @@ enum check_role {
     CHECK_SECOND = 2, /* does the same in other circumstances */
     CHECK_SAVER = 3,  /* also saves */
     CHECK_LOADER = 4, /* applies some commands, loads a state, and goes on from there */
-    CHECK_VARIED = 5  /* applies all commands under another condition */
+    CHECK_VARIED = 5, /* applies all commands under another condition */
+    CHECK_CONTROL = 6 /* finds out whether two saves of one state differ */
 };
 
 /* Something in which members may differ, and which a forked process would inherit. */
@@ -90,6 +97,8 @@ struct check_run {
     enum check_program saved_by;
     struct check_saved saved;
     size_t history; /* the point that it reaches before it loads; CHECK_NO_POINT: its state is fresh */
+    /* For a control. */
+    unsigned wait_ms; /* between its two saves */
 };
 
 enum check_function { CHECK_IN_LIBRARY = 0, CHECK_IN_APPLY, CHECK_IN_SAVE, CHECK_IN_LOAD, CHECK_IN_DIGEST };
@@ -122,7 +131,8 @@ struct check_outcome {
 
 /* What the runs could see. */
 struct check_coverage {
-    bool has_digest;       /* `digest` has succeeded */
+    bool has_digest;       /* `digest`, or a tally, has succeeded */
+    bool saves_vary;       /* two saves of one state differ */
     bool has_saved_digest; /* it was compared with the one in the files */
     bool lacks_heap_fill;
     bool lacks_locale; /* with a decimal comma */
@@ -148,7 +158,8 @@ struct check {
     int file;
     size_t points[CHECK_SAVES_MAX]; /* at which the state is saved, in ascending order */
     size_t point_count;
-    size_t older_end; /* the older program understands the commands up to this point */
+    size_t older_end;    /* the older program understands the commands up to this point */
+    bool compares_saves; /* a tally stands in for `digest` */
     /* What the caller has, and the runs lack. */
     bool has_threads;
     sigset_t handled;
@@ -169,6 +180,19 @@ static inline bool dgraft_check_can_load(const struct dgraft_replica_options *pr
     return program->load != NULL || program->load_from != NULL;
 }
 
+static inline uint32_t dgraft_check_version_at(const struct check *check, size_t point)
+{
+    return point > 0 ? check->input.commands[point - 1].version : check->input.base_version;
+}
+
+/* The output function of SplitMix64. */
+static inline uint64_t dgraft_check_mix(uint64_t value)
+{
+    value = (value ^ (value >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
+    value = (value ^ (value >> 27)) * UINT64_C(0x94d049bb133111eb);
+    return value ^ (value >> 31);
+}
+
 /* replica_check_input.c: fills in `check->input`, which lasts as long as the process. */
 bool dgraft_check_read_input(struct check *check, struct dgraft_why *why);
 
@@ -182,9 +206,25 @@ bool dgraft_check_supervise(struct check *check, struct check_verdict *verdict,
                             void (*body)(struct check *, struct check_verdict *));
 /* Makes one run in a new process. */
 struct check_outcome dgraft_check_fork_run(const struct check *check, const struct check_run *run);
+void dgraft_check_pause(unsigned pause_ms);
 
-/* replica_check_run.c: makes a run in this process, and ends the process. */
+/* replica_check_run.c */
+
+/* Makes a run in this process, and ends the process. */
 _Noreturn void dgraft_check_run(const struct check *check, const struct check_run *run);
+_Noreturn void dgraft_check_end_run(const struct check *check, enum check_end end);
+/* Notes which of the program's functions is called next, in case it crashes or hangs. */
+void dgraft_check_enter(const struct check *check, enum check_function function, size_t point);
+/* Ends the run if that function has reported a failure. */
+void dgraft_check_end_if_failed(const struct check *check);
+
+/* replica_check_save.c */
+
+struct check_saved dgraft_check_save(const struct check *check, size_t point);
+/* Saves the state, and returns a hash of how often each byte value occurs, or DGRAFT_NO_DIGEST. */
+uint64_t dgraft_check_tally_save(const struct check *check, size_t point);
+void dgraft_check_load(const struct check *check, size_t point, const uint8_t *bytes, size_t size);
+void dgraft_check_load_saved(const struct check *check, const struct check_saved *saved);
 
 /* replica_check_vary.c */
 

@@ -10,13 +10,10 @@
  *   those under another condition               a dependence on `caller_waits`, the time zone, locale or rounding mode */
 #include "replica_check.h"
 
-#include "clock.h"
-#include "replica_state.h"
-
-#include <errno.h>
 #include <time.h>
 
 enum { DRAWN_POINTS = CHECK_SAVES_MAX - 3 };
+enum { COARSE_CLOCK_MS = 2020 }; /* the times in a ZIP file change every two seconds */
 
 struct plan {
     struct check *check;
@@ -29,10 +26,8 @@ struct plan {
 /* Returns a number from 0 to bound - 1 (SplitMix64). */
 static size_t draw_below(struct plan *plan, size_t bound)
 {
-    uint64_t value = plan->random += UINT64_C(0x9e3779b97f4a7c15);
-    value = (value ^ (value >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
-    value = (value ^ (value >> 27)) * UINT64_C(0x94d049bb133111eb);
-    return (size_t)((value ^ (value >> 31)) % bound);
+    plan->random += UINT64_C(0x9e3779b97f4a7c15);
+    return (size_t)(dgraft_check_mix(plan->random) % bound);
 }
 
 static void add_point(struct check *check, size_t point)
@@ -73,14 +68,6 @@ static struct check_run whole_run(const struct check *check, enum check_role rol
     return (struct check_run){.role = role, .program = program, .end = end, .watch_to = end};
 }
 
-static void pause_for_clocks(const struct check *check)
-{
-    const unsigned pause_ms = check->options.pause_ms;
-    struct timespec left = timespec_of_ns(pause_ms * NS_PER_MS);
-    while (nanosleep(&left, &left) != 0 && errno == EINTR) {
-    }
-}
-
 static bool is_bug(enum dgraft_replica_finding finding)
 {
     return finding != DGRAFT_REPLICA_FOUND_NOTHING && finding != DGRAFT_REPLICA_FOUND_RESULTS;
@@ -89,6 +76,10 @@ static bool is_bug(enum dgraft_replica_finding finding)
 /* Returns false if the run has found a bug. Unset padding is reported, but the check goes on. */
 static bool run_passes(struct plan *plan, struct check_run run)
 {
+    if (plan->check->compares_saves && run.role == CHECK_LOADER) {
+        /* Later saves may differ rightly: pickle notes which objects are shared, and a load makes new ones. */
+        run.end = run.saved.point;
+    }
     plan->run = run;
     plan->outcome = dgraft_check_fork_run(plan->check, &run);
     const enum dgraft_replica_finding finding = dgraft_check_judge(plan->check, &run, &plan->outcome);
@@ -109,7 +100,7 @@ static bool differs_between(const struct check *check, struct check_run run, siz
         return false;
     }
     if (run.role == CHECK_SECOND) {
-        pause_for_clocks(check);
+        dgraft_check_pause(check->options.pause_ms);
     }
     const struct check_outcome again = dgraft_check_fork_run(check, &run);
     if (again.state_at == CHECK_NO_POINT) {
@@ -137,7 +128,7 @@ static bool apply_passes(struct plan *plan)
     if (!run_passes(plan, whole_run(check, CHECK_FIRST, CHECK_CURRENT))) {
         return false;
     }
-    pause_for_clocks(check);
+    dgraft_check_pause(check->options.pause_ms);
     return run_passes(plan, whole_run(check, CHECK_SECOND, CHECK_CURRENT));
 }
 
@@ -186,9 +177,10 @@ static bool saving_passes(struct plan *plan)
             fresh_loads_pass(plan, CHECK_CURRENT, CHECK_CURRENT) && used_loads_pass(plan));
 }
 
+/* Two programs may save one state in different ways, so their saves are not compared. */
 static bool versions_pass(struct plan *plan)
 {
-    return plan->check->older_end == 0 ||
+    return plan->check->older_end == 0 || plan->check->compares_saves ||
            (run_passes(plan, whole_run(plan->check, CHECK_SAVER, CHECK_OLDER)) &&
             fresh_loads_pass(plan, CHECK_OLDER, CHECK_CURRENT) && fresh_loads_pass(plan, CHECK_CURRENT, CHECK_OLDER));
 }
@@ -239,16 +231,50 @@ static void blame_apply_if_it_differs(struct plan *plan)
     }
 }
 
+/* Returns false if a run has found a bug. That run is then the latest. */
+static bool all_runs_pass(struct plan *plan)
+{
+    if (!apply_passes(plan)) {
+        return false;
+    }
+    if (saving_passes(plan) && versions_pass(plan) && conditions_pass(plan)) {
+        return true;
+    }
+    blame_apply_if_it_differs(plan);
+    return false;
+}
+
+/* Returns whether `save` itself explains the difference in the latest run. It may write the time, as gzip does. */
+static bool saves_vary(const struct plan *plan, time_t began)
+{
+    struct check_run run = {.role = CHECK_CONTROL, .condition = plan->run.condition, .end = plan->outcome.state_at};
+    run.wait_ms = time(NULL) == began ? plan->check->options.pause_ms : COARSE_CLOCK_MS;
+    return dgraft_check_fork_run(plan->check, &run).state_at != CHECK_NO_POINT;
+}
+
+/* These runs come after the others, which would miss a `save` that changes the state if they all called it. */
+static bool saved_bytes_pass(struct plan *plan)
+{
+    struct check *check = plan->check;
+    const struct dgraft_replica_options *program = check->programs[CHECK_CURRENT];
+    if (program->digest != NULL || program->save == NULL || plan->verdict->finding != DGRAFT_REPLICA_FOUND_NOTHING) {
+        return true;
+    }
+    const time_t began = time(NULL);
+    check->compares_saves = true;
+    if (all_runs_pass(plan)) {
+        return true;
+    }
+    check->shared->coverage.saves_vary = plan->outcome.state_at != CHECK_NO_POINT && saves_vary(plan, began);
+    return check->shared->coverage.saves_vary;
+}
+
 void dgraft_check_make_runs(struct check *check, struct check_verdict *verdict)
 {
     struct check_verdict found = {.finding = DGRAFT_REPLICA_FOUND_NOTHING};
     struct plan plan = {.check = check, .verdict = &found, .random = check->options.seed};
     choose_points(&plan);
-    const bool deterministic = apply_passes(&plan);
-    if (!deterministic || !saving_passes(&plan) || !versions_pass(&plan) || !conditions_pass(&plan)) {
-        if (deterministic) {
-            blame_apply_if_it_differs(&plan);
-        }
+    if (!all_runs_pass(&plan) || !saved_bytes_pass(&plan)) {
         find_first_difference(&plan);
         dgraft_check_report_finding(check, &plan.run, &plan.outcome, &found);
     } else if (found.finding == DGRAFT_REPLICA_FOUND_NOTHING) {

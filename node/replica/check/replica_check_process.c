@@ -4,6 +4,7 @@
  * supervisor can. No process outlives its parent, and none runs the caller's signal handlers or exit handlers. */
 #include "replica_check.h"
 
+#include "clock.h"
 #include "replica_state.h"
 
 #include <errno.h>
@@ -103,6 +104,13 @@ bool dgraft_check_supervise(struct check *check, struct check_verdict *verdict,
     }
     errno = error;
     return child > 0;
+}
+
+void dgraft_check_pause(unsigned pause_ms)
+{
+    struct timespec left = timespec_of_ns(pause_ms * NS_PER_MS);
+    while (nanosleep(&left, &left) != 0 && errno == EINTR) {
+    }
 }
 
 /* Waits for a run's end. Returns false if one call takes too long. Time is counted in waits, so that a stop of all

@@ -180,7 +180,7 @@ static void add_difference(struct check_verdict *verdict, const struct check *ch
         verdict->report.index = index_at(check, outcome->result_at);
         return;
     }
-    add_text(verdict, "the states first differ ");
+    add_text(verdict, "the %s first differ ", check->compares_saves ? "saved bytes" : "states");
     add_point(verdict, check, "after", outcome->state_at);
     if (outcome->state_at - outcome->equal_at > 1) {
         add_text(verdict, " or one of the %zu before it (this did not repeat)",
@@ -290,14 +290,33 @@ void dgraft_check_report_finding(const struct check *check, const struct check_r
     }
     add_circumstances(verdict, check, run, outcome);
     add_text(verdict, ". %s", advice_for(check, verdict->finding, run, outcome));
+    if (check->compares_saves && verdict->report.states_differ) {
+        verdict->finding = DGRAFT_REPLICA_NOT_CHECKED;
+        verdict->report.states_differ = false;
+        add_text(verdict, ". But equal states can be saved differently: set `digest`, so that the check can tell");
+    }
 }
 
-static void add_blind_spots(struct check_verdict *verdict, const struct check_coverage *coverage)
+static void add_how_states_were_compared(struct check_verdict *verdict, const struct check *check)
 {
+    const struct check_coverage *coverage = &check->shared->coverage;
+    if (coverage->saves_vary) {
+        add_text(verdict, ". States were not compared, because two saves of one state differ: set `digest`");
+    } else if (!coverage->has_digest) {
+        add_text(verdict, ". States were not compared: %s",
+                 check->programs[CHECK_CURRENT]->digest == NULL ? "set `digest`" : "`digest` always failed");
+    } else if (check->compares_saves) {
+        add_text(verdict, ". The order of saved bytes was not compared: set `digest`");
+    }
+}
+
+static void add_blind_spots(struct check_verdict *verdict, const struct check *check)
+{
+    const struct check_coverage *coverage = &check->shared->coverage;
     if (coverage->lacks_heap_fill) {
         add_text(verdict, ". This allocator or sanitizer hides some unset memory: also check a plain build");
     }
-    if (coverage->has_digest && !coverage->has_saved_digest) {
+    if (coverage->has_digest && !check->compares_saves && !coverage->has_saved_digest) {
         add_text(verdict, ". A seed drawn at the start shows only with a `path` that has a saved digest");
     }
     if (coverage->lacks_locale) {
@@ -318,10 +337,7 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
     }
     *verdict = (struct check_verdict){.finding = DGRAFT_REPLICA_FOUND_NOTHING};
     add_text(verdict, "no difference in %zu commands and %zu saved states", check->input.count, saves);
-    if (!check->shared->coverage.has_digest) {
-        add_text(verdict, ". States were not compared: %s",
-                 program->digest == NULL ? "set `digest`" : "`digest` always failed");
-    }
+    add_how_states_were_compared(verdict, check);
     if (saves == 0) {
         add_text(verdict, ". Loading was not checked: %s",
                  program->save == NULL ? "set `save` and `load`" : "`save` always returned false");
@@ -336,5 +352,5 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
     if (check->options.pause_ms < 1000) {
         add_text(verdict, ". A clock of whole seconds shows only with a `pause_ms` of 1,000");
     }
-    add_blind_spots(verdict, &check->shared->coverage);
+    add_blind_spots(verdict, check);
 }

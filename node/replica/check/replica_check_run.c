@@ -4,8 +4,6 @@
 
 #include "replica_call.h"
 #include "replica_save.h"
-#include "snapshot_state.h"
-#include "write_all.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -16,10 +14,7 @@
 #define DIGESTS_NS (20 * NS_PER_MS)
 enum { DIGESTS_MIN = 16 };
 
-/* Unset memory holds these bytes, in the second run and in all others. */
-enum { FILL_SECOND = 0x5a, FILL_OTHERS = 0xa5 };
-
-enum { STACK_FILL_BYTES = 2048, SAVE_BUFFER_BYTES = 65536 };
+enum { STACK_FILL_BYTES = 2048, WAIT_STEP_MS = 10 };
 
 /* This process makes one run. */
 static struct {
@@ -29,39 +24,28 @@ static struct {
     struct check_outcome *outcome;
     uint8_t fill;
     dgraft_time_ns digests_ns;
-    uint8_t *buffer; /* for `save` */
-    size_t buffered;
 } self;
 
-static _Noreturn void end_run(enum check_end end)
+_Noreturn void dgraft_check_end_run(const struct check *check, enum check_end end)
 {
-    self.outcome->code = errno;
-    self.outcome->end = end;
+    check->shared->outcome.code = errno;
+    check->shared->outcome.end = end;
     _exit(EXIT_SUCCESS);
 }
 
-static void enter_function(enum check_function function, size_t point)
+void dgraft_check_enter(const struct check *check, enum check_function function, size_t point)
 {
-    self.outcome->function = function;
-    self.outcome->point = point;
-    (void)atomic_fetch_add_explicit(&self.check->shared->calls, 1, memory_order_relaxed);
+    check->shared->outcome.function = function;
+    check->shared->outcome.point = point;
+    (void)atomic_fetch_add_explicit(&check->shared->calls, 1, memory_order_relaxed);
 }
 
 /* The replica calls no function on a lost state, so all runs would seem to agree. */
-static void end_if_lost(void)
+void dgraft_check_end_if_failed(const struct check *check)
 {
-    if (atomic_load(&self.check->replica->lost)) {
-        end_run(CHECK_STATE_LOST);
+    if (atomic_load(&check->replica->lost)) {
+        dgraft_check_end_run(check, CHECK_STATE_LOST);
     }
-}
-
-static void *allocate_or_exit(size_t size)
-{
-    void *memory = malloc(size != 0 ? size : 1);
-    if (memory == NULL) {
-        end_run(CHECK_NO_RESOURCES);
-    }
-    return memory;
 }
 
 /* Makes the compiler believe that this memory is used. */
@@ -86,7 +70,7 @@ static size_t apply_on_filled_stack(void *state, const void *command, size_t siz
     fill_stack();
     const size_t result_bytes = self.program->apply(state, command, size, result);
     if (result_bytes > DGRAFT_REPLICA_RESULT_BYTES_MAX) {
-        end_run(CHECK_LONG_RESULT);
+        dgraft_check_end_run(self.check, CHECK_LONG_RESULT);
     }
     return result_bytes;
 }
@@ -96,9 +80,9 @@ static void apply_command(size_t point, struct dgraft_remembered *result)
 {
     struct dgraft_applied command = self.check->input.commands[point - 1];
     command.remembered = result;
-    enter_function(CHECK_IN_APPLY, point);
+    dgraft_check_enter(self.check, CHECK_IN_APPLY, point);
     dgraft_calls_apply(self.check->replica, &command, 1);
-    end_if_lost();
+    dgraft_check_end_if_failed(self.check);
 }
 
 static void note_result_difference(size_t point, size_t byte, bool is_unset)
@@ -130,7 +114,8 @@ static void compare_result(size_t point, const struct dgraft_remembered *result)
             continue;
         }
         if (self.run->role == CHECK_SECOND) {
-            const bool is_unset = in_both && record->result[i] == FILL_OTHERS && result->bytes[i] == FILL_SECOND;
+            const bool is_unset =
+                in_both && record->result[i] == CHECK_FILL_OTHERS && result->bytes[i] == CHECK_FILL_SECOND;
             record->unstable |= is_unset ? bit : UINT64_MAX;
             note_result_difference(point, i, is_unset);
         } else if ((record->unstable & bit) == 0) {
@@ -168,16 +153,21 @@ static bool wants_digest(size_t point)
     return passed == width || passed % (width / DIGESTS_MIN + 1) == 0 || self.digests_ns < DIGESTS_NS * passed / width;
 }
 
-static uint32_t version_at(size_t point)
+static uint64_t take_digest(size_t point)
 {
-    const struct check_input *input = &self.check->input;
-    return point > 0 ? input->commands[point - 1].version : input->base_version;
+    if (self.check->compares_saves) {
+        return dgraft_check_tally_save(self.check, point);
+    }
+    dgraft_check_enter(self.check, CHECK_IN_DIGEST, point);
+    const uint64_t digest = dgraft_replica_call_digest(self.check->replica, dgraft_check_version_at(self.check, point));
+    dgraft_check_end_if_failed(self.check);
+    return digest;
 }
 
 static void compare_digest(size_t point)
 {
     struct check_record *record = &self.check->shared->records[point];
-    const bool wanted = self.program->digest != NULL && wants_digest(point);
+    const bool wanted = (self.program->digest != NULL || self.check->compares_saves) && wants_digest(point);
     if (self.run->role == CHECK_FIRST) {
         record->has_digest = wanted;
     }
@@ -185,9 +175,7 @@ static void compare_digest(size_t point)
         return;
     }
     const dgraft_time_ns began_ns = dgraft_replica_now_ns();
-    enter_function(CHECK_IN_DIGEST, point);
-    const uint64_t digest = dgraft_replica_call_digest(self.check->replica, version_at(point));
-    end_if_lost();
+    const uint64_t digest = take_digest(point);
     self.digests_ns += dgraft_replica_now_ns() - began_ns;
     if (self.run->role == CHECK_FIRST) {
         record->digest = digest;
@@ -195,80 +183,9 @@ static void compare_digest(size_t point)
         self.check->shared->coverage.has_digest |= record->has_digest;
     } else if (digest != DGRAFT_NO_DIGEST && record->digest != digest) {
         self.outcome->state_at = point;
-        end_run(CHECK_COMPLETE);
+        dgraft_check_end_run(self.check, CHECK_COMPLETE);
     }
     self.outcome->equal_at = point;
-}
-
-/* Saving and loading. */
-
-static void write_buffer(void)
-{
-    uint64_t *file_bytes = &self.check->shared->file_bytes;
-    if (!dgraft_write_all_at(self.check->file, self.buffer, self.buffered, *file_bytes)) {
-        end_run(CHECK_NO_RESOURCES);
-    }
-    *file_bytes += self.buffered;
-    self.buffered = 0;
-}
-
-static bool take_saved_bytes(void *context, const uint8_t *bytes, size_t size)
-{
-    (void)context;
-    for (size_t done = 0; done < size;) {
-        const size_t room = SAVE_BUFFER_BYTES - self.buffered;
-        const size_t piece = size - done < room ? size - done : room;
-        memcpy(self.buffer + self.buffered, bytes + done, piece);
-        self.buffered += piece;
-        done += piece;
-        if (self.buffered == SAVE_BUFFER_BYTES) {
-            write_buffer();
-        }
-    }
-    return true;
-}
-
-static void save_if_planned(size_t point)
-{
-    struct check_shared *shared = self.check->shared;
-    const size_t index = find_save(point);
-    if (self.run->role != CHECK_SAVER || self.program->save == NULL || index == self.check->point_count) {
-        return;
-    }
-    struct dgraft_snapshot_writer writer = {.pass_on = take_saved_bytes, .version = version_at(point)};
-    const uint64_t offset = shared->file_bytes;
-    self.buffer = self.buffer != NULL ? self.buffer : allocate_or_exit(SAVE_BUFFER_BYTES);
-    enter_function(CHECK_IN_SAVE, point);
-    const bool saved = dgraft_replica_call_save(self.check->replica, &writer);
-    end_if_lost();
-    write_buffer();
-    shared->saved[self.run->program][index] = (struct check_saved){
-        .exists = saved, .point = point, .offset = offset, .size = (size_t)(shared->file_bytes - offset)};
-}
-
-static void load_bytes(size_t point, const uint8_t *bytes, size_t size)
-{
-    enter_function(CHECK_IN_LOAD, point);
-    if (!dgraft_replica_call_load(self.check->replica, bytes, size)) {
-        end_run(CHECK_LOAD_REFUSED);
-    }
-}
-
-/* The bytes are overwritten afterwards, in case `load` has kept a pointer to them. */
-static void load_saved(const struct check_saved *saved)
-{
-    uint8_t *bytes = allocate_or_exit(saved->size);
-    for (size_t done = 0; done < saved->size;) {
-        const ssize_t got = pread(self.check->file, bytes + done, saved->size - done, (off_t)(saved->offset + done));
-        if (got <= 0) {
-            end_run(CHECK_NO_RESOURCES);
-        }
-        done += (size_t)got;
-    }
-    self.outcome->loaded = true;
-    load_bytes(saved->point, bytes, saved->size);
-    explicit_bzero(bytes, saved->size);
-    free(bytes);
 }
 
 static void compare_saved_digest(void)
@@ -277,17 +194,33 @@ static void compare_saved_digest(void)
     if (self.run->role != CHECK_FIRST || self.program->digest == NULL || input->saved_version == 0) {
         return;
     }
-    enter_function(CHECK_IN_DIGEST, 0);
+    dgraft_check_enter(self.check, CHECK_IN_DIGEST, 0);
     const uint64_t digest = dgraft_replica_call_digest(self.check->replica, input->saved_version);
-    end_if_lost();
+    dgraft_check_end_if_failed(self.check);
     self.check->shared->coverage.has_saved_digest = digest != DGRAFT_NO_DIGEST;
     if (digest != DGRAFT_NO_DIGEST && digest != input->saved_digest) {
         self.outcome->state_at = 0;
-        end_run(CHECK_LOAD_DIFFERS);
+        dgraft_check_end_run(self.check, CHECK_LOAD_DIFFERS);
     }
 }
 
 /* The run. */
+
+static void save_if_planned(size_t point)
+{
+    const size_t index = find_save(point);
+    if (self.run->role == CHECK_SAVER && self.program->save != NULL && index < self.check->point_count) {
+        self.check->shared->saved[self.run->program][index] = dgraft_check_save(self.check, point);
+    }
+}
+
+static void apply_without_comparing(size_t from, size_t to)
+{
+    for (size_t point = from + 1; point <= to; point++) {
+        struct dgraft_remembered result = {.size = 0};
+        apply_command(point, &result);
+    }
+}
 
 /* Brings the state to the point at which the comparison begins, and returns that point. */
 static size_t prepare_state(void)
@@ -296,18 +229,34 @@ static size_t prepare_state(void)
     const struct check_run *run = self.run;
     const size_t history = run->role == CHECK_LOADER ? run->history : 0;
     if (history != CHECK_NO_POINT && input->has_base) {
-        load_bytes(0, input->base, input->base_bytes);
+        dgraft_check_load(self.check, 0, input->base, input->base_bytes);
         compare_saved_digest();
     }
-    for (size_t point = 1; history != CHECK_NO_POINT && point <= history; point++) {
-        struct dgraft_remembered result = {.size = 0};
-        apply_command(point, &result);
+    if (history != CHECK_NO_POINT) {
+        apply_without_comparing(0, history);
     }
     if (run->role != CHECK_LOADER) {
         return 0;
     }
-    load_saved(&run->saved);
+    dgraft_check_load_saved(self.check, &run->saved);
     return run->saved.point;
+}
+
+/* The state at point 0 is that of the first run, which has saved it earlier and in another process. The state at the
+ * end is saved twice, because some formats have a time only in their entries. */
+static void save_unchanged_states(void)
+{
+    const size_t end = self.run->end;
+    compare_digest(prepare_state());
+    apply_without_comparing(0, end);
+    const uint64_t digest = take_digest(end);
+    for (unsigned waited_ms = 0; waited_ms < self.run->wait_ms; waited_ms += WAIT_STEP_MS) {
+        dgraft_check_enter(self.check, CHECK_IN_LIBRARY, end); /* this is no hang */
+        dgraft_check_pause(WAIT_STEP_MS);
+    }
+    if (take_digest(end) != digest) {
+        self.outcome->state_at = end;
+    }
 }
 
 __attribute__((noinline)) static void run_commands(void)
@@ -343,13 +292,13 @@ _Noreturn void dgraft_check_run(const struct check *check, const struct check_ru
     self.run = run;
     self.program = check->programs[run->program];
     self.outcome = &check->shared->outcome;
-    self.fill = run->role == CHECK_SECOND ? FILL_SECOND : FILL_OTHERS;
+    self.fill = run->role == CHECK_SECOND ? CHECK_FILL_SECOND : CHECK_FILL_OTHERS;
     (void)pthread_mutex_init(&check->replica->lock, NULL);
     check->replica->program = *self.program;
     check->replica->program.apply = apply_on_filled_stack;
     check->shared->coverage.lacks_heap_fill |= !dgraft_check_fill_heap(self.fill);
     if (!dgraft_check_set_condition(check, run->condition)) {
-        end_run(CHECK_COMPLETE);
+        dgraft_check_end_run(self.check, CHECK_COMPLETE);
     }
     if (run->role == CHECK_SECOND) {
         const unsigned seed = (unsigned)random() + 1; /* differs from the seed in use, and is the same in each check */
@@ -357,8 +306,10 @@ _Noreturn void dgraft_check_run(const struct check *check, const struct check_ru
         srandom(seed);
         srand48((long)seed);
         run_commands_elsewhere();
+    } else if (run->role == CHECK_CONTROL) {
+        save_unchanged_states();
     } else {
         run_commands();
     }
-    end_run(CHECK_COMPLETE);
+    dgraft_check_end_run(self.check, CHECK_COMPLETE);
 }

@@ -1,0 +1,120 @@
+/* Saves and loads the state in the process of a run (replica_check.h). Saved bytes go to the check's memory file. */
+#include "replica_check.h"
+
+#include "replica_save.h"
+#include "snapshot_state.h"
+#include "write_all.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { BUFFER_BYTES = 65536 };
+
+struct save_buffer {
+    const struct check *check;
+    size_t used;
+    uint8_t bytes[BUFFER_BYTES];
+};
+
+static void *allocate_or_exit(const struct check *check, size_t size)
+{
+    void *memory = malloc(size != 0 ? size : 1);
+    if (memory == NULL) {
+        dgraft_check_end_run(check, CHECK_NO_RESOURCES);
+    }
+    return memory;
+}
+
+static bool call_save(const struct check *check, size_t point, struct dgraft_snapshot_writer writer)
+{
+    writer.version = dgraft_check_version_at(check, point);
+    dgraft_check_enter(check, CHECK_IN_SAVE, point);
+    const bool saved = dgraft_replica_call_save(check->replica, &writer);
+    dgraft_check_end_if_failed(check);
+    return saved;
+}
+
+static void write_buffer(struct save_buffer *buffer)
+{
+    const struct check *check = buffer->check;
+    if (!dgraft_write_all_at(check->file, buffer->bytes, buffer->used, check->shared->file_bytes)) {
+        dgraft_check_end_run(check, CHECK_NO_RESOURCES);
+    }
+    check->shared->file_bytes += buffer->used;
+    buffer->used = 0;
+}
+
+static bool buffer_bytes(void *context, const uint8_t *bytes, size_t size)
+{
+    struct save_buffer *buffer = context;
+    for (size_t done = 0; done < size;) {
+        const size_t room = BUFFER_BYTES - buffer->used;
+        const size_t piece = size - done < room ? size - done : room;
+        memcpy(buffer->bytes + buffer->used, bytes + done, piece);
+        buffer->used += piece;
+        done += piece;
+        if (buffer->used == BUFFER_BYTES) {
+            write_buffer(buffer);
+        }
+    }
+    return true;
+}
+
+struct check_saved dgraft_check_save(const struct check *check, size_t point)
+{
+    struct check_saved saved = {.point = point, .offset = check->shared->file_bytes};
+    struct save_buffer *buffer = allocate_or_exit(check, sizeof *buffer);
+    buffer->check = check;
+    buffer->used = 0;
+    saved.exists = call_save(check, point, (struct dgraft_snapshot_writer){.pass_on = buffer_bytes, .context = buffer});
+    write_buffer(buffer);
+    free(buffer);
+    saved.size = (size_t)(check->shared->file_bytes - saved.offset);
+    return saved;
+}
+
+/* Unset bytes count as 0, because a right program may save the padding of its structs. */
+static bool tally_bytes(void *context, const uint8_t *bytes, size_t size)
+{
+    uint64_t *tally = context;
+    for (size_t i = 0; i < size; i++) {
+        const bool is_unset = bytes[i] == CHECK_FILL_SECOND || bytes[i] == CHECK_FILL_OTHERS;
+        *tally += dgraft_check_mix(is_unset ? 1 : 1 + (uint64_t)bytes[i]);
+    }
+    return true;
+}
+
+uint64_t dgraft_check_tally_save(const struct check *check, size_t point)
+{
+    uint64_t tally = 0;
+    if (!call_save(check, point, (struct dgraft_snapshot_writer){.pass_on = tally_bytes, .context = &tally})) {
+        return DGRAFT_NO_DIGEST;
+    }
+    return tally;
+}
+
+void dgraft_check_load(const struct check *check, size_t point, const uint8_t *bytes, size_t size)
+{
+    dgraft_check_enter(check, CHECK_IN_LOAD, point);
+    if (!dgraft_replica_call_load(check->replica, bytes, size)) {
+        dgraft_check_end_run(check, CHECK_LOAD_REFUSED);
+    }
+}
+
+/* The bytes are overwritten afterwards, in case `load` has kept a pointer to them. */
+void dgraft_check_load_saved(const struct check *check, const struct check_saved *saved)
+{
+    uint8_t *bytes = allocate_or_exit(check, saved->size);
+    for (size_t done = 0; done < saved->size;) {
+        const ssize_t got = pread(check->file, bytes + done, saved->size - done, (off_t)(saved->offset + done));
+        if (got <= 0) {
+            dgraft_check_end_run(check, CHECK_NO_RESOURCES);
+        }
+        done += (size_t)got;
+    }
+    check->shared->outcome.loaded = true;
+    dgraft_check_load(check, saved->point, bytes, saved->size);
+    explicit_bzero(bytes, saved->size);
+    free(bytes);
+}
