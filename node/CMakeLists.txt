@@ -61,8 +61,9 @@ node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_s
     replica_operate_turn.c replica_removed.c)
 node_folder(replica replica.c replica_directory.c replica_freeze.c replica_hand_over.c replica_report.c replica_restore.c replica_save.c replica_serve.c
     replica_status.c)
-node_folder(replica/check replica_check.c replica_check_input.c replica_check_plan.c replica_check_process.c
-    replica_check_report.c replica_check_run.c replica_check_save.c replica_check_vary.c)
+node_folder(replica/check replica_check.c replica_check_folder.c replica_check_input.c replica_check_kill.c
+    replica_check_plan.c replica_check_process.c replica_check_report.c replica_check_run.c replica_check_save.c
+    replica_check_store.c replica_check_vary.c)
 node_folder(replica/abi replica_plain.c replica_sized.c)
 
 dgraft_component(node INCLUDE include LAYERS ${folders} SOURCES ${sources}

@@ -29,7 +29,7 @@ static const struct dgraft_replica_sizes dgraft_replica_header_sizes = {
     offsetof(struct dgraft_replica_context, version) + sizeof(unsigned),
     offsetof(struct dgraft_replica_source, version) + sizeof(unsigned),
     offsetof(struct dgraft_replica_command, version) + sizeof(unsigned),
-    offsetof(struct dgraft_replica_check_options, same_rounding) + sizeof(bool),
+    offsetof(struct dgraft_replica_check_options, open) + sizeof(void (*)(void)),
     offsetof(struct dgraft_replica_check_report, why) + DGRAFT_REPLICA_WHY_BYTES};
 
 /* X(name, type, `return` unless the type is void, (parameters), arguments) */

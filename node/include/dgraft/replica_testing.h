@@ -52,6 +52,12 @@ struct dgraft_replica_check_options {
     bool same_time_zone;
     bool same_locale;
     bool same_rounding;
+    unsigned char reserved[5]; /* 0 */
+
+    /* For a program with `commit`: opens or creates its store in `folder`, as at a start. Returns the program's options
+     * with the stored `bookmark`, or NULL on failure. They must stay valid, so make them static. Each process of the
+     * check calls it once, and ends without closing the store. NULL: the state is in memory. */
+    const struct dgraft_replica_options *(*open)(const char *folder);
 };
 
 /* What the check found, by its likely cause. */
@@ -62,7 +68,8 @@ enum dgraft_replica_finding {
     DGRAFT_REPLICA_FOUND_VERSION = 3,   /* the older program disagrees before the cluster's version has risen */
     DGRAFT_REPLICA_FOUND_RESULTS = 4,   /* only results differ, probably in unset padding */
     DGRAFT_REPLICA_FOUND_CRASH = 5,     /* one of your functions crashed, exited, hung, or returned too many bytes */
-    DGRAFT_REPLICA_NOT_CHECKED = 6      /* wrong options or files, or a failure that the check itself may have caused */
+    DGRAFT_REPLICA_NOT_CHECKED = 6,     /* wrong options or files, or a failure or difference that may not be a bug */
+    DGRAFT_REPLICA_FOUND_DISK = 7       /* only with `open`: a batch, the bookmark, `roll_back` or a view is wrong */
 };
 
 struct dgraft_replica_check_report {
@@ -74,27 +81,41 @@ struct dgraft_replica_check_report {
     char why[DGRAFT_REPLICA_WHY_BYTES]; /* what was found and what to do; or what was checked, and what was not */
 };
 
-/* Runs commands as members would, in about forty processes, and compares results and digests. Of `options` it uses
- * `state`, which must be as before the first command, `apply`, `save`, `freeze`, `load` or `load_from`, `digest`,
- * `version` and `program`. With `commit` it returns NOT_CHECKED. It needs no port and writes no file. Without `digest`,
- * or `save` and `load`, it checks the rest, and the report says what it could not see. `report` may be NULL.
+/* Runs commands as members would, in about forty processes, and compares results and states. Let your test fail unless
+ * it returns FOUND_NOTHING. Of `options` it uses `state`, which must be as before the first command, `apply`, `save`,
+ * `freeze`, `load` or `load_from`, `digest`, `version` and `program`. With `commit` it needs `open`. It needs no port,
+ * and without `open` it writes no file. The report says what it could not see. `report` may be NULL.
+ *
+ * States are compared by `digest`. Without one, the check compares how often each byte value occurs in what `save`
+ * writes. Equal states can be saved differently, so a difference is NOT_CHECKED, and a `digest` settles it. If two
+ * saves of one state differ, as with the time in a gzip header, or if there is no `save`, only results are compared.
  *
  * The processes differ in their ids, the time, the seeds of rand() and drand48(), the contents of unset memory, and the
  * addresses of local variables and of memory that your functions allocate. Some load a saved state into a fresh one,
  * and some into an older or newer one. Some differ only in `caller_waits`, the time zone, the locale or the rounding
  * mode, and the report names which. They are made by fork, so the check cannot find a dependence on what they inherit:
- * the rest of the environment, and the addresses of functions, static variables, `state` and earlier allocations. A view
- * from `freeze` is saved at once, so the check does not show whether later commands change it.
+ * the rest of the environment, and the addresses of functions, static variables, `state` and earlier allocations.
  *
- * A crash or hang is NOT_CHECKED, with the reason, if it happens only under one of those four conditions, or if the
+ * With `open`, the check uses the options that `open` returns, which need `commit` and `roll_back`. `options` is
+ * ignored and may be NULL, and `older` must be NULL. Each process gets a folder in $TMPDIR, which is removed
+ * afterwards. The check then also varies the size of batches, rolls batches back, and applies commands between `freeze`
+ * and `save`. It opens the store again after an exit, and after each of 20 kills in `commit`. These follow single
+ * writes to the folder; a store that writes only through mmap is killed by a timer, which may miss a second
+ * transaction, so check LMDB without MDB_WRITEMAP. Do not open the store in the calling process first: its threads and
+ * locks would not survive fork.
+ *
+ * Two limits remain. Data that `save`, `load` or `commit` leaves out is found only if `digest`, a result or a later
+ * save shows it. And power failures are not checked: after a kill, the files still get all that was written to them.
+ *
+ * A crash or hang is NOT_CHECKED, with the reason, if it happens only under one of the four conditions above, or if the
  * function may have missed the program's signal handlers or other threads, such as those of Go's runtime.
  *
  * Your state is not changed, if it is all in this process's private memory. Other threads may run, but must not hold a
  * lock that your functions need. Flush any stream other than stdout and stderr that your functions write to. A fuzzer
  * sees no coverage from other processes, so let it call `apply` itself, too.
  *
- * Each command is applied about twenty-five times. A slow `digest` is called less often until a difference shows, so one
- * that later commands undo may be missed. */
+ * Each command is applied about twenty-five times, or eighty with `open`, and up to twice as often without `digest`. A
+ * difference that later commands undo may be missed, because a slow or stored state is not compared after each one. */
 enum dgraft_replica_finding dgraft_replica_check(const struct dgraft_replica_options *options,
                                                  const struct dgraft_replica_check_options *check,
                                                  struct dgraft_replica_check_report *report);

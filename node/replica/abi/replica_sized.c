@@ -286,6 +286,25 @@ static bool take_commands(const struct dgraft_replica_sizes *sizes, const struct
     return true;
 }
 
+/* The `open` of the check that this thread has called. The check's processes inherit it. */
+static _Thread_local struct {
+    const struct dgraft_replica_sizes *sizes;
+    const struct dgraft_replica_options *(*open_store)(const char *folder);
+} checking;
+
+/* Stands in for that `open`, and translates the options that it returns. */
+static const struct dgraft_replica_options *open_with_own_options(const char *folder)
+{
+    static struct dgraft_replica_options own; /* each process calls this once */
+    const struct dgraft_replica_sizes *sizes = checking.sizes;
+    const struct dgraft_replica_options *options = checking.open_store(folder);
+    if (is_too_new(PAIR(options, options, NULL))) {
+        (void)fputs("dgraft_replica_check: " TOO_NEW "\n", stderr);
+        return NULL;
+    }
+    return copy_in(PAIR(options, options, &own));
+}
+
 static enum dgraft_replica_finding refuse_check(struct dgraft_replica_check_report *report, const char *why)
 {
     if (report != NULL) {
@@ -310,6 +329,11 @@ static enum dgraft_replica_finding run_check(const struct dgraft_replica_sizes *
     }
     if (is_too_new(checks) || is_too_new(PAIR(options, options, NULL)) || is_too_new(PAIR(options, own.older, NULL))) {
         return refuse_check(report, TOO_NEW);
+    }
+    if (own.open != NULL) {
+        checking.sizes = sizes;
+        checking.open_store = own.open;
+        own.open = open_with_own_options;
     }
     options = copy_in(PAIR(options, options, &own_options));
     own.older = copy_in(PAIR(options, own.older, &own_older));

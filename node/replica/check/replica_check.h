@@ -6,24 +6,34 @@
  *
  * If a program without `digest` passes, the runs are repeated with a *tally* of its saved bytes as the digest.
  *
+ * With `open`, each run begins with an empty folder, except a reopener, which finds what a writer has left. A run
+ * commits before any function but `apply` sees the state, and when its batch is full.
+ *
  *   replica_check.c          the caller's side
+ *   replica_check_folder.c   makes and removes the folder of a store
  *   replica_check_input.c    collects the commands
+ *   replica_check_kill.c     ends a run in the middle of `commit`
  *   replica_check_plan.c     chooses the runs, and narrows a difference down to one command
  *   replica_check_process.c  makes and watches processes
  *   replica_check_run.c      calls the program's functions
  *   replica_check_save.c     saves and loads in a run
+ *   replica_check_store.c    opens a store and commits in a run
  *   replica_check_vary.c     changes unset memory, the time zone and the like
  *   replica_check_report.c   describes the outcome */
 #ifndef REPLICA_CHECK_H
 #define REPLICA_CHECK_H
 
 #include <dgraft/driver.h>
+#include <dgraft/program.h>
 #include <dgraft/replica.h>
 
+#include <limits.h>
 #include <signal.h>
 #include <stdatomic.h>
 
-enum { CHECK_SAVES_MAX = 7 }; /* points at which the state is saved */
+enum { CHECK_SAVES_MAX = 7 };   /* points at which the state is saved */
+enum { CHECK_BATCH_MAX = 256 }; /* commands in a batch, as in a member */
+enum { CHECK_REPORTED_BYTES = 120 };
 
 /* Unset memory holds these bytes, in the second run and in all others. */
 enum { CHECK_FILL_SECOND = 0x5a, CHECK_FILL_OTHERS = 0xa5 };
@@ -62,12 +72,19 @@ struct check_saved {
 };
 
 enum check_role {
-    CHECK_FIRST = 1,  /* applies all commands, and records */
-    CHECK_SECOND = 2, /* does the same in other circumstances */
-    CHECK_SAVER = 3,  /* also saves */
-    CHECK_LOADER = 4, /* applies some commands, loads a state, and goes on from there */
-    CHECK_VARIED = 5, /* applies all commands under another condition */
-    CHECK_CONTROL = 6 /* finds out whether two saves of one state differ */
+    CHECK_FIRST = 1, /* applies all commands, and records */
+    CHECK_SECOND,    /* does the same in other circumstances */
+    CHECK_SAVER,     /* also saves */
+    CHECK_LOADER,    /* applies some commands, loads a state, and goes on from there */
+    CHECK_VARIED,    /* applies all commands under another condition */
+    CHECK_CONTROL,   /* finds out whether two saves of one state differ */
+    /* Only with `open`. */
+    CHECK_PROBE,   /* tells the supervisor the program's options */
+    CHECK_BATCHER, /* applies all commands in batches of one size */
+    CHECK_UNDOER,  /* rolls batches back, and applies them again */
+    CHECK_VIEWER,  /* saves each view after further commands */
+    CHECK_WRITER,  /* applies some commands, and ends in or after their last `commit` */
+    CHECK_REOPENER /* goes on from the bookmark that the writer has left */
 };
 
 /* Something in which members may differ, and which a forked process would inherit. */
@@ -81,6 +98,12 @@ enum check_condition {
     CHECK_ROUND_UP,
     CHECK_ROUND_DOWN,
     CHECK_LAST_CONDITION = CHECK_ROUND_DOWN
+};
+
+/* How far a `commit` has got. */
+struct check_progress {
+    unsigned writes; /* to the folder */
+    dgraft_time_ns time_ns;
 };
 
 enum check_program { CHECK_CURRENT = 0, CHECK_OLDER = 1, CHECK_PROGRAMS = 2 };
@@ -97,11 +120,28 @@ struct check_run {
     enum check_program saved_by;
     struct check_saved saved;
     size_t history; /* the point that it reaches before it loads; CHECK_NO_POINT: its state is fresh */
+    bool of_view;   /* a viewer has saved the state */
     /* For a control. */
     unsigned wait_ms; /* between its two saves */
+    /* For a batcher. */
+    size_t batch_size; /* 0: CHECK_BATCH_MAX */
+    /* For a writer and its reopener. The writer's last batch has the commands between these two points. */
+    size_t batch_from;
+    size_t batch_to;
+    struct check_progress kill_at; /* one of the two is set; neither: the writer exits */
 };
 
-enum check_function { CHECK_IN_LIBRARY = 0, CHECK_IN_APPLY, CHECK_IN_SAVE, CHECK_IN_LOAD, CHECK_IN_DIGEST };
+enum check_function {
+    CHECK_IN_LIBRARY = 0,
+    CHECK_IN_APPLY,
+    CHECK_IN_SAVE,
+    CHECK_IN_LOAD,
+    CHECK_IN_DIGEST,
+    CHECK_IN_OPEN,
+    CHECK_IN_COMMIT,
+    CHECK_IN_ROLL_BACK,
+    CHECK_IN_FREEZE
+};
 
 enum check_end {
     CHECK_EXITED = 0, /* the process ended without saying why */
@@ -112,6 +152,11 @@ enum check_end {
     CHECK_LOAD_REFUSED,
     CHECK_LOAD_DIFFERS, /* from the digest in the file */
     CHECK_STATE_LOST,
+    CHECK_NOT_STORED,
+    CHECK_OPEN_FAILED,
+    CHECK_FOLDER_IGNORED, /* `open` found a bookmark in an empty folder */
+    CHECK_NO_BOOKMARK,
+    CHECK_BAD_BOOKMARK,
     CHECK_NO_RESOURCES
 };
 
@@ -119,8 +164,10 @@ struct check_outcome {
     enum check_end end;
     int code; /* the exit status, the signal, or errno */
     enum check_function function;
-    size_t point; /* of that function's call; for `apply`, the point after the command */
-    bool loaded;  /* a loader has reached its `load` */
+    size_t point;                        /* of that function's call; for `apply`, the point after the command */
+    char reported[CHECK_REPORTED_BYTES]; /* why that function has failed, in the program's words */
+    bool loaded;                         /* a loader has reached its `load` */
+    struct check_progress last_commit;   /* of a writer that was not killed */
 
     size_t equal_at;    /* the last point with equal digests, or the one at which the comparison began */
     size_t state_at;    /* the first point with different digests, or CHECK_NO_POINT */
@@ -137,6 +184,7 @@ struct check_coverage {
     bool lacks_heap_fill;
     bool lacks_locale; /* with a decimal comma */
     bool lacks_rounding;
+    bool lacks_writes; /* `commit` was not seen to write, so its kills were timed */
 };
 
 /* The memory that the supervisor shares with the runs. */
@@ -146,6 +194,10 @@ struct check_shared {
     struct check_coverage coverage;
     struct check_saved saved[CHECK_PROGRAMS][CHECK_SAVES_MAX];
     uint64_t file_bytes;
+    bool has_bookmark; /* a `commit` in the folder has received one, and has returned */
+    /* From the probe. The supervisor compares the pointers with NULL, and follows only `program`. */
+    struct dgraft_replica_options probed;
+    char probed_name[DGRAFT_PROGRAM_NAME_BYTES + 1];
     struct check_record records[]; /* one for each point */
 };
 
@@ -156,6 +208,7 @@ struct check {
     struct check_input input;
     struct check_shared *shared;
     int file;
+    char folder[PATH_MAX];          /* only with `open` */
     size_t points[CHECK_SAVES_MAX]; /* at which the state is saved, in ascending order */
     size_t point_count;
     size_t older_end;    /* the older program understands the commands up to this point */
@@ -180,6 +233,22 @@ static inline bool dgraft_check_can_load(const struct dgraft_replica_options *pr
     return program->load != NULL || program->load_from != NULL;
 }
 
+static inline bool dgraft_check_is_on_disk(const struct check *check)
+{
+    return check->options.open != NULL;
+}
+
+static inline bool dgraft_check_is_killed(const struct check_run *run)
+{
+    return run->kill_at.writes != 0 || run->kill_at.time_ns != 0;
+}
+
+/* Returns whether a run tests what only a state on a disk must do. */
+static inline bool dgraft_check_tests_store(const struct check_run *run)
+{
+    return run->role > CHECK_PROBE || run->of_view;
+}
+
 static inline uint32_t dgraft_check_version_at(const struct check *check, size_t point)
 {
     return point > 0 ? check->input.commands[point - 1].version : check->input.base_version;
@@ -193,8 +262,19 @@ static inline uint64_t dgraft_check_mix(uint64_t value)
     return value ^ (value >> 31);
 }
 
+/* replica_check_folder.c: those that return false set errno. */
+
+bool dgraft_check_make_folder(char folder[PATH_MAX]);
+bool dgraft_check_empty_folder(const char *folder);
+void dgraft_check_remove_folder(const char *folder);
+
 /* replica_check_input.c: fills in `check->input`, which lasts as long as the process. */
 bool dgraft_check_read_input(struct check *check, struct dgraft_why *why);
+
+/* replica_check_kill.c: measures the `commit` between these two calls, and ends the run when it reaches `kill_at`. */
+
+void dgraft_check_watch_commit(const struct check *check, struct check_progress kill_at);
+struct check_progress dgraft_check_commit_progress(void);
 
 /* replica_check_plan.c: makes all runs, until one finds a bug. */
 void dgraft_check_make_runs(struct check *check, struct check_verdict *verdict);
@@ -220,11 +300,22 @@ void dgraft_check_end_if_failed(const struct check *check);
 
 /* replica_check_save.c */
 
-struct check_saved dgraft_check_save(const struct check *check, size_t point);
+/* `view` is what dgraft_check_freeze has returned at that point; NULL: the state is saved as it is now. */
+struct check_saved dgraft_check_save(const struct check *check, size_t point, void *view);
+void *dgraft_check_freeze(const struct check *check, size_t point);
 /* Saves the state, and returns a hash of how often each byte value occurs, or DGRAFT_NO_DIGEST. */
 uint64_t dgraft_check_tally_save(const struct check *check, size_t point);
 void dgraft_check_load(const struct check *check, size_t point, const uint8_t *bytes, size_t size);
 void dgraft_check_load_saved(const struct check *check, const struct check_saved *saved);
+
+/* replica_check_store.c */
+
+const struct dgraft_replica_options *dgraft_check_open_store(const struct check *check, const struct check_run *run);
+/* Returns the point of the bookmark that `open` has returned, or CHECK_NO_POINT if the store rightly has none. */
+size_t dgraft_check_find_bookmark(const struct check *check);
+/* Ends the open batch, if there is one. The state is at this point. */
+void dgraft_check_commit(const struct check *check, size_t point);
+void dgraft_check_roll_back(const struct check *check, size_t point);
 
 /* replica_check_vary.c */
 

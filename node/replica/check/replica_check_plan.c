@@ -7,12 +7,20 @@
  *   those that load into a fresh state          something that `save` or `load` leaves out
  *   those that load into an older or newer one  something that `load` does not reset
  *   the older program's, and loads between both a change that does not wait for the cluster's version
- *   those under another condition               a dependence on `caller_waits`, the time zone, locale or rounding mode */
+ *   those under another condition               a dependence on `caller_waits`, the time zone, locale or rounding mode
+ *
+ * With `open` there are more:
+ *
+ *   those with the smallest and largest batches an `apply` that does not see the earlier commands of its batch
+ *   one that rolls batches back                 a `roll_back` that leaves something
+ *   one that saves views late, and their loads  a view that is not frozen
+ *   those that reopen after an exit             a bookmark that is not stored or returned
+ *   those that reopen after a kill              a bookmark that is not stored together with its batch */
 #include "replica_check.h"
 
 #include <time.h>
 
-enum { DRAWN_POINTS = CHECK_SAVES_MAX - 3 };
+enum { DRAWN_POINTS = CHECK_SAVES_MAX - 3, KILLS = 20 };
 enum { COARSE_CLOCK_MS = 2020 }; /* the times in a ZIP file change every two seconds */
 
 struct plan {
@@ -115,6 +123,9 @@ static void find_first_difference(struct plan *plan)
 {
     struct check_outcome *outcome = &plan->outcome;
     size_t width = CHECK_NO_POINT;
+    if (dgraft_check_tests_store(&plan->run)) {
+        return; /* its batches lie between fixed points */
+    }
     while (outcome->state_at != CHECK_NO_POINT && outcome->state_at - outcome->equal_at > 1 &&
            outcome->state_at - outcome->equal_at < width) {
         width = outcome->state_at - outcome->equal_at;
@@ -219,6 +230,104 @@ static bool conditions_pass(struct plan *plan)
     return passed;
 }
 
+/* States on a disk. */
+
+static bool batches_pass(struct plan *plan)
+{
+    struct check_run largest = whole_run(plan->check, CHECK_BATCHER, CHECK_CURRENT);
+    struct check_run smallest = largest;
+    smallest.batch_size = 1;
+    return run_passes(plan, smallest) && run_passes(plan, largest);
+}
+
+static bool views_pass(struct plan *plan)
+{
+    const struct check *check = plan->check;
+    const struct dgraft_replica_options *program = check->programs[CHECK_CURRENT];
+    if (program->freeze == NULL || program->save == NULL) {
+        return true;
+    }
+    if (!run_passes(plan, whole_run(check, CHECK_VIEWER, CHECK_CURRENT))) {
+        return false;
+    }
+    for (size_t i = 0; i + 1 < check->point_count; i++) {
+        const struct check_run run = {.role = CHECK_LOADER,
+                                      .end = check->input.count,
+                                      .saved = check->shared->saved[CHECK_CURRENT][i],
+                                      .history = CHECK_NO_POINT,
+                                      .of_view = true};
+        if (run.saved.exists && !run_passes(plan, run)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The writer's last batch begins at points[batch]. If `whole` is not NULL, it receives the size of its `commit`. */
+static bool reopening_passes(struct plan *plan, size_t batch, struct check_progress kill_at,
+                             struct check_progress *whole)
+{
+    const struct check *check = plan->check;
+    struct check_run run = {.role = CHECK_WRITER,
+                            .end = check->input.count,
+                            .batch_from = check->points[batch],
+                            .batch_to = check->points[batch + 1],
+                            .kill_at = kill_at};
+    if (!run_passes(plan, run)) {
+        return false;
+    }
+    if (whole != NULL) {
+        *whole = plan->outcome.last_commit;
+    }
+    run.role = CHECK_REOPENER;
+    return run_passes(plan, run);
+}
+
+/* Each batch is first killed before its last write: if it has two transactions, only one is then complete. The other
+ * kills are spread over the `commit`. */
+static struct check_progress choose_kill(struct check_progress whole, unsigned number, size_t batches)
+{
+    if (whole.writes < 2) {
+        return (struct check_progress){.time_ns = 1 + whole.time_ns * number / KILLS};
+    }
+    if (number < batches) {
+        return (struct check_progress){.writes = whole.writes - 1};
+    }
+    return (struct check_progress){.writes =
+                                       1 + (unsigned)((whole.writes - 1) * (number - batches) / (KILLS - batches))};
+}
+
+static bool restarts_pass(struct plan *plan)
+{
+    const size_t batches = plan->check->point_count - 1;
+    struct check_progress whole[CHECK_SAVES_MAX] = {{.writes = 0}};
+    for (size_t batch = 0; batch < batches; batch++) {
+        if (!reopening_passes(plan, batch, (struct check_progress){.writes = 0}, &whole[batch])) {
+            return false;
+        }
+    }
+    plan->check->shared->coverage.lacks_writes = batches > 0 && whole[0].writes == 0;
+    for (unsigned number = 0; number < KILLS && batches > 0; number++) {
+        const size_t batch = number % batches;
+        if (!reopening_passes(plan, batch, choose_kill(whole[batch], number, batches), NULL)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The whole plan. */
+
+static bool later_runs_pass(struct plan *plan)
+{
+    if (!dgraft_check_is_on_disk(plan->check)) {
+        return saving_passes(plan) && versions_pass(plan) && conditions_pass(plan);
+    }
+    return batches_pass(plan) && saving_passes(plan) && conditions_pass(plan) &&
+           run_passes(plan, whole_run(plan->check, CHECK_UNDOER, CHECK_CURRENT)) && views_pass(plan) &&
+           restarts_pass(plan);
+}
+
 /* A clock of whole seconds may tick between any two runs. If a plain run differs now, too, the cause is `apply`. */
 static void blame_apply_if_it_differs(struct plan *plan)
 {
@@ -237,7 +346,7 @@ static bool all_runs_pass(struct plan *plan)
     if (!apply_passes(plan)) {
         return false;
     }
-    if (saving_passes(plan) && versions_pass(plan) && conditions_pass(plan)) {
+    if (later_runs_pass(plan)) {
         return true;
     }
     blame_apply_if_it_differs(plan);

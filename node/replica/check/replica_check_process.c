@@ -138,7 +138,8 @@ struct check_outcome dgraft_check_fork_run(const struct check *check, const stru
     struct check_outcome *outcome = &check->shared->outcome;
     int status = 0;
     *outcome = (struct check_outcome){.state_at = CHECK_NO_POINT, .result_at = CHECK_NO_POINT};
-    const pid_t child = fork_dependent();
+    const bool needs_empty_folder = dgraft_check_is_on_disk(check) && run->role != CHECK_REOPENER;
+    const pid_t child = !needs_empty_folder || dgraft_check_empty_folder(check->folder) ? fork_dependent() : -1;
     if (child == 0) {
         dgraft_check_run(check, run);
     }

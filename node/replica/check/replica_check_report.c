@@ -105,19 +105,32 @@ static const char *find_own_cause(const struct check *check, const struct check_
     return NULL;
 }
 
+/* Returns whether the run has ended before it could show anything about the program. */
+static bool lacks_means(const struct check_run *run, const struct check_outcome *outcome)
+{
+    if (outcome->end == CHECK_OPEN_FAILED) {
+        return run->role != CHECK_REOPENER;
+    }
+    return outcome->end == CHECK_NO_RESOURCES || outcome->end == CHECK_STATE_LOST || outcome->end == CHECK_NOT_STORED ||
+           outcome->end == CHECK_FOLDER_IGNORED;
+}
+
 enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const struct check_run *run,
                                                const struct check_outcome *outcome)
 {
-    if (outcome->end == CHECK_NO_RESOURCES || outcome->end == CHECK_STATE_LOST ||
-        find_own_cause(check, run, outcome) != NULL ||
+    if (lacks_means(run, outcome) || find_own_cause(check, run, outcome) != NULL ||
         (outcome->end != CHECK_COMPLETE && outcome->function == CHECK_IN_LIBRARY)) {
         return DGRAFT_REPLICA_NOT_CHECKED;
     }
-    if (outcome->end != CHECK_COMPLETE && outcome->end != CHECK_LOAD_REFUSED && outcome->end != CHECK_LOAD_DIFFERS) {
+    if (outcome->end == CHECK_EXITED || outcome->end == CHECK_SIGNALLED || outcome->end == CHECK_HUNG ||
+        outcome->end == CHECK_LONG_RESULT) {
         return DGRAFT_REPLICA_FOUND_CRASH;
     }
     if (outcome->end == CHECK_COMPLETE && outcome->state_at == CHECK_NO_POINT && outcome->result_at == CHECK_NO_POINT) {
         return DGRAFT_REPLICA_FOUND_NOTHING;
+    }
+    if (dgraft_check_tests_store(run)) {
+        return DGRAFT_REPLICA_FOUND_DISK;
     }
     if (involves_older(run)) {
         return DGRAFT_REPLICA_FOUND_VERSION;
@@ -136,7 +149,15 @@ enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const 
 
 static void add_failure(struct check_verdict *verdict, const struct check *check, const struct check_outcome *outcome)
 {
-    static const char *const names[] = {"a process of the check", "`apply`", "`save`", "`load`", "`digest`"};
+    static const char *const names[] = {"a process of the check",
+                                        "`apply`",
+                                        "`save`",
+                                        "`load`",
+                                        "`digest`",
+                                        "`open`",
+                                        "`commit`",
+                                        "`roll_back`",
+                                        "`freeze`"};
     const char *name = names[(size_t)outcome->function % (sizeof names / sizeof *names)];
     switch (outcome->end) {
     case CHECK_NO_RESOURCES:
@@ -158,19 +179,38 @@ static void add_failure(struct check_verdict *verdict, const struct check *check
         add_text(verdict, "the state that `load` makes of the file differs from the one that was saved");
         break;
     case CHECK_STATE_LOST:
-        add_text(verdict, "%s reported that the state is lost", name);
+        add_text(verdict, "%s reported that the state is lost (%s)", name, outcome->reported);
+        break;
+    case CHECK_NOT_STORED:
+        add_text(verdict, "%s reported that its batch cannot be stored (%s)", name, outcome->reported);
+        break;
+    case CHECK_OPEN_FAILED:
+        add_text(verdict, "%s failed", name);
+        break;
+    case CHECK_FOLDER_IGNORED:
+        add_text(verdict, "%s found a bookmark in an empty folder", name);
+        break;
+    case CHECK_NO_BOOKMARK:
+        add_text(verdict, "the bookmark is missing");
+        break;
+    case CHECK_BAD_BOOKMARK:
+        add_text(verdict, "the bookmark is not one that `commit` has received");
         break;
     case CHECK_EXITED:
     case CHECK_COMPLETE:
-        add_text(verdict, "%s ended the process, or a sanitizer did,", name);
+        add_text(verdict, "%s ended the process, or a sanitizer did%s", name,
+                 outcome->function != CHECK_IN_OPEN ? "," : "");
         break;
+    }
+    if (outcome->function == CHECK_IN_OPEN) {
+        return;
     }
     add_text(verdict, " ");
     add_point(verdict, check, outcome->function == CHECK_IN_APPLY ? "at" : "after", outcome->point);
     verdict->report.index = index_at(check, outcome->point);
 }
 
-static void add_difference(struct check_verdict *verdict, const struct check *check,
+static void add_difference(struct check_verdict *verdict, const struct check *check, const struct check_run *run,
                            const struct check_outcome *outcome)
 {
     if (outcome->state_at == CHECK_NO_POINT) {
@@ -180,9 +220,11 @@ static void add_difference(struct check_verdict *verdict, const struct check *ch
         verdict->report.index = index_at(check, outcome->result_at);
         return;
     }
-    add_text(verdict, "the %s first differ ", check->compares_saves ? "saved bytes" : "states");
+    const bool is_narrowed = !dgraft_check_tests_store(run);
+    add_text(verdict, "the %s %s ", check->compares_saves ? "saved bytes" : "states",
+             is_narrowed ? "first differ" : "differ");
     add_point(verdict, check, "after", outcome->state_at);
-    if (outcome->state_at - outcome->equal_at > 1) {
+    if (is_narrowed && outcome->state_at - outcome->equal_at > 1) {
         add_text(verdict, " or one of the %zu before it (this did not repeat)",
                  outcome->state_at - outcome->equal_at - 1);
     }
@@ -193,10 +235,34 @@ static void add_difference(struct check_verdict *verdict, const struct check *ch
     verdict->report.index = index_at(check, outcome->state_at);
 }
 
+static void add_store_circumstances(struct check_verdict *verdict, const struct check *check,
+                                    const struct check_run *run)
+{
+    if (run->role == CHECK_BATCHER) {
+        add_text(verdict, ", when the batches are %s", run->batch_size == 1 ? "smaller" : "larger");
+    } else if (run->role == CHECK_UNDOER) {
+        add_text(verdict, ", when batches are rolled back and applied again");
+    } else if (run->role == CHECK_VIEWER) {
+        add_text(verdict, ", when commands are applied while a view is open");
+    } else if (run->of_view) {
+        add_text(verdict, ", when the view that `freeze` returned ");
+        add_point(verdict, check, "after", run->saved.point);
+        add_text(verdict, " is saved after further commands, and loaded");
+    } else if (run->role == CHECK_REOPENER) {
+        add_text(verdict, ", when the store is opened again after %s the `commit` ",
+                 dgraft_check_is_killed(run) ? "a kill in" : "an exit that follows");
+        add_point(verdict, check, "of", run->batch_to);
+    }
+}
+
 /* Says in what the run differed from the first. */
 static void add_circumstances(struct check_verdict *verdict, const struct check *check, const struct check_run *run,
                               const struct check_outcome *outcome)
 {
+    if (dgraft_check_tests_store(run)) {
+        add_store_circumstances(verdict, check, run);
+        return;
+    }
     if (run->program == CHECK_OLDER) {
         add_text(verdict, ", in the older program");
     } else if (run->role == CHECK_SAVER) {
@@ -240,6 +306,45 @@ static const char *save_load_advice(const struct check_run *run, const struct ch
                                           : "The likely cause is that `load` does not reset a part of the state";
 }
 
+static const char *store_advice(const struct check_run *run, const struct check_outcome *outcome)
+{
+    if (run->role == CHECK_BATCHER) {
+        return "Members end their batches at different commands: let `apply` see the earlier changes of its batch, and "
+               "let `commit` only store them";
+    }
+    if (run->role == CHECK_UNDOER) {
+        return "Let `roll_back` undo all changes since the last `commit`, also those in memory";
+    }
+    if (run->role != CHECK_REOPENER) {
+        return "Let `freeze` return a view that later commands do not change, such as a transaction that has begun to "
+               "read";
+    }
+    if (dgraft_check_is_killed(run)) {
+        return "Store the batch and its bookmark in one transaction";
+    }
+    if (outcome->end == CHECK_NO_BOOKMARK || outcome->end == CHECK_BAD_BOOKMARK) {
+        return "Let `commit` store all 64 bytes of it and end the transaction, and let `open` point `bookmark` at them";
+    }
+    return "Let `commit` store the whole state and the newest bookmark, and let `open` read both";
+}
+
+static const char *unchecked_advice(const struct check_run *run, const struct check_outcome *outcome)
+{
+    if (outcome->end == CHECK_OPEN_FAILED || outcome->end == CHECK_FOLDER_IGNORED) {
+        return "Let `open` create a new store in the folder that it is given";
+    }
+    if (run->role == CHECK_VIEWER && (outcome->end == CHECK_NOT_STORED || outcome->end == CHECK_STATE_LOST)) {
+        return "A view must not block writing: SQLite needs its WAL mode, and LMDB MDB_NOTLS";
+    }
+    if (outcome->end == CHECK_NOT_STORED) {
+        return "Give the store more room, or set TMPDIR to a larger disk";
+    }
+    if (outcome->end == CHECK_STATE_LOST) {
+        return "The check does not rebuild a state: remove the cause";
+    }
+    return "Nothing is known about the program: try again";
+}
+
 static const char *advice_for(const struct check *check, enum dgraft_replica_finding finding,
                               const struct check_run *run, const struct check_outcome *outcome)
 {
@@ -267,14 +372,15 @@ static const char *advice_for(const struct check *check, enum dgraft_replica_fin
                    ? "The digests agree, so this is unset padding, or `apply` returns something like the clock or an "
                      "address"
                    : "That byte is unset, like the padding of a struct: clear the result with memset";
+    case DGRAFT_REPLICA_FOUND_DISK:
+        return store_advice(run, outcome);
     case DGRAFT_REPLICA_FOUND_CRASH:
         return "A member would do the same: correct that function";
     case DGRAFT_REPLICA_FOUND_NOTHING:
     case DGRAFT_REPLICA_NOT_CHECKED:
         break;
     }
-    return outcome->end == CHECK_STATE_LOST ? "The check does not rebuild a state: remove the cause"
-                                            : "Nothing is known about the program: try again";
+    return unchecked_advice(run, outcome);
 }
 
 void dgraft_check_report_finding(const struct check *check, const struct check_run *run,
@@ -284,7 +390,7 @@ void dgraft_check_report_finding(const struct check *check, const struct check_r
                                       .report = {.states_differ = outcome->state_at != CHECK_NO_POINT,
                                                  .results_differ = outcome->result_at != CHECK_NO_POINT}};
     if (outcome->end == CHECK_COMPLETE) {
-        add_difference(verdict, check, outcome);
+        add_difference(verdict, check, run, outcome);
     } else {
         add_failure(verdict, check, outcome);
     }
@@ -313,6 +419,9 @@ static void add_how_states_were_compared(struct check_verdict *verdict, const st
 static void add_blind_spots(struct check_verdict *verdict, const struct check *check)
 {
     const struct check_coverage *coverage = &check->shared->coverage;
+    if (coverage->lacks_writes) {
+        add_text(verdict, ". The kills could not follow the store's writes: check it without mmap, too");
+    }
     if (coverage->lacks_heap_fill) {
         add_text(verdict, ". This allocator or sanitizer hides some unset memory: also check a plain build");
     }
@@ -342,7 +451,9 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
         add_text(verdict, ". Loading was not checked: %s",
                  program->save == NULL ? "set `save` and `load`" : "`save` always returned false");
     }
-    if (older == NULL && dgraft_check_version(program) > 1) {
+    if (dgraft_check_is_on_disk(check)) {
+        add_text(verdict, ". Power failures and other versions were not checked");
+    } else if (older == NULL && dgraft_check_version(program) > 1) {
         add_text(verdict, ". Versions were not compared: set `older`");
     } else if (older != NULL && check->older_end == 0) {
         add_text(verdict, ". The older program was not run: begin with commands of its `version`");

@@ -6,6 +6,7 @@
 #include "replica_save.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -24,6 +25,8 @@ static struct {
     struct check_outcome *outcome;
     uint8_t fill;
     dgraft_time_ns digests_ns;
+    size_t batch_size; /* commands since the last `commit` */
+    void *view;        /* from the last point at which a viewer has saved */
 } self;
 
 _Noreturn void dgraft_check_end_run(const struct check *check, enum check_end end)
@@ -40,11 +43,23 @@ void dgraft_check_enter(const struct check *check, enum check_function function,
     (void)atomic_fetch_add_explicit(&check->shared->calls, 1, memory_order_relaxed);
 }
 
+static _Noreturn void end_with_report(const struct check *check, enum check_end end, const char *why)
+{
+    (void)snprintf(check->shared->outcome.reported, CHECK_REPORTED_BYTES, "%.*s", CHECK_REPORTED_BYTES - 1,
+                   why != NULL ? why : "");
+    dgraft_check_end_run(check, end);
+}
+
 /* The replica calls no function on a lost state, so all runs would seem to agree. */
 void dgraft_check_end_if_failed(const struct check *check)
 {
-    if (atomic_load(&check->replica->lost)) {
-        dgraft_check_end_run(check, CHECK_STATE_LOST);
+    const struct dgraft_replica *replica = check->replica;
+    if (replica->batch.rolled_back) {
+        end_with_report(check, CHECK_NOT_STORED, replica->batch.why);
+    }
+    if (atomic_load(&replica->lost)) {
+        const bool lacks_room = dgraft_check_is_on_disk(check) && atomic_load(&replica->batch.lacks_room);
+        end_with_report(check, lacks_room ? CHECK_NOT_STORED : CHECK_STATE_LOST, replica->lost_why);
     }
 }
 
@@ -75,11 +90,25 @@ static size_t apply_on_filled_stack(void *state, const void *command, size_t siz
     return result_bytes;
 }
 
+/* Makes room for the command before a point in the open batch, or begins a new one. */
+static void join_batch(size_t point)
+{
+    struct replica_batch *batch = &self.check->replica->batch;
+    if (self.batch_size == (self.run->batch_size != 0 ? self.run->batch_size : CHECK_BATCH_MAX)) {
+        dgraft_check_commit(self.check, point - 1);
+    }
+    self.batch_size = batch->open ? self.batch_size + 1 : 1;
+    batch->open = true;
+}
+
 /* Applies the command before a point. */
 static void apply_command(size_t point, struct dgraft_remembered *result)
 {
     struct dgraft_applied command = self.check->input.commands[point - 1];
     command.remembered = result;
+    if (dgraft_check_is_on_disk(self.check)) {
+        join_batch(point);
+    }
     dgraft_check_enter(self.check, CHECK_IN_APPLY, point);
     dgraft_calls_apply(self.check->replica, &command, 1);
     dgraft_check_end_if_failed(self.check);
@@ -136,12 +165,16 @@ static size_t find_save(size_t point)
     return index;
 }
 
-/* The first run spreads its time for digests evenly over the watched points. */
+/* The first run spreads its time for digests evenly over the watched points. On a disk each digest ends a batch, so
+ * their number must not depend on the time. */
 static bool wants_digest(size_t point)
 {
     const struct check_run *run = self.run;
     const bool saved_here = find_save(point) < self.check->point_count;
     const bool watched = point >= run->watch_from && point <= run->watch_to;
+    if (run->role == CHECK_VIEWER || (run->role == CHECK_BATCHER && point < run->end)) {
+        return false; /* a tally would need a second view, and a digest would end the batch */
+    }
     if (run->role != CHECK_FIRST) {
         return self.check->shared->records[point].has_digest && (saved_here || watched);
     }
@@ -150,11 +183,15 @@ static bool wants_digest(size_t point)
     }
     const size_t width = run->watch_to - run->watch_from;
     const size_t passed = point - run->watch_from;
-    return passed == width || passed % (width / DIGESTS_MIN + 1) == 0 || self.digests_ns < DIGESTS_NS * passed / width;
+    if (passed == width || passed % (width / DIGESTS_MIN + 1) == 0) {
+        return true;
+    }
+    return !dgraft_check_is_on_disk(self.check) && self.digests_ns < DIGESTS_NS * passed / width;
 }
 
 static uint64_t take_digest(size_t point)
 {
+    dgraft_check_commit(self.check, point);
     if (self.check->compares_saves) {
         return dgraft_check_tally_save(self.check, point);
     }
@@ -206,14 +243,6 @@ static void compare_saved_digest(void)
 
 /* The run. */
 
-static void save_if_planned(size_t point)
-{
-    const size_t index = find_save(point);
-    if (self.run->role == CHECK_SAVER && self.program->save != NULL && index < self.check->point_count) {
-        self.check->shared->saved[self.run->program][index] = dgraft_check_save(self.check, point);
-    }
-}
-
 static void apply_without_comparing(size_t from, size_t to)
 {
     for (size_t point = from + 1; point <= to; point++) {
@@ -222,24 +251,93 @@ static void apply_without_comparing(size_t from, size_t to)
     }
 }
 
-/* Brings the state to the point at which the comparison begins, and returns that point. */
-static size_t prepare_state(void)
+/* Brings a fresh state to a point. */
+static void reach_point(size_t point)
 {
     const struct check_input *input = &self.check->input;
-    const struct check_run *run = self.run;
-    const size_t history = run->role == CHECK_LOADER ? run->history : 0;
-    if (history != CHECK_NO_POINT && input->has_base) {
+    if (input->has_base) {
         dgraft_check_load(self.check, 0, input->base, input->base_bytes);
         compare_saved_digest();
     }
-    if (history != CHECK_NO_POINT) {
-        apply_without_comparing(0, history);
+    apply_without_comparing(0, point);
+    dgraft_check_commit(self.check, point);
+}
+
+/* A bookmark may be older than the state if commands can be applied twice. So nothing is compared before the end of the
+ * writer's last batch. */
+static size_t resume_from_bookmark(void)
+{
+    const size_t bookmark = dgraft_check_find_bookmark(self.check);
+    if (bookmark == CHECK_NO_POINT) {
+        reach_point(self.run->batch_to);
+    } else {
+        apply_without_comparing(bookmark, self.run->batch_to);
+    }
+    return self.run->batch_to;
+}
+
+/* Brings the state to the point at which the comparison begins, and returns that point. */
+static size_t prepare_state(void)
+{
+    const struct check_run *run = self.run;
+    if (run->role == CHECK_REOPENER) {
+        return resume_from_bookmark();
     }
     if (run->role != CHECK_LOADER) {
+        reach_point(0);
         return 0;
+    }
+    if (run->history != CHECK_NO_POINT) {
+        reach_point(run->history);
     }
     dgraft_check_load_saved(self.check, &run->saved);
     return run->saved.point;
+}
+
+/* Saves the view from the point before, and makes the next one. */
+static void renew_view(size_t index)
+{
+    const struct check *check = self.check;
+    if (self.view != NULL) {
+        check->shared->saved[CHECK_CURRENT][index - 1] = dgraft_check_save(check, check->points[index - 1], self.view);
+    }
+    self.view = index + 1 < check->point_count ? dgraft_check_freeze(check, check->points[index]) : NULL;
+}
+
+static void apply_and_roll_back(size_t from, size_t to)
+{
+    to = to - from > CHECK_BATCH_MAX ? from + CHECK_BATCH_MAX : to;
+    apply_without_comparing(from, to);
+    dgraft_check_roll_back(self.check, to);
+}
+
+/* Does what the run's role has to do at the points where the state is saved. */
+static void act_if_planned(size_t point)
+{
+    const struct check *check = self.check;
+    const enum check_role role = self.run->role;
+    const size_t index = find_save(point);
+    if (index == check->point_count || role == CHECK_BATCHER) {
+        return;
+    }
+    dgraft_check_commit(check, point);
+    if (role == CHECK_SAVER && self.program->save != NULL) {
+        check->shared->saved[self.run->program][index] = dgraft_check_save(check, point, NULL);
+    } else if (role == CHECK_VIEWER) {
+        renew_view(index);
+    } else if (role == CHECK_UNDOER && index + 1 < check->point_count) {
+        apply_and_roll_back(point, check->points[index + 1]);
+    }
+}
+
+static void write_until_killed(void)
+{
+    const struct check_run *run = self.run;
+    reach_point(run->batch_from);
+    apply_without_comparing(run->batch_from, run->batch_to);
+    dgraft_check_watch_commit(self.check, run->kill_at);
+    dgraft_check_commit(self.check, run->batch_to);
+    self.outcome->last_commit = dgraft_check_commit_progress();
 }
 
 /* The state at point 0 is that of the first run, which has saved it earlier and in another process. The state at the
@@ -263,13 +361,13 @@ __attribute__((noinline)) static void run_commands(void)
 {
     const size_t first = prepare_state();
     self.outcome->equal_at = first;
-    save_if_planned(first);
+    act_if_planned(first);
     compare_digest(first);
     for (size_t point = first + 1; point <= self.run->end; point++) {
         struct dgraft_remembered result = {.size = 0};
         apply_command(point, &result);
         compare_result(point, &result);
-        save_if_planned(point);
+        act_if_planned(point);
         compare_digest(point);
     }
 }
@@ -290,16 +388,16 @@ _Noreturn void dgraft_check_run(const struct check *check, const struct check_ru
 {
     self.check = check;
     self.run = run;
-    self.program = check->programs[run->program];
     self.outcome = &check->shared->outcome;
     self.fill = run->role == CHECK_SECOND ? CHECK_FILL_SECOND : CHECK_FILL_OTHERS;
     (void)pthread_mutex_init(&check->replica->lock, NULL);
-    check->replica->program = *self.program;
-    check->replica->program.apply = apply_on_filled_stack;
     check->shared->coverage.lacks_heap_fill |= !dgraft_check_fill_heap(self.fill);
     if (!dgraft_check_set_condition(check, run->condition)) {
         dgraft_check_end_run(self.check, CHECK_COMPLETE);
     }
+    self.program = dgraft_check_is_on_disk(check) ? dgraft_check_open_store(check, run) : check->programs[run->program];
+    check->replica->program = *self.program;
+    check->replica->program.apply = apply_on_filled_stack;
     if (run->role == CHECK_SECOND) {
         const unsigned seed = (unsigned)random() + 1; /* differs from the seed in use, and is the same in each check */
         srand(seed);
@@ -308,6 +406,8 @@ _Noreturn void dgraft_check_run(const struct check *check, const struct check_ru
         run_commands_elsewhere();
     } else if (run->role == CHECK_CONTROL) {
         save_unchanged_states();
+    } else if (run->role == CHECK_WRITER) {
+        write_until_killed();
     } else {
         run_commands();
     }

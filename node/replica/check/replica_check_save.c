@@ -26,11 +26,31 @@ static void *allocate_or_exit(const struct check *check, size_t size)
     return memory;
 }
 
-static bool call_save(const struct check *check, size_t point, struct dgraft_snapshot_writer writer)
+void *dgraft_check_freeze(const struct check *check, size_t point)
+{
+    struct dgraft_replica *replica = check->replica;
+    dgraft_check_enter(check, CHECK_IN_FREEZE, point);
+    dgraft_replica_enter(replica, "freeze");
+    void *view = replica->program.freeze(replica->program.state);
+    dgraft_replica_return(replica);
+    dgraft_check_end_if_failed(check);
+    return view;
+}
+
+static bool save_view(struct dgraft_replica *replica, void *view, struct dgraft_snapshot_writer *writer)
+{
+    dgraft_replica_enter(replica, "save");
+    const bool saved = replica->program.save(view, &(struct dgraft_replica_writer){.to = writer});
+    dgraft_replica_return(replica);
+    return saved;
+}
+
+static bool call_save(const struct check *check, size_t point, void *view, struct dgraft_snapshot_writer writer)
 {
     writer.version = dgraft_check_version_at(check, point);
     dgraft_check_enter(check, CHECK_IN_SAVE, point);
-    const bool saved = dgraft_replica_call_save(check->replica, &writer);
+    const bool saved =
+        view != NULL ? save_view(check->replica, view, &writer) : dgraft_replica_call_save(check->replica, &writer);
     dgraft_check_end_if_failed(check);
     return saved;
 }
@@ -61,13 +81,14 @@ static bool buffer_bytes(void *context, const uint8_t *bytes, size_t size)
     return true;
 }
 
-struct check_saved dgraft_check_save(const struct check *check, size_t point)
+struct check_saved dgraft_check_save(const struct check *check, size_t point, void *view)
 {
     struct check_saved saved = {.point = point, .offset = check->shared->file_bytes};
     struct save_buffer *buffer = allocate_or_exit(check, sizeof *buffer);
     buffer->check = check;
     buffer->used = 0;
-    saved.exists = call_save(check, point, (struct dgraft_snapshot_writer){.pass_on = buffer_bytes, .context = buffer});
+    saved.exists =
+        call_save(check, point, view, (struct dgraft_snapshot_writer){.pass_on = buffer_bytes, .context = buffer});
     write_buffer(buffer);
     free(buffer);
     saved.size = (size_t)(check->shared->file_bytes - saved.offset);
@@ -88,7 +109,7 @@ static bool tally_bytes(void *context, const uint8_t *bytes, size_t size)
 uint64_t dgraft_check_tally_save(const struct check *check, size_t point)
 {
     uint64_t tally = 0;
-    if (!call_save(check, point, (struct dgraft_snapshot_writer){.pass_on = tally_bytes, .context = &tally})) {
+    if (!call_save(check, point, NULL, (struct dgraft_snapshot_writer){.pass_on = tally_bytes, .context = &tally})) {
         return DGRAFT_NO_DIGEST;
     }
     return tally;
@@ -97,9 +118,14 @@ uint64_t dgraft_check_tally_save(const struct check *check, size_t point)
 void dgraft_check_load(const struct check *check, size_t point, const uint8_t *bytes, size_t size)
 {
     dgraft_check_enter(check, CHECK_IN_LOAD, point);
-    if (!dgraft_replica_call_load(check->replica, bytes, size)) {
+    const bool loaded = dgraft_replica_call_load(check->replica, bytes, size);
+    if (dgraft_check_is_on_disk(check)) {
+        dgraft_check_end_if_failed(check); /* a full disk is no fault of `load` */
+    }
+    if (!loaded) {
         dgraft_check_end_run(check, CHECK_LOAD_REFUSED);
     }
+    dgraft_check_commit(check, point);
 }
 
 /* The bytes are overwritten afterwards, in case `load` has kept a pointer to them. */

@@ -165,6 +165,35 @@ static void restore(void)
 #endif
 }
 
+#ifndef DGRAFT_REPLICA_PLAIN
+static void commit(void *state, const void *bookmark)
+{
+    (void)state, (void)bookmark;
+}
+
+static const struct dgraft_replica_options *open_store(const char *folder)
+{
+    struct dgraft_replica_options *options = new_options(folder);
+    options->commit = commit;
+    IF_GROWN(options->added = 1;)
+    return options;
+}
+
+/* The library reads the options that `open` returns up to their last field. */
+static void check_with_open(void)
+{
+    struct dgraft_replica_check_options *check = NEW(check_options, 1);
+    struct dgraft_replica_check_report *report = NEW(check_report, 1);
+    const char *words = "`roll_back` is missing";
+    IF_GROWN(words = library_is_grown ? words : "`open` failed";)
+    check->commands = NEW(command, 1);
+    check->timeout_ms = WAIT_MS;
+    check->open = open_store;
+    assert(dgraft_replica_check(NULL, check, report) == DGRAFT_REPLICA_NOT_CHECKED &&
+           strstr(report->why, words) != NULL);
+}
+#endif
+
 static void check(void)
 {
     struct dgraft_replica_check_options *check = NEW(check_options, 1);
@@ -209,5 +238,8 @@ int main(int argc, char **argv)
     dgraft_replica_close(replica);
     restore();
     check();
+#ifndef DGRAFT_REPLICA_PLAIN
+    check_with_open();
+#endif
     return 0;
 }

@@ -14,7 +14,7 @@ dgraft_test_program(runtime_names FOLDER runtime FILES listen_default SOURCES ..
                     LINKS dgraft::node INCLUDES ../wire)
 dgraft_test_program(replica_backup FOLDER replica FILES replica_backup LINKS dgraft::node)
 
-dgraft_test_program(replica_check FOLDER replica FILES replica_check_saves LINKS dgraft::node)
+dgraft_test_program(replica_check FOLDER replica FILES replica_check_saves replica_check_store LINKS dgraft::node)
 dgraft_test_program(metrics FOLDER metrics LINKS driver_rig)
 dgraft_test_program(protocol FOLDER protocol LINKS dgraft::node
                     DEFINES WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md")

@@ -32,6 +32,7 @@ Clear = CFUNCTYPE(c_bool, c_void_p)
 IsEmpty = CFUNCTYPE(c_bool, c_void_p)
 RollBack = CFUNCTYPE(None, c_void_p)
 Look = CFUNCTYPE(None, c_void_p, c_void_p)
+Open = CFUNCTYPE(c_void_p, c_char_p)
 Done = CFUNCTYPE(None, c_void_p, c_int, c_void_p)
 
 
@@ -89,7 +90,8 @@ class Command(Structure):
 class CheckOptions(Structure):
     _fields_ = [('commands', POINTER(Command)), ('count', c_size_t), ('path', c_char_p), ('seed', c_uint64),
                 ('older', POINTER(Options)), ('pause_ms', c_uint), ('timeout_ms', c_uint), ('argument', c_void_p),
-                ('same_time_zone', c_bool), ('same_locale', c_bool), ('same_rounding', c_bool)]
+                ('same_time_zone', c_bool), ('same_locale', c_bool), ('same_rounding', c_bool),
+                ('reserved', c_ubyte * 5), ('open', Open)]
 
 
 class CheckReport(Structure):
