@@ -1,10 +1,16 @@
 """dgraft.check, on states with one bug at a time."""
 
+import ast
 import copy
+import gzip
+import os
+import pickle
 import random
+import sqlite3
 import sys
 import time
 import zlib
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -51,6 +57,81 @@ class Stored(Notes, dgraft.Durable):
     commit = bookmark = print
 
 
+class Blind:
+    """Has no digest, and its results show nothing. Its saves differ in order and in the sharing of objects."""
+
+    def __init__(self, bug: str = '') -> None:
+        self.bug = bug
+        self.keys: set[bytes] = set()
+        self.values: list[object] = []
+
+    def apply(self, command: bytes) -> None:
+        values = {'clock': time.time(), 'address': id(command)}
+        self.keys.add(command)
+        self.values.append(values.get(self.bug, 'shared'))
+
+    def save(self) -> bytes:
+        return pickle.dumps((self.keys, self.values))
+
+    def load(self, saved: bytes) -> None:
+        self.keys, values = pickle.loads(saved)
+        self.values = values[:3] if self.bug == 'drops' else values
+
+
+class Zipped(Blind):
+    def save(self) -> bytes:
+        return gzip.compress(repr((sorted(self.keys), self.values)).encode(), mtime=int(time.time()))
+
+    def load(self, saved: bytes) -> None:
+        keys, self.values = ast.literal_eval(gzip.decompress(saved).decode())
+        self.keys = set(keys)
+
+
+class Reading:
+    def __init__(self, path: str, frozen: bool) -> None:
+        self.database = sqlite3.connect(path, isolation_level=None)
+        self.database.executescript('BEGIN; SELECT * FROM bookmark' if frozen else 'BEGIN')
+
+    def save(self) -> bytes:
+        with closing(self.database):
+            return pickle.dumps(self.database.execute('SELECT * FROM notes').fetchall())
+
+
+class Table(dgraft.Durable, dgraft.Freezable):
+    def __init__(self, bug: str, folder: str) -> None:
+        self.bug, self.path = bug, os.path.join(folder, 'notes.db')
+        self.database = sqlite3.connect(self.path)
+        self.database.executescript('PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL;'
+                                    'CREATE TABLE IF NOT EXISTS notes (text);'
+                                    'CREATE TABLE IF NOT EXISTS bookmark (id INTEGER PRIMARY KEY, bytes)')
+
+    def apply(self, command: bytes) -> None:
+        self.database.execute('INSERT INTO notes VALUES (?)', [command])
+
+    def commit(self, bookmark: bytes) -> None:
+        if self.bug == 'two transactions':
+            self.database.commit()
+        self.database.execute('REPLACE INTO bookmark VALUES (1, ?)', [bookmark[:8 if self.bug == 'short' else 64]])
+        self.database.commit()
+
+    def roll_back(self) -> None:
+        if self.bug != 'no roll back':
+            self.database.rollback()
+
+    def bookmark(self) -> Any:
+        return self.database.execute('SELECT max(bytes) FROM bookmark').fetchone()[0]
+
+    def digest(self, version: int) -> int:
+        return zlib.crc32(b''.join(text for text, in self.database.execute('SELECT * FROM notes')))
+
+    def freeze(self) -> Reading:
+        return Reading(self.path, self.bug != 'live view')
+
+    def load(self, saved: bytes) -> None:
+        self.database.execute('DELETE FROM notes')
+        self.database.executemany('INSERT INTO notes VALUES (?)', pickle.loads(saved))
+
+
 class Check(Case):
     def expect(self, finding: Finding, words: str, *arguments: Any, **options: Any) -> int:
         report = dgraft.check(*arguments, timeout=PATIENCE, **options)
@@ -68,6 +149,18 @@ class Check(Case):
         commands = [dgraft.Command(command, version=1) for command in COMMANDS]
         self.expect(Finding.VERSION, 'older', partial(Buggy, 'early', 2), commands, older=Buggy)
 
+    def test_saves_stand_in_for_a_digest(self) -> None:
+        self.expect(Finding.NOTHING, 'order of saved bytes', Blind, COMMANDS)
+        self.expect(Finding.NOTHING, 'two saves of one state differ', Zipped, COMMANDS, pause_ms=1000)
+        for bug, words in ('clock', 'the clock'), ('address', 'an address'), ('drops', 'leaves out'):
+            self.expect(Finding.NOT_CHECKED, words, partial(Blind, bug), COMMANDS)
+
+    def test_a_state_in_sqlite_is_checked(self) -> None:
+        self.expect(Finding.NOTHING, '10 commands', partial(Table, ''), COMMANDS, on_disk=True)
+        for bug, words in (('short', 'let `bookmark` return'), ('two transactions', 'one transaction'),
+                           ('no roll back', '`roll_back`'), ('live view', '`freeze`')):
+            self.expect(Finding.DISK, words, partial(Table, bug), COMMANDS, on_disk=True)
+
     def test_the_directory_of_a_running_member_is_checked(self) -> None:
         with alone(Buggy()) as replica:
             replica.submit(COMMANDS[0])
@@ -77,7 +170,7 @@ class Check(Case):
             self.expect(Finding.APPLY, 'hash seed', partial(Buggy, 'set'), path='data')
 
     def test_what_cannot_be_checked_is_refused(self) -> None:
-        self.expect(Finding.NOT_CHECKED, 'commit', Stored, [])
+        self.expect(Finding.NOT_CHECKED, 'on_disk=True', Stored, [])
         self.expect(Finding.NOT_CHECKED, 'path', Notes)
         self.assertRaises(TypeError, dgraft.check, Notes(), COMMANDS)
         self.assertRaises(TypeError, dgraft.check, lambda: Notes(), COMMANDS)

@@ -29,7 +29,8 @@ class Finding(enum.Enum):
     VERSION = 3  # the older program disagrees before the cluster's version has risen
     RESULTS = 4  # only results differ
     CRASH = 5  # `apply` raised an exception, or a method crashed or hung
-    NOT_CHECKED = 6  # wrong options or files, or a failure that the check itself may have caused
+    NOT_CHECKED = 6  # wrong options or files, or a failure or difference that may not be a bug
+    DISK = 7  # only with `on_disk`: a batch, the bookmark, `roll_back` or a view is wrong
 
 
 @dataclass(frozen=True)
@@ -66,19 +67,25 @@ class Job:
     commands: list[tuple[bytes, int, int]] | None
     options: dict[str, bytes | int | None]  # fields of dgraft_replica_check_options
     timeout: float
+    on_disk: bool
 
 
-def check(make_state: Callable[[], State], commands: Iterable[Bytes | Command] | None = None, *,
-          path: str | os.PathLike[str] | None = None, older: Callable[[], State] | None = None, seed: int = 0,
-          pause_ms: int = 2, timeout: float = 10, same_time_zone: bool = False, same_locale: bool = False) -> Report:
-    """Runs commands as members would, in many processes, and compares their results and digests. In a unit test:
+def check(make_state: Callable[[], State] | Callable[[str], State], commands: Iterable[Bytes | Command] | None = None,
+          *, path: str | os.PathLike[str] | None = None, older: Callable[[], State] | None = None, seed: int = 0,
+          pause_ms: int = 2, timeout: float = 10, same_time_zone: bool = False, same_locale: bool = False,
+          on_disk: bool = False) -> Report:
+    """Runs commands as members would, in many processes, and compares their results and states. In a unit test:
 
-        report = dgraft.check(Counter, [b'1', b'2', b'3'])
+        report = dgraft.check(Counter, [b'1', b'2', b'3'], pause_ms=1000)
         assert report, report.why
 
     This is the library's check, followed by runs in interpreters with five other hash seeds, which show a dependence
-    on hash() or the order of a set. The rounding mode is not varied, because Python never changes it. The state must
-    be all in memory: a Durable one is NOT_CHECKED. The commands and some saved states go to a temporary directory.
+    on hash() or the order of a set. The rounding mode is not varied, because Python never changes it. The commands
+    and some saved states go to a temporary directory.
+
+    States are compared by `digest`. Without one, the check compares how often each byte value occurs in what `save`
+    returns, and a difference is NOT_CHECKED. Only results are then compared between hash seeds, or if two saves of one
+    state differ, as with the time in a gzip header.
 
     make_state      your class, or a function that returns a new state. New interpreters import it, so define it at the
                     top level of a module. If that is the main script, guard its work by `if __name__ == '__main__':`
@@ -89,6 +96,10 @@ def check(make_state: Callable[[], State], commands: Iterable[Bytes | Command] |
     pause_ms        between the first two runs. Set 1000 to find a clock of whole seconds
     timeout         how many seconds one call of a method may take
     same_time_zone  all members have the same, so the state may depend on it; likewise same_locale
+    on_disk         for a Durable state, which is otherwise NOT_CHECKED. make_state then takes a folder, and opens or
+                    creates its store there. The check also tests the bookmark, `roll_back` and views, and opens the
+                    store again after an exit and after each of 20 kills. It needs `roll_back`, and takes no `older`.
+                    Power failures are not checked
     """
     if WORKER_MARK in os.environ:
         raise RuntimeError("importing the state's module calls check again: guard it by `if __name__ == '__main__':`")
@@ -103,7 +114,7 @@ def check(make_state: Callable[[], State], commands: Iterable[Bytes | Command] |
               None if commands is None else [_fields_of(command) for command in commands],
               dict(path=string('path', path), seed=unsigned('seed', seed, 2**64 - 1), timeout_ms=milliseconds(timeout),
                    pause_ms=unsigned('pause_ms', pause_ms), same_time_zone=same_time_zone, same_locale=same_locale),
-              timeout)
+              timeout, on_disk)
     with tempfile.TemporaryDirectory(prefix='dgraft-check-') as folder:
         Path(folder, 'job').write_bytes(pickle.dumps(job))
         return _run_workers(Path(folder), seed * (OTHER_HASH_SEEDS + 1) % 2**31 + 1)
@@ -138,8 +149,11 @@ def _run_worker(folder: Path, task: str, hash_seed: int) -> Report:
     answer = folder / 'report'
     answer.unlink(missing_ok=True)
     flags = ['-O'] * sys.flags.optimize + ['-B'] * sys.dont_write_bytecode
+    environment = {**os.environ, 'PYTHONHASHSEED': str(hash_seed), WORKER_MARK: task, 'TMPDIR': str(folder)}
+    if task == 'record':
+        environment['PYTHONMALLOC'] = 'malloc'  # whose addresses the library varies
     done = subprocess.run([sys.executable, *flags, '-u', '-c', WORKER, folder, *sys.path], stdin=subprocess.DEVNULL,
-                          env={**os.environ, 'PYTHONHASHSEED': str(hash_seed), WORKER_MARK: task})
+                          env=environment)
     if done.returncode == -signal.SIGALRM:
         return Report(Finding.CRASH, 'a method did not return within `timeout`')
     if not answer.exists():

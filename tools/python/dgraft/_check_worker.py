@@ -12,6 +12,7 @@ import random
 import runpy
 import signal
 import sys
+import tempfile
 import traceback
 import types
 from collections.abc import Callable, Iterator
@@ -20,11 +21,14 @@ from pathlib import Path
 from typing import Any, BinaryIO
 
 from . import _replica_h as c
+from ._arguments import as_bytes
 from ._check import WORKER_MARK, Finding, Job, Report
+from ._disk import Durable
 from ._library import sentence
 from ._machine import Machine, State, context, current
 
 MAIN_NAME = '__dgraft_main__'
+WRONG_BOOKMARK = b'?' * c.BOOKMARK_BYTES  # stands for one of another length
 
 
 class Journal:
@@ -63,7 +67,7 @@ class Recorder(Machine):
         super().__init__(state, None)
         self.calls, self.saves = Journal(folder / 'calls'), Journal(folder / 'saves')
         self.index = 0
-        self.process = os.getpid()
+        self.process = 0
 
     def apply(self, command: bytes) -> bytes:
         if self.process != os.getpid():  # Python does not notice the library's fork
@@ -73,6 +77,10 @@ class Recorder(Machine):
         self.index = found.index
         self.calls.add(self.index, 'apply', (command, found), result)
         return result
+
+    def commit(self, bookmark: bytes) -> None:
+        super().commit(bookmark)
+        self.calls.add(self.index, 'commit', bookmark, None)
 
     def digest(self, version: int) -> int:
         digest = super().digest(version)
@@ -90,16 +98,40 @@ class Recorder(Machine):
         super().load(whole)
 
 
-def record(job: Job, folder: Path, make_state: Callable[[], State], older: Callable[[], State] | None) -> Report:
+def store_opener(stack: ExitStack, folder: Path, make_state: Callable[[str], State]) -> Any:
+    """Returns the library's `open`, which each of its processes calls once."""
+    options = c.Options()
+
+    def open_store(store: bytes) -> int | None:
+        try:
+            machine = Recorder(make_state(os.fsdecode(store)), folder)
+            stack.enter_context(machine.attached(options))
+            stored = machine.state.bookmark() if isinstance(machine.state, Durable) else None
+            if stored is not None:
+                bookmark = as_bytes('a bookmark', stored)
+                options.bookmark = bookmark if len(bookmark) == c.BOOKMARK_BYTES else WRONG_BOOKMARK
+            return ctypes.addressof(options)
+        except BaseException:
+            traceback.print_exc()
+            return None
+
+    return c.Open(open_store)
+
+
+def record(job: Job, folder: Path, make_state: Callable[..., State], older: Callable[[], State] | None) -> Report:
     options, older_options, report = c.Options(), c.Options(), c.CheckReport()
     check = c.CheckOptions(same_rounding=True, **job.options)
     if job.commands is not None:
         check.count = len(job.commands)
         check.commands = (c.Command * check.count)(*(c.Command(data, len(data), *rest) for data, *rest in job.commands))
     with ExitStack() as stack:
-        stack.enter_context(Recorder(make_state(), folder).attached(options))
+        if job.on_disk:
+            check.open = store_opener(stack, folder, make_state)
+        else:
+            stack.enter_context(Recorder(make_state(), folder).attached(options))
         if older is not None:
-            stack.enter_context(Machine(older(), None).attached(older_options))
+            if not job.on_disk:  # the library refuses that
+                stack.enter_context(Machine(older(), None).attached(older_options))
             check.older = ctypes.pointer(older_options)
         finding = Finding(c.check(options, check, report))
     if not (folder / 'job').exists():
@@ -136,14 +168,18 @@ def compare_calls(job: Job, machine: Machine, calls: list[Any], finding: Finding
     return Report(Finding.NOTHING, '')
 
 
-def replay(job: Job, folder: Path, make_state: Callable[[], State]) -> Report:
+def replay(job: Job, folder: Path, make_state: Callable[..., State]) -> Report:
+    def new_machine() -> Machine:
+        return Machine(make_state(tempfile.mkdtemp(dir=folder)) if job.on_disk else make_state(), None)
+
     signal.signal(signal.SIGALRM, signal.SIG_DFL)
     faulthandler.register(signal.SIGALRM, chain=True)  # a call that hangs prints its traceback, and ends the process
     calls = list(Journal(folder / 'calls'))
-    report = compare_calls(job, Machine(make_state(), None), calls, Finding.APPLY, '')
+    report = compare_calls(job, new_machine(), calls, Finding.APPLY, '')
     for index, saved in Journal(folder / 'saves'):
         later = [call for call in calls if call[0] > index or call[:2] == (index, 'digest')]
-        report = report and compare_calls(job, Machine(make_state(), None), [(index, 'load', saved, None), *later],
+        commit = [(index, 'commit', bytes(c.BOOKMARK_BYTES), None)] if job.on_disk else []
+        report = report and compare_calls(job, new_machine(), [(index, 'load', saved, None), *commit, *later],
                                           Finding.SAVE_LOAD, ", after loading another interpreter's saved state")
     return report
 

@@ -16,7 +16,7 @@ class Durable(ABC):
 
     The methods run on several threads, one at a time: open an sqlite3 connection with check_same_thread=False. A batch
     is up to 256 calls of `apply`, or one of `load` or `clear`. It stays on one thread, and ends with `commit` or
-    `roll_back`. Two methods are optional, and are used only if they take no argument:
+    `roll_back`. Also inherit from Clearable, and write these two methods, which are used only if they take no argument:
 
         def is_empty(self) -> bool:
                         whether the state is as before the first command. It is asked at a first start. An only member
@@ -31,8 +31,9 @@ class Durable(ABC):
 
     @abstractmethod
     def commit(self, bookmark: bytes, /) -> None:
-        """Stores the effects of a batch and these 64 bytes, together or not at all; no sync is needed. Calls end only
-        after it. Any exception counts as StateLost, except for those that NotStored describes."""
+        """Stores the effects of a batch and these 64 bytes, together or not at all. A power failure may lose the
+        commit, but it must stay atomic. Calls end only after it. Any exception counts as StateLost, except for those
+        that NotStored describes."""
 
     @abstractmethod
     def bookmark(self) -> Bytes | None:

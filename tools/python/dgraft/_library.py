@@ -17,7 +17,11 @@ WORDS = [(r'dgraft_replica_check', 'dgraft.check'), (r' or dgraft_restore\b', ''
          (r'this is unset padding, or ', ''), (r'\bUNKNOWN\b', 'Unknown'),
          (r'forked: open it again', 'forked: make a new Replica'),
          (r'returned false', 'raised an exception'), (r'`log` has', 'the logger "dgraft" has'),
-         (r"the program's options, and either", 'either')]
+         (r"the program's options, and either", 'either'),
+         (r"set `open` in the check's options", 'pass `on_disk=True`'),
+         (r'`open` returned options without `commit`(.*)set `commit`', r'the state is not Durable\1inherit from it'),
+         (r'let `open` point `bookmark` at them', 'let `bookmark` return them'), (r'`open`', '`make_state`'),
+         (r'set `digest`', 'add a method `digest`')]
 
 
 def _load() -> ctypes.CDLL:

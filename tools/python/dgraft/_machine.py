@@ -152,6 +152,9 @@ class Machine:
             return returned
         return b'' if returned is None else as_bytes('the result of apply', returned)
 
+    def commit(self, bookmark: bytes) -> None:
+        self.state.commit(bookmark)
+
     def digest(self, version: int) -> int:
         return operator.index(self.state.digest(version)) % 2**64
 
@@ -277,7 +280,7 @@ def _report(text: str) -> None:
 def _commit(key: int, bookmark: int) -> None:
     try:
         enter_callback()
-        _machines[key].state.commit(bytes_at(bookmark, c.BOOKMARK_BYTES))
+        _machines[key].commit(bytes_at(bookmark, c.BOOKMARK_BYTES))
     except BaseException as error:
         if _machines[key].lacks_room(error):
             c.not_stored(None, _cause(error))
