@@ -376,6 +376,7 @@ __attribute__((noinline)) static void run_commands(void)
 __attribute__((noinline, no_sanitize_address)) static void run_commands_elsewhere(void)
 {
     uint8_t gap[4096 + 48];
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the blocks stay taken until the process ends */
     for (size_t size = 8; size <= 1024 * 1024; size += size < 1024 ? 8 : size / 8) {
         keep_allocated(malloc(size));
     }

@@ -66,7 +66,7 @@ class Blind:
         self.values: list[object] = []
 
     def apply(self, command: bytes) -> None:
-        values = {'clock': time.time(), 'address': id(command)}
+        values = {'clock': time.time(), 'address': id([])}
         self.keys.add(command)
         self.values.append(values.get(self.bug, 'shared'))
 

@@ -150,8 +150,6 @@ def _run_worker(folder: Path, task: str, hash_seed: int) -> Report:
     answer.unlink(missing_ok=True)
     flags = ['-O'] * sys.flags.optimize + ['-B'] * sys.dont_write_bytecode
     environment = {**os.environ, 'PYTHONHASHSEED': str(hash_seed), WORKER_MARK: task, 'TMPDIR': str(folder)}
-    if task == 'record':
-        environment['PYTHONMALLOC'] = 'malloc'  # whose addresses the library varies
     done = subprocess.run([sys.executable, *flags, '-u', '-c', WORKER, folder, *sys.path], stdin=subprocess.DEVNULL,
                           env=environment)
     if done.returncode == -signal.SIGALRM:

@@ -60,6 +60,12 @@ class Journal:
                     yield pickle.load(file)
 
 
+def take_addresses(count: int) -> list[object]:
+    """Returns so many objects of each small size and each kind that Python recycles. While they live, the next objects
+    get other addresses than in a process with another count."""
+    return [(bytes(16 * size), (None,) * size, [], {}, size / 3, object()) for size in range(64) for _ in range(count)]
+
+
 class Recorder(Machine):
     """Each event begins with the index of the last command that was applied, or 0."""
 
@@ -68,11 +74,13 @@ class Recorder(Machine):
         self.calls, self.saves = Journal(folder / 'calls'), Journal(folder / 'saves')
         self.index = 0
         self.process = 0
+        self.ballast: list[object] = []
 
     def apply(self, command: bytes) -> bytes:
         if self.process != os.getpid():  # Python does not notice the library's fork
             self.process = os.getpid()
             random.seed()
+            self.ballast += [command, take_addresses(1 + self.process % 32)]
         result, found = super().apply(command), context()
         self.index = found.index
         self.calls.add(self.index, 'apply', (command, found), result)
