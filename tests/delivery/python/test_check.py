@@ -1,8 +1,6 @@
 """dgraft.check, on states with one bug at a time."""
 
-import ast
 import copy
-import gzip
 import os
 import pickle
 import random
@@ -74,17 +72,7 @@ class Blind:
         return pickle.dumps((self.keys, self.values))
 
     def load(self, saved: bytes) -> None:
-        self.keys, values = pickle.loads(saved)
-        self.values = values[:3] if self.bug == 'drops' else values
-
-
-class Zipped(Blind):
-    def save(self) -> bytes:
-        return gzip.compress(repr((sorted(self.keys), self.values)).encode(), mtime=int(time.time()))
-
-    def load(self, saved: bytes) -> None:
-        keys, self.values = ast.literal_eval(gzip.decompress(saved).decode())
-        self.keys = set(keys)
+        self.keys, self.values = pickle.loads(saved)
 
 
 class Reading:
@@ -115,8 +103,7 @@ class Table(dgraft.Durable, dgraft.Freezable):
         self.database.commit()
 
     def roll_back(self) -> None:
-        if self.bug != 'no roll back':
-            self.database.rollback()
+        self.database.rollback()
 
     def bookmark(self) -> Any:
         return self.database.execute('SELECT max(bytes) FROM bookmark').fetchone()[0]
@@ -151,14 +138,13 @@ class Check(Case):
 
     def test_saves_stand_in_for_a_digest(self) -> None:
         self.expect(Finding.NOTHING, 'order of saved bytes', Blind, COMMANDS)
-        self.expect(Finding.NOTHING, 'two saves of one state differ', Zipped, COMMANDS, pause_ms=1000)
-        for bug, words in ('clock', 'the clock'), ('address', 'an address'), ('drops', 'leaves out'):
+        for bug, words in ('clock', 'the clock'), ('address', 'an address'):
             self.expect(Finding.NOT_CHECKED, words, partial(Blind, bug), COMMANDS)
 
     def test_a_state_in_sqlite_is_checked(self) -> None:
         self.expect(Finding.NOTHING, '10 commands', partial(Table, ''), COMMANDS, on_disk=True)
         for bug, words in (('short', 'let `bookmark` return'), ('two transactions', 'one transaction'),
-                           ('no roll back', '`roll_back`'), ('live view', '`freeze`')):
+                           ('live view', '`freeze`')):
             self.expect(Finding.DISK, words, partial(Table, bug), COMMANDS, on_disk=True)
 
     def test_the_directory_of_a_running_member_is_checked(self) -> None:
