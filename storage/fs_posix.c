@@ -305,8 +305,7 @@ static int posix_make_directory(struct dgraft_fs *fs, const char *path)
     const int directory = find_held(&name);
     const int made = or_errno(mkdirat(directory, name, 0750));
     if (made == 0 && slash != NULL &&
-        (strcmp(slash + 1, DGRAFT_KEPT_FOLDER) == 0 || strcmp(slash + 1, DGRAFT_RESTORE_FOLDER) == 0 ||
-         strncmp(slash + 1, DGRAFT_ASIDE_LOG_PREFIX, strlen(DGRAFT_ASIDE_LOG_PREFIX)) == 0)) {
+        (strcmp(slash + 1, DGRAFT_KEPT_FOLDER) == 0 || strcmp(slash + 1, DGRAFT_RESTORE_FOLDER) == 0)) {
         const int folder = pass_to_owner(path, open_above(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
         if (folder >= 0) {
             (void)close(folder);

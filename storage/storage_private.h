@@ -197,9 +197,6 @@ bool dgraft_snapshot_would_overwrite(struct dgraft_disk *disk, struct dgraft_pos
 int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position position, enum dgraft_status verified,
                               char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 
-/* Returns the first segment with an entry after `index`, or the newest segment if there is no such entry. */
-uint64_t dgraft_storage_first_needed(const struct dgraft_storage *storage, dgraft_index index);
-
 /* Closes the old snapshot that is being shortened, if there is one. */
 void dgraft_dropping_close(struct dgraft_storage *storage);
 

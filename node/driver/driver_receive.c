@@ -216,7 +216,7 @@ static void take_consent(struct dgraft_driver *driver, const struct dgraft_frame
 {
     const dgraft_node_id from = frame->header.from;
     if (frame->consent.kind == DGRAFT_CONSENT_SUSPECT_OFFERED) { /* from any sender of chunks */
-        dgraft_snapshotter_take_offer(&driver->snapshotter, from, frame->consent.snapshot);
+        dgraft_snapshotter_refuse_suspect(&driver->snapshotter, frame->consent.snapshot);
     }
     if (dgraft_peers_take_consent(&driver->peers, frame) && frame->consent.kind == DGRAFT_CONSENT_PAUSE_ASKED) {
         const bool granted = dgraft_assessor_commits_without(&driver->assessor, from);

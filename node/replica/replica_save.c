@@ -190,7 +190,6 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .distrust = dgraft_replica_distrust,
         .trust = dgraft_replica_trust,
         .is_past_bookmark = replica->extras.is_past_bookmark,
-        .keeper = {replica->extras.keep, replica->extras.keeper},
         .ahead = {replica->extras.ahead_to, replica->extras.keep_ahead, replica->extras.keeper},
         .reserve = replica->extras.reserve.lend != NULL ? &replica->extras.reserve : NULL};
     if (program->freeze != NULL) {

@@ -7,14 +7,6 @@
 
 struct snapshot_loader;
 
-/* For a machine that cannot save before it has caught up, and keeps its own files and the node's instead. `keep` is called
- * in a job (jobs.h) before a suspect snapshot replaces a trusted state, and the log, which ends at `last`. That
- * snapshot waits until a call succeeds. Without `is_saved`, the newest snapshot may lack some of that. */
-struct dgraft_machine_keeper {
-    enum dgraft_status (*keep)(void *context, dgraft_index last, bool is_saved, struct dgraft_why *why);
-    void *context;
-};
-
 /* For a stored state that has commands up to entry `last`, although its bookmark is older. Applying the earlier ones
  * again would undo parts of the later ones, so replays and rebuilds wait until `last` is known to be committed. If
  * disks have lost synced writes, a leader may replace that entry instead. Then `keep` is called within a turn, and the
@@ -55,7 +47,6 @@ struct dgraft_machine_extension {
     void (*trust)(void *context);
 
     const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
-    struct dgraft_machine_keeper keeper;          /* all zero: none */
     struct dgraft_machine_ahead ahead;            /* all zero: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */

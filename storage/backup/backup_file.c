@@ -4,7 +4,6 @@
 #include "storage_private.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 int dgraft_backup_file_open(struct dgraft_storage *storage)
 {
@@ -40,11 +39,11 @@ bool dgraft_backup_file_would_overwrite(struct dgraft_storage *storage)
     return dgraft_snapshot_would_overwrite(&storage->disk, storage->snapshot.position);
 }
 
-int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
-                                 enum dgraft_status verified, char name[DGRAFT_SNAPSHOT_NAME_BYTES])
+int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_status verified,
+                                 char name[DGRAFT_SNAPSHOT_NAME_BYTES])
 {
     const int result = dgraft_snapshot_set_aside(&storage->disk, storage->snapshot.position, verified, name);
-    storage->drafts[which].keeps_older = result != -EALREADY;
+    storage->drafts[DGRAFT_SNAPSHOT_OWN].keeps_older = result != -EALREADY;
     return result;
 }
 
@@ -95,14 +94,6 @@ enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const
     return result < 0 ? dgraft_why_running(why, &storage->disk, "write", name, result) : DGRAFT_OK;
 }
 
-enum dgraft_status dgraft_backup_file_keep_aside(struct dgraft_storage *storage, struct dgraft_why *why)
-{
-    const struct dgraft_snapshot *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN].header.snapshot;
-    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
-    (void)snprintf(name, sizeof name, DGRAFT_ASIDE_STATE_FORMAT, draft->position.index, draft->digest);
-    return dgraft_backup_file_keep(storage, name, draft->digest | 1, SNAPSHOT_TRUSTED, why);
-}
-
 static enum dgraft_status write_mark(struct dgraft_storage *storage, const char *name,
                                      const struct dgraft_snapshot *snapshot, struct dgraft_why *why)
 {
@@ -117,9 +108,8 @@ enum dgraft_status dgraft_backup_file_mark(struct dgraft_storage *storage, struc
     return write_mark(storage, name, &storage->snapshot, why);
 }
 
-enum dgraft_status dgraft_backup_file_mark_draft(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
-                                                 struct dgraft_why *why)
+enum dgraft_status dgraft_backup_file_mark_draft(struct dgraft_storage *storage, struct dgraft_why *why)
 {
-    const struct dgraft_draft *draft = &storage->drafts[which];
+    const struct dgraft_draft *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN];
     return write_mark(storage, draft->name, &draft->header.snapshot, why);
 }

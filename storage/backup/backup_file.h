@@ -21,12 +21,12 @@ void dgraft_backup_file_close(struct dgraft_storage *storage, int file);
 /* Returns whether the snapshot in use would overwrite a file if it were set aside. */
 bool dgraft_backup_file_would_overwrite(struct dgraft_storage *storage);
 
-/* Renames the snapshot in use, so that it is not deleted. Call it after this draft was published, and before that is
+/* Renames the snapshot in use, so that it is not deleted. Call it after this node's draft was published, and before that is
  * adopted. It overwrites a file only if `verified`, the final result of dgraft_storage_snapshot_prove, is OK. Returns
  * 0; -ENOENT if there is no snapshot; -EALREADY if a better one was set aside before, so that this one is deleted; or
  * another negative errno if the file keeps its name until the next start. Sets `name` to the file's. */
-int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_snapshot_draft which,
-                                 enum dgraft_status verified, char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
+int dgraft_backup_file_set_aside(struct dgraft_storage *storage, enum dgraft_status verified,
+                                 char name[DGRAFT_SNAPSHOT_NAME_BYTES]);
 
 enum snapshot_trust { SNAPSHOT_TRUSTED, SNAPSHOT_SUSPECT };
 
@@ -36,18 +36,14 @@ enum snapshot_trust dgraft_backup_file_trust(struct dgraft_storage *storage);
 /* Marks the newest snapshot as suspect. That changes one sector of its file, and needs no free space. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_mark(struct dgraft_storage *storage, struct dgraft_why *why);
 
-/* The same for a complete draft, before it is published. */
-DGRAFT_MUST_USE enum dgraft_status
-dgraft_backup_file_mark_draft(struct dgraft_storage *storage, enum dgraft_snapshot_draft which, struct dgraft_why *why);
+/* The same for this node's complete draft, before it is published. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_mark_draft(struct dgraft_storage *storage,
+                                                                 struct dgraft_why *why);
 
 /* Keeps this node's checked draft durably, under a name and a cluster id of its own. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const char *name,
                                                            uint64_t cluster, enum snapshot_trust trust,
                                                            struct dgraft_why *why);
-
-/* The same as aside.state-INDEX-HASH. A copy with other contents stays, because either may be the last right state. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_keep_aside(struct dgraft_storage *storage,
-                                                                 struct dgraft_why *why);
 
 /* Writes the 4,096 bytes with which the file of this snapshot begins. */
 void dgraft_backup_file_header(const struct dgraft_identity *identity, const struct dgraft_snapshot *snapshot,

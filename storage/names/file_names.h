@@ -35,10 +35,8 @@
 #define DGRAFT_ASIDE_FIRST_FILE   "aside.first" /* snapshots that a node with a wrong state has set aside */
 #define DGRAFT_ASIDE_TRUSTED_FILE "aside.trusted"
 #define DGRAFT_ASIDE_LAST_FILE    "aside.last"
-#define DGRAFT_ASIDE_STATE_PREFIX "aside.state-" /* copies of stored states of which no snapshot could be made */
-#define DGRAFT_ASIDE_STATE_FORMAT DGRAFT_ASIDE_STATE_PREFIX "%" PRIu64 "-%016" PRIx64 /* index, digest */
-#define DGRAFT_ASIDE_LOG_PREFIX   "aside-log-"                                        /* log_aside.h */
-#define DGRAFT_ASIDE_LOG_FORMAT   DGRAFT_ASIDE_LOG_PREFIX "%u"
+#define DGRAFT_ASIDE_STATE_PREFIX "aside.state-" /* copies of states and logs, which only version 0.4.0 made */
+#define DGRAFT_ASIDE_LOG_PREFIX   "aside-log-"
 #define DGRAFT_ASSUMED_FILE       "assumed.mark" /* reserved: only version 0.4.0 wrote it */
 #define DGRAFT_ASSUMED_DRAFT      "assumed.mark.new"
 #define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */

@@ -10,7 +10,7 @@ if(NOT SQLite3_FOUND)
     return()
 endif()
 
-add_library(sql_state STATIC state/sql_apply.c state/sql_aside.c state/sql_block.c state/sql_command.c
+add_library(sql_state STATIC state/sql_apply.c state/sql_block.c state/sql_command.c
     state/sql_directory.c state/sql_filter.c state/sql_image.c state/sql_machine.c state/sql_map.c state/sql_room.c
     state/sql_rules.c state/sql_saving.c state/sql_spool.c state/sql_state.c)
 target_include_directories(sql_state PUBLIC state PRIVATE "${PROJECT_SOURCE_DIR}/storage/names")

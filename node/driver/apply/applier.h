@@ -304,8 +304,6 @@ void dgraft_applier_check_loaded(struct applier *applier);
 void dgraft_applier_distrust(struct applier *applier, dgraft_index first, dgraft_index last);
 /* Returns the digest for a snapshot of the current state, if there is one. Version 0.1 ignores it. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
-/* The same for a stored state as of its bookmark, whatever the sessions say. The machine must have a digest. */
-struct saved_digest dgraft_applier_digest_of_copy(struct applier *applier, uint32_t version);
 /* Returns whether there is such a digest, without computing it. */
 bool dgraft_applier_saves_digest(const struct applier *applier);
 /* Once a turn, after applying: reports and judges checkpoints if that is due. */

@@ -47,8 +47,9 @@ static bool can_digest(const struct applier *applier)
 }
 
 /* Calls the state machine. Another thread may run brief turns meanwhile. */
-static uint64_t compute_digest_in(struct applier *applier, uint32_t version)
+static uint64_t compute_digest(struct applier *applier)
 {
+    const uint32_t version = dgraft_sessions_version(&applier->sessions);
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
     const dgraft_time_ns began_ns = dgraft_base_clock_ns(applier->base);
     const bool beside = dgraft_base_begin_apply(applier->base);
@@ -64,11 +65,6 @@ static uint64_t compute_digest_in(struct applier *applier, uint32_t version)
     applier->checkpoints.digest_from_ns =
         applier->base->now_ns + DIGEST_SHARE / 2 * took_ns + (digest == DGRAFT_NO_DIGEST ? IDLE_NS : 0);
     return digest;
-}
-
-static uint64_t compute_digest(struct applier *applier)
-{
-    return compute_digest_in(applier, dgraft_sessions_version(&applier->sessions));
 }
 
 enum digest_wish { WITHOUT_DIGEST, WITH_DIGEST };
@@ -150,12 +146,6 @@ struct saved_digest dgraft_applier_digest_to_save(struct applier *applier)
     struct saved_digest saved = dgraft_saved_digest(applier->applied, compute_digest(applier));
     saved.value ^= saved.index != 0 && applier->checkpoints.load_differs != 0 ? WRONG_LOAD_BITS : 0;
     return saved;
-}
-
-struct saved_digest dgraft_applier_digest_of_copy(struct applier *applier, uint32_t version)
-{
-    const dgraft_index index = applier->bookmark.position.index;
-    return dgraft_saved_digest(index, compute_digest_in(applier, version));
 }
 
 static void describe_load(const struct applier *applier, char text[DGRAFT_WHY_BYTES])

@@ -270,13 +270,27 @@ static void conclude_no_commits(struct dgraft_driver_status *status)
                                               : "stores nothing: check its health, its disk and the network to it");
 }
 
+#define RIGHT_VOTER_TEXT "start a voter whose state is right, with room on its disk. If there is none, "
+#define NO_BACKUP_TEXT   ". If no backup can be made, restore a member's directory"
+
+/* Returns the way out of a withheld snapshot. raftd and SQLite cannot start without a digest. A backup needs a leader
+ * that has committed an entry of its own term. */
+static const char *withheld_remedy(void)
+{
+    return DGRAFT_WORDED(
+        RIGHT_VOTER_TEXT, restore_wrong, NO_BACKUP_TEXT,
+        dgraft_advice(RIGHT_VOTER_TEXT "start each member once without `digest`, do a command, and save on each",
+                      RIGHT_VOTER_TEXT "restore a `raftctl backup --force` with --accept-suspect" NO_BACKUP_TEXT));
+}
+
 static void conclude_differs(const struct assessor *assessor, struct dgraft_driver_status *status)
 {
     char nodes[NODES_TEXT_BYTES];
     const dgraft_node_set waiting = dgraft_quarantine_waiting(assessor->quarantine);
     if (waiting != 0) {
-        conclude(status, DGRAFT_HEALTH_DIFFERS, "this member withholds its snapshot from %s, because %.300s",
-                 dgraft_nodes_text(waiting, nodes), status->comparison.why);
+        conclude(status, DGRAFT_HEALTH_DIFFERS,
+                 "this member withholds its snapshot from %s, because its state may be wrong: %s",
+                 dgraft_nodes_text(waiting, nodes), withheld_remedy());
     } else {
         conclude(status, DGRAFT_HEALTH_DIFFERS, "%s", status->comparison.why);
     }
@@ -340,28 +354,19 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
         conclude(status, DGRAFT_HEALTH_NOT_STORED, "this member cannot store its state, which is whole (%.360s)",
                  assessor->applier->stall.why.text);
         advise(status, TROUBLE_STATE_FULL);
-    } else if (dgraft_quarantine_must_offer(assessor->quarantine) &&
+    } else if (dgraft_quarantine_forbids_sending(assessor->quarantine) &&
                dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
-                 "this member leads with a wrong state, and commits nothing, because it sends no snapshot of that "
-                 "state to members that are behind: see their status, or start a member whose state is right");
+                 "this member leads with a wrong state, and commits nothing, because it withholds its snapshot from "
+                 "members that are behind: %s",
+                 withheld_remedy());
     } else if (state_is_in_doubt(assessor, status) && !dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude_differs(assessor, status);
-    } else if (assessor->quarantine->holds_back) {
-        conclude(status, DGRAFT_HEALTH_CATCHING_UP,
-                 "this member has received a snapshot that may hold a wrong state, and takes it when it has saved its "
-                 "own data: if this lasts, see the cause in its log, such as a full or failing disk");
-    } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0 &&
-               dgraft_quarantine_is_offered(assessor->quarantine, core->leader)) {
-        conclude(status, DGRAFT_HEALTH_CATCHING_UP,
-                 "this member needs a snapshot that may hold a wrong state, and member %u withholds it until this one "
-                 "has saved its own state: if this lasts, see its log, and make room on its disk",
-                 core->leader);
     } else if (dgraft_quarantine_withheld_by(assessor->quarantine) != 0) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member needs a snapshot, and member %u withholds its own, which may hold a wrong state: if this "
-                 "lasts, start a voter whose state is right, or make room on its disk",
-                 core->leader);
+                 "lasts, %s",
+                 core->leader, withheld_remedy());
     } else if (core->repairing) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "this member's log is damaged: %s%s",
                  dgraft_remedy_for(TROUBLE_DAMAGED, CLUSTER_UNKNOWN),

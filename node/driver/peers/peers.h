@@ -126,9 +126,8 @@ struct peer_record {
     struct peer_notices notices;
     struct peer_consent pause_request;
     struct peer_consent pause_answer;
-    struct peer_consent suspect;
+    struct peer_consent withheld;
     struct peer_consent room;
-    struct peer_consent lead;
     struct peer_wish wish;
     struct configured_address configured;
     uint64_t lag_bytes; /* as last reported */

@@ -14,23 +14,43 @@ void dgraft_peers_send_consent(struct peers *peers, dgraft_node_id id, struct dg
     (void)status; /* a failure counts as lost */
 }
 
+/* Returns where a kind is kept; NULL: it is ignored. */
+static struct peer_consent *place_for_kind(struct peer_record *peer, enum dgraft_consent_kind kind)
+{
+    switch (kind) {
+    case DGRAFT_CONSENT_PAUSE_ASKED:
+        return &peer->pause_request;
+    case DGRAFT_CONSENT_PAUSE_GRANTED:
+    case DGRAFT_CONSENT_PAUSE_REFUSED:
+        return &peer->pause_answer;
+    case DGRAFT_CONSENT_SUSPECT_WITHHELD:
+    case DGRAFT_CONSENT_SUSPECT_OFFERED: /* it is never accepted, so the snapshot stays withheld */
+        return &peer->withheld;
+    case DGRAFT_CONSENT_ROOM_SHORT:
+    case DGRAFT_CONSENT_ROOM_ENDS:
+    case DGRAFT_CONSENT_ROOM_AGAIN:
+        return &peer->room;
+    case DGRAFT_CONSENT_SUSPECT_ACCEPTED:
+    case DGRAFT_CONSENT_LEAD_DECLINED:
+    case DGRAFT_CONSENT_LEAD_AGAIN:
+        break;
+    }
+    return NULL;
+}
+
 /* A node that is far behind may not know its leader as a member yet. */
 bool dgraft_peers_take_consent(struct peers *peers, const struct dgraft_frame *frame)
 {
     const dgraft_node_id id = frame->header.from;
-    struct peer_record *peer = &peers->of[id];
     struct dgraft_core_status core;
     dgraft_core_status(peers->base->core, &core);
     if (id != core.leader && dgraft_members_find(&peers->members.now, id) == NULL) {
         return false;
     }
-    const uint32_t kind = frame->consent.kind;
-    struct peer_consent *kept = kind == DGRAFT_CONSENT_PAUSE_ASKED        ? &peer->pause_request
-                                : kind <= DGRAFT_CONSENT_PAUSE_REFUSED    ? &peer->pause_answer
-                                : kind <= DGRAFT_CONSENT_SUSPECT_ACCEPTED ? &peer->suspect
-                                : kind <= DGRAFT_CONSENT_ROOM_AGAIN       ? &peer->room
-                                                                          : &peer->lead;
-    *kept = (struct peer_consent){.consent = frame->consent, .at_ns = peers->base->now_ns};
+    struct peer_consent *kept = place_for_kind(&peers->of[id], (enum dgraft_consent_kind)frame->consent.kind);
+    if (kept != NULL) {
+        *kept = (struct peer_consent){.consent = frame->consent, .at_ns = peers->base->now_ns};
+    }
     return true;
 }
 

@@ -36,7 +36,7 @@ bool dgraft_quarantine_withholds(const struct quarantine *quarantine)
            (wrong_from(quarantine) != 0 && dgraft_quarantine_newest(quarantine) >= suspect_from(quarantine));
 }
 
-bool dgraft_quarantine_must_offer(const struct quarantine *quarantine)
+bool dgraft_quarantine_forbids_sending(const struct quarantine *quarantine)
 {
     const dgraft_index load_differs = quarantine->applier->checkpoints.load_differs;
     return dgraft_quarantine_withholds(quarantine) ||

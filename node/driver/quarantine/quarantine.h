@@ -6,8 +6,8 @@
  *   reported as lost   loads again          the same, or it is cleared            lost.mark, then rebuilt.mark
  *
  * A snapshot is suspect if it may hold a wrong state. Its header says so, and for older versions suspect.mark does. It
- * is not backed up, and is sent only if no voter can send a better one. One from a trusted member stays trusted beside
- * a wrong state that was not loaded from it. A suspect one makes any state suspect, because it has the sessions, too.
+ * is neither backed up nor sent. One from a trusted member stays trusted beside a wrong state that was not loaded from
+ * it. A suspect one makes any state suspect, because it has the sessions, too.
  *
  * The snapshot that was the newest when the fault became known is kept, with the log after it: from these a corrected
  * program gets the right state. Only when the log grows too long is another one made, and the kept one set aside. */
@@ -50,14 +50,6 @@ struct quarantine_older {
     enum dgraft_status status;
 };
 
-/* Whether this node, if it is trusted, would take over from a leader with a wrong state. */
-struct quarantine_lead {
-    bool declines;
-    dgraft_time_ns first_ns; /* when it began to avoid leading, */
-    dgraft_time_ns last_ns;  /* and when it last did; 0: never */
-    dgraft_time_ns told_at_ns;
-};
-
 struct quarantine {
     struct base *base;
     struct log *log;
@@ -69,11 +61,9 @@ struct quarantine {
     struct quarantine_marks marks;
     struct quarantine_publish publish;
     struct quarantine_older older;
-    struct quarantine_lead lead;
     dgraft_index unloaded; /* the newest snapshot, if a trusted member has sent it and it was not loaded; otherwise 0 */
-    dgraft_time_ns look_at_ns;     /* when to measure the log again */
-    dgraft_time_ns received_at_ns; /* when a snapshot last arrived */
-    bool holds_back;               /* a suspect snapshot has arrived, and waits until this node's own data is kept */
+    dgraft_time_ns look_at_ns;                             /* when to measure the log again */
+    dgraft_time_ns received_at_ns;                         /* when a snapshot last arrived */
     dgraft_time_ns withheld_at_ns[DGRAFT_NODE_ID_MAX + 1]; /* when each node last needed the suspect snapshot */
 };
 
@@ -105,8 +95,8 @@ void dgraft_quarantine_note_loaded(struct quarantine *quarantine);
 bool dgraft_quarantine_holds(const struct quarantine *quarantine);
 /* Returns whether the newest snapshot may hold a wrong state. */
 bool dgraft_quarantine_withholds(const struct quarantine *quarantine);
-/* Returns whether it is sent as a suspect one. That also holds if its load has differed: `save` may have the bug. */
-bool dgraft_quarantine_must_offer(const struct quarantine *quarantine);
+/* Returns whether it must not be sent. That also holds if its load has differed: `save` may have the bug. */
+bool dgraft_quarantine_forbids_sending(const struct quarantine *quarantine);
 /* Once a turn, before a snapshot may begin: begins or ends the quarantine. */
 enum quarantine_demand dgraft_quarantine_tend(struct quarantine *quarantine, const struct quarantine_saves *saves);
 /* Follows it, when its demand is met: allows a snapshot of the wrong state if there is no other way. */
@@ -119,7 +109,7 @@ void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct 
  * still runs; it has replaced the snapshot that ends with `replaced`. */
 void dgraft_quarantine_begin_save(struct quarantine *quarantine, dgraft_index index);
 bool dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index);
-bool dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust);
+void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index);
 void dgraft_quarantine_set_aside(struct quarantine *quarantine);
 void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced);
 
@@ -137,15 +127,10 @@ enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, s
 
 /* quarantine_peers.c */
 
-/* Once a turn: tells the members with a wrong state if they need not wait for this node to take over. */
-void dgraft_quarantine_decline_to_lead(struct quarantine *quarantine);
-void dgraft_quarantine_note_held_back(struct quarantine *quarantine, bool holds_back);
-/* Call it when a node needs the suspect snapshot. Returns whether to send it; otherwise tells the node why not. */
-bool dgraft_quarantine_may_send(struct quarantine *quarantine, dgraft_node_id id);
+/* Call it when a node needs a snapshot that must not be sent. Tells that node why it gets none. */
+void dgraft_quarantine_withhold_from(struct quarantine *quarantine, dgraft_node_id id);
 /* Return the members from which this node withholds its snapshot, and one that withholds its own from this node. */
 dgraft_node_set dgraft_quarantine_waiting(const struct quarantine *quarantine);
 dgraft_node_id dgraft_quarantine_withheld_by(const struct quarantine *quarantine);
-/* Returns whether that member only waits for this node to accept, which it will once it has saved its state. */
-bool dgraft_quarantine_is_offered(const struct quarantine *quarantine, dgraft_node_id id);
 
 #endif

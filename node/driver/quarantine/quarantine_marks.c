@@ -126,5 +126,5 @@ enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, s
     if (!publish->suspect) {
         return DGRAFT_OK;
     }
-    return status == DGRAFT_OK ? dgraft_backup_file_mark_draft(quarantine->log->storage, publish->which, why) : status;
+    return status == DGRAFT_OK ? dgraft_backup_file_mark_draft(quarantine->log->storage, why) : status;
 }

@@ -67,45 +67,42 @@ static struct suspect_snapshots suspects_after(const struct quarantine *quaranti
 }
 
 /* A suspect snapshot sets the older one aside, except in the routine saves that follow the first. */
-static bool prepare_publish(struct quarantine *quarantine, enum dgraft_snapshot_draft which, dgraft_index index,
-                            bool suspect)
-{
-    const bool is_routine = which == DGRAFT_SNAPSHOT_OWN && quarantine->stage == QUARANTINE_SAVES;
-    const bool is_newer = index > dgraft_quarantine_newest(quarantine);
-    const bool sets_aside = suspect && !is_routine && is_newer;
-    if (sets_aside && plan_verify(quarantine, index)) {
-        return false;
-    }
-    quarantine->older.draft = 0;
-    quarantine->publish = (struct quarantine_publish){.which = which, .suspect = suspect, .sets_aside = sets_aside};
-    if (suspect) {
-        suspect_draft(quarantine, index);
-        quarantine->publish.suspects = quarantine->marks.suspects = quarantine->suspects;
-    } else if (which == DGRAFT_SNAPSHOT_RECEIVED && is_newer) {
-        quarantine->publish.suspects = suspects_after(quarantine, index);
-    }
-    return true;
-}
-
 bool dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index)
 {
     const bool may_have_error =
         index >= quarantine->applier->checkpoints.wrong_from || dgraft_suspects_have(&quarantine->suspects, index);
-    return prepare_publish(quarantine, DGRAFT_SNAPSHOT_OWN, index, is_wrong(quarantine) && may_have_error);
+    const bool suspect = is_wrong(quarantine) && may_have_error;
+    const bool is_routine = quarantine->stage == QUARANTINE_SAVES;
+    const bool sets_aside = suspect && !is_routine && index > dgraft_quarantine_newest(quarantine);
+    if (sets_aside && plan_verify(quarantine, index)) {
+        return false;
+    }
+    quarantine->older.draft = 0;
+    quarantine->publish =
+        (struct quarantine_publish){.which = DGRAFT_SNAPSHOT_OWN, .suspect = suspect, .sets_aside = sets_aside};
+    if (suspect) {
+        suspect_draft(quarantine, index);
+        quarantine->publish.suspects = quarantine->marks.suspects = quarantine->suspects;
+    }
+    return true;
 }
 
-bool dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index, enum snapshot_trust trust)
+void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_index index)
 {
     quarantine->received_at_ns = quarantine->base->now_ns;
-    return prepare_publish(quarantine, DGRAFT_SNAPSHOT_RECEIVED, index, trust == SNAPSHOT_SUSPECT);
+    quarantine->older.draft = 0;
+    quarantine->publish = (struct quarantine_publish){.which = DGRAFT_SNAPSHOT_RECEIVED};
+    if (index > dgraft_quarantine_newest(quarantine)) {
+        quarantine->publish.suspects = suspects_after(quarantine, index);
+    }
 }
 
 void dgraft_quarantine_set_aside(struct quarantine *quarantine)
 {
     struct quarantine_publish *publish = &quarantine->publish;
     if (publish->sets_aside) {
-        publish->aside_result = dgraft_backup_file_set_aside(quarantine->log->storage, publish->which,
-                                                             quarantine->older.status, publish->aside_name);
+        publish->aside_result =
+            dgraft_backup_file_set_aside(quarantine->log->storage, quarantine->older.status, publish->aside_name);
     }
 }
 
@@ -113,9 +110,7 @@ static void log_set_aside(const struct quarantine *quarantine, dgraft_index repl
 {
     struct base *base = quarantine->base;
     const struct quarantine_publish *publish = &quarantine->publish;
-    const char *cause = publish->which == DGRAFT_SNAPSHOT_RECEIVED
-                            ? "had to take a snapshot that may hold a wrong state to catch up"
-                            : "had to save its wrong state to drop its log";
+    const char *cause = "had to save its wrong state to drop its log";
     if (publish->aside_result == -ENOENT || publish->aside_result == -EALREADY) {
         dgraft_base_log(base, DGRAFT_LOG_ERROR, "node %u %s, and has set no older snapshot aside", base->identity.node,
                         cause);
@@ -138,7 +133,7 @@ void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index r
     const struct quarantine_publish *publish = &quarantine->publish;
     const dgraft_index newest = dgraft_quarantine_newest(quarantine);
     quarantine->marks.header = publish->suspect ? newest : 0;
-    quarantine->unloaded = publish->which == DGRAFT_SNAPSHOT_RECEIVED && !publish->suspect ? newest : 0;
+    quarantine->unloaded = publish->which == DGRAFT_SNAPSHOT_RECEIVED ? newest : 0;
     if (!publish->suspect && (!is_wrong(quarantine) || quarantine->unloaded != 0)) {
         quarantine->suspects = suspects_after(quarantine, newest);
     }

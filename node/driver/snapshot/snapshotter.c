@@ -65,7 +65,6 @@ static void follow_quarantine(struct snapshotter *snapshotter)
 void dgraft_snapshotter_tend(struct snapshotter *snapshotter)
 {
     dgraft_quarantine_confirm(snapshotter->quarantine);
-    dgraft_quarantine_decline_to_lead(snapshotter->quarantine);
     follow_quarantine(snapshotter);
     dgraft_backups_tend(snapshotter);
     dgraft_snapshotter_make(snapshotter);
@@ -88,7 +87,6 @@ dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter)
     const dgraft_time_ns times[] = {making->room_until_ns,
                                     look_at_ns,
                                     snapshotter->verify_at_ns,
-                                    snapshotter->keeping.again_at_ns,
                                     snapshotter->applier->rebuild.at_ns,
                                     dgraft_retry_wake_at(snapshotter),
                                     snapshotter->quarantine->marks.again_at_ns};

@@ -3,7 +3,6 @@
  *
  *   made here      begin -> write ... -> seal -> check ... -> publish -> the core hears SNAPSHOT
  *   for a backup   begin -> write ... -> seal -> check ... -> the backup opens the file -> discard
- *   to set aside   begin -> write ... -> seal -> check ... -> keep
  *   a leader's     write chunk ... -> recheck ... -> load ... -> take -> the core hears SNAPSHOT_RECEIVED
  *
  * Between two writes the state machine fills the buffer again; after each load it receives the bytes that were read.
@@ -17,7 +16,6 @@
 #include "backup_file.h"
 #include "compactor.h"
 #include "driver_backup.h"
-#include "log_aside.h"
 #include "quarantine.h"
 
 /* How many parts of a leader's snapshot may wait to be stored: the core requests four. */
@@ -38,14 +36,12 @@ enum make_step {
     MAKE_SEAL,
     MAKE_CHECK,
     MAKE_PUBLISH,
-    MAKE_DISCARD, /* instead of publishing it, if it was made for a backup */
-    MAKE_KEEP     /* or if it is a copy */
+    MAKE_DISCARD /* instead of publishing it, if it was made for a backup */
 };
 
 enum make_purpose {
     PURPOSE_SNAPSHOT,
-    PURPOSE_BACKUP, /* it will not be published, so it changes nothing in the directory */
-    PURPOSE_COPY    /* it is set aside instead (snapshotter_offer.c) */
+    PURPOSE_BACKUP /* it will not be published, so it changes nothing in the directory */
 };
 
 /* The steps of another member's snapshot, after all its chunks are stored. */
@@ -82,9 +78,7 @@ struct snapshot_making {
     struct dgraft_snapshot snapshot;    /* its size and digest are set when it is sealed; only turns change it */
     struct dgraft_snapshot sealed;      /* the result of the job that seals it */
     enum make_purpose purpose;
-    bool copy_wanted;
-    dgraft_index copied; /* position of the last copy that was made */
-    uint32_t version;    /* of the commands, in which the state machine saves */
+    uint32_t version; /* of the commands, in which the state machine saves */
     uint64_t members_sum;
     dgraft_time_ns begun_ns;
     uint64_t written;
@@ -105,15 +99,12 @@ struct snapshot_making {
     dgraft_time_ns progress_at_ns; /* since when */
 };
 
-enum save_failure { FAILURE_NONE, FAILURE_ROOM, FAILURE_OTHER };
-
 /* A snapshot that was begun, and has not been made (snapshotter_retry.c). */
 struct snapshot_retry {
     bool owed;
-    enum save_failure failure; /* the last one */
-    dgraft_time_ns at_ns;      /* when to try again */
-    dgraft_time_ns pause_ns;   /* the last wait after a failure */
-    uint64_t room_bytes;       /* or as soon as the disk has so much space; 0: space was not the cause */
+    dgraft_time_ns at_ns;    /* when to try again */
+    dgraft_time_ns pause_ns; /* the last wait after a failure */
+    uint64_t room_bytes;     /* or as soon as the disk has so much space; 0: space was not the cause */
     dgraft_time_ns look_at_ns;
     dgraft_time_ns put_off_since_ns; /* with the same progress; 0: the state machine has not put it off */
     uint64_t progress;
@@ -140,9 +131,7 @@ struct snapshot_receiving {
     uint64_t next_offset;           /* and where that chunk ends */
     struct early_chunk early[SNAPSHOT_EARLY_MAX];
     struct dgraft_extras extras; /* the newest that came with a chunk */
-    uint64_t suspect;            /* digest of the last one whose chunks came with an offer of a suspect one */
-    dgraft_node_id offered_by;   /* the sender of that offer, */
-    dgraft_term offered_in;      /* and this node's term when it last came */
+    uint64_t suspect;            /* digest of the one that its sender has called suspect; 0: none */
     uint64_t warned;             /* digest of the last one for which a problem was logged */
     dgraft_index no_space_at;    /* the next index to apply when it did not fit on the disk; 0: it did */
     dgraft_time_ns store_at_ns;  /* before this it is not begun again */
@@ -156,21 +145,6 @@ struct snapshot_receiving {
     enum loader_step restored; /* how the state machine took it */
     bool installed;            /* by the job that is ending */
     bool restore_due;          /* it is installed, and the state machine takes it after the core's step */
-};
-
-enum keep_stage { KEEP_NONE, KEEP_BEGUN, KEEP_DONE };
-
-/* The newest attempt to keep the log (snapshotter_keep.c). */
-struct snapshot_keeping {
-    enum keep_stage stage;
-    struct dgraft_machine_keeper keeper; /* all zero: the log is copied */
-    struct log_aside log;
-    dgraft_index after; /* the newest snapshot */
-    dgraft_index last;
-    dgraft_term term;
-    bool is_saved;
-    enum dgraft_status status;  /* of the last attempt that has ended */
-    dgraft_time_ns again_at_ns; /* after a failure */
 };
 
 struct snapshot_postponing {
@@ -224,7 +198,6 @@ struct snapshotter {
     struct quarantine *quarantine;
     struct snapshot_making making;
     struct snapshot_receiving receiving;
-    struct snapshot_keeping keeping;
     struct snapshot_postponing postponing;
     struct snapshot_retry retry;
     struct snapshot_marks marks;
@@ -235,9 +208,8 @@ struct snapshotter {
     uint64_t marked;                     /* the last fingerprint that was stored without a snapshot */
     bool unverified;                     /* the newest snapshot must be checked */
     dgraft_time_ns verify_at_ns;         /* a start has not checked it, and that follows at this time; 0: it has */
-    dgraft_index offer_verified; /* the snapshot that was checked for the offer of a suspect one, or is being checked */
-    bool rebuild_verified;       /* it was checked for the next attempt to rebuild the state, or is being checked */
-    struct dgraft_why unread;    /* why a loader could not read it */
+    bool rebuild_verified;    /* it was checked for the next attempt to rebuild the state, or is being checked */
+    struct dgraft_why unread; /* why a loader could not read it */
     struct dgraft_snapshots_stats stats;
 };
 
@@ -302,11 +274,8 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
 void dgraft_snapshotter_take_chunk(struct snapshotter *snapshotter, const struct dgraft_action_snapshot_store *store,
                                    const struct log_records *chunk);
 void dgraft_snapshotter_install(struct snapshotter *snapshotter, const struct dgraft_action_install *install);
-
-/* snapshotter_offer.c */
-
-/* Takes a leader's offer of a suspect snapshot, and accepts it if this node is ready. */
-void dgraft_snapshotter_take_offer(struct snapshotter *snapshotter, dgraft_node_id from, uint64_t digest);
+/* Takes the offer of a suspect snapshot, which only version 0.4.0 sends. If that one is arriving, it will be dropped. */
+void dgraft_snapshotter_refuse_suspect(struct snapshotter *snapshotter, uint64_t digest);
 
 /* snapshotter_early.c */
 

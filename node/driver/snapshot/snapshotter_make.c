@@ -1,6 +1,5 @@
 /* Makes this node's snapshots: decides when one is due, and has the state machine write it piece by piece. */
 #include "snapshotter_parts.h"
-#include "state_backup.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -250,12 +249,6 @@ static bool begin_contents(struct snapshotter *snapshotter, struct saved_digest 
 {
     struct snapshot_making *making = &snapshotter->making;
     const struct peers_members *members = &snapshotter->peers->members;
-    if (making->purpose == PURPOSE_COPY) {
-        struct state_backup_front front = dgraft_state_backup_front(snapshotter->base);
-        front.sessions.saved = digest;
-        making->version = dgraft_sessions_version(&front.sessions);
-        return dgraft_snapshot_state_begin(&making->made, 1, &front.members, &front.sessions);
-    }
     struct sessions sessions = snapshotter->applier->sessions; /* a view */
     sessions.saved = digest;
     making->version = dgraft_sessions_version(&sessions);
@@ -271,12 +264,10 @@ static bool begin_contents(struct snapshotter *snapshotter, struct saved_digest 
 static void make(struct snapshotter *snapshotter, enum make_purpose purpose)
 {
     struct snapshot_making *making = &snapshotter->making;
-    const bool is_copy = purpose == PURPOSE_COPY;
     const struct base *base = snapshotter->base;
     const struct applier *applier = snapshotter->applier;
     const struct dgraft_state_machine *machine = &base->options.machine;
-    const struct dgraft_position applied = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
-    const struct dgraft_position position = is_copy ? applier->bookmark.position : applied;
+    const struct dgraft_position position = {applier->applied, dgraft_log_term_at(snapshotter->log, applier->applied)};
     const dgraft_index newest = dgraft_storage_snapshot(snapshotter->log->storage).position.index;
     if (!dgraft_machine_saves(machine) || position.term == 0 || position.index < newest ||
         (position.index == newest && !making->replace)) {
@@ -284,12 +275,12 @@ static void make(struct snapshotter *snapshotter, enum make_purpose purpose)
         return;
     }
     making->purpose = purpose;
-    if (purpose != PURPOSE_BACKUP) {
+    if (purpose == PURPOSE_SNAPSHOT) {
         dgraft_retry_note_begun(snapshotter);
     }
     making->begun_ns = base->now_ns;
     /* Without the bookmark, the next start would find the snapshot newer. */
-    if (!is_copy && !dgraft_applier_save_bookmark(snapshotter->applier, position)) {
+    if (!dgraft_applier_save_bookmark(snapshotter->applier, position)) {
         not_stored(snapshotter, DGRAFT_STATUS_FULL, &applier->stall.why);
         return;
     }
@@ -299,9 +290,7 @@ static void make(struct snapshotter *snapshotter, enum make_purpose purpose)
         return;
     }
     dgraft_retry_offer_spare(snapshotter);
-    const struct saved_digest digest =
-        is_copy ? dgraft_applier_digest_of_copy(snapshotter->applier, dgraft_machine_version(machine))
-                : dgraft_applier_digest_to_save(snapshotter->applier);
+    const struct saved_digest digest = dgraft_applier_digest_to_save(snapshotter->applier);
     making->snapshot = (struct dgraft_snapshot){.position = position};
     dgraft_quarantine_begin_save(snapshotter->quarantine, position.index);
     making->written = 0;
@@ -468,9 +457,6 @@ static void do_step(void *owner, struct job_result *result)
     case MAKE_PUBLISH:
         result->status = dgraft_snapshotter_publish(snapshotter, DGRAFT_SNAPSHOT_OWN, why);
         break;
-    case MAKE_KEEP:
-        result->status = dgraft_backup_file_keep_aside(storage, why);
-        break;
     }
 }
 
@@ -487,10 +473,6 @@ static bool finish_step(void *owner, const struct job_result *result, struct dgr
     } else if (making->job == MAKE_SEAL) {
         making->snapshot = making->sealed;
         making->next = MAKE_CHECK;
-    } else if (making->job == MAKE_KEEP) {
-        dgraft_offer_note_copied(snapshotter);
-    } else if (making->job == MAKE_CHECK && result->complete && making->purpose == PURPOSE_COPY) {
-        making->next = MAKE_KEEP;
     } else if (making->job == MAKE_CHECK && result->complete && making->purpose == PURPOSE_BACKUP) {
         dgraft_backups_open_draft(snapshotter);
         making->next = MAKE_DISCARD;
@@ -539,7 +521,7 @@ bool dgraft_snapshotter_plan_made(struct snapshotter *snapshotter)
     return true;
 }
 
-void dgraft_snapshotter_want(struct snapshotter *snapshotter)
+static void want_snapshot(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
     if (!making->wanted) {
@@ -554,19 +536,13 @@ void dgraft_snapshotter_want(struct snapshotter *snapshotter)
 static void take_request(struct snapshotter *snapshotter)
 {
     if (dgraft_inbox_take_snapshot(snapshotter->requests, may_begin(snapshotter))) {
-        dgraft_snapshotter_want(snapshotter);
+        want_snapshot(snapshotter);
     }
 }
 
 static void begin_if_due(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
-    const bool copies = making->copy_wanted && dgraft_offer_needs_copy(snapshotter);
-    making->copy_wanted = false;
-    if (copies) {
-        make(snapshotter, PURPOSE_COPY);
-        return;
-    }
     if (dgraft_snapshotter_too_early(snapshotter)) {
         return;
     }

@@ -115,7 +115,6 @@ void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter, uint32_t 
 
 /* Begins a snapshot if one is requested or due, or continues one that has paused. */
 void dgraft_snapshotter_make(struct snapshotter *snapshotter);
-void dgraft_snapshotter_want(struct snapshotter *snapshotter);
 void dgraft_snapshotter_drop_made(struct snapshotter *snapshotter);
 
 /* snapshotter_retry.c */
@@ -134,8 +133,6 @@ void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_statu
 bool dgraft_retry_puts_off(struct snapshotter *snapshotter);
 /* Returns whether the state machine must not be asked yet. */
 bool dgraft_retry_waits(const struct snapshotter *snapshotter);
-/* Shortens the pause after a failure, because the node cannot catch up without this save. */
-void dgraft_retry_hasten(struct snapshotter *snapshotter);
 /* Returns whether a snapshot is due because the last one was not made, or because it would free needed space. */
 bool dgraft_retry_is_due(struct snapshotter *snapshotter);
 bool dgraft_retry_frees_space(struct snapshotter *snapshotter);
@@ -169,30 +166,6 @@ void dgraft_snapshotter_end_saves(struct snapshotter *snapshotter);
 struct loader_source dgraft_snapshotter_source(struct snapshotter *snapshotter);
 /* As dgraft_applier_restore. A snapshot being made is older, and is given up. */
 enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, struct snapshot_loader *loader);
-
-/* snapshotter_keep.c, for a suspect snapshot */
-
-/* Returns whether the machine's keeper stands in for a save that cannot be made now. */
-bool dgraft_keep_replaces_save(const struct snapshotter *snapshotter);
-/* Returns whether one that has arrived must wait for another try. */
-bool dgraft_keep_has_failed(const struct snapshotter *snapshotter);
-/* Returns whether it has planned a job, which comes before that snapshot gets its name. */
-bool dgraft_keep_plan(struct snapshotter *snapshotter);
-
-/* snapshotter_offer.c */
-
-/* Requests a save of the present state, unless one was made. Returns whether a suspect snapshot must wait for it. */
-bool dgraft_offer_saves_first(struct snapshotter *snapshotter);
-/* Returns whether the state is trusted and unsaved, and no snapshot can be made of it. */
-bool dgraft_offer_needs_copy(const struct snapshotter *snapshotter);
-void dgraft_offer_note_copied(struct snapshotter *snapshotter);
-
-/* The rest is for a suspect snapshot that has arrived, and is called in this order. */
-
-/* Returns whether to drop it, because the leader no longer offers it, or the log is whole without it. */
-bool dgraft_offer_has_lapsed(const struct snapshotter *snapshotter);
-/* Returns whether its sender leads, and has just offered it again. */
-bool dgraft_offer_stands(const struct snapshotter *snapshotter);
 
 /* snapshotter_postpone.c */
 

@@ -33,7 +33,6 @@ void dgraft_snapshotter_drop_received(struct snapshotter *snapshotter)
     const bool loaded = receiving->loader.machine != NULL;
     dgraft_loader_end(&receiving->loader);
     receiving->next = RECEIVE_NONE;
-    dgraft_quarantine_note_held_back(snapshotter->quarantine, false);
     if (loaded && dgraft_machine_state_is_lost(&snapshotter->base->options.machine)) {
         dgraft_applier_lose_state(snapshotter->applier);
     }
@@ -153,14 +152,6 @@ static void adapt_piece(struct snapshot_loader *loader, dgraft_time_ns took_ns)
     } else if (took_ns < SNAPSHOT_PIECES_NS / 2) {
         dgraft_loader_limit(loader, 2 * loader->piece_max);
     }
-}
-
-/* One that is not newer than the node's own will not be used. */
-static bool is_suspect(const struct snapshotter *snapshotter)
-{
-    const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
-    return snapshot->digest == snapshotter->receiving.suspect &&
-           snapshot->position.index > dgraft_quarantine_newest(snapshotter->quarantine);
 }
 
 /* Returns an event if the snapshot must be sent again. */
@@ -310,16 +301,11 @@ bool dgraft_snapshotter_can_receive(const struct snapshotter *snapshotter, struc
 
 /* Returns whether a snapshot may get its name. The sender's term must be durable as this node's own first. Otherwise a
  * crash could leave a log that begins in a term unknown to the state file, or an older leader could contradict it. Only
- * one snapshot at a time replaces the log. If its version of the commands was raised, `state` must say so first.
- * A suspect one needs a fresh offer, and waits until the node's own state is saved, which may have changed meanwhile. */
+ * one snapshot at a time replaces the log. If its version of the commands was raised, `state` must say so first. */
 static bool may_take(struct snapshotter *snapshotter)
 {
     struct dgraft_core_status status;
-    const bool is_wanted = !is_suspect(snapshotter) || dgraft_offer_stands(snapshotter);
-    const bool holds_back = is_wanted && is_suspect(snapshotter) &&
-                            (dgraft_offer_saves_first(snapshotter) || dgraft_keep_has_failed(snapshotter));
-    dgraft_quarantine_note_held_back(snapshotter->quarantine, holds_back);
-    if (snapshotter->log->pending.restart != 0 || !is_wanted || holds_back) {
+    if (snapshotter->log->pending.restart != 0) {
         return false;
     }
     if (snapshotter->receiving.loader.state.sessions.upgraded_to != 0 &&
@@ -331,45 +317,49 @@ static bool may_take(struct snapshotter *snapshotter)
     return status.durable_term == status.term && status.term >= snapshotter->receiving.snapshot.position.term;
 }
 
-/* Returns false if another job was planned that comes first. */
-static bool prepare_take(struct snapshotter *snapshotter)
+static void prepare_take(struct snapshotter *snapshotter)
 {
     const struct snapshot_state *state = &snapshotter->receiving.loader.state;
     const struct snapshot_extras extras = dgraft_extras_of_received(snapshotter);
-    const struct dgraft_snapshot *snapshot = &snapshotter->receiving.snapshot;
-    const enum snapshot_trust trust = is_suspect(snapshotter) ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
-    if (trust == SNAPSHOT_SUSPECT && dgraft_keep_plan(snapshotter)) {
-        return false;
-    }
     dgraft_snapshotter_prepare_publish(snapshotter, &extras,
                                        dgraft_snapshot_members_sum(state->members_index, &state->members));
-    return dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshot->position.index, trust);
+    dgraft_quarantine_prepare_received(snapshotter->quarantine, snapshotter->receiving.snapshot.position.index);
 }
 
-static void remove_withdrawn(void *owner, struct job_result *result)
+/* A leader of version 0.4.0 sends a suspect snapshot if this node accepted it before its upgrade. The offer follows
+ * each chunk in the same message, and a start always needs the last chunk again. So neither reordering nor a restart
+ * lets that snapshot be complete without this call. An offer of another one must not end the refusal. */
+void dgraft_snapshotter_refuse_suspect(struct snapshotter *snapshotter, uint64_t digest)
+{
+    if (digest == snapshotter->receiving.storing.digest) {
+        snapshotter->receiving.suspect = digest;
+    }
+}
+
+static void remove_suspect(void *owner, struct job_result *result)
 {
     const struct snapshotter *snapshotter = owner;
     (void)result;
     dgraft_backup_file_discard(snapshotter->log->storage, DGRAFT_SNAPSHOT_RECEIVED);
 }
 
-/* If the new leader has the same snapshot, it says itself whether that is suspect. */
-static bool finish_withdrawn(void *owner, const struct job_result *result, struct dgraft_event *event)
+static bool finish_suspect(void *owner, const struct job_result *result, struct dgraft_event *event)
 {
     struct snapshotter *snapshotter = owner;
     struct snapshot_receiving *receiving = &snapshotter->receiving;
     (void)result;
-    warn_once(snapshotter, &receiving->snapshot, "is dropped",
-              "it may hold a wrong state, and is no longer offered or needed");
+    warn_once(snapshotter, &receiving->snapshot, "is dropped", "it may hold a wrong state");
     dgraft_snapshotter_drop_received(snapshotter);
-    receiving->suspect = receiving->suspect == receiving->snapshot.digest ? 0 : receiving->suspect;
+    if (receiving->suspect == receiving->snapshot.digest) {
+        receiving->suspect = 0; /* a trusted member may send the same bytes */
+    }
     *event = stored_event(&receiving->snapshot, 0);
     return true;
 }
 
 bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
 {
-    static const struct job_kind withdrawn_job = {.work = remove_withdrawn, .finish = finish_withdrawn};
+    static const struct job_kind suspect_job = {.work = remove_suspect, .finish = finish_suspect};
     static const struct job_kind chunk_job = {.work = write_chunk, .finish = finish_chunk};
     static const struct job_kind step_job = {.work = do_step, .finish = finish_receive_step, .end = end_step};
     struct snapshot_receiving *receiving = &snapshotter->receiving;
@@ -383,19 +373,20 @@ bool dgraft_snapshotter_plan_received(struct snapshotter *snapshotter)
         dgraft_jobs_plan(snapshotter->jobs, &chunk_job, snapshotter);
         return true;
     }
+    if (receiving->next != RECEIVE_NONE && receiving->snapshot.digest == receiving->suspect) {
+        /* This precedes the load, for which a state machine may give up its state. */
+        dgraft_jobs_plan(snapshotter->jobs, &suspect_job, snapshotter);
+        return true;
+    }
     if (receiving->next == RECEIVE_AWAIT && snapshotter->base->now_ns >= receiving->load_at_ns) {
         begin_load(snapshotter);
-    }
-    if (receiving->next == RECEIVE_TAKE && is_suspect(snapshotter) && dgraft_offer_has_lapsed(snapshotter)) {
-        dgraft_jobs_plan(snapshotter->jobs, &withdrawn_job, snapshotter);
-        return true;
     }
     if (receiving->next == RECEIVE_NONE || receiving->next == RECEIVE_AWAIT ||
         (receiving->next == RECEIVE_TAKE && !may_take(snapshotter))) {
         return false;
     }
-    if (receiving->next == RECEIVE_TAKE && !prepare_take(snapshotter)) {
-        return true;
+    if (receiving->next == RECEIVE_TAKE) {
+        prepare_take(snapshotter);
     }
     receiving->job = receiving->next;
     dgraft_jobs_plan(snapshotter->jobs, &step_job, snapshotter);

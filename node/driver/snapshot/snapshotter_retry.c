@@ -6,8 +6,6 @@
 #define PAUSE_FIRST_NS (5 * NS_PER_S)
 #define PAUSE_MAX_NS   (600 * NS_PER_S)
 
-#define PAUSE_URGENT_NS (2 * NS_PER_S)
-
 /* A state machine that has put a save off is asked again after the first time. After the second without progress, that
  * counts as a failure. */
 #define ASK_AGAIN_NS   (250 * NS_PER_MS)
@@ -104,17 +102,9 @@ void dgraft_retry_note_failed(struct snapshotter *snapshotter, enum dgraft_statu
         retry->at_ns = UINT64_MAX; /* a state that fails on the full disk could not be rebuilt */
     }
     retry->look_at_ns = snapshotter->base->now_ns + LOOK_EVERY_NS;
-    retry->failure = status == DGRAFT_STATUS_FULL ? FAILURE_ROOM : FAILURE_OTHER;
     retry->put_off_since_ns = 0;
     const uint64_t free_bytes = dgraft_storage_free_bytes(snapshotter->log->storage); /* the draft is removed */
     retry->room_bytes = free_bytes + free_bytes / 8 + 1;
-}
-
-/* The free space does not show the end of every shortage, such as a quota. */
-void dgraft_retry_hasten(struct snapshotter *snapshotter)
-{
-    const dgraft_time_ns at_ns = snapshotter->base->now_ns + PAUSE_URGENT_NS;
-    snapshotter->retry.at_ns = at_ns < snapshotter->retry.at_ns ? at_ns : snapshotter->retry.at_ns;
 }
 
 bool dgraft_retry_puts_off(struct snapshotter *snapshotter)

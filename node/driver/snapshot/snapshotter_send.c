@@ -30,11 +30,15 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     const struct dgraft_snapshot stored = dgraft_storage_snapshot(storage);
     struct dgraft_why why;
     size_t got = 0;
-    const bool suspect = dgraft_quarantine_must_offer(snapshotter->quarantine);
     const bool is_unchecked = snapshotter->applier->checkpoints.loaded.index != 0; /* its load may yet differ */
-    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || is_unchecked ||
-        (suspect && !dgraft_quarantine_may_send(snapshotter->quarantine, dgraft_node_set_first(send->receivers))) ||
-        !dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
+    if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || is_unchecked) {
+        return;
+    }
+    if (dgraft_quarantine_forbids_sending(snapshotter->quarantine)) {
+        dgraft_quarantine_withhold_from(snapshotter->quarantine, dgraft_node_set_first(send->receivers));
+        return;
+    }
+    if (!dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
         return;
     }
     dgraft_sender_flow_cancel(snapshotter->sender, dgraft_node_set_first(send->receivers));
@@ -48,13 +52,8 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
         return;
     }
     snapshotter->stats.chunks_sent++;
-    uint8_t frames[2 * DGRAFT_FRAME_HEAD_MAX];
-    struct iovec extras = {frames, dgraft_extras_encode_frame(snapshotter, send->receivers, frames)};
-    if (suspect) { /* the receiver may have started again since it accepted */
-        const struct dgraft_frame_header header = dgraft_base_frame_header(snapshotter->base, send->receivers);
-        const struct dgraft_consent offer = {.snapshot = stored.digest, .kind = DGRAFT_CONSENT_SUSPECT_OFFERED};
-        extras.iov_len += dgraft_frame_encode_consent(&header, &offer, frames + extras.iov_len);
-    }
+    uint8_t frame[DGRAFT_FRAME_HEAD_MAX];
+    const struct iovec extras = {frame, dgraft_extras_encode_frame(snapshotter, send->receivers, frame)};
     dgraft_sender_send_payload(snapshotter->sender, send, &(struct iovec){snapshotter->chunk.bytes, chunk->bytes},
                                &extras, chunk_key(&send->message));
 }

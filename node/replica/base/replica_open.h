@@ -18,8 +18,7 @@ struct replica_extras {
     struct dgraft_storage_reserve reserve; /* for the log; all zero: none */
     bool makes_room;                       /* its `load_from` frees the old state's space itself, if that helps */
     bool is_past_bookmark; /* the state may have later commands than its bookmark says, as after a crash */
-    /* As in struct dgraft_machine_keeper and struct dgraft_machine_ahead (machine_stream.h); NULL and 0: none. */
-    enum dgraft_status (*keep)(void *keeper, dgraft_index last, bool is_saved, struct dgraft_why *why);
+    /* As in struct dgraft_machine_ahead (machine_stream.h); NULL and 0: none. */
     dgraft_index ahead_to;
     enum dgraft_status (*keep_ahead)(void *keeper, struct dgraft_why *why);
     void *keeper;

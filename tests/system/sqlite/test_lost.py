@@ -1,6 +1,7 @@
 """No empty database is founded in place of one whose directories are lost."""
 
 import itertools
+import json
 import shutil
 import sqlite3
 import subprocess
@@ -11,10 +12,6 @@ from harness import run, until
 from sql_rig import MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, Failure, uri
 
 REMEDIES = "(?s)dgraft-sqlite restore.*dgraft-sqlite import"
-TAKEN = "had to take a snapshot"
-ROWS = 100
-KEPT_ROWS = 2 * (ROWS + 5)
-PUT_OFF_SECONDS = 60  # until a save that is put off counts as failed
 LAST_COMMIT = "UPDATE t SET x = 'the last commit' WHERE x = 1"
 
 
@@ -544,60 +541,35 @@ class Alone(Case):
         self.fail_each_call(lambda member: self.assertFalse(Path("m1.dgraft/closed").exists()))
 
 
-class Suspect(Case):
-    """A right member that can catch up only from a wrong one keeps its data."""
+class Withheld(Case):
+    """Member 1 is wrong, and member 3 can catch up only from a snapshot. The right member 2 is down."""
 
-    def strand(self, leave):
-        """Member 3 leads, commits, and leaves. The others drop the entries that it then lacks."""
+    def setUp(self):
+        super().setUp()
         wrong, right, behind = self.cluster(save_after_mib=1)
         wrong.end()
         self.preload("wrong_digest")
-        wrong = self.worker("--log").open("m1", save_after_mib=1)
+        self.wrong = self.worker("--log").open("m1", save_after_mib=1)
         del self.environment["LD_PRELOAD"]
         Path("wrong").touch()
-        right.sql("CREATE INDEX i ON t(x)", *["INSERT INTO t VALUES (randomblob(100))"] * ROWS)
-        until("the vote", lambda: "minority" in wrong.logged())
-        behind.end()  # gives it a checkpoint, so that its next start writes to the same file
-        behind = self.worker().open("m3", save_after_mib=1)
-        self.raftctl("transfer", "3")
-        behind.sql(*["INSERT INTO t VALUES (1)"] * 5, "INSERT INTO t SELECT randomblob(100) FROM t")
-        leave(behind)
-        until("a new leader", lambda: right.sql("SELECT count(*) FROM t") == [KEPT_ROWS], despite=Failure)
+        right.sql(*["INSERT INTO t VALUES (1)"] * 100)
+        until("the vote", lambda: "minority" in self.wrong.logged())
+        behind.end()
         right.sql(*["INSERT INTO t VALUES (2)"] * 1100, "CREATE TABLE large AS SELECT 1 AS x")
         right.sql(*["UPDATE large SET x = randomblob(900000)"] * 20)
-        until("a save of the wrong state", lambda: "had to save its wrong state" in wrong.logged())
+        until("a save of the wrong state", lambda: "had to save its wrong state" in self.wrong.logged())
         right.end()
-        self.wrong = wrong
+        self.behind = self.worker().open("m3", local=1)
+        until("the way out", lambda: "--accept-suspect" in json.dumps(self.behind.status()))
+        self.assertEqual(list(Path("m3.dgraft/raft").glob("snapshot*")), [])
 
-    def test_a_member_that_has_crashed_goes_on_only_when_it_has_kept_its_files(self):
-        self.strand(lambda behind: behind.crash())  # its log does not say that its last commit is committed
-        Path("m3.dgraft/aside.1").symlink_to("nowhere")  # no directory can get that name
-        serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
-        until("the failure", lambda: "cannot first keep its own data" in serve.log(), PUT_OFF_SECONDS - 5)
-        self.assertNotIn(TAKEN, serve.log())
-        Path("m3.dgraft/aside.1").unlink()
-        until("the snapshot", lambda: TAKEN in serve.log())
-        self.assertRegex(serve.log(), "kept in .*m3.dgraft/aside.1,")
-        self.assertEqual(self.worker().open("m3").sql("SELECT count(*) FROM t"), [KEPT_ROWS + 1100])
-        until("a commit", lambda: self.wrong.sql(*["UPDATE large SET x = randomblob(900000)"] * 20) == [],
-              despite=Failure)
-        self.assertEqual(serve.stop(), 0)
+    def test_the_right_member_ends_the_wait(self):
+        self.spawn(TOOL, "serve", "m2", log=Path("m2.log"))
+        until("its rows", lambda: self.behind.sql("SELECT count(*) FROM t") == [1200], despite=Failure)
+        self.assertEqual(list(Path("m3.dgraft").rglob("aside*")) + list(Path("m3.dgraft").rglob("suspect*")), [])
 
-        self.assertEqual([path.name for path in Path("m3.dgraft").glob("aside*")], ["aside.1"])
-        run(TOOL, "restore", "m3.dgraft/aside.1", "new", "--id", "1", "--accept-loss")
-        restored = self.worker().open("new")
-        self.assertEqual(restored.sql("SELECT count(*) FROM t"), [KEPT_ROWS])
-        self.assertEqual(restored.sql("PRAGMA integrity_check"), ["ok"])
-
-    def test_a_file_that_is_ahead_of_its_log_stays_whole(self):
-        def lose_last_commit(behind):
-            behind.sql(LAST_COMMIT)
-            behind.crash()
-            lose_end_of_log()
-
-        self.strand(lose_last_commit)
-        serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
-        until("the snapshot", lambda: TAKEN in serve.log())
-        self.assertEqual(serve.stop(), 0)
-        self.assertIn("`data.old` has them", run(TOOL, "export", "m3.dgraft/aside.1", "plain", "--accept-loss"))
-        self.assertEqual(last_commit_in("m3.dgraft/aside.1/data.old"), ["ok", 5])
+    def test_the_directory_of_the_wrong_member_can_be_restored(self):
+        self.wrong.crash()
+        self.assertIn("--accept-suspect", run(TOOL, "restore", "m1", "new", "--id", "1", "--accept-loss", code=1))
+        run(TOOL, "restore", "m1", "new", "--id", "1", "--accept-loss", "--accept-suspect")
+        self.assertEqual(self.worker().open("new").sql("SELECT count(*) FROM t"), [1200])

@@ -30,4 +30,4 @@ dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)
 # It closes nodes on a bus, where nng can lose a message: see ../wire/CMakeLists.txt.
 set_tests_properties(unit/node PROPERTIES
     ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/unit/wire/nng.supp:print_suppressions=0")
-dgraft_test_program(replica FOLDER replica SOURCES replica/stored_rig.c replica/stored_strand.c LINKS driver_rig)
+dgraft_test_program(replica FOLDER replica SOURCES replica/stored_rig.c LINKS driver_rig)

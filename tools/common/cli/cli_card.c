@@ -89,6 +89,7 @@ void cli_card_use_words(void)
         .rescue = "`" CLI_CARD_PROGRAM " restore CARD NEW --accept-loss`",
         .restore = "`" CLI_CARD_PROGRAM " restore`",
         .restore_to = "`" CLI_CARD_PROGRAM " restore CARD NEW --to ",
+        .restore_wrong = "give a `raftctl backup --force` to `" CLI_CARD_PROGRAM " restore --accept-suspect`",
         .add_member = "`raftctl member add`",
         .accept_loss = "--accept-loss",
         .accept_suspect = "--accept-suspect",

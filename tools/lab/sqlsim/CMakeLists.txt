@@ -1,13 +1,12 @@
-# The simulator of replicated SQLite (sqlsim.h). It links the extension's own objects, except for those that serve guests
-# or set files aside. Other types of build may give the system's functions other names, and ThreadSanitizer does not
-# know coroutines.
+# The simulator of replicated SQLite (sqlsim.h). It links the extension's own objects, except for those that serve
+# guests. Other types of build may give the system's functions other names, and ThreadSanitizer does not know coroutines.
 if(NOT TARGET dgraft_sqlite OR NOT DGRAFT_TESTS OR NOT CMAKE_BUILD_TYPE STREQUAL "Debug" OR CMAKE_CROSSCOMPILING
    OR DGRAFT_SANITIZE MATCHES "thread")
     return()
 endif()
 find_package(SQLite3 REQUIRED)
 
-set(objects "$<FILTER:$<TARGET_OBJECTS:sql_state>,EXCLUDE,/sql_aside[.]>"
+set(objects "$<TARGET_OBJECTS:sql_state>"
     "$<FILTER:$<TARGET_OBJECTS:sql_member>,EXCLUDE,/sql_(claim|guest|host|socket)[.]>"
     "$<FILTER:$<FILTER:$<TARGET_OBJECTS:dgraft_sqlite>,INCLUDE,/vfs/sql_>,EXCLUDE,/sql_stderr[.]>")
 add_custom_command(OUTPUT extension.o

@@ -4,7 +4,6 @@
  * can fail, and a deleted file keeps its space while it is open. */
 #include "draft_file.h"
 #include "file_names.h"
-#include "sql_aside.h"
 #include "sqlsim.h"
 #include "write_all.h"
 
@@ -297,13 +296,6 @@ FAKE(enum draft_end, dgraft_draft_publish, int file, const char *draft, const ch
            : fake_rename(draft, target) != 0            ? DRAFT_NOT_RENAMED
            : !fake_dgraft_draft_sync_name(file, target) ? DRAFT_NOT_DURABLE
                                                         : DRAFT_PUBLISHED;
-}
-
-/* Only a suspect snapshot leads to this call, and no simulated member has one. */
-FAKE(int, sql_aside_keep, const char *directory, char kept[PATH_MAX])
-{
-    kept[0] = '\0';
-    sqlsim_fail("sets the files of %s aside", directory);
 }
 
 FAKE(int, unlink, const char *path)

@@ -6,7 +6,6 @@
 #include "only_voter.h"
 #include "replica_open.h"
 #include "sql_ahead.h"
-#include "sql_aside.h"
 #include "sql_beside.h"
 #include "sql_claim.h"
 #include "sql_process.h"
@@ -299,36 +298,6 @@ static bool has_run(const struct sql_card *card, const char *directory)
                : has_database(directory) || has_bytes(directory, SQL_LOST_DATA_NAME);
 }
 
-/* After a crash, the file and the log may have commits that no snapshot has, even if there was nothing to save. */
-static enum dgraft_status keep_unsaved(void *context, dgraft_index last, bool is_saved, struct dgraft_why *why)
-{
-    struct sql_member *member = context;
-    struct sql_machine *machine = &member->cluster.machine;
-    struct sql_why said;
-    char kept[PATH_MAX];
-    (void)pthread_mutex_lock(&machine->lock);
-    const bool is_needed = !is_saved || machine->unconfirmed;
-    (void)pthread_mutex_unlock(&machine->lock);
-    if (!is_needed || (last == 0 && !has_database(member->directory))) {
-        return DGRAFT_OK;
-    }
-    const int error = was_removed(member) ? ENOENT : sql_aside_keep(member->directory, kept);
-    if (error != 0) {
-        *why = (struct dgraft_why){.code = sql_is_full(error) ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_IO};
-        (void)snprintf(why->text, sizeof why->text,
-                       "a snapshot that may hold a wrong state waits, because this member cannot first keep its own "
-                       "data in %.200s: %s",
-                       member->directory, strerror(error));
-        return why->code;
-    }
-    sql_explain(&said,
-                "this member needs a snapshot that may hold a wrong state to catch up. Its own data is kept in %.400s, "
-                "which `" SQL_PROGRAM " export --accept-loss` can read",
-                kept);
-    sql_log(SQLITE_WARNING, member->path, said.text);
-    return DGRAFT_OK;
-}
-
 static enum dgraft_status keep_ahead(void *context, struct dgraft_why *why)
 {
     struct sql_member *member = context;
@@ -380,7 +349,6 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
                                           .reserve = {sql_machine_lend_room, machine},
                                           .makes_room = true,
                                           .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
-                                          .keep = keep_unsaved,
                                           .ahead_to = member->last_commit.entry,
                                           .keep_ahead = keep_ahead,
                                           .keeper = member};

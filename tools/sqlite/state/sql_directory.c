@@ -93,21 +93,15 @@ int sql_directory_set_aside(const char *directory)
     return errno == ENOENT && rename(path, aside) == 0 ? 0 : errno;
 }
 
-const char *sql_directory_numbered_path(const char *directory, const char *stem, char path[PATH_MAX])
-{
-    char name[NAME_MAX];
-    unsigned number = 0;
-    do {
-        (void)snprintf(name, sizeof name, "%s.%u", stem, ++number);
-    } while (access(sql_directory_path(directory, name, path), F_OK) == 0);
-    return path;
-}
-
 /* Gives `data.lost` a number. Returns whether that name is free. */
 static bool free_lost_name(const char *directory, char lost[PATH_MAX])
 {
     char earlier[PATH_MAX];
-    (void)sql_directory_numbered_path(directory, SQL_LOST_DATA_NAME, earlier);
+    char name[NAME_MAX];
+    unsigned number = 0;
+    do {
+        (void)snprintf(name, sizeof name, SQL_LOST_DATA_NAME ".%u", ++number);
+    } while (access(sql_directory_path(directory, name, earlier), F_OK) == 0);
     return rename(sql_directory_path(directory, SQL_LOST_DATA_NAME, lost), earlier) == 0 || errno == ENOENT;
 }
 

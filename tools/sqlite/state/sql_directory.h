@@ -7,7 +7,7 @@
  *   data.new    a file that is being loaded
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
  *   data.lost   the newest file that its log cannot rebuild; earlier ones have numbers. Only the operator removes them
- *   aside.N/    the member's files from before a suspect snapshot (sql_aside.h). Only the operator removes them
+ *   aside.N/    a member's directory from before a suspect snapshot, made by version 0.4.0. Only the operator removes them
  *   reserve     allocated space without contents (sql_room.h)
  *   raft/       the replica's directory
  *   claim       empty; `dgraft-sqlite serve` locks it while it waits to be the member (sql_claim.h)
@@ -25,7 +25,6 @@
 #define SQL_NEW_DATA_NAME    "data.new"
 #define SQL_OLD_DATA_NAME    "data.old"
 #define SQL_LOST_DATA_NAME   "data.lost"
-#define SQL_ASIDE_NAME       "aside"
 #define SQL_CHECKPOINT_NAME  "checkpoint"
 #define SQL_CLOSED_NAME      "closed"
 #define SQL_REBUILDING_NAME  "rebuilding"
@@ -36,9 +35,6 @@
 
 /* Returns `path`, which is empty if the names are too long. */
 const char *sql_directory_path(const char *directory, const char *name, char path[PATH_MAX]);
-
-/* The same for the first name of the form STEM.1, STEM.2, ... that is free. */
-const char *sql_directory_numbered_path(const char *directory, const char *stem, char path[PATH_MAX]);
 
 /* Returns whether an open file or directory has this path. */
 bool sql_is_file_at(int file, const char *path);

@@ -45,7 +45,7 @@ enum dgraft_node_frame_type {
     DGRAFT_FRAME_FORWARD_ACK = 25, /* the leader says how many of them it has appended */
     DGRAFT_FRAME_REPORT = 26,      /* a member reports its version, and what it got from applying the log */
     DGRAFT_FRAME_EXTRAS = 27,      /* follows a chunk of a snapshot that had no room for its extras */
-    DGRAFT_FRAME_CONSENT = 28      /* asks or answers whether a member may pause, or takes a suspect snapshot */
+    DGRAFT_FRAME_CONSENT = 28      /* concerns a pause, a lack of room, or a withheld snapshot */
 };
 
 /* Features that version 0.1.0 did not have when it was released first. The other bits are in use, too: see
@@ -97,6 +97,7 @@ struct dgraft_extras {
     uint64_t digest;         /* of the state that was saved */
 };
 
+/* Only version 0.4.0 sends 5, 6, 10 and 11. */
 enum dgraft_consent_kind {
     DGRAFT_CONSENT_PAUSE_ASKED = 1,   /* a follower whose state has no room wants to store no entries */
     DGRAFT_CONSENT_PAUSE_GRANTED = 2, /* the leader commits without it */

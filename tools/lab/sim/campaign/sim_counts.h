@@ -218,8 +218,7 @@
     X(STORED_SHARED_ERRORS, "right states beside two that share a wrong load")                                         \
     X(STORED_OUTVOTED_STARTS, "starts with a stored state that was outvoted")                                          \
     X(STORED_SUSPECT_LOADED, "suspect snapshots that their members loaded again")                                      \
-    X(STORED_SUSPECT_RECEIVED, "suspect snapshots that were received")                                                 \
-    X(STORED_LOG_ASIDE, "logs that were set aside for a suspect snapshot")                                             \
+    X(STORED_WITHHELD, "notices that a suspect snapshot is withheld")                                                  \
     X(STORED_COMMITS_LOST, "power failures that undid commits")                                                        \
     X(STORED_DAMAGE_RETURNED, "power failures that undid a rebuild")                                                   \
     X(STORED_CRASH_WITHIN, "crashes within a call of a replica with a stored state")                                   \

@@ -13,11 +13,8 @@
 /* The first pause of replica.h between two attempts to rebuild a state. */
 #define REBUILD_FIRST_NS (250 * NS_PER_MS)
 
-/* The longest pause of a leader between two attempts to hand over. */
-#define HANDOVER_MAX_NS (50 * NS_PER_S)
-
-/* It sends its snapshot when the voter with a right state has been silent for this long. */
-#define SILENT_NS (5 * NS_PER_S)
+/* A leader repeats that it withholds a snapshot more often than this. */
+#define WITHHELD_NS NS_PER_S
 
 /* Returns 0 for some seeds, so that a fault is also seen without the others. */
 static uint32_t draw_rate(struct sim_random *random, uint32_t seeds, uint32_t most)
@@ -71,6 +68,35 @@ static void start_members(struct sim_stored_world *world)
     }
 }
 
+static bool is_withheld_from(const struct sim_stored_member *member)
+{
+    return member->process != NULL && member->withheld_ns != 0 &&
+           member->world->now_ns - member->withheld_ns < WITHHELD_NS;
+}
+
+/* Returns the members from which a wrong leader withholds its snapshot, unless a trusted voter can take over. */
+static dgraft_node_set find_stranded(const struct sim_stored_world *world)
+{
+    dgraft_node_set stranded = 0;
+    for (const struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        const bool can_run = member->process != NULL && member->map_bytes != 0;
+        if (is_withheld_from(member)) {
+            stranded |= dgraft_node_set_of(member->id);
+        } else if (can_run && member->status.wrong_from == 0) {
+            return 0;
+        }
+    }
+    return stranded;
+}
+
+/* Returns whether a member cannot do a command, because it or a majority is stranded. */
+static bool needs_operator(const struct sim_stored_member *member)
+{
+    const dgraft_node_set stranded = find_stranded(member->world);
+    return dgraft_node_set_has(stranded, member->id) ||
+           2 * dgraft_node_set_count(stranded) > member->world->plan.members;
+}
+
 /* Returns what a member still lacks; NULL: nothing. A save that the program has refused is repeated after a pause. */
 static const char *find_lack(const struct sim_stored_member *member, uint64_t since_ns, uint64_t applied)
 {
@@ -100,7 +126,7 @@ static uint64_t longest_pause_ns(struct sim_stored_world *world)
         has_wrong_leader = has_wrong_leader || (status->core.role == DGRAFT_ROLE_LEADER && status->wrong_from != 0);
         has_right_voter = has_right_voter || status->healthy;
     }
-    return has_wrong_leader && has_right_voter ? HANDOVER_MAX_NS
+    return has_wrong_leader && has_right_voter ? SIM_STORED_HANDOVER_MAX_NS
            : world->losses < 7                 ? REBUILD_FIRST_NS << world->losses
                                                : SIM_STORED_REBUILD_MAX_NS;
 }
@@ -122,7 +148,7 @@ bool sim_stored_recovers(struct sim_stored_world *world)
         limit_ns = pause_ns > limit_ns ? pause_ns : limit_ns;
         start_members(world);
         const char *lack = find_lack(member, since_ns, applied);
-        if (lack == NULL || world->is_unsaved) {
+        if (lack == NULL || world->is_unsaved || needs_operator(member)) {
             id++;
         } else if (world->now_ns - since_ns > SIM_STORED_SETTLE_NS + limit_ns && !rests_after_save(member)) {
             return sim_stored_fail(member, "L-ROOM", "%s, %llu s after it has got room: %s", lack,
@@ -139,6 +165,17 @@ bool sim_stored_recovers(struct sim_stored_world *world)
     return true;
 }
 
+/* Returns whether this member is stranded, or all the others that run. */
+static bool lacks_majority(const struct sim_stored_world *world, const struct sim_stored_member *whole)
+{
+    const dgraft_node_set stranded = find_stranded(world);
+    dgraft_node_set others = 0;
+    for (const struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
+        others |= member != whole && member->process != NULL ? dgraft_node_set_of(member->id) : 0;
+    }
+    return dgraft_node_set_has(stranded, whole->id) || (stranded != 0 && stranded == others);
+}
+
 /* L-NEEDED: one member's state is full, and the member may stop storing. Then another one fills up, or dies. */
 static bool commits_with_full_members(struct sim_stored_world *world)
 {
@@ -146,6 +183,9 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     struct sim_stored_member *full = &world->members[first + 1];
     struct sim_stored_member *other = &world->members[(first + 1) % SIM_STORED_MEMBERS_MAX + 1];
     const struct sim_stored_member *whole = &world->members[(first + 2) % SIM_STORED_MEMBERS_MAX + 1];
+    if (find_stranded(world) != 0) {
+        return true; /* the cluster has no member to spare */
+    }
     sim_trace_line(&world->run->trace, full->id, "stored: has a full map");
     world->plan.has_map = true;
     full->map_bytes = 0;
@@ -160,8 +200,8 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     }
     other->map_bytes = 0;
     const uint64_t since_ns = world->now_ns + NS_PER_S;
-    while (world->done_ns[whole->id] < since_ns) {
-        if (world->now_ns > since_ns + SIM_STORED_SETTLE_NS + (whole->status.wrong_from != 0 ? SILENT_NS : 0)) {
+    while (world->done_ns[whole->id] < since_ns && !lacks_majority(world, whole)) {
+        if (world->now_ns > since_ns + SIM_STORED_SETTLE_NS) {
             return sim_stored_fail(whole, "L-NEEDED", "does no command while member %u is full: %s", full->id,
                                    whole->status.unhealthy_why);
         }
@@ -269,7 +309,7 @@ static bool keeps_last_copy(struct sim_stored_world *world)
     return sim_stored_wait(world, NS_PER_S);
 }
 
-/* While one member is down, the others load wrongly, and have to save that. So it needs a suspect snapshot. */
+/* While one member is down, the others load wrongly, and have to save that. So their snapshots are withheld. */
 static bool spread_error(struct sim_stored_world *world)
 {
     struct sim_stored_member *away = world->last;

@@ -29,16 +29,17 @@
  *   I-TRUST    A state that was lost or loaded wrongly is not used after a start. An outvoted one stays distrusted,
  *              also if a rebuild repeats its error. A state that is rebuilt rightly is confirmed without a command.
  *              Members that know their state to be wrong outvote nobody, although they restart and datagrams are lost.
- *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. A member that takes it distrusts its state, and
- *              sets its own snapshot aside. Unless it was wrong, a file has all that it started with. Of a lost state,
- *              that is as much as its log gives. The later entries of its log are set aside, too.
+ *   I-SUSPECT  A snapshot of a state that is known to be wrong says so. No other member takes it, and its own
+ *              member distrusts its state after loading it. No member sends a kind of CONSENT that belongs to offers.
  *   I-ASIDE    Only a newer trusted snapshot deletes or overwrites a trusted one, and a trusted aside.first stays. A
  *              damaged one overwrites none. A wrong state does not make a snapshot suspect that it has only received.
  *              Every whole file that is set aside can be restored.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
  *   L-NEEDED   A member whose state has no room votes and stores, if the others need it.
- *   L-SENT     A member that is behind gets a snapshot, even if the only trusted voter has no room and does not lead. */
+ *   L-SENT     A member that is behind gets a snapshot once a trusted voter has room, and so can lead.
+ *
+ * The rules L-* excuse a member from which a wrong leader withholds its snapshot while no trusted voter can take over. */
 #ifndef SIM_STORED_H
 #define SIM_STORED_H
 
@@ -51,9 +52,10 @@
 #define SIM_STORED_FOREIGN_BYTES "foreign data" /* how a copy of such a state ends */
 #define SIM_STORED_CALLS_MAX     4096u
 
-#define SIM_STORED_SETTLE_NS      (6 * NS_PER_S)
-#define SIM_STORED_POLL_NS        (50 * NS_PER_MS)
-#define SIM_STORED_REBUILD_MAX_NS (30 * NS_PER_S) /* the longest pause of replica.h before it rebuilds a state */
+#define SIM_STORED_SETTLE_NS       (6 * NS_PER_S)
+#define SIM_STORED_POLL_NS         (50 * NS_PER_MS)
+#define SIM_STORED_REBUILD_MAX_NS  (30 * NS_PER_S) /* the longest pause of replica.h before it rebuilds a state */
+#define SIM_STORED_HANDOVER_MAX_NS (50 * NS_PER_S) /* the longest pause of a leader between attempts to hand over */
 
 /* The state, as `save` writes it after its padding. */
 struct sim_stored_data {
@@ -97,21 +99,19 @@ struct sim_stored_process {
 
     struct sim_stored_state state; /* with the open batch */
     enum sim_stored_batch batch;
-    uint64_t started_with;          /* commands in the state after the start */
-    dgraft_index ahead_to;          /* as it has told the replica; 0: it has not, or the state was replaced */
-    uint32_t losses;                /* reported by this process */
-    uint64_t seen;                  /* commands that a local read must see */
-    bool found_lost_mark;           /* at its start */
-    bool load_lacked_room;          /* the last `load` has, */
-    struct sim_stored_data loading; /* for this */
-    uint32_t replacements;          /* calls of `load` and `clear` */
-    bool copy_put_off;              /* by `save`, during the start */
-    bool digested;                  /* in the call that has just ended */
-    bool took_suspect;              /* `load` has, in this turn */
-    uint64_t saved_error;           /* in its last save, if it knew of it; otherwise 0 */
-    uint64_t knows_ns;  /* since when it has known of its error, and has had room for a mark; 0: it has not */
-    uint64_t installed; /* as in the last status, like the next */
-    dgraft_index snapshot;
+    dgraft_index ahead_to; /* as it has told the replica; 0: it has not, or the state was replaced */
+    uint32_t losses;       /* reported by this process */
+    uint64_t seen;         /* commands that a local read must see */
+    bool copy_put_off;     /* by `save`, during the start */
+    bool digested;         /* in the call that has just ended */
+    bool took_suspect;     /* `load` has, in this turn */
+    uint64_t saved_error;  /* in its last save, if it knew of it; otherwise 0 */
+    uint64_t knows_ns;     /* since when it has known of its error, and has had room for a mark; 0: it has not */
+    uint64_t installed;    /* as in the last status */
+    uint32_t replacements; /* calls of `load` and `clear` */
+    bool found_lost_mark;  /* at its start */
+    bool load_lacked_room; /* the last `load` has, for the next */
+    struct sim_stored_data loading;
 };
 
 struct sim_stored_member {
@@ -131,6 +131,7 @@ struct sim_stored_member {
     struct sim_stored_state versions[SIM_STORED_VERSIONS_MAX];
     uint32_t newest;
 
+    uint64_t withheld_ns; /* when it was last told that a snapshot is withheld; 0: never */
     bool stays_down;
     bool doubted;         /* a start may replace the state, because it was lost or replaced before */
     uint64_t known_error; /* an error that its marks must remember; 0: none */
@@ -140,7 +141,6 @@ struct sim_stored_member {
 
     char last_trusted[SIM_DISK_PATH_BYTES]; /* the snapshot that only suspect ones have followed; empty: none */
     char unloaded[SIM_DISK_PATH_BYTES];     /* a trusted one that arrived beside the present wrong state; empty: none */
-    bool aside_failed; /* since the last snapshot got its name, a rename to aside.first has failed */
 };
 
 enum sim_stored_call_kind { SIM_STORED_COMMAND, SIM_STORED_READ, SIM_STORED_LOCAL_READ };
@@ -281,8 +281,6 @@ bool sim_stored_has_lost_mark(const struct sim_stored_member *member);
 const char *sim_stored_snapshot_before(const struct sim_stored_member *member, const char *path);
 void sim_stored_watch_files(struct sim_stored_member *member);
 void sim_stored_check_unloaded(struct sim_stored_member *member);
-/* Returns the last entry of the newest file that has a whole and trusted snapshot. */
-dgraft_index sim_stored_trusted_to(const struct sim_stored_member *member);
 /* Damages the snapshot that a wrong member keeps, and may soon set aside. */
 void sim_stored_damage_snapshot(struct sim_stored_member *member);
 
@@ -302,8 +300,6 @@ void sim_stored_call(struct sim_stored_world *world);
 void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number);
 /* Returns whether the disk has a backup of a foreign state. */
 bool sim_stored_has_copy(const struct sim_stored_member *member);
-/* When a suspect snapshot that has arrived has got its name. */
-void sim_stored_check_giving_up_log(struct sim_stored_member *member, dgraft_index index);
 /* Before `load` or `clear` replaces the state by this one. */
 void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data);
 /* Take the member's status, and check it. */

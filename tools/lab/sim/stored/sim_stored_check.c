@@ -3,12 +3,10 @@
 #include "file_names.h"
 #include "sim_stored.h"
 
-#include <stdio.h>
 #include <string.h>
 
-#define SNAPSHOT_PREFIX  SIM_STORED_DIRECTORY "/snapshot-"
-#define REPLACED_PREFIX  SIM_STORED_DIRECTORY "/" DGRAFT_REPLACED_PREFIX
-#define ASIDE_LOG_PREFIX SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_LOG_PREFIX
+#define SNAPSHOT_PREFIX SIM_STORED_DIRECTORY "/snapshot-"
+#define REPLACED_PREFIX SIM_STORED_DIRECTORY "/" DGRAFT_REPLACED_PREFIX
 
 /* A member with room has written its marks this long after it was outvoted. A failed write is repeated after 1 s. */
 #define MARKED_NS (1500 * NS_PER_MS)
@@ -76,68 +74,6 @@ bool sim_stored_has_copy(const struct sim_stored_member *member)
     return false;
 }
 
-/* The status is still that from before the snapshot got its name. Later commands may arrive after the save. */
-static bool gives_up_unsaved_state(const struct sim_stored_member *member, const struct sim_stored_data *data)
-{
-    const struct sim_stored_process *process = member->process;
-    return process->usable && data->known != 0 && data->error != member->world->confirmed &&
-           member->status.wrong_from == 0 && !sim_stored_is_lost(member) && process->state.damage == SIM_STORED_WHOLE &&
-           sim_stored_trusted_to(member) < index_at(member->world, process->started_with);
-}
-
-static bool has_log_aside(struct sim_disk *disk, dgraft_index after, dgraft_index last)
-{
-    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
-        struct dgraft_inspect_summary summary;
-        struct dgraft_why why;
-        char folder[SIM_DISK_PATH_BYTES];
-        const char *file = strrchr(name->path, '/');
-        if (name->now < 0 || strncmp(name->path, ASIDE_LOG_PREFIX, sizeof ASIDE_LOG_PREFIX - 1) != 0 ||
-            strcmp(file + 1, DGRAFT_STATE_FILE) != 0) {
-            continue;
-        }
-        (void)snprintf(folder, sizeof folder, "%.*s", (int)(file - name->path), name->path);
-        if (dgraft_inspect(&disk->fs, folder, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &why) ==
-                DGRAFT_OK &&
-            summary.first.index <= after + 1 && summary.last.index >= last) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void check_log_aside(struct sim_stored_member *member, dgraft_index after, dgraft_index last)
-{
-    sim_stored_note(member, SIM_COUNT_STORED_LOG_ASIDE);
-    if (!has_log_aside(member->disk, after, last)) {
-        sim_stored_fail(member, "I-SUSPECT", "gives up its entries %llu to %llu for a suspect snapshot",
-                        (unsigned long long)after + 1, (unsigned long long)last);
-    }
-}
-
-void sim_stored_check_giving_up_log(struct sim_stored_member *member, dgraft_index index)
-{
-    const struct dgraft_driver_status *status = &member->status;
-    const dgraft_index kept = sim_stored_trusted_to(member);
-    uint64_t logged = member->process->started_with;
-    while (index_at(member->world, logged) > status->core.applied) {
-        logged--;
-    }
-    const dgraft_index newest = status->core.snapshot.position.index;
-    const bool needs_log = member->process->usable && status->wrong_from == 0 && sim_stored_is_lost(member) &&
-                           !status->core.repairing && kept >= newest && kept < index_at(member->world, logged);
-    if (needs_log && status->core.commit < member->process->ahead_to) { /* it may not rebuild yet */
-        check_log_aside(member, newest, index_at(member->world, logged));
-    } else if (needs_log) {
-        sim_stored_fail(member, "I-SUSPECT", "gives up the log that would rebuild it for a suspect snapshot");
-    }
-    const dgraft_index last = status->core.durable < index ? status->core.durable : index;
-    const bool is_right = status->wrong_from == 0 && member->process->state.data.error == 0;
-    if (is_right && member->damaged == 0 && kept >= newest && last > kept) {
-        check_log_aside(member, newest, last);
-    }
-}
-
 void sim_stored_check_replacing(struct sim_stored_member *member, const struct sim_stored_data *data)
 {
     const struct sim_stored_process *process = member->process;
@@ -155,8 +91,6 @@ void sim_stored_check_replacing(struct sim_stored_member *member, const struct s
                sim_stored_log_is_damaged(member)) {
         sim_stored_fail(member, "I-ERASE", "erases it, although entry %llu is damaged in the log",
                         (unsigned long long)member->damaged);
-    } else if (gives_up_unsaved_state(member, data)) {
-        sim_stored_fail(member, "I-SUSPECT", "replaces it by a suspect one, and has not saved it");
     }
 }
 
@@ -225,19 +159,16 @@ static void check_suspect_taken(struct sim_stored_member *member)
     struct sim_stored_process *process = member->process;
     const struct dgraft_driver_status *status = &member->status;
     const bool is_new = status->snapshots.installed > process->installed;
-    uint64_t size;
     if (process->took_suspect && member->world->plan.members > 1 && !sim_stored_is_lost(member)) {
-        sim_stored_note(member, is_new ? SIM_COUNT_STORED_SUSPECT_RECEIVED : SIM_COUNT_STORED_SUSPECT_LOADED);
-        if (status->wrong_from == 0) {
+        sim_stored_note(member, SIM_COUNT_STORED_SUSPECT_LOADED);
+        if (is_new) {
+            sim_stored_fail(member, "I-SUSPECT", "has taken the suspect snapshot of another member");
+        } else if (status->wrong_from == 0) {
             sim_stored_fail(member, "I-SUSPECT", "trusts the state of a suspect snapshot");
-        } else if (is_new && process->snapshot != 0 && !member->aside_failed &&
-                   sim_disk_peek(member->disk, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_FIRST_FILE, &size) == NULL) {
-            sim_stored_fail(member, "I-SUSPECT", "has taken a suspect snapshot, and has not set its own aside");
         }
     }
     process->took_suspect = false;
     process->installed = status->snapshots.installed;
-    process->snapshot = status->core.snapshot.position.index;
 }
 
 static void watch_error(struct sim_stored_member *member)
@@ -296,7 +227,6 @@ static void check_status(struct sim_stored_member *member)
 void sim_stored_check_started(struct sim_stored_member *member)
 {
     dgraft_driver_status(member->process->driver, &member->status);
-    member->process->started_with = member->process->state.data.count;
     if (member->known_error != 0 && member->known_error == member->process->state.data.error &&
         !sim_stored_is_lost(member)) {
         sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_STARTS);

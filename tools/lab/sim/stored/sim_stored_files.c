@@ -110,10 +110,9 @@ static void note_published(struct sim_stored_member *member, const char *draft, 
     const bool is_unloaded = strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT &&
                              member->status.wrong_from != 0;
     const char *previous = sim_stored_snapshot_before(member, path);
-    if (strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == SUSPECT_SNAPSHOT && member->process != NULL) {
-        sim_stored_check_giving_up_log(member, index_of(member, path));
+    if (strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == SUSPECT_SNAPSHOT) {
+        sim_stored_fail(member, "I-SUSPECT", "has received the suspect %s", path);
     }
-    member->aside_failed = false;
     (void)snprintf(member->unloaded, sizeof member->unloaded, "%s", is_unloaded ? path : "");
     if (kind_of(member, path) == TRUSTED_SNAPSHOT) {
         member->last_trusted[0] = '\0';
@@ -129,7 +128,6 @@ static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
     if (may_fail && member->process != NULL && !sim_stored_is_dead(member) &&
         sim_random_chance(&member->disk->random, RENAME_LACKS_ROOM)) {
         sim_stored_note(member, SIM_COUNT_STORED_RENAME_FAILED);
-        member->aside_failed = member->aside_failed || strcmp(to, ASIDE_FIRST) == 0;
         return -ENOSPC;
     }
     if (has_prefix(to, ASIDE_PREFIX) && kind_of(member, to) == TRUSTED_SNAPSHOT &&
@@ -150,17 +148,8 @@ static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
     return result;
 }
 
-static int unlink_file(struct dgraft_fs *fs, const char *path)
-{
-    const struct sim_stored_member *member = member_of(fs);
-    if (strcmp(path, member->last_trusted) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT &&
-        index_of(member, path) == sim_stored_trusted_to(member)) {
-        sim_stored_fail(member, "I-ASIDE", "deletes %s, although only suspect snapshots follow it", path);
-    }
-    return member->plain_ops->unlink(fs, path);
-}
-
-dgraft_index sim_stored_trusted_to(const struct sim_stored_member *member)
+/* Returns the last entry of the newest file that has a whole and trusted snapshot. */
+static dgraft_index trusted_to(const struct sim_stored_member *member)
 {
     dgraft_index newest = 0;
     for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
@@ -171,6 +160,16 @@ dgraft_index sim_stored_trusted_to(const struct sim_stored_member *member)
         }
     }
     return newest;
+}
+
+static int unlink_file(struct dgraft_fs *fs, const char *path)
+{
+    const struct sim_stored_member *member = member_of(fs);
+    if (strcmp(path, member->last_trusted) == 0 && kind_of(member, path) == TRUSTED_SNAPSHOT &&
+        index_of(member, path) == trusted_to(member)) {
+        sim_stored_fail(member, "I-ASIDE", "deletes %s, although only suspect snapshots follow it", path);
+    }
+    return member->plain_ops->unlink(fs, path);
 }
 
 void sim_stored_check_unloaded(struct sim_stored_member *member)

@@ -55,8 +55,7 @@ static bool judges_rebuilt_state(struct sim_stored_world *world)
     return sim_stored_wait(world, JUDGED_NS) && has_judged(world, member);
 }
 
-/* Two members have the same bug in `load`. They are rebuilt and restarted while many datagrams are lost. The third may
- * fall behind, and then has to take their state. */
+/* Two members have the same bug in `load`. They are rebuilt and restarted while many datagrams are lost. */
 static bool keeps_right_member(struct sim_stored_world *world)
 {
     struct sim_stored_member *right = world->last;
@@ -86,7 +85,7 @@ static bool keeps_right_member(struct sim_stored_world *world)
 }
 
 /* L-SENT: one member is down, one is wrong and has to save that, and the third is right but does not lead, because its
- * state has no room. */
+ * state has no room. When the first is back, the third gets room. */
 static bool serves_member_behind(struct sim_stored_world *world)
 {
     struct sim_stored_member *wrong = &world->members[1];
@@ -113,8 +112,13 @@ static bool serves_member_behind(struct sim_stored_world *world)
     }
     behind->stays_down = false;
     sim_stored_start(behind);
+    if (!sim_stored_wait(world, sim_stored_draw_ms(world, 0, 8000))) {
+        return false;
+    }
+    full->map_bytes = UINT64_MAX;
     const uint64_t since_ns = world->now_ns;
-    const uint64_t limit_ns = SIM_STORED_SETTLE_NS + (sim_stored_is_lost(wrong) ? SIM_STORED_REBUILD_MAX_NS : 0);
+    const uint64_t limit_ns =
+        SIM_STORED_SETTLE_NS + SIM_STORED_HANDOVER_MAX_NS + (sim_stored_is_lost(wrong) ? SIM_STORED_REBUILD_MAX_NS : 0);
     while (world->done_ns[behind->id] <= since_ns) {
         if (world->now_ns - since_ns > limit_ns) {
             return sim_stored_fail(behind, "L-SENT", "does no command: %s", behind->status.unhealthy_why);

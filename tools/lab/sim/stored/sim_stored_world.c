@@ -59,12 +59,22 @@ static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *pa
                     .at_ns = world->now_ns + delay_ns, .kind = SIM_STORED_ARRIVE, .node = packet->to, .data = packet});
 }
 
-static bool reports_shortage(const struct sim_packet *packet)
+static void watch_consent(struct sim_stored_world *world, const struct sim_packet *packet)
 {
     struct dgraft_frame frame;
-    return dgraft_frame_decode(packet->bytes, packet->size, NULL, 0, &frame) == DGRAFT_ACCEPT &&
-           frame.header.type == DGRAFT_FRAME_CONSENT &&
-           (frame.consent.kind == DGRAFT_CONSENT_ROOM_SHORT || frame.consent.kind == DGRAFT_CONSENT_ROOM_ENDS);
+    if (dgraft_frame_decode(packet->bytes, packet->size, NULL, 0, &frame) != DGRAFT_ACCEPT ||
+        frame.header.type != DGRAFT_FRAME_CONSENT) {
+        return;
+    }
+    const uint32_t kind = frame.consent.kind;
+    if (kind == DGRAFT_CONSENT_ROOM_SHORT || kind == DGRAFT_CONSENT_ROOM_ENDS) {
+        world->noticed_ns = packet->sent_ns <= world->short_ns ? world->now_ns : world->noticed_ns;
+    } else if (kind == DGRAFT_CONSENT_SUSPECT_WITHHELD) {
+        sim_stored_note(&world->members[packet->to], SIM_COUNT_STORED_WITHHELD);
+        world->members[packet->to].withheld_ns = world->now_ns;
+    } else if (kind > DGRAFT_CONSENT_PAUSE_REFUSED && kind != DGRAFT_CONSENT_ROOM_AGAIN) {
+        sim_stored_fail(&world->members[packet->from], "I-SUSPECT", "has sent a CONSENT of kind %u", kind);
+    }
 }
 
 static void arrive(struct sim_stored_world *world, struct sim_packet *packet)
@@ -74,9 +84,7 @@ static void arrive(struct sim_stored_world *world, struct sim_packet *packet)
     dgraft_memory_address((const char[]){(char)('0' + packet->from), '\0'}, &from);
     dgraft_memory_address((const char[]){(char)('0' + packet->to), '\0'}, &to);
     sim_trace_event(&world->run->trace, packet->to, SIM_EVENT_DELIVER, packet->bytes, packet->size);
-    if (packet->sent_ns <= world->short_ns && reports_shortage(packet)) {
-        world->noticed_ns = world->now_ns;
-    }
+    watch_consent(world, packet);
     dgraft_memory_hub_inject(world->hub, &from, &to, packet->bytes, packet->size);
     sim_stored_wake(&world->members[packet->to], world->now_ns);
     free(packet);
