@@ -211,6 +211,7 @@ Test(stored_suspect, a_wrong_state_does_not_make_a_snapshot_suspect_that_it_has_
     cr_assert(!stored_snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
     cluster.cut = dgraft_node_set_of(id);
     stored_start(id);
+    cr_assert_neq(rig_status(&cluster, id).wrong_from, 0u); /* before any digest could show it */
     rig_run(&cluster, 1000);
     cr_assert(!stored_snapshot_is_suspect(id) && rig_status(&cluster, id).wrong_from != 0);
 }
