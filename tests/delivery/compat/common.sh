@@ -15,6 +15,11 @@ found() {
     done
 }
 
+# delivery_tests RELEASE: prints the folder of its tests of the libraries and packages, which 0.4.0 has moved.
+delivery_tests() {
+    if [ -d "$1/tree/tests/delivery" ]; then echo "$1/tree/tests/delivery"; else echo "$1/tree/tests"; fi
+}
+
 # compile PREFIX SOURCE OBJECT: with the headers of the dgraft that is installed in PREFIX. A struct may have got more fields
 # at its end, so that no initializer is called incomplete.
 compile() {

@@ -12,7 +12,8 @@ source "$here/../../system/cluster/fixed_addresses.sh"
 source "$here/common.sh"
 release=$1 today=$2
 shopt -s nullglob
-sources=("$here/programs/${release##*/}"/*.c* "$release"/tree/tests/embed/embed_*.c "$release"/tree/tests/install/stranger_*.cc)
+tests=$(delivery_tests "$release")
+sources=("$here/programs/${release##*/}"/*.c* "$tests"/embed/embed_*.c "$tests"/install/stranger_*.cc)
 
 # try PREFIX OBJECT: links a program and runs it with a folder to work in.
 try() {

@@ -11,10 +11,11 @@ source "$here/../../system/cluster/fixed_addresses.sh"
 source "$here/common.sh"
 release=$(realpath "$1") today=$(realpath "$2")
 library=libdgraft_shared.so.0
+tests=$(echo "$(delivery_tests "$release")"/shared*) # `shared` up to 0.3.0, then `shared_library`
 cd "$work"
 
 # tests/delivery/shared_library/run compares the library with interface.txt, so that file must keep the release's lines.
-if grep -vFxf "$here/../shared_library/interface.txt" "$release/tree/tests/shared/interface.txt"; then
+if grep -vFxf "$here/../shared_library/interface.txt" "$tests/interface.txt"; then
     echo '^ promised, and no longer in tests/delivery/shared_library/interface.txt' && exit 1
 fi
 
@@ -30,8 +31,8 @@ run_with() {
     LD_LIBRARY_PATH=$1/lib timeout 300 "./$2" "${@:3}" || { echo "$2 fails with the library in $1" && exit 1; }
 }
 
-build sized "$release/tree/tests/shared/every_struct.c"
-build plain "$release/tree/tests/shared/every_struct.c" -DDGRAFT_REPLICA_PLAIN
+build sized "$tests/every_struct.c"
+build plain "$tests/every_struct.c" -DDGRAFT_REPLICA_PLAIN
 client=$here/clients/0.2.0/every_kv_call.c # later releases have added no call
 build client "$client"
 compile "$today" "$client" recompiled.o

@@ -28,6 +28,14 @@
 #   lost     the state is wrong, its bookmark is the newest, and there is a `lost.mark`
 #   crashed  `apply.mark` says that two starts have ended in `apply`
 #   suspect  three members; 3 has saved a wrong state, was outvoted, and has a `suspect.mark`
+# From 0.4.0, of the same program:
+#   unsaved  a cluster of one that began with data and could not save it, so it has an `unsaved.mark`
+#   replaced a start has replaced a state without a bookmark, and kept it as `replaced-*`; there is a `rebuilt.mark`
+# Only 0.4.0 can make these, the last one with replicated SQLite:
+#   assumed  a directory of 0.3.0 whose missing state was rebuilt from the log, with an `assumed.mark` and an `empty.mark`
+#   copying  a start has ended in `save` for a half loaded state, and left a `lost.mark` and a `copying.mark`
+#   aside    member 3 of three has taken a suspect snapshot, and kept `aside.first`, `aside.state-*` and `aside-log-1`
+#   stranded member 3 of three has taken a suspect snapshot, and kept its files as `aside.1`; it has a `reserve`
 #
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
@@ -240,6 +248,101 @@ make_suspect() {
     patiently test -e n3/suspect.mark
     stop TERM 3 2 1
     ls n3/snapshot-*
+}
+
+# give_state COUNT: the state of member 1 gets a count below 256, and has no bookmark.
+give_state() {
+    printf %b "\\x$(printf %x "$1")" >n1.db
+}
+
+make_unsaved() {
+    build_disk_member "$prefix" member
+    give_state 100
+    FAULT=save-fails ./member n1 add add
+    ls n1/unsaved.mark
+}
+
+make_replaced() {
+    build_disk_member "$prefix" member
+    ./member n1 add add save add lose
+    ./member n1 report
+    give_state 100
+    ./member n1 add
+    ls n1/rebuilt.mark
+    compgen -G 'n1/replaced-*'
+}
+
+make_assumed() {
+    build_disk_member "$prefix" member
+    tar --extract --file "$here/stored/0.3.0-crashed.tar.xz" n1
+    ./member n1 report
+    ls n1/assumed.mark n1/empty.mark
+}
+
+make_copying() {
+    build_disk_member "$prefix" member
+    ./member n1 add add save add lose
+    give_state 1
+    FAULT=save-crashes ./member n1 report
+    ls n1/lost.mark n1/copying.mark
+}
+
+# Member 3 ends with a count of 2 in its snapshot, 3 in its state and 4 in its log. The others load a wrong state, and drop
+# the entries that it then lacks. If its log has recorded the last commit, it needs no `aside.state-*`: run this again.
+make_aside() {
+    local node steps
+    build_disk_member "$prefix" member
+    for node in 1 2; do start_disk_member $node serve; done
+    start_disk_member 3 add add save add crash
+    reap 3 0
+    DGRAFT_SERVERS=$(servers 1 2)
+    for node in 1 2; do
+        patiently raftctl snapshot --servers "$(at $node)"
+        patiently compgen -G "n$node/snapshot-*"
+    done
+    stop TERM 1 2
+    rm n1.db n2.db
+    mapfile -t steps < <(printf 'add\n%.0s' {1..1100} && printf 'large\n%.0s' {1..20})
+    FAULT=load-differs SAVE_AFTER_MIB=1 start_disk_member 1 "${steps[@]}" report serve
+    FAULT=load-differs SAVE_AFTER_MIB=1 start_disk_member 2 serve
+    ready 1 count
+    for node in 1 2; do patiently holds $node '.snapshots.compacted > 20'; done
+    start_disk_member 3 report serve
+    ready 3 count
+    stop TERM 3 2 1
+    rm -r n[12] n[12].db
+    ls n3/suspect.mark n3/aside.first n3/aside-log-1/state
+    compgen -G 'n3/aside.state-*'
+}
+
+# The release's wrong_digest.c gives member 1 another digest once the file `wrong` exists.
+make_stranded() {
+    local node statements options=(--members "$(members 3)" --save-after-mib 1 --wait-ms 60000)
+    gcc -D_GNU_SOURCE -shared -fPIC -I"$prefix/include" -I"$(dirname "$(find "$prefix/tree/tools" -name sql_rules.h)")" \
+        "$prefix/tree/tests/system/sqlite/preloaded/wrong_digest.c" -o wrong_digest.so
+    LD_PRELOAD=$work/wrong_digest.so serve_sqlite 1 "$prefix" --id 1 "${options[@]}"
+    for node in 2 3; do serve_sqlite $node "$prefix" --id $node "${options[@]}"; done
+    patiently sql "$prefix" 'm2?vfs=dgraft&guest=1' "CREATE TABLE t AS SELECT 'saved' AS x"
+    patiently raftctl status
+    touch wrong
+    sql "$prefix" 'm2?guest=1' 'CREATE TABLE large AS SELECT 1 AS x'
+    patiently grep minority n1.err
+    stop TERM 3 # gives it a checkpoint, so that its next start writes to the same file
+    serve_sqlite 3 "$prefix"
+    patiently raftctl transfer 3
+    sql "$prefix" 'm3?guest=1' "INSERT INTO t VALUES ('logged')"
+    stop KILL 3
+    patiently sql "$prefix" 'm2?guest=1' "INSERT INTO t VALUES ('later')"
+    mapfile -t statements < <(printf 'UPDATE large SET x = %d\n' {2..1100} &&
+        printf "UPDATE large SET x = printf('%%.900000c', '%s')\n" {a..t})
+    sql "$prefix" 'm2?guest=1' "${statements[@]}"
+    patiently grep 'had to save its wrong state' n1.err
+    stop TERM 2
+    serve_sqlite 3 "$prefix"
+    patiently sql "$prefix" 'm3?guest=1' 'SELECT x FROM t'
+    stop TERM 3 1
+    rm -r m[12] m[12].dgraft
+    ls m3.dgraft/aside.1/raft/state m3.dgraft/reserve
 }
 
 shopt -s nullglob

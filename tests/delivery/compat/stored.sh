@@ -88,6 +88,67 @@ check_suspect() {
     patiently holds 3 '.health.cause == "state_differs" and .health.wrong_from > 0'
 }
 
+# restores COUNT OPTION...: `raftctl restore` makes a cluster of one with this count.
+restores() {
+    raftctl restore stored-new --cluster replica --node 1 --members "$(members 1)" "${@:2}" >format.out 2>&1 || die "$(cat format.out)"
+    ID=1 MEMBERS=$(members 1) ./member stored-new report >said 2>&1 || die "$(cat said)"
+    grep -q "^count $1 " said || die "a restore with ${*:2} does not give the count $1: $(cat said)"
+    rm -r stored-new stored-new.db
+}
+
+# inspects PATH CONDITION: on the summary of `raftctl inspect`.
+inspects() {
+    { raftctl inspect --json "$1" || true; } >said
+    jq -ne "any(inputs; .type == \"summary\" and ($2))" said >/dev/null || die "inspect $1: $(tail -n 1 said)"
+}
+
+# The log lacks the first 100, so it must not replace the state until that is saved.
+check_unsaved() {
+    mv n1.db stored-state
+    ! ./member n1 report >said 2>&1 || die "the state is built from the log alone: $(cat said)"
+    mv stored-state n1.db
+    reports 'count 103 applied 1 loaded 0' add save report
+}
+
+check_replaced() {
+    reports 'count 5 applied 1 loaded 0' add save report
+    inspects n1/replaced-* '.verdict == "healthy"'
+    restores 100 --from n1/replaced-*
+}
+
+check_aside() {
+    DGRAFT_SERVERS=$(servers 3)
+    start_disk_member 3 serve
+    patiently holds 3 '.health.cause == "state_differs" and .health.wrong_from > 0'
+    stop TERM 3
+    inspects n3/snapshot-* .suspect
+    inspects n3/aside.first '.verdict == "healthy"'
+    inspects n3/aside.state-* '.verdict == "healthy"'
+    inspects n3/aside-log-1 '.last > .commit and .commit > 0'
+    restores 2 --from n3/aside.first
+    restores 3 --from n3/aside.state-*
+    restores 4 --from n3/aside-log-1 --backup n3/aside.first --accept-loss
+}
+
+check_stranded() {
+    DGRAFT_SERVERS=$(servers 3)
+    serve_sqlite 3 "$prefix"
+    patiently holds 3 '.health.cause == "state_differs" and .health.wrong_from > 0'
+    has_rows 'saved logged later' 'm3?guest=1&local=1'
+    stop TERM 3
+    inspects m3.dgraft/aside.1/raft '.verdict == "healthy"'
+    dgraft-sqlite export m3.dgraft/aside.1 stored-kept.db --accept-loss 2>said || die "$(cat said)"
+    has_rows 'saved logged' stored-kept.db
+    dgraft-sqlite restore m3.dgraft/aside.1 m1 --id 1 --members "$(members 1)" --wait-ms 60000 --accept-loss >said 2>&1 ||
+        die "$(cat said)"
+    has_rows 'saved logged' m1
+}
+
+# Prints the checksums of the copies that only an operator may delete.
+list_copies() {
+    find . -type f \( -path '*/aside*' -o -name 'replaced-*' \) -exec sha256sum {} + | sort
+}
+
 # check NAME
 check() {
     case $1 in
@@ -117,8 +178,8 @@ check() {
         ./counter n1 >counts
         grep -qx "found $(cat stored-count)" counts || die "the replica's count is not $(cat stored-count): $(cat counts)"
         ;;
-    restored | kept | suspect) "check_$1" ;;
-    sqlite) check_sqlite 2> >(grep -v 'there is no key' >&2) ;;
+    restored | kept | suspect | unsaved | replaced | aside) "check_$1" ;;
+    sqlite | stranded) "check_$1" 2> >(grep -v 'there is no key' >&2) ;;
     bookmark) reports 'count 7 applied 1 loaded 0' add report ;;
     lost)
         reports 'count 3 applied 1 loaded 1' report
@@ -127,6 +188,11 @@ check() {
     crashed)
         raftctl inspect --json n1 | jq -ne 'any(inputs; .interrupted_apply.times >= 2)' >/dev/null || die 'the crashes are forgotten'
         reports 'count 3 applied 1 loaded 0' report
+        ;;
+    assumed) reports 'count 4 applied 1 loaded 0' add save report ;;
+    copying)
+        reports 'count 3 applied 1 loaded 1' report
+        reports 'count 4 applied 1 loaded 0' add save report
         ;;
     *) die "no check for $1" ;;
     esac
@@ -138,13 +204,17 @@ shift
 for version; do
     for archive in "$here/stored/$version"*.tar.xz; do
         name=$(basename "$archive" .tar.xz)
-        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect)$ && ! -d $prefix/include ]]; then
+        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect|unsaved|replaced|assumed|copying|aside|stranded)$ && ! -d $prefix/include ]]; then
             echo "$name: left out, because $prefix has no headers"
             continue
         fi
         tar --extract --file "$archive"
+        list_copies >copies
+        mapfile -t marks < <(find . -name assumed.mark)
         check "${name#*-}"
         stop TERM "${!pids[@]}"
+        ! list_copies | comm -23 copies - | grep . || die "$name: these files were deleted or changed"
+        for mark in "${marks[@]}"; do [ -e "$mark" ] || die "$name: $mark was deleted"; done
         if [[ $name == *-suspect ]]; then
             findings=$(raftctl verify n? --json | jq -r 'select(.severity == "damage") | .kind + " " + .of[0]' || true)
             [ "$findings" = 'suspect n3' ] || die "verify finds: $findings"

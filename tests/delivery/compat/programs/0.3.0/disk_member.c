@@ -14,6 +14,8 @@
  *     die      ends the process without closing the replica
  *     serve    goes on until SIGTERM
  *     restore  only as the first step: makes DIRECTORY from the files at SOURCE in the environment, and ends
+ *
+ * FAULT in the environment stages a bug: `save-fails`, `save-crashes` or `load-differs`. SAVE_AFTER_MIB sets that option.
  */
 #include <dgraft/replica.h>
 
@@ -45,6 +47,18 @@ static void fail(const char *step, const char *why)
 {
     (void)fprintf(stderr, "%s: %s\n", step, why);
     _exit(1);
+}
+
+static bool has_fault(const char *name)
+{
+    const char *fault = getenv("FAULT");
+    return fault != NULL && strcmp(fault, name) == 0;
+}
+
+static unsigned number_in_environment(const char *name)
+{
+    const char *text = getenv(name);
+    return text != NULL ? (unsigned)strtoul(text, NULL, 10) : 0;
 }
 
 /* One small write, so a process that is killed leaves all of it or nothing. */
@@ -86,9 +100,12 @@ static void *freeze(void *state)
 
 static bool save(void *view, struct dgraft_replica_writer *writer)
 {
+    if (has_fault("save-crashes")) {
+        _exit(0);
+    }
     dgraft_replica_write(writer, view, sizeof(uint64_t));
     free(view);
-    return true;
+    return !has_fault("save-fails");
 }
 
 static bool clear(void *state)
@@ -106,8 +123,13 @@ static bool load_from(void *state, struct dgraft_replica_reader *reader)
     struct counter *counter = state;
     uint64_t *count = &counter->stored.count;
     counter->loaded++;
-    return clear(state) && dgraft_replica_take(reader, count, sizeof *count) == sizeof *count &&
-           dgraft_replica_bytes_left(reader) == 0;
+    if (!clear(state) || dgraft_replica_take(reader, count, sizeof *count) != sizeof *count) {
+        return false;
+    }
+    if (has_fault("load-differs")) {
+        *count += FLAW;
+    }
+    return dgraft_replica_bytes_left(reader) == 0;
 }
 
 static uint64_t digest(void *state, unsigned version)
@@ -199,9 +221,10 @@ int main(int argc, char **argv)
     counter.crashes = strcmp(steps[0], "crash") == 0;
     const struct dgraft_replica_options options = {.directory = argv[1],
                                                    .members = id != NULL ? getenv("MEMBERS") : NULL,
-                                                   .id = id != NULL ? (unsigned)strtoul(id, NULL, 10) : 1,
+                                                   .id = number_in_environment("ID"),
                                                    .program = "disk_member",
                                                    .election_timeout_ms = id != NULL ? 0 : 20,
+                                                   .save_after_mib = number_in_environment("SAVE_AFTER_MIB"),
                                                    .state = &counter,
                                                    .apply = apply,
                                                    .commit = commit,
