@@ -1,24 +1,16 @@
-/* lmdb_member ID MEMBERS DISK MAP_KIB ELECTION_MS: a member whose state is a list of commands in LMDB, for no_room.py.
- * The database and the replica's directory are both in the folder DISK. It answers each line of its input:
+/* lmdb_member ID MEMBERS DISK ELECTION_MS MAP_KIB: a member of store_member.h with LMDB, for no_room.py. It also answers:
  *
- *     write FIRST COUNT BYTES    submits commands with these numbers, and does not wait
- *     read, local                prints the numbers in the state, after a read of that kind
- *     map KIB                    sets the size of the map from the next batch on; LMDB never goes below what it uses
- *     save                       saves the state
+ *     map KIB    sets the size of the map from the next batch on; LMDB never goes below what it uses
  *
- * Its log has a line "done NUMBER" for each acknowledged command, and "called NAME" for `clear` and `roll_back`. */
+ * Its log has a line "called NAME" for `clear` and `roll_back`. */
 #include "harness.h"
-
-#include <dgraft/replica.h>
+#include "store_member.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <lmdb.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
-
-enum { CALL_TIMEOUT_MS = 600000 };
 
 #define MUST(call)                                                                                                     \
     do {                                                                                                               \
@@ -189,12 +181,6 @@ static void open_database(const char *disk, size_t map_kib, void *bookmark)
     transaction = NULL;
 }
 
-static void print_log(void *state, const char *line)
-{
-    (void)state;
-    (void)fprintf(stderr, "%s\n", line);
-}
-
 static void print_number(void *unused, const MDB_val *command)
 {
     (void)unused;
@@ -207,72 +193,32 @@ static void print_numbers(void *state, void *unused)
     walk(begin_reading(), print_number, unused);
 }
 
-static void print_end(void *number, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+static bool set_map_size(const char *line)
 {
-    (void)fprintf(stderr, "%s %s\n", end == DGRAFT_REPLICA_DONE ? "done" : result->why, (const char *)number);
-    free(number);
-}
-
-static void submit(struct dgraft_replica *replica, char *words)
-{
-    static char command[DGRAFT_REPLICA_COMMAND_BYTES_MAX];
-    const unsigned long first = strtoul(words, &words, 10);
-    const unsigned long count = strtoul(words, &words, 10);
-    const size_t size = strtoul(words, NULL, 10);
-    for (unsigned long number = first; number < first + count; number++) {
-        (void)snprintf(command, size, "%lu", number);
-        const struct dgraft_replica_call call = {
-            .done = print_end, .argument = strdup(command), .timeout_ms = CALL_TIMEOUT_MS};
-        CHECK(dgraft_replica_submit_async(replica, command, size, &call) == DGRAFT_REPLICA_STARTED, "not started");
+    if (strncmp(line, "map ", 4) != 0) {
+        return false;
     }
-}
-
-static void answer_line(struct dgraft_replica *replica, char *line)
-{
-    struct dgraft_replica_result result;
-    if (strncmp(line, "write ", 6) == 0) {
-        submit(replica, line + 6);
-    } else if (strncmp(line, "map ", 4) == 0) {
-        wanted_map_kib = strtoul(line + 4, NULL, 10);
-    } else if (strcmp(line, "save\n") == 0) {
-        CHECK(dgraft_replica_save(replica, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
-    } else {
-        const struct dgraft_replica_call call = {.timeout_ms = PATIENCE_MS, .local = strcmp(line, "local\n") == 0};
-        CHECK(dgraft_replica_read_with(replica, print_numbers, &call, &result) == DGRAFT_REPLICA_DONE, "%s",
-              result.why);
-    }
-    (void)printf("\n");
-    (void)fflush(stdout);
+    wanted_map_kib = strtoul(line + 4, NULL, 10);
+    return true;
 }
 
 int main(int argc, char **argv)
 {
     static unsigned char bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
-    char directory[PATH_MAX];
-    char line[DGRAFT_REPLICA_WHY_BYTES];
-    CHECK(argc == 6, "usage: lmdb_member ID MEMBERS DISK MAP_KIB ELECTION_MS");
-    (void)snprintf(directory, sizeof directory, "%s/replica", argv[3]);
-    open_database(argv[3], strtoul(argv[4], NULL, 10), bookmark);
-    const struct dgraft_replica_options options = {.directory = directory,
-                                                   .members = argv[2],
-                                                   .id = (unsigned)strtoul(argv[1], NULL, 10),
-                                                   .election_timeout_ms = (unsigned)strtoul(argv[5], NULL, 10),
-                                                   .apply = apply,
-                                                   .commit = commit,
-                                                   .roll_back = roll_back,
-                                                   .bookmark = bookmark,
-                                                   .is_empty = is_empty,
-                                                   .freeze = freeze,
-                                                   .save = save,
-                                                   .load_from = load_from,
-                                                   .clear = clear,
-                                                   .log = print_log};
-    struct dgraft_replica *replica = dgraft_replica_open(&options, line, sizeof line);
-    CHECK(replica != NULL, "%s", line);
-    while (fgets(line, sizeof line, stdin) != NULL) {
-        answer_line(replica, line);
-    }
-    dgraft_replica_close(replica);
+    CHECK(argc == 6, "usage: lmdb_member ID MEMBERS DISK ELECTION_MS MAP_KIB");
+    open_database(argv[3], strtoul(argv[5], NULL, 10), bookmark);
+    const struct store store = {.options = {.apply = apply,
+                                            .commit = commit,
+                                            .roll_back = roll_back,
+                                            .bookmark = bookmark,
+                                            .is_empty = is_empty,
+                                            .freeze = freeze,
+                                            .save = save,
+                                            .load_from = load_from,
+                                            .clear = clear},
+                                .print_numbers = print_numbers,
+                                .handle_line = set_map_size};
+    run_member(&store, argv);
     mdb_env_close(environment);
     return 0;
 }

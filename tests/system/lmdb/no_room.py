@@ -3,7 +3,6 @@
 
 Each member has a small disk of its own, which its database and its log share. After each scene, all members must have
 the same commands: each acknowledged one once, and no other one twice."""
-import argparse
 import itertools
 import json
 import random
@@ -11,70 +10,22 @@ import re
 import time
 from pathlib import Path
 
-from harness import DIALOGUE, Room, address, fill_disk, member_list, run, small_disk, until, use_own_mounts
+from harness import fill_disk, until
+from store_cluster import MEMBERS, StoreCluster, drop_log, kills, others, play, prepare
 
-MEMBERS = 1, 2, 3
-DISK_MIB = 256
 MAP_KIB = 2**20
 QUIET_SECONDS = 0.5
 FRAMES_A_SECOND_MAX = 2000  # heartbeats are about 80; a slow machine sends fewer
 PATIENT_ELECTION_MS = 10000  # after a pause of the others for that long, a member without room stores again
 
 
-class Cluster(Room):
-    def __init__(self, options, election_ms):
-        super().__init__()
-        self.options = options
-        self.election_ms = election_ms
-        self.processes = {}
+class Cluster(StoreCluster):
+    def __init__(self, options, election_ms=0):
+        super().__init__(options, election_ms)
         self.map_kib = dict.fromkeys(MEMBERS, MAP_KIB)
-        self.submitted = 0
 
-    def __enter__(self):
-        self.disks = {n: self.enter_context(small_disk(self.directory / f'disk-{n}', DISK_MIB)) for n in MEMBERS}
-        self.start(*MEMBERS)
-        return self
-
-    def start(self, *members):
-        for n in members:
-            self.processes[n] = self.spawn(n, self.options.member, n, member_list(), self.disks[n], self.map_kib[n],
-                                           self.election_ms, **DIALOGUE)
-
-    def kill(self, *members):
-        for n in members:
-            assert self.processes[n].poll() is None, f'member {n} has ended'
-            self.processes[n].kill()
-        for n in members:
-            self.processes.pop(n).wait()
-
-    def raftctl(self, *arguments, members=MEMBERS):
-        return run(self.options.raftctl, *arguments, '--servers', ','.join(map(address, members)), code=None)
-
-    def status(self, n):
-        def answer():
-            assert self.processes[n].poll() is None, f'member {n} has ended'
-            report = json.loads(self.raftctl('status', '--json', '--node', n, members=[n]))
-            return next((server['status'] for server in report['servers'] if server['server'] == address(n)), None)
-
-        return until(f'the status of member {n}', answer)
-
-    def leader(self, among=MEMBERS):
-        return until(f'one of {among} to lead', lambda: next((n for n in among if self.status(n)['leader'] == n), None))
-
-    def write(self, n, count=20, size=5000):
-        """Submits commands, and returns their numbers."""
-        self.processes[n].ask('write', self.submitted, count, size)
-        self.submitted += count
-        return set(range(self.submitted - count, self.submitted))
-
-    def acknowledged(self):
-        return {int(number) for n in MEMBERS for number in re.findall(r'^done (\d+)\n', self.log(n), re.M)}
-
-    def await_done(self, numbers):
-        until('the commands to be done', lambda: numbers <= self.acknowledged())
-
-    def read(self, n, kind='read'):
-        return [int(number) for number in self.processes[n].ask(kind).split()]
+    def store_arguments(self, n):
+        return [self.map_kib[n]]
 
     def take_room(self, n, kind):
         if kind == 'disk':
@@ -109,39 +60,9 @@ class Cluster(Room):
         until(f'{members} to lack room', lambda: all([stalls(n) for n in members]))
         return set().union(*numbers.values())
 
-    def check(self, may_load=()):
-        """Waits until all are healthy, and compares their states."""
-        def same_states():
-            states = [self.read(n) for n in MEMBERS]
-            return states if states[0] == states[1] == states[2] else None
-
-        self.await_done(self.write(1, 1))
-        acknowledged = self.acknowledged()
-        state = until('equal states', same_states)[0]
-        assert len(state) == len(set(state)), 'a command was applied twice'
-        assert acknowledged <= set(state), f'acknowledged commands are lost: {acknowledged - set(state)}'
-        until('health', lambda: all(self.status(n)['healthy'] for n in MEMBERS))
-        for n in set(MEMBERS) - set(may_load):
-            assert 'called clear' not in self.log(n), f'the database of member {n} was cleared or loaded'
-        return state
-
-
-def others(*members):
-    return [n for n in MEMBERS if n not in members]
-
 
 def cpu_seconds(process):
     return sum(int(path.read_text().split()[0]) for path in Path(f'/proc/{process.pid}/task').glob('*/schedstat')) / 1e9
-
-
-def kills(cluster, draw):
-    cluster.check()  # a database that has no bookmark yet is cleared at the next start
-    for victims in [draw.choice(MEMBERS)], MEMBERS:
-        numbers = set().union(*(cluster.write(n, 100, 500) for n in MEMBERS))
-        until('a first answer', lambda: numbers & cluster.acknowledged())
-        cluster.kill(*victims)
-        cluster.start(*victims)
-    cluster.check()
 
 
 def check_rest(cluster, full, kind):
@@ -216,20 +137,9 @@ def killed_while_full(cluster, kind, victims):
 
 def leave_behind(cluster, kind):
     """Member 3 has no room, and the leader drops the log that it needs. Returns the state from before."""
-    def needs_snapshot():
-        leader = cluster.leader([1, 2])
-        if cluster.status(leader)['snapshots']['compacted'] > cluster.status(3)['last']:
-            return True
-        cluster.await_done(cluster.write(1, 4000, 2000))
-        for n in 1, 2:
-            cluster.read(n)
-            cluster.processes[n].ask('save')
-        cluster.raftctl('transfer', 3 - leader)  # a leader keeps the log for a member that is behind
-        return False
-
     state = cluster.check()
     check_rest(cluster, 3, kind)
-    until('the log to be dropped', needs_snapshot)
+    drop_log(cluster, lambda: cluster.status(3)['last'])
     return state
 
 
@@ -269,35 +179,19 @@ def log_is_full(cluster):
     cluster.check()
 
 
-def play(options, scenes, election_ms=0):
-    """Runs the scenes on a new cluster. Each is a function and its further arguments."""
-    with Cluster(options, election_ms) as cluster:
-        for scene, *arguments in scenes:
-            began = time.monotonic()
-            scene(cluster, *arguments)
-            print(scene.__name__, *(one for one in arguments if not isinstance(one, random.Random)),
-                  f'{time.monotonic() - began:.1f} s', flush=True)
-
-
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('member', type=lambda path: Path(path).resolve())
-    parser.add_argument('raftctl')
-    parser.add_argument('--rounds', type=int, default=0, help='so many times all scenes, instead of the quick ones')
-    parser.add_argument('--seed', type=int, default=1, help='draws the order of the scenes, and who is killed')
-    options = parser.parse_args()
-    use_own_mounts()
+    options = prepare(__doc__)
     draw = random.Random(options.seed)
     kinds = 'map', 'disk'
     quick = [(kills, draw), *itertools.product((one_is_full, all_are_full), kinds)]
     more = list(itertools.product([killed_while_full], kinds, ([2], MEMBERS)))
     if options.rounds == 0:
-        play(options, quick)
+        play(Cluster(options), quick)
     for _ in range(options.rounds):
-        play(options, draw.sample(quick + more, len(quick + more)))
-        play(options, [(log_is_full,)])
-        play(options, [(left_behind_and_needed,)])
-        play(options, [(left_behind, draw.choice(kinds))], PATIENT_ELECTION_MS)
+        play(Cluster(options), draw.sample(quick + more, len(quick + more)))
+        play(Cluster(options), [(log_is_full,)])
+        play(Cluster(options), [(left_behind_and_needed,)])
+        play(Cluster(options, PATIENT_ELECTION_MS), [(left_behind, draw.choice(kinds))])
 
 
 if __name__ == '__main__':
