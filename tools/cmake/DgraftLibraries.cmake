@@ -70,6 +70,11 @@ if(DGRAFT_TESTS AND NOT DGRAFT_PLAIN_TESTS)
     dgraft_pkg_config(CRITERION criterion "Criterion" libcriterion-dev "the tests" "${no_tests}")
     if(NOT CMAKE_CROSSCOMPILING)
         dgraft_pkg_config(LMDB lmdb "LMDB" liblmdb-dev "the tests" "${no_tests}")
+        find_library(DGRAFT_LEVELDB leveldb) # it has no file for pkg-config
+        mark_as_advanced(DGRAFT_LEVELDB)
+        if(NOT DGRAFT_LEVELDB)
+            dgraft_missing("LevelDB" libleveldb-dev "the tests" "${no_tests}")
+        endif()
     endif()
 endif()
 

@@ -1,0 +1,1 @@
+../lmdb/store_cluster.py
