@@ -210,7 +210,7 @@ for version; do
         fi
         tar --extract --file "$archive"
         list_copies >copies
-        mapfile -t marks < <(find . -name assumed.mark)
+        mapfile -t marks < <(find . -name assumed.mark -o -name copying.mark)
         check "${name#*-}"
         stop TERM "${!pids[@]}"
         ! list_copies | comm -23 copies - | grep . || die "$name: these files were deleted or changed"
