@@ -131,21 +131,16 @@ static bool find_backup(const struct base *base, const struct state_sum *sum, co
            summary.snapshot.index != 0 && fs->ops->sync_directory(fs, base->place) == 0;
 }
 
-struct state_backup_front dgraft_state_backup_front(const struct base *base)
-{
-    const uint32_t version = base->options.machine.version;
-    return (struct state_backup_front){
-        .members = {.count = 1,
-                    .items = {{.id = base->identity.node, .roles = DGRAFT_MEMBER_VOTER, .address = "127.0.0.1:1"}}},
-        .sessions = {.upgraded_to = version > 1 ? version : 0}};
-}
-
+/* The cluster's version is unknown, and only the program's own is sure to show all of the state. */
 static enum dgraft_status write_draft(const struct base *base, struct dgraft_storage *storage, struct dgraft_why *why)
 {
-    const struct state_backup_front front = dgraft_state_backup_front(base);
+    const uint32_t version = base->options.machine.version;
+    const struct dgraft_members members = {
+        .count = 1, .items = {{.id = base->identity.node, .roles = DGRAFT_MEMBER_VOTER, .address = "127.0.0.1:1"}}};
+    const struct sessions sessions = {.upgraded_to = version > 1 ? version : 0};
     struct dgraft_snapshot snapshot = {.position = {1, 1}};
     const enum dgraft_status status =
-        dgraft_whole_snapshot_draft(storage, &base->options.machine, &front.members, &front.sessions, &snapshot, why);
+        dgraft_whole_snapshot_draft(storage, &base->options.machine, &members, &sessions, &snapshot, why);
     if (status != DGRAFT_OK) {
         dgraft_backup_file_discard(storage, DGRAFT_SNAPSHOT_OWN);
     }

@@ -5,16 +5,6 @@
 
 #include "backup_file.h"
 #include "base.h"
-#include "sessions.h"
-
-/* What such a backup has before the state. The cluster's version is unknown, and only the program's own is sure to show
- * all of the state. */
-struct state_backup_front {
-    struct dgraft_members members;
-    struct sessions sessions;
-};
-
-struct state_backup_front dgraft_state_backup_front(const struct base *base);
 
 struct state_sum {
     uint64_t bytes;

@@ -169,7 +169,7 @@ static void open_database(const char *disk, size_t map_kib, void *bookmark)
     MUST(mdb_env_create(&environment));
     MUST(mdb_env_set_maxdbs(environment, 2));
     MUST(mdb_env_set_mapsize(environment, map_kib * 1024));
-    MUST(mdb_env_open(environment, disk, MDB_NOSYNC | MDB_NOTLS, 0600));
+    MUST(mdb_env_open(environment, disk, MDB_NOMETASYNC | MDB_NOTLS, 0600));
     MUST(mdb_reader_check(environment, NULL));
     MUST(mdb_txn_begin(environment, NULL, 0, &transaction));
     MUST(mdb_dbi_open(transaction, "commands", MDB_CREATE | MDB_INTEGERKEY, &commands));
