@@ -233,9 +233,10 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 /* Why a member is refused whose stored state has data from before its first start. */
 #define NOT_EMPTY_TEXT                                                                                                 \
     "the state is not empty, and has no `bookmark`, so other members would not have its data; nothing was changed. "   \
-    "Start with an empty state. To found a cluster with this data, start it as the only member, with `save` and a "    \
-    "new "                                                                                                             \
-    "directory, and then add the others"
+    "Start with an empty state. To found a cluster with this data, start it as the only member in a new directory, "   \
+    "and "                                                                                                             \
+    "then add the others; or give every member a copy, and use dgraft_replica_restore with `from_state` and its "      \
+    "`version`"
 
 /* How an operator says that a state has no data which the log lacks (snapshotter_first.c). */
 #define BEGAN_EMPTY_TEXT "rename " DGRAFT_UNSAVED_FILE " to " DGRAFT_EMPTY_FILE
