@@ -104,8 +104,9 @@ struct dgraft_replica_check_report {
  * transaction, so check LMDB without MDB_WRITEMAP. Do not open the store in the calling process first: its threads and
  * locks would not survive fork.
  *
- * Two limits remain. Data that `save`, `load` or `commit` leaves out is found only if `digest`, a result or a later
- * save shows it. And power failures are not checked: after a kill, the files still get all that was written to them.
+ * Some limits remain. Data that `save`, `load` or `commit` leaves out is found only if `digest`, a result or a later
+ * save shows it; pickles are compared only right after a load. `clear` and `is_empty` are not called, and `load` is not
+ * interrupted. Power failures are not checked: after a kill, the files still get all that was written to them.
  *
  * A crash or hang is NOT_CHECKED, with the reason, if it happens only under one of the four conditions above, or if the
  * function may have missed the program's signal handlers or other threads, such as those of Go's runtime.

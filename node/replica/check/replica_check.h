@@ -180,6 +180,7 @@ struct check_outcome {
 struct check_coverage {
     bool has_digest;       /* `digest`, or a tally, has succeeded */
     bool saves_vary;       /* two saves of one state differ */
+    bool saves_no_pickle;  /* some tallied save was not made by Python's pickle */
     bool has_saved_digest; /* it was compared with the one in the files */
     bool lacks_heap_fill;
     bool lacks_locale; /* with a decimal comma */

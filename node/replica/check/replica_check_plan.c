@@ -84,7 +84,7 @@ static bool is_bug(enum dgraft_replica_finding finding)
 /* Returns false if the run has found a bug. Unset padding is reported, but the check goes on. */
 static bool run_passes(struct plan *plan, struct check_run run)
 {
-    if (plan->check->compares_saves && run.role == CHECK_LOADER) {
+    if (plan->check->compares_saves && run.role == CHECK_LOADER && !plan->check->shared->coverage.saves_no_pickle) {
         /* Later saves may differ rightly: pickle notes which objects are shared, and a load makes new ones. */
         run.end = run.saved.point;
     }

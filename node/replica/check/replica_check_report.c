@@ -412,7 +412,8 @@ static void add_how_states_were_compared(struct check_verdict *verdict, const st
         add_text(verdict, ". States were not compared: %s",
                  check->programs[CHECK_CURRENT]->digest == NULL ? "set `digest`" : "`digest` always failed");
     } else if (check->compares_saves) {
-        add_text(verdict, ". The order of saved bytes was not compared: set `digest`");
+        add_text(verdict, ". The order of saved bytes was not compared%s: set `digest`",
+                 check->shared->coverage.saves_no_pickle ? "" : ", nor were pickles made after a load and a command");
     }
 }
 

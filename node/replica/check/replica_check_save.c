@@ -95,24 +95,42 @@ struct check_saved dgraft_check_save(const struct check *check, size_t point, vo
     return saved;
 }
 
+struct tally {
+    uint64_t sum;
+    size_t size;
+    uint8_t first[2];
+    uint8_t last;
+};
+
 /* Unset bytes count as 0, because a right program may save the padding of its structs. */
 static bool tally_bytes(void *context, const uint8_t *bytes, size_t size)
 {
-    uint64_t *tally = context;
-    for (size_t i = 0; i < size; i++) {
+    struct tally *tally = context;
+    for (size_t i = 0; i < size; i++, tally->size++) {
         const bool is_unset = bytes[i] == CHECK_FILL_SECOND || bytes[i] == CHECK_FILL_OTHERS;
-        *tally += dgraft_check_mix(is_unset ? 1 : 1 + (uint64_t)bytes[i]);
+        tally->sum += dgraft_check_mix(is_unset ? 1 : 1 + (uint64_t)bytes[i]);
+        tally->last = bytes[i];
+        if (tally->size < sizeof tally->first) {
+            tally->first[tally->size] = bytes[i];
+        }
     }
     return true;
 }
 
+/* From protocol 2 on, a pickle begins with the opcode PROTO and its number, and ends with STOP. */
+static bool is_pickle(const struct tally *tally)
+{
+    return tally->first[0] == 0x80 && tally->first[1] >= 2 && tally->last == '.';
+}
+
 uint64_t dgraft_check_tally_save(const struct check *check, size_t point)
 {
-    uint64_t tally = 0;
+    struct tally tally = {.sum = 0};
     if (!call_save(check, point, NULL, (struct dgraft_snapshot_writer){.pass_on = tally_bytes, .context = &tally})) {
         return DGRAFT_NO_DIGEST;
     }
-    return tally;
+    check->shared->coverage.saves_no_pickle |= !is_pickle(&tally);
+    return tally.sum;
 }
 
 void dgraft_check_load(const struct check *check, size_t point, const uint8_t *bytes, size_t size)

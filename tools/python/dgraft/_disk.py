@@ -20,9 +20,9 @@ class Durable(ABC):
 
         def is_empty(self) -> bool:
                         whether the state is as before the first command. It is asked at a first start. An only member
-                        keeps data that is there already. Any other does not open: give each the data with
-                        Replica.restore and `from_state`. An exception is logged, and counts as False. Without this
-                        method, an only member with `save` keeps its data. Any other must begin with an empty state
+                        keeps data that is there already. Add the others afterwards: one of several does not open.
+                        An exception is logged, and counts as False. Without this method, an only member with `save`
+                        keeps its data. Any other must begin with an empty state
 
         def roll_back(self) -> None:
                         undoes all changes since the last `commit`, if there are any. With it, the member waits for
@@ -40,8 +40,8 @@ class Durable(ABC):
         """Returns the bookmark that was stored last, or None. It is called once, when the replica opens.
 
         Without a bookmark, the state is replaced by the saved one, if there is one. So a `load` that is not atomic
-        must remove the stored bookmark first, and must not restore another member's. Delete a half loaded state
-        before you open or restore: dgraft cannot tell it from valuable data."""
+        must remove the stored bookmark first, and must not restore another member's. If a restore from files is
+        killed, empty the state before you repeat it."""
 
 
 class View(Protocol):

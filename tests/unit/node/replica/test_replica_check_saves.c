@@ -18,6 +18,7 @@ enum trait {
     STORES_ADDRESS,
     LOAD_DROPS,
     LOAD_ADDS,
+    LOAD_FORGETS_COUNTER,
     /* Right ways to save. */
     LOAD_REVERSES,
     SAVES_PADDING,
@@ -30,6 +31,7 @@ static struct {
     enum trait trait;
     size_t count;
     uint64_t values[2 * COUNT];
+    uint64_t counter; /* is not saved */
     bool was_loaded;
     bool mixes_origins; /* some values were loaded, and some applied */
 } set;
@@ -56,6 +58,9 @@ static uint64_t choose_value(uint8_t number)
     if (trait == STORES_ADDRESS) {
         block = malloc(40);
         return (uintptr_t)block;
+    }
+    if (set.trait == LOAD_FORGETS_COUNTER) {
+        return ++set.counter;
     }
     return trait == STORES_RANDOM ? (uint64_t)random() : number;
 }
@@ -90,10 +95,14 @@ static uint64_t choose_extra(size_t entry)
 static bool save(void *state, struct dgraft_replica_writer *writer)
 {
     (void)state;
+    if (set.trait == SAVES_HISTORY) {
+        dgraft_replica_write(writer, "\x80\x04", 2);
+    }
     dgraft_replica_write(writer, set.values, set.count * sizeof *set.values);
     for (size_t i = 0; i <= set.count; i++) {
         dgraft_replica_write(writer, &(uint64_t){choose_extra(i)}, sizeof(uint64_t));
     }
+    dgraft_replica_write(writer, ".", set.trait == SAVES_HISTORY);
     return true;
 }
 
@@ -101,6 +110,7 @@ static bool load(void *state, const void *bytes, size_t size)
 {
     const size_t count = size / sizeof *set.values / 2;
     (void)state;
+    bytes = (const char *)bytes + (set.trait == SAVES_HISTORY ? 2 : 0);
     set.count = set.trait == LOAD_ADDS ? set.count : 0;
     for (size_t i = 0; i < count && (set.trait != LOAD_DROPS || i < BAD); i++) {
         const size_t from = set.trait == LOAD_REVERSES ? count - 1 - i : i;
@@ -136,6 +146,7 @@ Test(check_saves, show_an_apply_that_is_not_deterministic)
 Test(check_saves, show_a_load_that_does_not_replace_the_state)
 {
     expect(LOAD_DROPS, DGRAFT_REPLICA_NOT_CHECKED, "leaves out a part");
+    expect(LOAD_FORGETS_COUNTER, DGRAFT_REPLICA_NOT_CHECKED, "leaves out a part");
     expect(LOAD_ADDS, DGRAFT_REPLICA_NOT_CHECKED, "does not reset");
 }
 
@@ -143,7 +154,7 @@ Test(check_saves, may_differ_in_order_padding_and_history)
 {
     expect(PLAIN, DGRAFT_REPLICA_FOUND_NOTHING, "order of saved bytes");
     expect(LOAD_REVERSES, DGRAFT_REPLICA_FOUND_NOTHING, "order of saved bytes");
-    expect(SAVES_HISTORY, DGRAFT_REPLICA_FOUND_NOTHING, "order of saved bytes");
+    expect(SAVES_HISTORY, DGRAFT_REPLICA_FOUND_NOTHING, "nor were pickles");
     expect(SAVES_PADDING, DGRAFT_REPLICA_FOUND_NOTHING, "no difference");
 }
 
