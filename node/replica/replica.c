@@ -1,5 +1,4 @@
 /* Opens and closes a replica (replica_top.h). */
-#include "clock.h"
 #include "listen_default.h"
 #include "node_private.h"
 #include "replica_save.h"
@@ -108,7 +107,7 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
     replica->program.listen = strdup(listen != NULL ? listen : "127.0.0.1:0"); /* no other member needs to reach it */
     replica->program.flight_path = options->flight_path != NULL ? strdup(options->flight_path) : NULL;
     if (replica->program.directory == NULL || replica->program.listen == NULL ||
-        !dgraft_replica_place_mark(replica, dgraft_fs_posix(), options->directory) ||
+        !dgraft_replica_place_mark(replica, replica->extras.system->fs, options->directory) ||
         (options->flight_path != NULL && replica->program.flight_path == NULL)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return false;
@@ -209,7 +208,9 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     const uint64_t save_after_mib =
         replica->program.save_after_mib != 0 ? replica->program.save_after_mib : SAVE_AFTER_MIB;
     const dgraft_time_ns timeout_ns = election_timeout_ns(&replica->program);
+    const struct node_system *system = replica->extras.system;
     struct dgraft_node_options options = {.directory = replica->program.directory,
+                                          .fs = system->fs,
                                           .listen = replica->program.listen,
                                           .flight_path = replica->program.flight_path,
                                           .key = keys,
@@ -236,11 +237,12 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
         return false;
     }
     warn_of_missing_callbacks(replica);
-    enum dgraft_status opened = dgraft_replica_is_unfinished(replica)
-                                    ? DGRAFT_STATUS_NOT_FOUND
-                                    : dgraft_node_open_replica(&options, &replica->node, why);
+    enum dgraft_status opened = DGRAFT_STATUS_NOT_FOUND;
+    if (!dgraft_replica_is_unfinished(replica)) {
+        opened = dgraft_node_open_replica(system, &options, &replica->node, why);
+    }
     if (opened == DGRAFT_STATUS_NOT_FOUND && dgraft_replica_make_directory(replica, &options.machine, keys, why)) {
-        opened = dgraft_node_open_replica(&options, &replica->node, why);
+        opened = dgraft_node_open_replica(system, &options, &replica->node, why);
     }
     if (opened != DGRAFT_OK) {
         dgraft_replica_explain_refusal(replica, &options.machine.bookmark, opened, why);
@@ -248,9 +250,16 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     }
     replica->place = realpath(replica->program.directory, NULL);
     dgraft_node_status(replica->node, &status);
-    return compare_members(replica, &status, why) &&
-           (replica->list->count <= 1 || dgraft_node_began_as_member(replica->node) ||
-            dgraft_node_has_member(replica->node, replica->id) || dgraft_replica_join(replica, why));
+    if (!compare_members(replica, &status, why)) {
+        return false;
+    }
+    if (replica->list->count <= 1) {
+        return true; /* there is no other member to ask */
+    }
+    if (dgraft_node_began_as_member(replica->node) || dgraft_node_has_member(replica->node, replica->id)) {
+        return true; /* its own log says that it is a member */
+    }
+    return dgraft_replica_join(replica, why);
 }
 
 static bool open_with_key(struct dgraft_replica *replica, struct dgraft_why *why)
@@ -287,28 +296,36 @@ static void free_parts(struct dgraft_replica *replica)
     free(replica->list);
 }
 
-static dgraft_time_ns read_clock(void *node)
+void dgraft_abandon_replica(struct dgraft_replica *replica)
 {
-    (void)node;
-    return dgraft_replica_now_ns();
+    free_parts(replica);
+    (void)pthread_cond_destroy(&replica->changed);
+    (void)pthread_mutex_destroy(&replica->lock);
+    free(replica);
 }
 
-static void wake_node(void *node)
+static dgraft_time_ns read_clock(void *replica)
 {
-    dgraft_node_wake(node);
+    return dgraft_system_now_ns(((struct dgraft_replica *)replica)->extras.system);
 }
 
-static void read_status(void *node, struct dgraft_driver_status *status)
+static void wake_node(void *replica)
 {
-    dgraft_node_status(node, status);
+    dgraft_node_wake(((struct dgraft_replica *)replica)->node);
+}
+
+static void read_status(void *replica, struct dgraft_driver_status *status)
+{
+    dgraft_node_status(((struct dgraft_replica *)replica)->node, status);
 }
 
 /* Lets the open node serve the calls. The time of day keeps the requests of different starts apart. */
 static void attach_calls(struct dgraft_replica *replica)
 {
-    replica->operating->sequence = clock_now_ns(CLOCK_REALTIME) / NS_PER_US;
+    const struct node_system *system = replica->extras.system;
+    replica->operating->sequence = system->wall_ns(system->context) / NS_PER_US;
     replica->host =
-        (struct replica_host){.clock = read_clock, .wake = wake_node, .status = read_status, .context = replica->node};
+        (struct replica_host){.clock = read_clock, .wake = wake_node, .status = read_status, .context = replica};
     const struct driver_caller caller = dgraft_operate_attach(replica, dgraft_node_recorded(replica->node));
     dgraft_node_set_caller(replica->node, &caller);
 }
@@ -321,6 +338,7 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
     if (replica != NULL) {
         dgraft_replica_note_process(replica);
         replica->extras = *extras;
+        replica->extras.system = extras->system != NULL ? extras->system : dgraft_system_posix();
         atomic_store(&replica->opener, (uintptr_t)pthread_self());
         replica->list = calloc(1, sizeof *replica->list);
         replica->operating = calloc(1, sizeof *replica->operating);
@@ -333,10 +351,7 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
             dgraft_replica_await_first_save(replica);
             return replica;
         }
-        free_parts(replica);
-        (void)pthread_cond_destroy(&replica->changed);
-        (void)pthread_mutex_destroy(&replica->lock);
-        free(replica);
+        dgraft_abandon_replica(replica);
     }
     return NULL;
 }

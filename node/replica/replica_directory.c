@@ -4,20 +4,17 @@
 #include "only_voter.h"
 #include "reconcile_table.h"
 #include "replica_top.h"
+#include "restore_finish.h"
 
-#include <dgraft/restore.h>
 #include <remedies.h>
-#include <stdio.h>
-#include <unistd.h>
 
 /* `state` is the last file that leaves `partial`. */
 bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica)
 {
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_RESTORE_FOLDER "/" DGRAFT_STATE_FILE, replica->program.directory);
-    const bool was_left = access(path, F_OK) == 0;
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, replica->program.directory);
-    return was_left && access(path, F_OK) != 0;
+    const struct node_system *system = replica->extras.system;
+    const char *directory = replica->program.directory;
+    return dgraft_system_has_file(system, directory, DGRAFT_RESTORE_FOLDER "/" DGRAFT_STATE_FILE) &&
+           !dgraft_system_has_file(system, directory, DGRAFT_STATE_FILE);
 }
 
 static void explain_missing_directory(const struct dgraft_replica *replica, const struct reconcile_facts *facts,
@@ -47,6 +44,7 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
                                            struct dgraft_why *why)
 {
     const struct dgraft_replica_options *program = &replica->program;
+    struct dgraft_fs *fs = replica->extras.system->fs;
     struct dgraft_inspect_summary made;
     const struct dgraft_restore what = {.directory = program->directory,
                                         .cluster = REPLICA_CLUSTER,
@@ -54,16 +52,15 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
                                         .node = replica->id,
                                         .machine = machine,
                                         .version = program->is_empty != NULL ? program->version : 0};
-    enum dgraft_status status = dgraft_restore(&what, why);
+    enum dgraft_status status = dgraft_restore_on(replica->extras.system, &what, why);
     if (status == DGRAFT_OK) {
-        status = dgraft_program_claim(dgraft_fs_posix(), program->directory, program->program, why);
+        status = dgraft_program_claim(fs, program->directory, program->program, why);
     }
     if (status == DGRAFT_OK) {
-        status = dgraft_beginning_mark(dgraft_fs_posix(), program->directory, BEGINNING_UNSAVED, why);
+        status = dgraft_beginning_mark(fs, program->directory, BEGINNING_UNSAVED, why);
     }
     if (status == DGRAFT_OK) {
-        status = dgraft_inspect(dgraft_fs_posix(), program->directory,
-                                &(struct dgraft_inspect_visitor){.context = NULL}, &made, why);
+        status = dgraft_inspect(fs, program->directory, &(struct dgraft_inspect_visitor){.context = NULL}, &made, why);
     }
     if (status != DGRAFT_OK) {
         return status;
@@ -123,15 +120,22 @@ void dgraft_replica_await_first_save(struct dgraft_replica *replica)
     }
 }
 
-void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,
-                                    enum dgraft_status status, struct dgraft_why *why)
+static bool is_only_voter(const struct dgraft_replica *replica)
 {
     enum start_repair repair;
     struct dgraft_why unread;
-    if (status == DGRAFT_STATUS_DAMAGED && bookmark->position.index != 0 &&
-        (replica->list->count <= 1 ||
-         (dgraft_directory_may_repair(dgraft_fs_posix(), replica->program.directory, &repair, &unread) == DGRAFT_OK &&
-          repair != START_REPAIRS_ALL))) {
+    if (replica->list->count <= 1) {
+        return true;
+    }
+    return dgraft_directory_may_repair(replica->extras.system->fs, replica->program.directory, &repair, &unread) ==
+               DGRAFT_OK &&
+           repair != START_REPAIRS_ALL;
+}
+
+void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,
+                                    enum dgraft_status status, struct dgraft_why *why)
+{
+    if (status == DGRAFT_STATUS_DAMAGED && bookmark->position.index != 0 && is_only_voter(replica)) {
         dgraft_why_remedy(why, "; ", KEEP_STATE_TEXT(""));
     }
     dgraft_replica_explain_loss(replica, why);

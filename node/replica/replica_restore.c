@@ -132,7 +132,7 @@ static uint64_t compute_digest(void *restoring, uint32_t version)
 static bool read_files(struct restoring *restoring, const struct dgraft_state_machine *machine,
                        struct dgraft_stored_state *state, struct dgraft_why *why)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
+    struct dgraft_fs *fs = restoring->replica.extras.system->fs;
     const struct dgraft_replica_source *source = restoring->source;
     const struct dgraft_stored_source files = {.path = source->path,
                                                .backup = source->backup,
@@ -234,10 +234,12 @@ static void clear_failed_load(struct restoring *restoring, struct dgraft_why *wh
 static void warn_of_earlier_data(struct restoring *restoring, const struct dgraft_stored_state *state)
 {
     struct loss_marks marks;
-    if (state->base == 0 && restoring->replica.program.commit != NULL &&
-        (dgraft_loss_read(dgraft_fs_posix(), restoring->source->path, state->summary.identity.store, &marks, NULL) !=
-             DGRAFT_OK ||
-         marks.beginning != BEGINNING_EMPTY)) {
+    if (state->base != 0 || restoring->replica.program.commit == NULL) {
+        return; /* a snapshot has such data, and a state in memory never had any */
+    }
+    const enum dgraft_status status = dgraft_loss_read(restoring->replica.extras.system->fs, restoring->source->path,
+                                                       state->summary.identity.store, &marks, NULL);
+    if (status != DGRAFT_OK || marks.beginning != BEGINNING_EMPTY) {
         dgraft_replica_log(&restoring->replica,
                            "the state is restored from the log alone. If the old one had data before its first start, "
                            "that data is missing: restore from a backup, or to a later point");
@@ -249,19 +251,24 @@ static bool restore_from_files(struct restoring *restoring, struct dgraft_why *w
 {
     const struct dgraft_replica_source *source = restoring->source;
     const struct dgraft_restore *what = &restoring->what;
+    const struct node_system *system = restoring->replica.extras.system;
     struct dgraft_stored_state state;
-    if (dgraft_program_admit(dgraft_fs_posix(), source->path, what->program, why) != DGRAFT_OK ||
-        !read_files(restoring, NULL, &state, why) ||
-        (!source->state_only && dgraft_restore_and_finish(what, NULL, why) != DGRAFT_OK)) {
+    if (dgraft_program_admit(system->fs, source->path, what->program, why) != DGRAFT_OK ||
+        !read_files(restoring, NULL, &state, why)) {
         return false;
+    }
+    if (!source->state_only && dgraft_restore_and_finish(system, what, NULL, why) != DGRAFT_OK) {
+        return false; /* the directory cannot be made, and the state is still untouched */
     }
     const char *fault = state.base == 0 ? begin_empty(restoring) : begin_load(restoring);
     if (fault != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", fault);
         return false;
     }
-    if (!read_files(restoring, what->machine, &state, why) ||
-        (!source->state_only && dgraft_restore(what, why) != DGRAFT_OK)) {
+    if (!read_files(restoring, what->machine, &state, why)) {
+        return false;
+    }
+    if (!source->state_only && dgraft_restore_on(system, what, why) != DGRAFT_OK) {
         return false;
     }
     if (state.suspect.code != DGRAFT_OK) {
@@ -290,7 +297,7 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
     what->version = source->version > 1 ? source->version : 1;
     what->fingerprint = restoring->machine.digest != NULL ? compute_digest(restoring, what->version) : 0;
     what->origin = (what->fingerprint << 1 | 1) ^ (uint64_t)(what->version - 1) << 32;
-    if (dgraft_restore(what, why) != DGRAFT_OK) {
+    if (dgraft_restore_on(restoring->replica.extras.system, what, why) != DGRAFT_OK) {
         return false;
     }
     if (source->version == 0 && restoring->replica.program.version > 1) {
@@ -348,12 +355,13 @@ static bool restore_directory(struct restoring *restoring, struct dgraft_why *wh
     return remove_bookmark(restoring, why);
 }
 
-bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
-                                const struct dgraft_replica_source *source, char *why, size_t why_bytes)
+bool dgraft_restore_replica(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
+                            const struct node_system *system, struct dgraft_why *why)
 {
     static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct restoring restoring = {.replica = {.program = *options,
                                               .id = options->id != 0 ? options->id : 1,
+                                              .extras.system = system,
                                               .batch.is_final = true,
                                               .lock = PTHREAD_MUTEX_INITIALIZER},
                                   .source = source,
@@ -363,17 +371,28 @@ bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
         restoring.bookmark = (struct dgraft_bookmark){.cluster = 0};
     }
     restoring.has_bookmark = restoring.has_bookmark && restoring.bookmark.position.term != REPLICA_RESTORED_TERM;
-    struct dgraft_why cause = {.text = "out of memory"};
     const char *fault = restore_fault(&restoring);
+    if (fault != NULL) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", fault);
+        return false;
+    }
     int cancel_state;
+    *why = (struct dgraft_why){.text = "out of memory"};
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     dgraft_remedy_use_replica();
-    const bool restored =
-        fault == NULL && dgraft_calls_open(&restoring.replica) && restore_directory(&restoring, &cause);
+    const bool restored = dgraft_calls_open(&restoring.replica) && restore_directory(&restoring, why);
     dgraft_calls_close(&restoring.replica);
     (void)pthread_setcancelstate(cancel_state, NULL);
+    return restored;
+}
+
+bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
+                                const struct dgraft_replica_source *source, char *why, size_t why_bytes)
+{
+    struct dgraft_why cause;
+    const bool restored = dgraft_restore_replica(options, source, dgraft_system_posix(), &cause);
     if (why != NULL) {
-        (void)snprintf(why, why_bytes, "%s", restored ? "" : fault != NULL ? fault : cause.text);
+        (void)snprintf(why, why_bytes, "%s", restored ? "" : cause.text);
     }
     return restored;
 }

@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 static enum dgraft_status check_name(const char *cluster, struct dgraft_why *why)
 {
@@ -24,9 +23,9 @@ static enum dgraft_status check_name(const char *cluster, struct dgraft_why *why
     return DGRAFT_OK;
 }
 
-static enum dgraft_status draw_disk_id(uint64_t *disk_id, struct dgraft_why *why)
+static enum dgraft_status draw_disk_id(const struct node_system *system, uint64_t *disk_id, struct dgraft_why *why)
 {
-    if (getrandom(disk_id, sizeof *disk_id, 0) != (ssize_t)sizeof *disk_id) {
+    if (!system->draw(system->context, disk_id)) {
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the system has no randomness to draw a disk id from");
     }
     *disk_id |= 1; /* 0 means unknown */
@@ -34,18 +33,19 @@ static enum dgraft_status draw_disk_id(uint64_t *disk_id, struct dgraft_why *why
 }
 
 /* Makes the identity of a node in an existing cluster. */
-static enum dgraft_status make_identity(const char *cluster, uint64_t number, dgraft_node_id id,
+static enum dgraft_status make_identity(const struct format_target *target, uint64_t number,
                                         struct dgraft_identity *identity, struct dgraft_why *why)
 {
-    *identity = (struct dgraft_identity){.node = id, .cluster = number};
+    const char *cluster = target->cluster;
+    *identity = (struct dgraft_identity){.node = target->id, .cluster = number};
     enum dgraft_status status = check_name(cluster, why);
-    if (status == DGRAFT_OK && (number == 0 || !dgraft_node_id_valid(id))) {
+    if (status == DGRAFT_OK && (number == 0 || !dgraft_node_id_valid(target->id))) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "a node's id is 1 to %u, and a cluster's number is not 0",
                              DGRAFT_NODE_ID_MAX);
         status = DGRAFT_STATUS_CONFIG;
     }
     if (status == DGRAFT_OK) {
-        status = draw_disk_id(&identity->store, why);
+        status = draw_disk_id(target->system, &identity->store, why);
     }
     if (status == DGRAFT_OK) {
         memcpy(identity->cluster_name, cluster, strlen(cluster));
@@ -53,21 +53,38 @@ static enum dgraft_status make_identity(const char *cluster, uint64_t number, dg
     return status;
 }
 
+enum dgraft_status dgraft_format_joiner(const struct format_target *target, uint64_t number, struct dgraft_why *why)
+{
+    struct dgraft_identity identity;
+    const enum dgraft_status status = make_identity(target, number, &identity, why);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    return dgraft_storage_format(target->system->fs, target->directory, &identity, NULL, 0, why);
+}
+
+enum dgraft_status dgraft_format_replacement(const struct format_target *target, uint64_t number,
+                                             struct dgraft_why *why)
+{
+    struct dgraft_identity identity;
+    const enum dgraft_status status = make_identity(target, number, &identity, why);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    return dgraft_storage_format_replacement(target->system->fs, target->directory, &identity, why);
+}
+
 enum dgraft_status dgraft_node_format_joiner(const char *directory, const char *cluster, uint64_t number,
                                              dgraft_node_id id, struct dgraft_why *why)
 {
-    struct dgraft_identity identity;
-    const enum dgraft_status status = make_identity(cluster, number, id, &identity, why);
-    return status != DGRAFT_OK ? status : dgraft_storage_format(dgraft_fs_posix(), directory, &identity, NULL, 0, why);
+    return dgraft_format_joiner(&(struct format_target){dgraft_system_posix(), directory, cluster, id}, number, why);
 }
 
 enum dgraft_status dgraft_node_format_replacement(const char *directory, const char *cluster, uint64_t number,
                                                   dgraft_node_id id, struct dgraft_why *why)
 {
-    struct dgraft_identity identity;
-    const enum dgraft_status status = make_identity(cluster, number, id, &identity, why);
-    return status != DGRAFT_OK ? status
-                               : dgraft_storage_format_replacement(dgraft_fs_posix(), directory, &identity, why);
+    return dgraft_format_replacement(&(struct format_target){dgraft_system_posix(), directory, cluster, id}, number,
+                                     why);
 }
 
 /* Directories that begin with different states belong to different clusters. */
@@ -84,13 +101,15 @@ enum dgraft_status dgraft_node_format(const char *directory, const char *cluster
                                       const char *members_text, struct dgraft_why *why)
 {
     struct dgraft_members members;
-    return dgraft_format_initial_member(directory, cluster, id, members_text, 0, &members, why);
+    return dgraft_format_initial_member(&(struct format_target){dgraft_system_posix(), directory, cluster, id},
+                                        members_text, 0, &members, why);
 }
 
-enum dgraft_status dgraft_format_initial_member(const char *directory, const char *cluster, dgraft_node_id id,
-                                                const char *members_text, uint64_t origin,
-                                                struct dgraft_members *members, struct dgraft_why *why)
+enum dgraft_status dgraft_format_initial_member(const struct format_target *target, const char *members_text,
+                                                uint64_t origin, struct dgraft_members *members, struct dgraft_why *why)
 {
+    const char *cluster = target->cluster;
+    const dgraft_node_id id = target->id;
     struct dgraft_identity identity = {.node = id};
     uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8] = {0};
     uint8_t *payload = bytes + DGRAFT_RECORD_HEADER_BYTES;
@@ -106,7 +125,7 @@ enum dgraft_status dgraft_format_initial_member(const char *directory, const cha
     if (dgraft_members_find(members, id) == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "node %u is not among the members %s", id, members_text);
     }
-    status = draw_disk_id(&identity.store, why);
+    status = draw_disk_id(target->system, &identity.store, why);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -120,5 +139,5 @@ enum dgraft_status dgraft_format_initial_member(const char *directory, const cha
     record.entry.checksum = dgraft_crc32c(0, payload, record.entry.payload_bytes);
     dgraft_record_encode_header(&record, bytes);
     struct iovec first = {.iov_base = bytes, .iov_len = dgraft_record_bytes(record.entry.payload_bytes)};
-    return dgraft_storage_format(dgraft_fs_posix(), directory, &identity, &first, 1, why);
+    return dgraft_storage_format(target->system->fs, target->directory, &identity, &first, 1, why);
 }

@@ -9,17 +9,23 @@
 #include "restore_state.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
-#include <unistd.h>
 
 #define NAME_BYTES 256u
 
 /* Leaves room for the cluster's own entries below 2^53, up to which readers of JSON are exact. */
 #define CONTINUED_MAX UINT64_C(1000000000000000)
+
+/* A restore makes its files in a folder of the directory, and moves them up when they are complete. */
+struct restore_place {
+    const struct node_system *system;
+    const char *directory;
+    char partial[PATH_MAX];
+    bool is_new; /* this restore has made the directory */
+    int lock;    /* negative: none is held */
+};
 
 /* The root of a file system may have a folder for files that fsck finds. A restore that was killed leaves `partial`. */
 static int refuse_name(void *context, const char *name)
@@ -53,32 +59,40 @@ static int move_file(struct dgraft_fs *fs, const char *from, const char *name, c
     return fs->ops->rename(fs, old, new);
 }
 
-/* Removes `lock` last, because remove_leftovers recognizes the files by it. */
-static void remove_partial(const char *directory)
+static int remove_directory(const struct restore_place *place, const char *path)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
+    return place->system->remove_directory(place->system->context, path);
+}
+
+static void remove_partial(const struct restore_place *place)
+{
+    struct dgraft_fs *fs = place->system->fs;
     char name[NAME_BYTES];
     char path[PATH_MAX + NAME_BYTES];
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, directory);
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, place->partial);
     (void)fs->ops->unlink(fs, path);
-    while (fs->ops->list(fs, directory, pick_file, name) > 0) {
-        (void)snprintf(path, sizeof path, "%s/%s", directory, name);
+    while (fs->ops->list(fs, place->partial, pick_file, name) > 0) {
+        (void)snprintf(path, sizeof path, "%s/%s", place->partial, name);
         if (fs->ops->unlink(fs, path) != 0) {
             return;
         }
     }
-    (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOCK_FILE, directory);
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOCK_FILE, place->partial);
     (void)fs->ops->unlink(fs, path);
-    (void)rmdir(directory);
+    (void)remove_directory(place, place->partial);
 }
 
 /* Moves the files to their final place. `lock` is moved first, and `state` last: without it a directory is not
- * valid. */
-static enum dgraft_status publish_files(const char *partial, const char *directory, struct dgraft_why *why)
+ * valid. The directory's own name must be durable by then, because a member may open it even if this is killed. */
+static enum dgraft_status publish_files(const struct restore_place *place, struct dgraft_why *why)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
+    struct dgraft_fs *fs = place->system->fs;
+    const char *partial = place->partial;
+    const char *directory = place->directory;
     char name[NAME_BYTES];
     char parent[PATH_MAX + 4];
+    (void)snprintf(parent, sizeof parent, "%s/..", directory);
+    (void)fs->ops->sync_directory(fs, parent); /* it may belong to another user, or not support syncing */
     int result = move_file(fs, partial, DGRAFT_LOCK_FILE, directory);
     while (result == 0 && (result = fs->ops->list(fs, partial, pick_file, name)) > 0 &&
            (result = move_file(fs, partial, name, directory)) == 0) {
@@ -90,95 +104,87 @@ static enum dgraft_status publish_files(const char *partial, const char *directo
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "the files in %.200s are whole, and cannot be moved to %.200s: %s",
                               partial, directory, strerror(-result));
     }
-    (void)rmdir(partial);
-    (void)snprintf(parent, sizeof parent, "%s/..", directory);
-    (void)fs->ops->sync_directory(fs, parent); /* it may belong to another user, or not support syncing */
+    (void)remove_directory(place, partial);
     return DGRAFT_OK;
 }
 
-/* Keeps other restores out of a directory until the returned file is closed. Returns -1 if there already is one. */
-static int lock_directory(const char *directory, struct dgraft_why *why)
+static int refuse_foreign_name(void *context, const char *name)
 {
-    const int file = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (file < 0) {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s cannot be opened: %s", directory, strerror(errno));
-    } else if (flock(file, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) { /* not all file systems have locks */
-        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "another process is restoring %.300s", directory);
-        (void)close(file);
-        return -1;
-    }
-    return file;
+    (void)context;
+    return !dgraft_name_is_reserved(name);
 }
 
-static bool has_file(const char *directory, const char *name)
+/* Removes what an interrupted restore has left in `partial`. A power failure may leave any of its files. */
+static enum dgraft_status remove_leftovers(const struct restore_place *place, struct dgraft_why *why)
 {
-    char path[PATH_MAX + NAME_BYTES];
-    (void)snprintf(path, sizeof path, "%s/%s", directory, name);
-    return access(path, F_OK) == 0;
-}
-
-/* Removes what a restore that was killed has left in `partial`. A format makes the file `lock` first: without it, the
- * files are not a restore's. */
-static enum dgraft_status remove_leftovers(const char *partial, struct dgraft_why *why)
-{
-    if (has_file(partial, DGRAFT_LOCK_FILE)) {
-        remove_partial(partial);
+    struct dgraft_fs *fs = place->system->fs;
+    if (fs->ops->list(fs, place->partial, refuse_foreign_name, NULL) == 0) {
+        remove_partial(place);
     }
-    if (rmdir(partial) == 0 || errno == ENOENT) {
+    const int result = remove_directory(place, place->partial);
+    if (result == 0 || result == -ENOENT) {
         return DGRAFT_OK;
     }
     return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                          "%.300s holds files that no restore has made; name another directory", partial);
+                          "%.300s holds files that no restore has made; name another directory", place->partial);
 }
 
-/* A restore that was killed while it moved its files has left `state` in `partial`, and moved `lock`. Moves the files
- * back, and `lock` last, so that this can be repeated if it is interrupted, too. */
-static void move_files_back(const char *partial, const char *directory)
+/* A restore that was interrupted while it moved its files has left `state` in `partial`, and moved any of the others.
+ * Moves them back. That is durable before `state` is removed, so it can be repeated if it is interrupted, too. */
+static void move_files_back(const struct restore_place *place)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
+    const struct node_system *system = place->system;
+    struct dgraft_fs *fs = system->fs;
     char name[NAME_BYTES];
-    if (!has_file(partial, DGRAFT_STATE_FILE) || !has_file(directory, DGRAFT_LOCK_FILE) ||
-        has_file(directory, DGRAFT_STATE_FILE)) {
-        return;
+    if (dgraft_system_has_file(system, place->directory, DGRAFT_STATE_FILE)) {
+        return; /* the directory is a member's */
     }
-    while (fs->ops->list(fs, directory, pick_restored_file, name) > 0) {
-        if (move_file(fs, directory, name, partial) != 0) {
+    if (!dgraft_system_has_file(system, place->partial, DGRAFT_STATE_FILE)) {
+        return; /* no restore has come that far, so its files are the user's */
+    }
+    while (fs->ops->list(fs, place->directory, pick_restored_file, name) > 0) {
+        if (move_file(fs, place->directory, name, place->partial) != 0) {
             return;
         }
     }
-    (void)move_file(fs, directory, DGRAFT_LOCK_FILE, partial);
+    (void)move_file(fs, place->directory, DGRAFT_LOCK_FILE, place->partial);
+    (void)fs->ops->sync_directory(fs, place->directory);
 }
 
-/* Makes the directory, or checks that it is empty, and locks it. It may be a mount point, so it cannot be replaced by a
- * rename. */
-static enum dgraft_status prepare_directory(const char *directory, const char *partial, bool *made, int *lock,
-                                            struct dgraft_why *why)
+/* Makes the directory, or checks that it is empty, and keeps other restores out. It may be a mount point, so it cannot be
+ * replaced by a rename. */
+static enum dgraft_status prepare_directory(struct restore_place *place, struct dgraft_why *why)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
+    struct dgraft_fs *fs = place->system->fs;
+    const char *directory = place->directory;
     const int result = fs->ops->make_directory(fs, directory);
-    *made = result == 0;
+    place->is_new = result == 0;
     if (result != 0 && result != -EEXIST) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s cannot be made: %s", directory, strerror(-result));
     }
-    *lock = lock_directory(directory, why);
-    if (*lock < 0) {
-        return DGRAFT_STATUS_CONFIG;
+    place->lock = place->system->lock_directory(place->system->context, directory);
+    if (place->lock == -EWOULDBLOCK) {
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "another process is restoring %.300s", directory);
     }
-    move_files_back(partial, directory);
-    if (!*made && fs->ops->list(fs, directory, refuse_name, NULL) != 0) {
+    if (place->lock < 0) {
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s cannot be opened: %s", directory,
+                              strerror(-place->lock));
+    }
+    move_files_back(place);
+    if (!place->is_new && fs->ops->list(fs, directory, refuse_name, NULL) != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s is not an empty directory; name another one",
                               directory);
     }
-    return remove_leftovers(partial, why);
+    return remove_leftovers(place, why);
 }
 
-static enum dgraft_status write_marker_files(const struct dgraft_restore *what, const char *partial,
+static enum dgraft_status write_marker_files(const struct dgraft_restore *what, const struct restore_place *place,
                                              struct dgraft_why *why)
 {
-    enum dgraft_status status =
-        dgraft_marker_save_hash(dgraft_fs_posix(), partial, MARKER_ORIGIN, 0, what->fingerprint, why);
+    struct dgraft_fs *fs = place->system->fs;
+    enum dgraft_status status = dgraft_marker_save_hash(fs, place->partial, MARKER_ORIGIN, 0, what->fingerprint, why);
     if (status == DGRAFT_OK && what->program != NULL && what->program[0] != '\0') {
-        status = dgraft_program_claim(dgraft_fs_posix(), partial, what->program, why);
+        status = dgraft_program_claim(fs, place->partial, what->program, why);
     }
     return status;
 }
@@ -196,36 +202,50 @@ static uint64_t origin_of(const struct dgraft_restore *what, const struct restor
     return what->continues.position.index != 0 ? dgraft_snapshot_digest(bytes, sizeof bytes) | 1 : what->origin;
 }
 
-static enum dgraft_status fill_partial(const struct dgraft_restore *what, const char *partial,
+static enum dgraft_status fill_partial(const struct dgraft_restore *what, const struct restore_place *place,
                                        const struct dgraft_members *members, const struct restore_log *log,
                                        struct dgraft_why *why)
 {
-    enum dgraft_status status = dgraft_restore_write_state(partial, members, what, &log->after, why);
+    enum dgraft_status status =
+        dgraft_restore_write_state(place->system, place->partial, members, what, &log->after, why);
     if (status == DGRAFT_OK) {
-        status = write_marker_files(what, partial, why);
+        status = write_marker_files(what, place, why);
     }
-    return status == DGRAFT_OK && log->finish != NULL ? log->finish(what->machine->context, partial, why) : status;
+    if (status == DGRAFT_OK && log->finish != NULL) {
+        status = log->finish(what->machine->context, place->partial, why);
+    }
+    return status;
 }
 
 /* Makes the initial member's files in `partial`, and moves them when they are complete. Without `log` it is a trial,
  * which removes the first files again. */
-static enum dgraft_status make_initial_member(const struct dgraft_restore *what, const char *partial, bool made,
+static enum dgraft_status make_initial_member(const struct dgraft_restore *what, const struct restore_place *place,
                                               const struct restore_log *log, struct dgraft_why *why)
 {
+    const struct format_target target = {place->system, place->partial, what->cluster, what->node};
     struct dgraft_members members;
-    enum dgraft_status status = dgraft_format_initial_member(partial, what->cluster, what->node, what->members,
-                                                             log != NULL ? origin_of(what, log) : 0, &members, why);
-    if (status == DGRAFT_OK && log != NULL && (status = fill_partial(what, partial, &members, log, why)) == DGRAFT_OK) {
-        return publish_files(partial, what->directory, why);
+    enum dgraft_status status =
+        dgraft_format_initial_member(&target, what->members, log != NULL ? origin_of(what, log) : 0, &members, why);
+    if (status == DGRAFT_OK && log != NULL) {
+        status = fill_partial(what, place, &members, log, why);
+        if (status == DGRAFT_OK) {
+            return publish_files(place, why);
+        }
     }
-    remove_partial(partial);
-    if (made) {
-        (void)rmdir(what->directory);
+    remove_partial(place);
+    if (place->is_new) {
+        (void)remove_directory(place, place->directory);
     }
     return status;
 }
 
 enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgraft_why *why)
+{
+    return dgraft_restore_on(dgraft_system_posix(), what, why);
+}
+
+enum dgraft_status dgraft_restore_on(const struct node_system *system, const struct dgraft_restore *what,
+                                     struct dgraft_why *why)
 {
     if (!dgraft_machine_saves(what->machine)) {
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the state machine does not save its state");
@@ -242,21 +262,19 @@ enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgra
         completed.fingerprint = what->fingerprint != 0 ? what->fingerprint : loaded.fingerprint;
         completed.digest = what->digest == 0 && same_version ? loaded.digest : what->digest;
     }
-    const enum dgraft_status status =
-        dgraft_restore_and_finish(&completed, &(struct restore_log){.after = dgraft_restore_beginning(what)}, why);
+    const enum dgraft_status status = dgraft_restore_and_finish(
+        system, &completed, &(struct restore_log){.after = dgraft_restore_beginning(what)}, why);
     if (status == DGRAFT_OK && what->continues.position.index == 0) {
         (void)dgraft_why_set(why, DGRAFT_OK, RESTORE_RENUMBERS_TEXT "set `continues`");
     }
     return status;
 }
 
-enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, const struct restore_log *log,
-                                             struct dgraft_why *why)
+enum dgraft_status dgraft_restore_and_finish(const struct node_system *system, const struct dgraft_restore *what,
+                                             const struct restore_log *log, struct dgraft_why *why)
 {
-    char partial[PATH_MAX];
-    bool made = false;
-    int lock = -1;
-    if ((size_t)snprintf(partial, sizeof partial, "%s/" DGRAFT_RESTORE_FOLDER, what->directory) >= sizeof partial) {
+    struct restore_place place = {.system = system, .directory = what->directory, .lock = -1};
+    if (snprintf(place.partial, PATH_MAX, "%s/" DGRAFT_RESTORE_FOLDER, what->directory) >= PATH_MAX) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "the directory's name is too long");
     }
     const struct dgraft_log_point *old = &what->continues;
@@ -271,13 +289,13 @@ enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what, 
     }
     enum dgraft_status status = dgraft_program_check_name(what->program, why);
     if (status == DGRAFT_OK) {
-        status = prepare_directory(what->directory, partial, &made, &lock, why);
+        status = prepare_directory(&place, why);
     }
     if (status == DGRAFT_OK) {
-        status = make_initial_member(what, partial, made, log, why);
+        status = make_initial_member(what, &place, log, why);
     }
-    if (lock >= 0) {
-        (void)close(lock);
+    if (place.lock >= 0) {
+        (void)system->fs->ops->close(system->fs, place.lock);
     }
     return status;
 }

@@ -2,6 +2,8 @@
 #ifndef DGRAFT_NODE_RESTORE_FINISH_H
 #define DGRAFT_NODE_RESTORE_FINISH_H
 
+#include "node_system.h"
+
 #include <dgraft/restore.h>
 
 /* The warning of a restore that does not continue the log. The remedy follows it. */
@@ -48,9 +50,14 @@ uint64_t dgraft_restore_fingerprint(struct dgraft_fs *fs, const char *path, cons
 /* Returns where the snapshot is if no entries follow it. */
 struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *what);
 
-/* As dgraft_restore. If the machine cannot save, there is no snapshot. A fingerprint of 0 means none, whatever this
+/* As dgraft_restore, on this system. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_restore_on(const struct node_system *system,
+                                                     const struct dgraft_restore *what, struct dgraft_why *why);
+
+/* The same. If the machine cannot save, there is no snapshot. A fingerprint of 0 means none, whatever this
  * thread has loaded. If `log` is NULL, it only checks `what` and the directory, and does not call the machine. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_restore_and_finish(const struct dgraft_restore *what,
+DGRAFT_MUST_USE enum dgraft_status dgraft_restore_and_finish(const struct node_system *system,
+                                                             const struct dgraft_restore *what,
                                                              const struct restore_log *log, struct dgraft_why *why);
 
 #endif

@@ -62,14 +62,15 @@ static enum dgraft_status write_snapshot(struct dgraft_storage *storage, const s
     return store_write(storage, &restart, why);
 }
 
-enum dgraft_status dgraft_restore_write_state(const char *directory, const struct dgraft_members *members,
-                                              const struct dgraft_restore *what, const struct dgraft_log_point *at,
-                                              struct dgraft_why *why)
+enum dgraft_status dgraft_restore_write_state(const struct node_system *system, const char *directory,
+                                              const struct dgraft_members *members, const struct dgraft_restore *what,
+                                              const struct dgraft_log_point *at, struct dgraft_why *why)
 {
-    const struct dgraft_storage_options options = {.segment_bytes = 0};
+    const struct dgraft_storage_options options =
+        dgraft_system_storage(system, (struct dgraft_storage_options){.segment_bytes = 0});
     const struct dgraft_position end = dgraft_restore_beginning(what).position;
     struct dgraft_storage *storage = NULL;
-    enum dgraft_status status = dgraft_storage_open(dgraft_fs_posix(), directory, &options, &storage, why);
+    enum dgraft_status status = dgraft_storage_open(system->fs, directory, &options, &storage, why);
     if (status != DGRAFT_OK) {
         return status;
     }

@@ -5,7 +5,7 @@
 #include "restore_finish.h"
 
 /* Gives a directory that was just formatted its term and, if the machine can save, a snapshot at this point. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_restore_write_state(const char *directory,
+DGRAFT_MUST_USE enum dgraft_status dgraft_restore_write_state(const struct node_system *system, const char *directory,
                                                               const struct dgraft_members *members,
                                                               const struct dgraft_restore *what,
                                                               const struct dgraft_log_point *at,

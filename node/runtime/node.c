@@ -19,7 +19,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <time.h>
 
 #define SOCKET_BUFFER_BYTES (4u * 1024 * 1024)
@@ -63,17 +62,23 @@ static void log_repairs(const struct dgraft_node_options *options, const struct 
     }
 }
 
+static struct dgraft_storage_options storage_options(const struct node_system *system,
+                                                     const struct dgraft_node_options *options)
+{
+    const struct dgraft_storage_options storage = {
+        .segment_bytes = options->segment_bytes, .keep_log_ns = options->keep_log_ns, .spares = options->spares};
+    return dgraft_system_storage(system, storage);
+}
+
 /* Opens the directory. If the node's promises were lost, it continues with a new disk id. If this is the only voter, no
  * other node knows what is missing: then the directory is refused, and nothing is changed. */
-static enum dgraft_status open_directory(const struct dgraft_node_options *options, struct dgraft_storage **storage,
-                                         struct dgraft_why *why)
+static enum dgraft_status open_directory(const struct node_system *system, const struct dgraft_node_options *options,
+                                         struct dgraft_storage **storage, struct dgraft_why *why)
 {
-    struct dgraft_storage_options defaults = {.segment_bytes = options->segment_bytes,
-                                              .keep_log_ns = options->keep_log_ns,
-                                              .spares = options->spares,
-                                              .complete = true};
+    struct dgraft_storage_options defaults = storage_options(system, options);
     struct dgraft_why unread = {.text = ""};
     enum start_repair repair;
+    defaults.complete = true;
     *storage = dgraft_quick_start(fs_of(options), options->directory, defaults, &options->machine);
     if (*storage != NULL) {
         return DGRAFT_OK;
@@ -101,22 +106,21 @@ static enum dgraft_status open_directory(const struct dgraft_node_options *optio
         return status;
     }
     /* Without random numbers there is no new disk id, and such a directory is refused. */
-    const ssize_t drawn = getrandom(&defaults.successor, sizeof defaults.successor, 0);
-    (void)drawn;
+    (void)system->draw(system->context, &defaults.successor);
     return dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
 }
 
 /* Reads from the directory which node it belongs to, and the members. The caller must close *opened. */
-static enum dgraft_status load_directory(const struct dgraft_node_options *options, struct dgraft_identity *identity,
-                                         struct dgraft_members *members, struct dgraft_storage **opened,
-                                         struct dgraft_why *why)
+static enum dgraft_status load_directory(const struct node_system *system, const struct dgraft_node_options *options,
+                                         struct dgraft_identity *identity, struct dgraft_members *members,
+                                         struct dgraft_storage **opened, struct dgraft_why *why)
 {
     struct dgraft_storage *storage = NULL;
     struct dgraft_found found;
     bool moved;
     enum dgraft_status status = dgraft_program_admit(fs_of(options), options->directory, options->program, why);
     if (status == DGRAFT_OK) {
-        status = open_directory(options, &storage, why);
+        status = open_directory(system, options, &storage, why);
     }
     if (status != DGRAFT_OK) {
         return status;
@@ -137,12 +141,6 @@ static enum dgraft_status load_directory(const struct dgraft_node_options *optio
     return status;
 }
 
-static dgraft_time_ns read_clock(void *context)
-{
-    (void)context;
-    return dgraft_loop_now_ns();
-}
-
 static uint64_t tail_bytes(const struct dgraft_node_options *options)
 {
     return options->snapshot_tail_bytes != 0 || options->snapshot_tail != 0 ? options->snapshot_tail_bytes : TAIL_BYTES;
@@ -151,14 +149,12 @@ static uint64_t tail_bytes(const struct dgraft_node_options *options)
 static void driver_options(const struct dgraft_node_options *options, dgraft_node_id id, struct dgraft_node *node,
                            struct dgraft_driver_options *out)
 {
-    uint64_t seeds[2] = {0};
+    const struct node_system *system = node->system;
+    struct dgraft_storage_options storage = storage_options(system, options);
+    uint64_t seed = 0;
     /* Without random numbers, election timeouts of different nodes are only less likely to differ. */
-    ssize_t drawn = getrandom(seeds, sizeof seeds, 0);
-    (void)drawn;
-    const struct dgraft_storage_options storage = {.segment_bytes = options->segment_bytes,
-                                                   .keep_log_ns = options->keep_log_ns,
-                                                   .spares = options->spares,
-                                                   .successor = seeds[1]};
+    (void)system->draw(system->context, &seed);
+    (void)system->draw(system->context, &storage.successor);
     *out = (struct dgraft_driver_options){
         .fs = fs_of(options),
         .directory = options->directory,
@@ -168,7 +164,8 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
         .requests = node->loop.admin != NULL ? dgraft_admin_handler(node->loop.admin) : options->requests,
         .sink = options->sink,
         .listener = node->loop.admin != NULL ? dgraft_admin_listener(node->loop.admin) : options->listener,
-        .clock = read_clock,
+        .clock = system->now_ns,
+        .clock_context = system->context,
         .cache_bytes_max = options->cache_bytes_max,
         .fragmented_bytes_max = options->fragmented_bytes_max,
         .small_bytes = options->small_bytes,
@@ -179,7 +176,7 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
         .scrub_bytes_per_s = options->scrub_bytes_per_s,
         .flight = {.path = options->flight_path,
                    .bytes = options->flight_bytes,
-                   .wall_clock_ns = dgraft_loop_wall_clock_ns()},
+                   .wall_clock_ns = system->wall_ns(system->context)},
         .check_invariants = options->check_invariants,
         .forward = options->forward,
         .metrics = options->metrics};
@@ -187,7 +184,7 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
     out->core.members_max = DGRAFT_MEMBERS_MAX;
     /* An append is one datagram. If these are small, many are needed to keep the followers' disks busy. */
     out->core.inflight_max = 512;
-    out->core.seed = seeds[0] ^ id;
+    out->core.seed = seed ^ id;
     if (options->snapshot_tail != 0) {
         out->core.compact_tail = options->snapshot_tail;
     }
@@ -243,19 +240,20 @@ static void log_report(void *context, const char *text)
     }
 }
 
-static enum dgraft_status open_udp(const struct dgraft_udp_options *options, struct node_loop *loop,
+static enum dgraft_status open_udp(const struct dgraft_udp_options *options, struct dgraft_node *node,
                                    struct dgraft_transport **out, struct dgraft_why *why)
 {
-    const enum dgraft_status status = dgraft_udp_open(options, out, clear_why(why), sizeof why->text);
-    loop->udp = *out;
+    const enum dgraft_status status = node->system->open_udp(node->system->context, options, out, why);
+    node->loop.udp = node->system == dgraft_system_posix() ? *out : NULL; /* only real sockets reach a child */
     return status;
 }
 
 /* Opens the peers' transport and, unless that is UDP, a socket for clients. The caller must close what was opened, even
  * after a failure. */
-static enum dgraft_status open_transports(struct node_loop *loop, const struct dgraft_node_options *options,
+static enum dgraft_status open_transports(struct dgraft_node *node, const struct dgraft_node_options *options,
                                           dgraft_node_id id, const char *listen, struct dgraft_why *why)
 {
+    struct node_loop *loop = &node->loop;
     struct dgraft_udp_options udp = {.listen = listen,
                                      .self = id,
                                      .datagram_bytes_max = options->datagram_bytes_max,
@@ -274,7 +272,7 @@ static enum dgraft_status open_transports(struct node_loop *loop, const struct d
     }
     if (options->carrier == DGRAFT_CARRIER_UDP) {
         udp.multicast = options->multicast;
-        return open_udp(&udp, loop, &loop->transport, why);
+        return open_udp(&udp, node, &loop->transport, why);
     }
     udp.listen = options->listen_clients != NULL ? options->listen_clients : listen;
     if (options->listen_clients == NULL && strncmp(listen, "ipc:", 4) == 0) {
@@ -289,7 +287,7 @@ static enum dgraft_status open_transports(struct node_loop *loop, const struct d
     if (status != DGRAFT_OK) {
         return status;
     }
-    return open_udp(&udp, loop, &loop->clients, why);
+    return open_udp(&udp, node, &loop->clients, why);
 }
 
 static void close_transport(struct dgraft_transport **at)
@@ -307,15 +305,15 @@ static void close_transports(struct node_loop *loop)
 }
 
 /* Opens the transports, as soon as a child that this process has just forked no longer has their ports. */
-static enum dgraft_status open_free_transports(struct node_loop *loop, const struct dgraft_node_options *options,
+static enum dgraft_status open_free_transports(struct dgraft_node *node, const struct dgraft_node_options *options,
                                                dgraft_node_id id, const char *listen, struct dgraft_why *why)
 {
     const struct timespec pause = {.tv_nsec = 2000000};
-    enum dgraft_status status = open_transports(loop, options, id, listen, why);
+    enum dgraft_status status = open_transports(node, options, id, listen, why);
     while (status == DGRAFT_STATUS_ADDRESS_IN_USE && dgraft_forks_just_now()) {
-        close_transports(loop);
+        close_transports(&node->loop);
         (void)nanosleep(&pause, NULL);
-        status = open_transports(loop, options, id, listen, why);
+        status = open_transports(node, options, id, listen, why);
     }
     return status;
 }
@@ -393,7 +391,7 @@ static enum dgraft_status open_node_transports(struct dgraft_node *node, const s
     if (listen[0] == 0) {
         return fail_no_address(identity->node, members, storage, why);
     }
-    const enum dgraft_status status = open_free_transports(&node->loop, options, identity->node, listen, why);
+    const enum dgraft_status status = open_free_transports(node, options, identity->node, listen, why);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -471,12 +469,29 @@ static enum dgraft_status open_admin(struct dgraft_node *node, const struct dgra
     node->loop.admin = dgraft_admin_new(&(struct dgraft_admin_options){.requests = options->requests,
                                                                        .listener = options->listener,
                                                                        .fields = options->status_fields,
-                                                                       .clock = read_clock,
+                                                                       .clock = node->system->now_ns,
+                                                                       .clock_context = node->system->context,
                                                                        .clients_apart = serves_apart(options)});
     if (node->loop.admin != NULL && options->program != NULL) {
         dgraft_admin_name_program(node->loop.admin, options->program);
     }
     return node->loop.admin != NULL ? DGRAFT_OK : dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
+}
+
+static enum dgraft_status start_loop(struct dgraft_node *node, struct dgraft_why *why)
+{
+    if (node->system->run_driver != NULL) {
+        node->system->run_driver(node->system->context, node->loop.driver);
+        return DGRAFT_OK;
+    }
+    const enum dgraft_status status = dgraft_loop_start(&node->loop);
+    if (status != DGRAFT_OK) {
+        (void)dgraft_why_set(why, status,
+                             "the system starts no more threads for this process: raise the limit of its user (`ulimit "
+                             "-u`), of its service (TasksMax=) or of its container, or stop other processes");
+        dgraft_driver_abandon(node->loop.driver);
+    }
+    return status;
 }
 
 static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgraft_node_options *options,
@@ -492,7 +507,7 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
         dgraft_members_parse_stored(options->addresses, &given, clear_why(why), sizeof why->text) != DGRAFT_OK) {
         return DGRAFT_STATUS_CONFIG;
     }
-    enum dgraft_status status = load_directory(options, &identity, &members, &storage, why);
+    enum dgraft_status status = load_directory(node->system, options, &identity, &members, &storage, why);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -513,7 +528,10 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     driver.leaders = options->leaders;
     driver.no_early_election = options->no_early_election;
     driver.addresses = options->addresses != NULL ? &given : NULL;
-    status = dgraft_driver_open(&driver, dgraft_loop_now_ns(), &node->loop.driver, why);
+    if (node->system->adjust_driver != NULL) {
+        node->system->adjust_driver(node->system->context, &driver);
+    }
+    status = dgraft_driver_open(&driver, dgraft_system_now_ns(node->system), &node->loop.driver, why);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -521,19 +539,12 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     watch_apply(options, node);
     node->began_as_member = dgraft_driver_has_member(node->loop.driver, identity.node);
     node->loop.records = options->flight_path != NULL;
-    status = dgraft_loop_start(&node->loop);
-    if (status != DGRAFT_OK) {
-        (void)dgraft_why_set(why, status,
-                             "the system starts no more threads for this process: raise the limit of its user (`ulimit "
-                             "-u`), of its service (TasksMax=) or of its container, or stop other processes");
-        dgraft_driver_abandon(node->loop.driver);
-    }
-    return status;
+    return start_loop(node, why);
 }
 
-enum dgraft_status dgraft_node_open_with(const struct dgraft_node_options *options, enum snapshot_calls calls,
-                                         const struct nng_transports *nng, struct dgraft_node **out,
-                                         struct dgraft_why *why)
+enum dgraft_status dgraft_node_open_with(const struct node_system *system, const struct dgraft_node_options *options,
+                                         enum snapshot_calls calls, const struct nng_transports *nng,
+                                         struct dgraft_node **out, struct dgraft_why *why)
 {
     *out = NULL;
     const char *fault = dgraft_node_options_fault(options);
@@ -551,6 +562,7 @@ enum dgraft_status dgraft_node_open_with(const struct dgraft_node_options *optio
         free(node);
         return status;
     }
+    node->system = system;
     node->loop.snapshot_calls = calls;
     node->loop.nng = nng;
     *out = calls == SNAPSHOT_CALLS_LIKE_APPLY ? node : NULL;
@@ -575,12 +587,12 @@ enum dgraft_status dgraft_node_open_with(const struct dgraft_node_options *optio
     return DGRAFT_OK;
 }
 
-enum dgraft_status dgraft_node_open_replica(const struct dgraft_node_options *options, struct dgraft_node **out,
-                                            struct dgraft_why *why)
+enum dgraft_status dgraft_node_open_replica(const struct node_system *system, const struct dgraft_node_options *options,
+                                            struct dgraft_node **out, struct dgraft_why *why)
 {
     assert(options->carrier == DGRAFT_CARRIER_UDP);
     /* dgraft_replica_open has disabled cancellation. */
-    return dgraft_node_open_with(options, SNAPSHOT_CALLS_LIKE_APPLY, NULL, out, why);
+    return dgraft_node_open_with(system, options, SNAPSHOT_CALLS_LIKE_APPLY, NULL, out, why);
 }
 
 void dgraft_node_flight_save(const struct dgraft_node *node)
@@ -595,7 +607,9 @@ void dgraft_node_close(struct dgraft_node *node)
     }
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
-    dgraft_loop_stop(&node->loop);
+    if (node->system->run_driver == NULL) {
+        dgraft_loop_stop(&node->loop);
+    }
     dgraft_driver_close(node->loop.driver);
     dgraft_forks_remove(&node->loop);
     close_transports(&node->loop);

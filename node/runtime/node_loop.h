@@ -20,6 +20,7 @@
 #include "background_thread.h"
 #include "driver_private.h"
 #include "node_machine.h"
+#include "node_system.h"
 #include "stall_timer.h"
 
 #include <dgraft/node.h>
@@ -83,15 +84,16 @@ struct node_loop {
 };
 
 struct dgraft_node {
+    const struct node_system *system;
     struct node_loop loop;
     struct node_machine machine;
     bool began_as_member;
 };
 
 /* As dgraft_node_open, but the caller disables cancellation. `nng` may be NULL if the transport is UDP. */
-enum dgraft_status dgraft_node_open_with(const struct dgraft_node_options *options, enum snapshot_calls calls,
-                                         const struct nng_transports *nng, struct dgraft_node **out,
-                                         struct dgraft_why *why);
+enum dgraft_status dgraft_node_open_with(const struct node_system *system, const struct dgraft_node_options *options,
+                                         enum snapshot_calls calls, const struct nng_transports *nng,
+                                         struct dgraft_node **out, struct dgraft_why *why);
 
 /* Makes the locks and the descriptor. Returns OK or NO_MEMORY, IO. */
 enum dgraft_status dgraft_loop_open(struct node_loop *loop);

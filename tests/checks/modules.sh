@@ -11,7 +11,7 @@ shopt -s nullglob
 cd "$(dirname "$0")/../.."
 export LC_ALL=C
 build=$1
-FOLDERS=(metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
+FOLDERS=(system metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
     driver/{compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client runtime
     replica/{base,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")

@@ -41,7 +41,7 @@ dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)
 raftctl_folder(format LINKS raftctl_common dgraft_status
     SOURCES command_format.c format_damaged.c format_from.c format_hint.c format_join.c format_other.c format_rest.c
             format_sessions.c format_snapshot.c format_spool.c command_restore.c format_options.c)
-dgraft_uses_private(raftctl_format PRIVATE directory restore state) # the decoders of a snapshot
+dgraft_uses_private(raftctl_format PRIVATE directory restore state system) # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_format

@@ -1,4 +1,4 @@
-/* What all files of the replica use: the clock, waiting, logging, and which of the program's functions is running. */
+/* What all files of the replica use: waiting, logging, and which of the program's functions is running. */
 #include "clock.h"
 #include "replica_state.h"
 
@@ -9,11 +9,6 @@
 /* The replica whose function is running on this thread. */
 static _Thread_local const struct dgraft_replica *entered;
 static _Thread_local struct dgraft_replica *entered_apart;
-
-dgraft_time_ns dgraft_replica_now_ns(void)
-{
-    return clock_now_ns(CLOCK_MONOTONIC);
-}
 
 void dgraft_replica_condition(pthread_cond_t *condition)
 {

@@ -5,6 +5,8 @@
 #include <dgraft/replica.h>
 #include <dgraft/storage.h>
 
+struct node_system;
+
 enum replica_past {
     REPLICA_PAST_UNKNOWN = 0,
     /* A missing directory is only made for a cluster that exists. The member never forms one, and keeps new members from
@@ -14,6 +16,7 @@ enum replica_past {
 };
 
 struct replica_extras {
+    const struct node_system *system; /* NULL: the operating system */
     enum replica_past past;
     struct dgraft_storage_reserve reserve; /* for the log; all zero: none */
     bool makes_room;                       /* its `load_from` frees the old state's space itself, if that helps */
@@ -27,5 +30,17 @@ struct replica_extras {
 /* As dgraft_replica_open. After a failure, the code in `why` is FULL if a file has found no room. */
 struct dgraft_replica *dgraft_open_replica(const struct dgraft_replica_options *options,
                                            const struct replica_extras *extras, struct dgraft_why *why);
+
+/* Frees a replica on which no call is under way, without handing over. For a process that the simulator has killed. */
+void dgraft_abandon_replica(struct dgraft_replica *replica);
+
+/* The part of dgraft_replica_backup that uses only the system's `fs`: fills an empty file that is open at `path`, syncs
+ * it, and reads it back. Returns false, and says why in `result`, if that fails. */
+bool dgraft_fill_backup(struct dgraft_replica *replica, int file, const char *path, dgraft_time_ns deadline_ns,
+                        struct dgraft_replica_result *result);
+
+/* As dgraft_replica_restore. */
+bool dgraft_restore_replica(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
+                            const struct node_system *system, struct dgraft_why *why);
 
 #endif

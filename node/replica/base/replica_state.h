@@ -4,6 +4,7 @@
 #define REPLICA_STATE_H
 
 #include "machine_stream.h"
+#include "node_system.h"
 #include "replica_bookmark.h"
 #include "replica_open.h"
 #include "replica_operation.h"
@@ -33,7 +34,7 @@ struct replica_operating;
 
 /* What runs the replica's driver: its node, or the simulator. Any thread may call these. */
 struct replica_host {
-    dgraft_time_ns (*clock)(void *context); /* if threads wait for calls, that of dgraft_replica_now_ns */
+    dgraft_time_ns (*clock)(void *context); /* if threads wait for calls in the kernel, CLOCK_MONOTONIC */
     void (*wake)(void *context);            /* makes the next turn due */
     void (*status)(void *context, struct dgraft_driver_status *status); /* only for people: it may be a copy */
     void *context;
@@ -120,9 +121,6 @@ static inline bool dgraft_member_will_vote(const struct dgraft_member *member)
 {
     return (member->roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_PROMOTE)) != 0;
 }
-
-/* Reads the monotonic clock, for threads that wait. */
-dgraft_time_ns dgraft_replica_now_ns(void);
 
 static inline dgraft_time_ns dgraft_replica_clock_ns(const struct dgraft_replica *replica)
 {

@@ -3,16 +3,15 @@
 #include "bootstrap.h"
 
 #include "bootstrap_sockets.h"
+#include "node_format.h"
 #include "node_private.h"
 #include "replica_state.h"
 #include "time_units.h"
 
-#include <poll.h>
 #include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
 #define NOTE_NS   (2000 * NS_PER_MS) /* how long a member waits before it logs why, and between two such lines */
 #define LINGER_NS NS_PER_S           /* several times the longest pause between two requests */
@@ -27,10 +26,20 @@ struct deadline {
     struct dgraft_why noted; /* the reason that was logged last */
 };
 
+static dgraft_time_ns read_clock(const struct dgraft_replica *replica)
+{
+    return dgraft_system_now_ns(replica->extras.system);
+}
+
+static void sleep_ms(const struct dgraft_replica *replica, int ms)
+{
+    replica->extras.system->await_datagram(replica->extras.system->context, NULL, NULL, ms);
+}
+
 static struct deadline deadline_of(const struct dgraft_replica *replica)
 {
     const unsigned ms = replica->program.first_start_ms;
-    const dgraft_time_ns now_ns = dgraft_replica_now_ns();
+    const dgraft_time_ns now_ns = read_clock(replica);
     return (struct deadline){.at_ns = now_ns + (ms != 0 ? ms : FIRST_START_MS) * NS_PER_MS,
                              .note_ns = now_ns + NOTE_NS};
 }
@@ -62,7 +71,7 @@ static bool is_cancelled(const struct dgraft_replica *replica, struct dgraft_why
 /* Returns false if the start is cancelled or the time is up. Otherwise logs the reason for waiting if it has changed. */
 static bool may_wait(const struct dgraft_replica *replica, struct deadline *deadline, struct dgraft_why *why)
 {
-    const dgraft_time_ns now_ns = dgraft_replica_now_ns();
+    const dgraft_time_ns now_ns = read_clock(replica);
     if (is_cancelled(replica, why) || now_ns >= deadline->at_ns) {
         return false;
     }
@@ -80,7 +89,7 @@ static bool await_own_name(const struct dgraft_replica *replica, struct deadline
 {
     struct bootstrap_name name;
     dgraft_bootstrap_name_init(&name, replica->program.listen);
-    (void)dgraft_bootstrap_name_refresh(&name, dgraft_replica_now_ns());
+    (void)dgraft_bootstrap_name_refresh(&name, read_clock(replica));
     while (name.result.status == DGRAFT_STATUS_NOT_FOUND) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                              "member %u cannot listen at its own address: %s; make the name known, or correct it",
@@ -88,8 +97,8 @@ static bool await_own_name(const struct dgraft_replica *replica, struct deadline
         if (!may_wait(replica, deadline, why)) {
             break;
         }
-        (void)poll(NULL, 0, NAME_POLL_MS);
-        (void)dgraft_bootstrap_name_refresh(&name, dgraft_replica_now_ns());
+        sleep_ms(replica, NAME_POLL_MS);
+        (void)dgraft_bootstrap_name_refresh(&name, read_clock(replica));
     }
     dgraft_bootstrap_name_close(&name);
     return name.result.status != DGRAFT_STATUS_NOT_FOUND;
@@ -99,11 +108,13 @@ static bool await_own_name(const struct dgraft_replica *replica, struct deadline
 static struct discovery *run_discovery(const struct dgraft_replica *replica, enum request_kind kind,
                                        const struct dgraft_key *keys, struct deadline *deadline, struct dgraft_why *why)
 {
-    const struct bootstrap_sockets_options options = {.listen = kind == REPLICA_WHO ? replica->program.listen : NULL,
+    const struct node_system *system = replica->extras.system;
+    const struct bootstrap_sockets_options options = {.system = system,
+                                                      .listen = kind == REPLICA_WHO ? replica->program.listen : NULL,
                                                       .client_key = replica->sealed ? &replica->key : NULL,
                                                       .keys = keys};
     uint64_t drawn = 0;
-    if (getrandom(&drawn, sizeof drawn, 0) != (ssize_t)sizeof drawn) {
+    if (!system->draw(system->context, &drawn)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the system provides no random numbers: allow getrandom");
         return NULL;
     }
@@ -117,7 +128,7 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
     discovery->has_run = replica->extras.past == REPLICA_PAST_HAS_RUN;
     struct bootstrap_sockets *sockets = dgraft_bootstrap_sockets_open(&options, discovery, why);
     for (bool waits = sockets != NULL; waits;) {
-        dgraft_bootstrap_sockets_turn(sockets, dgraft_replica_now_ns());
+        dgraft_bootstrap_sockets_turn(sockets, read_clock(replica));
         if (kind == REPLICA_JOIN && discovery->outcome == DISCOVERY_OPEN &&
             dgraft_node_has_member(replica->node, replica->id)) {
             discovery->outcome = DISCOVERY_ACCEPTED; /* the log says so, even if no answer arrives */
@@ -126,9 +137,9 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
         waits = discovery->outcome == DISCOVERY_OPEN && may_wait(replica, deadline, why);
     }
     /* The others need this member's answer to come to the same conclusion. */
-    for (const dgraft_time_ns end_ns = dgraft_replica_now_ns() + LINGER_NS;
-         discovery->outcome == DISCOVERY_ALL_LOST && dgraft_replica_now_ns() < end_ns;) {
-        dgraft_bootstrap_sockets_turn(sockets, dgraft_replica_now_ns());
+    for (const dgraft_time_ns end_ns = read_clock(replica) + LINGER_NS;
+         discovery->outcome == DISCOVERY_ALL_LOST && read_clock(replica) < end_ns;) {
+        dgraft_bootstrap_sockets_turn(sockets, read_clock(replica));
     }
     dgraft_bootstrap_sockets_close(sockets);
     if (discovery->outcome == DISCOVERY_OPEN) {
@@ -144,27 +155,39 @@ static enum dgraft_status refuse_to_form(const struct dgraft_replica *replica, s
                           replica->id);
 }
 
+static struct format_target target_of(const struct dgraft_replica *replica)
+{
+    return (struct format_target){replica->extras.system, replica->program.directory, REPLICA_CLUSTER, replica->id};
+}
+
+static enum dgraft_status form_cluster(const struct dgraft_replica *replica, const char *list, struct dgraft_why *why)
+{
+    const struct format_target target = target_of(replica);
+    struct dgraft_members members;
+    return dgraft_format_initial_member(&target, list, 0, &members, why);
+}
+
 static enum dgraft_status make_directory(const struct dgraft_replica *replica, const struct discovery *discovery,
                                          struct dgraft_why *why)
 {
-    const char *directory = replica->program.directory;
+    const struct format_target target = target_of(replica);
     if (discovery->outcome == DISCOVERY_ALL_LOST) {
         return refuse_to_form(replica, why);
     }
     if (discovery->outcome == DISCOVERY_FORM) {
         const char *members = discovery->initial[0] != 0 ? discovery->initial : replica->program.members;
-        return dgraft_node_format(directory, REPLICA_CLUSTER, replica->id, members, why);
+        return form_cluster(replica, members, why);
     }
     if (discovery->outcome == DISCOVERY_JOIN) {
-        return dgraft_node_format_joiner(directory, REPLICA_CLUSTER, discovery->cluster, replica->id, why);
+        return dgraft_format_joiner(&target, discovery->cluster, why);
     }
     if (replica->program.directory_lost) {
-        return dgraft_node_format_replacement(directory, REPLICA_CLUSTER, discovery->cluster, replica->id, why);
+        return dgraft_format_replacement(&target, discovery->cluster, why);
     }
     return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                           "member %u has run before, with another directory than %s: name that one. If it is lost for "
                           "good, set `directory_lost` for one start",
-                          replica->id, directory);
+                          replica->id, target.directory);
 }
 
 static bool check_start(const struct dgraft_replica *replica, struct deadline *deadline, struct dgraft_why *why)
@@ -195,8 +218,7 @@ bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraf
         return refuse_to_form(replica, why) == DGRAFT_OK;
     }
     if (replica->list->count <= 1) {
-        return dgraft_node_format(replica->program.directory, REPLICA_CLUSTER, replica->id,
-                                  members != NULL ? members : "1=" REPLICA_NOWHERE, why) == DGRAFT_OK;
+        return form_cluster(replica, members != NULL ? members : "1=" REPLICA_NOWHERE, why) == DGRAFT_OK;
     }
     struct discovery *discovery = run_discovery(replica, REPLICA_WHO, keys, &deadline, why);
     const bool made = discovery != NULL && make_directory(replica, discovery, why) == DGRAFT_OK;
@@ -213,7 +235,7 @@ bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
         if (!may_wait(replica, &deadline, why)) {
             return false;
         }
-        (void)poll(NULL, 0, REMOVED_POLL_MS);
+        sleep_ms(replica, REMOVED_POLL_MS);
     }
     struct discovery *discovery = run_discovery(replica, REPLICA_JOIN, NULL, &deadline, why);
     if (discovery == NULL) {

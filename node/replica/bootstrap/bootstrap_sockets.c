@@ -6,7 +6,6 @@
 
 #include <dgraft/fragment.h>
 
-#include <poll.h>
 #include <stdlib.h>
 
 #define PAUSE_FIRST_NS (25 * NS_PER_MS) /* between two requests to a member; it doubles */
@@ -22,6 +21,7 @@ struct channel {
 };
 
 struct bootstrap_sockets {
+    const struct node_system *system;
     struct discovery *discovery;
     struct channel client;
     struct channel own;
@@ -75,11 +75,11 @@ static enum dgraft_status open_channels(struct bootstrap_sockets *sockets,
     return status == DGRAFT_OK ? open_fragments(&sockets->own, sockets->discovery->sequence) : status;
 }
 
-static bool open_udp(const char *listen, struct dgraft_transport **out, struct dgraft_why *why)
+static bool open_udp(const struct node_system *system, const char *listen, struct dgraft_transport **out,
+                     struct dgraft_why *why)
 {
     const struct dgraft_udp_options udp = {.listen = listen, .receive_buffer_bytes = SOCKET_BYTES};
-    (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
-    return dgraft_udp_open(&udp, out, why->text, sizeof why->text) == DGRAFT_OK;
+    return system->open_udp(system->context, &udp, out, why) == DGRAFT_OK;
 }
 
 struct bootstrap_sockets *dgraft_bootstrap_sockets_open(const struct bootstrap_sockets_options *options,
@@ -90,11 +90,12 @@ struct bootstrap_sockets *dgraft_bootstrap_sockets_open(const struct bootstrap_s
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return NULL;
     }
+    sockets->system = options->system;
     sockets->discovery = discovery;
     sockets->pause_ns = PAUSE_FIRST_NS;
-    if (open_udp(NULL, &sockets->client.transport, why) &&
-        (options->listen == NULL || open_udp(options->listen, &sockets->server, why))) {
-        sockets->forks.udp = sockets->server;
+    if (open_udp(options->system, NULL, &sockets->client.transport, why) &&
+        (options->listen == NULL || open_udp(options->system, options->listen, &sockets->server, why))) {
+        sockets->forks.udp = options->system == dgraft_system_posix() ? sockets->server : NULL;
         dgraft_forks_add(&sockets->forks);
         const enum dgraft_status status = open_channels(sockets, options);
         if (status == DGRAFT_OK) {
@@ -222,17 +223,11 @@ static void receive_datagrams(struct discovery *discovery, const struct channel 
     }
 }
 
-static struct pollfd poll_for_input(const struct dgraft_transport *transport)
-{
-    return (struct pollfd){.fd = transport != NULL ? transport->ops->descriptor(transport) : -1, .events = POLLIN};
-}
-
 void dgraft_bootstrap_sockets_turn(struct bootstrap_sockets *sockets, dgraft_time_ns now_ns)
 {
-    struct pollfd ready[2] = {poll_for_input(sockets->client.transport), poll_for_input(sockets->server)};
     sockets->began_ns = sockets->began_ns != 0 ? sockets->began_ns : now_ns;
     send_due_requests(sockets, now_ns);
-    (void)poll(ready, 2, TURN_MS);
+    sockets->system->await_datagram(sockets->system->context, sockets->client.transport, sockets->server, TURN_MS);
     if (sockets->server != sockets->own.transport) {
         receive_datagrams(sockets->discovery, &(struct channel){.transport = sockets->server}, now_ns);
     }

@@ -8,12 +8,14 @@
 #define BOOTSTRAP_SOCKETS_H
 
 #include "bootstrap_discovery.h"
+#include "node_system.h"
 
 #include <dgraft/sealing.h>
 
 struct bootstrap_sockets;
 
 struct bootstrap_sockets_options {
+    const struct node_system *system;
     const char *listen;                  /* this member's own address; NULL: the node has it */
     const struct dgraft_key *client_key; /* seals requests; NULL: there is no key */
     const struct dgraft_key *keys;       /* the cluster's two keys, if `listen` and `client_key` are set */

@@ -84,7 +84,7 @@ struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_place p
     (void)pthread_mutex_lock(&replica->lock);
     struct call *call = take_free(pool, place, size);
     while (call == NULL && deadline_ns != 0 && !atomic_load(&replica->closing) &&
-           dgraft_replica_now_ns() < deadline_ns) {
+           dgraft_replica_clock_ns(replica) < deadline_ns) {
         pool->waiting[place]++;
         dgraft_replica_wait(replica, &pool->room[place], deadline_ns);
         pool->waiting[place]--;

@@ -46,6 +46,17 @@ enum command_state dgraft_calls_withdraw(struct call *call)
     return (enum command_state)state;
 }
 
+static void sleep_for_call(const struct call *call, uint32_t wakes, dgraft_time_ns until_ns)
+{
+    const struct node_system *system = call->replica->extras.system;
+    if (system != NULL && system->await_turn != NULL) {
+        system->await_turn(system->context, until_ns);
+        return;
+    }
+    const struct timespec until = timespec_of_ns(until_ns);
+    (void)syscall(SYS_futex, &call->replica->pool->wakes, FUTEX_WAIT_BITSET_PRIVATE, wakes, &until, NULL, call->bit);
+}
+
 enum command_state dgraft_calls_wait(struct call *call)
 {
     struct dgraft_replica *replica = call->replica;
@@ -56,7 +67,7 @@ enum command_state dgraft_calls_wait(struct call *call)
         if (state == COMMAND_ENDED) {
             return state;
         }
-        const dgraft_time_ns now_ns = dgraft_replica_now_ns();
+        const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
         if (call->patience != NULL && now_ns >= call->deadline_ns && !atomic_load(&replica->closing)) {
             call->deadline_ns = dgraft_patience_look(replica, call->patience);
         }
@@ -65,9 +76,7 @@ enum command_state dgraft_calls_wait(struct call *call)
         if (late && state != COMMAND_RUNNING) {
             return state;
         }
-        const dgraft_time_ns until_ns = late ? now_ns + LATE_LOOK_NS : call->deadline_ns;
-        const struct timespec until = timespec_of_ns(until_ns);
-        (void)syscall(SYS_futex, &pool->wakes, FUTEX_WAIT_BITSET_PRIVATE, wakes, &until, NULL, call->bit);
+        sleep_for_call(call, wakes, late ? now_ns + LATE_LOOK_NS : call->deadline_ns);
     }
 }
 

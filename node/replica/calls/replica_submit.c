@@ -136,7 +136,7 @@ static enum dgraft_replica_end end_without_place(struct dgraft_replica *replica,
 {
     const enum dgraft_replica_end end =
         arguments->kind == CALL_RETRY ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
-    if (dgraft_replica_now_ns() < deadline_ns && !atomic_load(&replica->closing)) {
+    if (dgraft_replica_clock_ns(replica) < deadline_ns && !atomic_load(&replica->closing)) {
         (void)dgraft_calls_explain(result, end, "out of memory: try again later");
     } else {
         (void)dgraft_calls_explain_timeout(replica, end, result);
@@ -199,7 +199,7 @@ static enum dgraft_replica_end make_blocking_call(struct dgraft_replica *replica
             result, arguments->kind == CALL_RETRY ? DGRAFT_REPLICA_GIVEN_UP : DGRAFT_REPLICA_NOT_DONE, "%s", why);
     }
     const enum dgraft_replica_end end =
-        run_call(replica, arguments, dgraft_replica_now_ns() + timeout_of(arguments->options), result);
+        run_call(replica, arguments, dgraft_replica_clock_ns(replica) + timeout_of(arguments->options), result);
     dgraft_calls_count_failure(replica->pool, arguments->kind, end);
     dgraft_replica_leave(replica);
     return end;

@@ -5,6 +5,7 @@
  * independent of the machine's speed. Writes through mmap send none, so a timer is the second choice.
  *
  * The handlers call _exit, which leaves the files as SIGKILL would. */
+#include "clock.h"
 #include "replica_check.h"
 
 #include "replica_state.h"
@@ -76,10 +77,10 @@ void dgraft_check_watch_commit(const struct check *check, struct check_progress 
     if (kill_at.time_ns != 0) {
         start_timer(kill_at.time_ns);
     }
-    watched.began_ns = dgraft_replica_now_ns();
+    watched.began_ns = clock_now_ns(CLOCK_MONOTONIC);
 }
 
 struct check_progress dgraft_check_commit_progress(void)
 {
-    return (struct check_progress){atomic_load(&watched.writes), dgraft_replica_now_ns() - watched.began_ns};
+    return (struct check_progress){atomic_load(&watched.writes), clock_now_ns(CLOCK_MONOTONIC) - watched.began_ns};
 }

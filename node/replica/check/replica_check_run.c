@@ -1,5 +1,6 @@
 /* One run of a check: calls the program's functions in a process of its own, and records or compares what they return
  * (replica_check.h). */
+#include "clock.h"
 #include "replica_check.h"
 
 #include "replica_call.h"
@@ -211,9 +212,9 @@ static void compare_digest(size_t point)
     if (!wanted) {
         return;
     }
-    const dgraft_time_ns began_ns = dgraft_replica_now_ns();
+    const dgraft_time_ns began_ns = clock_now_ns(CLOCK_MONOTONIC);
     const uint64_t digest = take_digest(point);
-    self.digests_ns += dgraft_replica_now_ns() - began_ns;
+    self.digests_ns += clock_now_ns(CLOCK_MONOTONIC) - began_ns;
     if (self.run->role == CHECK_FIRST) {
         record->digest = digest;
         record->has_digest = digest != DGRAFT_NO_DIGEST;

@@ -5,8 +5,8 @@
 #include "draft_file.h"
 #include "file_errors.h"
 #include "file_names.h"
+#include "file_write.h"
 #include "replica_operate.h"
-#include "write_all.h"
 
 #include <dgraft/inspect.h>
 
@@ -31,9 +31,14 @@ struct backup {
     uint8_t piece[PIECE_BYTES];
 };
 
+static struct dgraft_fs *fs_of(const struct backup *backup)
+{
+    return backup->replica->extras.system->fs;
+}
+
 static bool is_over(const struct backup *backup)
 {
-    return atomic_load(&backup->replica->closing) || dgraft_replica_now_ns() >= backup->deadline_ns;
+    return atomic_load(&backup->replica->closing) || dgraft_replica_clock_ns(backup->replica) >= backup->deadline_ns;
 }
 
 /* Explains errno, and returns false. */
@@ -75,36 +80,41 @@ static bool open_part(struct backup *backup, const char *file)
 }
 
 /* Frees the space of a file without a name in steps, because the log's syncs wait meanwhile. */
-static void close_snapshot(int snapshot)
+static void close_snapshot(struct dgraft_fs *fs, int snapshot)
 {
-    struct dgraft_fs *fs = dgraft_fs_posix();
-    int64_t size =
-        fs->ops->deleted(fs, snapshot) > 0 && fs->ops->unshared(fs, snapshot) > 0 ? fs->ops->size(fs, snapshot) : 0;
-    while (size > FREED_BYTES && ftruncate(snapshot, size - FREED_BYTES) == 0) {
+    const bool is_last =
+        fs->ops->deleted != NULL && fs->ops->deleted(fs, snapshot) > 0 && fs->ops->unshared(fs, snapshot) > 0;
+    int64_t size = is_last ? fs->ops->size(fs, snapshot) : 0;
+    while (size > FREED_BYTES && fs->ops->truncate(fs, snapshot, (uint64_t)(size - FREED_BYTES)) == 0) {
         size -= FREED_BYTES;
     }
-    (void)close(snapshot);
+    (void)fs->ops->close(fs, snapshot);
 }
 
 /* Syncs as it goes, so that the last sync delays neither the end of the call nor the member's own writes for long. */
 static bool copy_snapshot(struct backup *backup, int snapshot)
 {
-    off_t offset = 0;
-    off_t synced = 0;
+    struct dgraft_fs *fs = fs_of(backup);
+    uint64_t offset = 0;
+    uint64_t synced = 0;
     while (!is_over(backup)) {
-        const ssize_t got = pread(snapshot, backup->piece, PIECE_BYTES, offset);
-        if (got < 0 && errno != EINTR) {
+        const ssize_t got = fs->ops->pread(fs, snapshot, backup->piece, PIECE_BYTES, offset);
+        if (got == -EINTR) {
+            continue;
+        }
+        if (got < 0) {
+            errno = (int)-got;
             return fail_file(backup, "read the snapshot in", backup->directory);
         }
-        if (got > 0 && !dgraft_write_all_at(backup->file, backup->piece, (size_t)got, (uint64_t)offset)) {
-            return fail_file(backup, "write", backup->part);
-        }
-        offset += got > 0 ? got : 0;
-        if (got == 0 || offset - synced >= SYNC_BYTES) {
-            if (fsync(backup->file) != 0) {
-                return fail_file(backup, "write", backup->part);
-            }
+        int result = dgraft_file_write_at(fs, backup->file, backup->piece, (size_t)got, offset);
+        offset += (uint64_t)got;
+        if (result == 0 && (got == 0 || offset - synced >= SYNC_BYTES)) {
+            result = fs->ops->sync(fs, backup->file);
             synced = offset;
+        }
+        if (result != 0) {
+            errno = -result;
+            return fail_file(backup, "write", backup->part);
         }
         if (got == 0) {
             return true;
@@ -120,8 +130,8 @@ static bool check_copy(const struct backup *backup)
     const struct dgraft_inspect_visitor nothing = {.context = NULL};
     struct dgraft_inspect_summary summary;
     struct dgraft_why why;
-    if (dgraft_inspect(dgraft_fs_posix(), backup->part, &nothing, &summary, &why) != DGRAFT_OK ||
-        summary.damages != 0 || summary.snapshot.index == 0) {
+    if (dgraft_inspect(fs_of(backup), backup->part, &nothing, &summary, &why) != DGRAFT_OK || summary.damages != 0 ||
+        summary.snapshot.index == 0) {
         (void)dgraft_calls_explain(
             backup->result, DGRAFT_REPLICA_NOT_DONE,
             "the backup cannot be read back: check the disks of %.200s and %.200s, or make it on "
@@ -155,19 +165,46 @@ static enum dgraft_replica_end publish_copy(const struct backup *backup)
     return DGRAFT_REPLICA_NOT_DONE;
 }
 
-static enum dgraft_replica_end fill_and_publish(struct backup *backup)
+static bool fill_part(struct backup *backup)
 {
     int snapshot = -1;
     (void)dgraft_calls_read_and_save(backup->replica, backup->deadline_ns, &snapshot, backup->result);
-    const bool copied = snapshot >= 0 && copy_snapshot(backup, snapshot);
-    if (snapshot >= 0) {
-        close_snapshot(snapshot);
+    if (snapshot < 0) {
+        return false;
     }
-    const enum dgraft_replica_end end = copied && check_copy(backup) ? publish_copy(backup) : DGRAFT_REPLICA_NOT_DONE;
-    if (end == DGRAFT_REPLICA_NOT_DONE) {
-        (void)unlink(backup->part);
+    const bool copied = copy_snapshot(backup, snapshot);
+    close_snapshot(fs_of(backup), snapshot);
+    return copied && check_copy(backup);
+}
+
+static struct backup *new_backup(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
+                                 struct dgraft_replica_result *result)
+{
+    struct backup *backup = malloc(sizeof *backup);
+    if (backup == NULL) {
+        (void)dgraft_calls_explain(result, DGRAFT_REPLICA_NOT_DONE, "out of memory: try again later");
+        return NULL;
     }
-    return end;
+    backup->replica = replica;
+    backup->deadline_ns = deadline_ns;
+    backup->result = result;
+    backup->directory = replica->place != NULL ? replica->place : replica->program.directory;
+    return backup;
+}
+
+bool dgraft_fill_backup(struct dgraft_replica *replica, int file, const char *path, dgraft_time_ns deadline_ns,
+                        struct dgraft_replica_result *result)
+{
+    struct backup *backup = new_backup(replica, deadline_ns, result);
+    if (backup == NULL) {
+        return false;
+    }
+    backup->file = file;
+    (void)snprintf(backup->target, PATH_MAX, "%s", path);
+    (void)snprintf(backup->part, PATH_MAX, "%s", path);
+    const bool filled = fill_part(backup);
+    free(backup);
+    return filled;
 }
 
 static enum dgraft_replica_end back_up(struct dgraft_replica *replica, const char *file, dgraft_time_ns deadline_ns,
@@ -180,16 +217,12 @@ static enum dgraft_replica_end back_up(struct dgraft_replica *replica, const cha
     if (file == NULL || file[0] == 0) {
         return dgraft_calls_explain(result, end, "the backup has no name: give the path of a file");
     }
-    struct backup *backup = malloc(sizeof *backup);
-    if (backup == NULL) {
-        return dgraft_calls_explain(result, end, "out of memory: try again later");
-    }
-    backup->replica = replica;
-    backup->deadline_ns = deadline_ns;
-    backup->result = result;
-    backup->directory = replica->place != NULL ? replica->place : replica->program.directory;
-    if (open_part(backup, file)) {
-        end = fill_and_publish(backup);
+    struct backup *backup = new_backup(replica, deadline_ns, result);
+    if (backup != NULL && open_part(backup, file)) {
+        end = fill_part(backup) ? publish_copy(backup) : DGRAFT_REPLICA_NOT_DONE;
+        if (end == DGRAFT_REPLICA_NOT_DONE) {
+            (void)unlink(backup->part);
+        }
         (void)close(backup->file);
     }
     free(backup);
@@ -206,7 +239,7 @@ enum dgraft_replica_end dgraft_replica_backup_own(struct dgraft_replica *replica
         return dgraft_calls_explain(result, DGRAFT_REPLICA_NOT_DONE, "%s", why);
     }
     const enum dgraft_replica_end end =
-        back_up(replica, file, dgraft_replica_now_ns() + timeout_ns, result != NULL ? result : &own);
+        back_up(replica, file, dgraft_replica_clock_ns(replica) + timeout_ns, result != NULL ? result : &own);
     dgraft_replica_leave(replica);
     return end;
 }

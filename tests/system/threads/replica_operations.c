@@ -32,10 +32,11 @@ static bool opens_slowly;
 __typeof__(dgraft_node_open_replica) __real_dgraft_node_open_replica, __wrap_dgraft_node_open_replica;
 
 /* Gives the leader time to send a removal while the replica is still being opened. */
-enum dgraft_status __wrap_dgraft_node_open_replica(const struct dgraft_node_options *options, struct dgraft_node **out,
+enum dgraft_status __wrap_dgraft_node_open_replica(const struct node_system *system,
+                                                   const struct dgraft_node_options *options, struct dgraft_node **out,
                                                    struct dgraft_why *why)
 {
-    const enum dgraft_status status = __real_dgraft_node_open_replica(options, out, why);
+    const enum dgraft_status status = __real_dgraft_node_open_replica(system, options, out, why);
     for (int ms = 0; opens_slowly && status == DGRAFT_OK && ms < 1000 && dgraft_node_removed(*out) == 0; ms++) {
         (void)usleep(1000);
     }

@@ -88,7 +88,7 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
     /* A state that was loaded wrongly is saved with the right digest, which it can never have. */
     restore.digest =
         state->saved_version == restore.version && state->suspect.code == DGRAFT_OK ? state->saved_digest : 0;
-    return dgraft_restore_and_finish(&restore, &log, why);
+    return dgraft_restore_and_finish(dgraft_system_posix(), &restore, &log, why);
 }
 
 static void print_copied(const struct format_from *what, const struct spool *spool,

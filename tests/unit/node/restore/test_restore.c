@@ -143,6 +143,22 @@ Test(restore, begins_again_where_another_was_killed_while_it_moved_its_files)
     }
 }
 
+/* Changes of names that were not synced survive in any order. */
+Test(restore, begins_again_after_a_power_failure)
+{
+    static const char *const outcomes[] = {"rm n1/partial/lock", "mv n1/partial/log-* n1/"};
+    struct state state = {.text = "all there is"};
+    struct state got = {.text = ""};
+    for (size_t i = 0; i < sizeof outcomes / sizeof outcomes[0]; i++) {
+        cr_assert_eq(mkdir("n1", 0755), 0);
+        cr_assert_eq(restore("n1/partial", 1, &state, 7), DGRAFT_OK, "%s", why.text);
+        cr_assert_eq(system(outcomes[i]), 0);
+        cr_assert_eq(restore("n1", 1, &state, 7), DGRAFT_OK, "%s: %s", outcomes[i], why.text);
+        (void)read_back("n1", &got);
+        temp_directory_remove("n1");
+    }
+}
+
 Test(restore, spares_a_directory_without_state_and_files_of_others)
 {
     struct state state = {.text = "all there is"};

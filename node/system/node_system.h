@@ -1,0 +1,52 @@
+/* What opening a replica, making a directory and restoring one take from the operating system. The simulator gives its
+ * own, and so runs the code that users run. The loop's threads, keys and name lookups are not part of it. */
+#ifndef DGRAFT_NODE_SYSTEM_H
+#define DGRAFT_NODE_SYSTEM_H
+
+#include <dgraft/driver.h>
+#include <dgraft/transport.h>
+
+struct node_system {
+    void *context;
+    struct dgraft_fs *fs; /* it has `describe` */
+    dgraft_time_ns (*now_ns)(void *context);
+    uint64_t (*wall_ns)(void *context);
+    /* Returns false if there are no random numbers. */
+    bool (*draw)(void *context, uint64_t *number);
+    /* As dgraft_udp_open. */
+    enum dgraft_status (*open_udp)(void *context, const struct dgraft_udp_options *options,
+                                   struct dgraft_transport **out, struct dgraft_why *why);
+    /* Waits until one of two transports has a datagram, for so many milliseconds at most. Either may be NULL. */
+    void (*await_datagram)(void *context, const struct dgraft_transport *one, const struct dgraft_transport *other,
+                           int timeout_ms);
+    /* Both return a negative errno after a failure. The second returns a file of `fs`, which keeps others out of the
+     * directory until it is closed; -EWOULDBLOCK if another has done that. */
+    int (*remove_directory)(void *context, const char *path);
+    int (*lock_directory)(void *context, const char *path);
+
+    /* The rest is NULL, unless the system runs each driver itself, in place of a node's threads. */
+    void (*adjust_storage)(void *context, struct dgraft_storage_options *options);
+    void (*adjust_driver)(void *context, struct dgraft_driver_options *options);
+    void (*run_driver)(void *context, struct dgraft_driver *driver); /* until its node is closed */
+    void (*await_turn)(void *context, dgraft_time_ns until_ns);      /* of that driver, or this time at the latest */
+};
+
+const struct node_system *dgraft_system_posix(void);
+
+static inline dgraft_time_ns dgraft_system_now_ns(const struct node_system *system)
+{
+    return system->now_ns(system->context);
+}
+
+static inline struct dgraft_storage_options dgraft_system_storage(const struct node_system *system,
+                                                                  struct dgraft_storage_options options)
+{
+    if (system->adjust_storage != NULL) {
+        system->adjust_storage(system->context, &options);
+    }
+    return options;
+}
+
+bool dgraft_system_has_file(const struct node_system *system, const char *directory, const char *name);
+
+#endif
