@@ -17,10 +17,11 @@ Test(determinism, the_same_seed_gives_the_same_run)
     }
 }
 
-Test(determinism, stored_states_give_the_same_run_twice)
+Test(determinism, acts_with_a_cluster_of_their_own_give_the_same_run_twice)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
-        const struct sim_options options = {.seed = seed, .manner = {.told = true, .acts = 1u << SIM_ACT_STORED}};
+        const struct sim_options options = {
+            .seed = seed, .manner = {.told = true, .acts = 1u << SIM_ACT_STORED | 1u << SIM_ACT_LIFE}};
         struct sim_result first;
         struct sim_result second;
         sim_run(&options, &first);

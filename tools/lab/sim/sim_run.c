@@ -204,6 +204,19 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns)
     return true;
 }
 
+bool sim_next_event(struct sim_run *run, struct sim_queue *queue, uint64_t until_ns, struct sim_planned *planned)
+{
+    if (sim_is_at_last_step(run) || sim_check_broken(&run->check) || queue->count == 0 ||
+        queue->items[0].at_ns > until_ns || !sim_queue_pop(queue, planned)) {
+        return false;
+    }
+    if (run->options.steps_now != NULL) {
+        *run->options.steps_now = run->steps;
+    }
+    run->trace.now_ns = planned->at_ns;
+    return true;
+}
+
 /* Returns the membership that a node uses now, in the middle of a turn. */
 static const struct dgraft_membership *claimed(void *context, dgraft_node_id node)
 {
@@ -490,9 +503,9 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     sim_ports_draw(run);
     sim_durable_draw(run);
     sim_loss_draw(run);
-    if (sim_manner_is_stored_only(&options->manner)) {
+    if (sim_manner_lacks_usual_cluster(&options->manner)) {
         run->check.trace = &run->trace;
-        sim_stored(run);
+        (void)(sim_stored(run) && sim_life(run));
     } else if (make_world(run)) {
         sim_leaders_draw(run);
         fail_faults(run);
@@ -500,8 +513,8 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
             stays_quiet(run) && sim_calls_healed(run) && sim_calls_check(run) && sim_causes_check(run) &&
             sim_leaders(run) && sim_transfers(run) && sim_low_on_space(run) && sim_compare_flaw(run) &&
             sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) && sim_health(run) &&
-            sim_lag(run) && sim_crowd(run) && sim_history_check(run) && sim_kv(run)) {
-            sim_stored(run);
+            sim_lag(run) && sim_crowd(run) && sim_history_check(run) && sim_kv(run) && sim_stored(run)) {
+            sim_life(run);
         }
     }
     result->hash = run->trace.hash;

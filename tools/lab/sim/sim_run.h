@@ -30,6 +30,7 @@
  *   sim_clients.c   proposals and reads, and the history of their answers
  *   sim_kv.c        clients of kv.h that stay open
  *   sim_stored.c    replicas whose state shares a disk with the log
+ *   sim_life.c      replicas that are opened, backed up and restored as by a program
  *   sim_run.c       the loop; then healing, and what a healthy cluster must do */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
@@ -429,6 +430,9 @@ void sim_snapshots_ask(struct sim_run *run, struct sim_node *node);
 uint32_t sim_destination(const struct sim_run *run, dgraft_node_id sender, const struct dgraft_address *to);
 /* Runs events up to a time. Returns false after a finding, or at the limit of events. */
 bool sim_go_on(struct sim_run *run, uint64_t until_ns);
+/* For an act with a queue of its own: takes its next event up to this time. Returns false if there is none, after a
+ * finding, and at the last step. */
+bool sim_next_event(struct sim_run *run, struct sim_queue *queue, uint64_t until_ns, struct sim_planned *planned);
 
 static inline bool sim_is_at_last_step(const struct sim_run *run)
 {
@@ -582,6 +586,10 @@ void sim_versions_heal(struct sim_run *run);
 /* sim_kv.c */
 /* Runs clients of kv.h against a cluster of their own, if the run has that act. */
 bool sim_kv(struct sim_run *run);
+
+/* sim_life.c */
+/* Returns false after a finding. */
+bool sim_life(struct sim_run *run);
 
 /* sim_stored.c */
 /* Runs a cluster of replicas with a state on a disk, if the run has that act. */

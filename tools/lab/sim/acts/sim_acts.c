@@ -67,16 +67,17 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
     }
 }
 
-bool sim_manner_is_stored_only(const struct sim_manner *manner)
+bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner)
 {
-    return manner->told && manner->acts == 1u << SIM_ACT_STORED;
+    return manner->told && manner->acts != 0 && (manner->acts & ~(1u << SIM_ACT_STORED | 1u << SIM_ACT_LIFE)) == 0;
 }
 
 bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
 {
     const bool is_of_stored = count >= SIM_COUNT_ACT_STORED && count <= SIM_COUNT_STORED_CRASH_WITHIN;
-    if (sim_manner_is_stored_only(manner)) {
-        return is_of_stored;
+    const bool is_of_life = count >= SIM_COUNT_ACT_LIFE && count <= SIM_COUNT_LIFE_RESTORE_STRUCK;
+    if (sim_manner_lacks_usual_cluster(manner) && !is_of_stored && !is_of_life) {
+        return false;
     }
     if (count >= SIM_COUNT_EARLY_FORWARD && count <= SIM_COUNT_EARLY_NAT) {
         /* They need two acts. Preferred leaders are so rare that a short campaign may well have none. */
@@ -90,6 +91,8 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
         count = SIM_COUNT_ACT_CALLS;
     } else if (is_of_stored) {
         count = SIM_COUNT_ACT_STORED;
+    } else if (is_of_life) {
+        count = SIM_COUNT_ACT_LIFE;
     } else if (count == SIM_COUNT_LEADERS_SOON) {
         count = SIM_COUNT_ACT_LEADERS;
     } else if (count == SIM_COUNT_KV_OPERATED) {

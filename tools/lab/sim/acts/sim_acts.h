@@ -41,7 +41,8 @@
     X(LEADERS, "leaders", ACT_LEADERS, 60000)                                                                          \
     X(LAG, "lag", ACT_LAG, 60000)                                                                                      \
     X(STORED, "stored", ACT_STORED, 300000)                                                                            \
-    X(FORWARD, "forward", ACT_FORWARD, 300000)
+    X(FORWARD, "forward", ACT_FORWARD, 300000)                                                                         \
+    X(LIFE, "life", ACT_LIFE, 150000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,
@@ -69,8 +70,9 @@ bool sim_acts_parse(const char *names, struct sim_manner *manner);
 /* Writes the options that run a seed in the same way, each after a space; nothing if everything is as usual. */
 void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES]);
 
-/* Returns whether seeds have only the act "stored". It has a cluster of its own, so the usual one is left out then. */
-bool sim_manner_is_stored_only(const struct sim_manner *manner);
+/* Returns whether seeds have only the acts "stored" or "life". They have clusters of their own, so the usual one is left
+ * out then. */
+bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner);
 
 /* Returns whether a campaign run in this manner must have counted this at least once. */
 bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count);

@@ -222,6 +222,23 @@
     X(STORED_COMMITS_LOST, "power failures that undid commits")                                                        \
     X(STORED_DAMAGE_RETURNED, "power failures that undid a rebuild")                                                   \
     X(STORED_CRASH_WITHIN, "crashes within a call of a replica with a stored state")                                   \
+    X(ACT_LIFE, "replicas that were opened as by a program")                                                           \
+    X(LIFE_START_CRASHED, "opens that a crash ended")                                                                  \
+    X(LIFE_START_FULL, "opens that failed on a full disk")                                                             \
+    X(LIFE_FOUNDED_WITH_DATA, "clusters that were founded with data")                                                  \
+    X(LIFE_ADDED, "replicas that a call added")                                                                        \
+    X(LIFE_JOINED, "replicas that joined by a longer list")                                                            \
+    X(LIFE_LOST_DISK, "opens that were refused for a lost directory")                                                  \
+    X(LIFE_BACKUP_WRITTEN, "backups that a replica wrote")                                                             \
+    X(LIFE_BACKUP_READ, "backups that were read from a replica's disk")                                                \
+    X(LIFE_BACKUP_STREAMED, "backups that were read from its memory")                                                  \
+    X(LIFE_FROM_BACKUP, "restores from a backup")                                                                      \
+    X(LIFE_FROM_SURVIVOR, "restores from a directory")                                                                 \
+    X(LIFE_TO_POINT, "restores to a point in its log")                                                                 \
+    X(LIFE_FROM_STATE, "restores from a state")                                                                        \
+    X(LIFE_UNCOMMITTED, "directories whose log had commands that no member had applied")                               \
+    X(LIFE_POINT_REFUSED, "points that the files did not reach")                                                       \
+    X(LIFE_RESTORE_STRUCK, "restores that met a crash or a full disk")                                                 \
     X(HEALED, "clusters healed in time")
 
 enum sim_count {

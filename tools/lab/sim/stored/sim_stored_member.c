@@ -21,11 +21,8 @@ bool sim_stored_is_lost(const struct sim_stored_member *member)
 
 uint64_t sim_stored_measure(struct sim_stored_member *member)
 {
-    uint64_t used = sim_stored_state_bytes(member->world, &member->versions[member->newest]);
-    for (const struct sim_inode *inode = member->disk->inodes; inode < member->disk->inodes + SIM_DISK_FILES_MAX;
-         inode++) {
-        used += inode->used ? inode->now_size : 0;
-    }
+    const uint64_t used =
+        sim_stored_state_bytes(member->world, &member->versions[member->newest]) + sim_disk_used_bytes(member->disk);
     const uint64_t left = member->disk_bytes > used ? member->disk_bytes - used : 0;
     member->disk->free_bytes = member->disk_bytes == UINT64_MAX ? UINT64_MAX : left;
     return used;

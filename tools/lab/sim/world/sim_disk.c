@@ -145,6 +145,29 @@ static bool parent_exists(const struct sim_disk *disk, const char *path)
     return false;
 }
 
+void sim_disk_drop_orphans(struct sim_disk *disk)
+{
+    for (bool has_dropped = true; has_dropped;) {
+        has_dropped = false;
+        for (struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+            if (name->path[0] != '\0' && name->now >= 0 && !parent_exists(disk, name->path)) {
+                name->now = name->disk = -1;
+                has_dropped = true;
+            }
+        }
+    }
+    sim_disk_forget_unnamed(disk);
+}
+
+uint64_t sim_disk_used_bytes(const struct sim_disk *disk)
+{
+    uint64_t used = 0;
+    for (const struct sim_inode *inode = disk->inodes; inode < disk->inodes + SIM_DISK_FILES_MAX; inode++) {
+        used += inode->used ? inode->now_size : 0;
+    }
+    return used;
+}
+
 static int new_inode(struct sim_disk *disk, bool directory)
 {
     for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
@@ -615,7 +638,8 @@ static int fs_sync_directory(struct dgraft_fs *fs, const char *path)
     }
     for (uint32_t i = 0; i < disk->change_count; i++) {
         const struct sim_name_change change = disk->changes[i];
-        if (!in_directory(disk->names[change.path].path, path) || last) {
+        const bool arrives = change.to >= 0 && in_directory(disk->names[change.to].path, path);
+        if (!(arrives || in_directory(disk->names[change.path].path, path)) || last) {
             disk->changes[kept++] = change;
             continue;
         }
@@ -639,16 +663,19 @@ static int fs_sync_directory(struct dgraft_fs *fs, const char *path)
 static int fs_list(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name), void *context)
 {
     struct sim_disk *disk = disk_of(fs);
-    bool exists = false;
+    int inode = -1;
 
     if (disk->crashed) {
         return -EIO;
     }
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
-        exists = exists || (strcmp(disk->names[i].path, path) == 0 && disk->names[i].now >= 0);
+    for (int i = 0; i < SIM_DISK_FILES_MAX && inode < 0; i++) {
+        inode = strcmp(disk->names[i].path, path) == 0 ? disk->names[i].now : -1;
     }
-    if (!exists) {
+    if (inode < 0) {
         return -ENOENT;
+    }
+    if (!disk->inodes[inode].directory) {
+        return -ENOTDIR;
     }
     for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
         const struct sim_name *name = &disk->names[i];

@@ -112,6 +112,12 @@ void sim_disk_power_off(struct sim_disk *disk);
 /* Decides which unsynced data survived, closes all files and continues. */
 void sim_disk_power_on(struct sim_disk *disk);
 
+/* Follows that: removes the files of directories whose own names have not survived. */
+void sim_disk_drop_orphans(struct sim_disk *disk);
+
+/* Returns the size of all files. */
+uint64_t sim_disk_used_bytes(const struct sim_disk *disk);
+
 /* Visits each file that was written since its last good sync, with the range written. */
 typedef void sim_disk_unsynced(void *context, const char *path, const uint8_t *bytes, uint64_t size, uint64_t begin,
                                uint64_t end);

@@ -1,0 +1,188 @@
+/* The process of a member of the act "life": it is opened as a program does, and the simulator stands in for the threads of
+ * its node (sim_life.h). */
+#include "sim_life.h"
+
+#include <string.h>
+
+static void check_cluster(struct sim_life_member *member)
+{
+    struct sim_life_world *world = member->world;
+    struct dgraft_driver_status status;
+    dgraft_driver_status(member->process.driver, &status);
+    if (world->cluster != 0 && status.identity.cluster != world->cluster) {
+        sim_life_fail(member, "I-ONE", "has begun another cluster");
+    } else if (member->has_lost_disk && !member->says_lost) {
+        sim_life_fail(member, "I-ONE", "has lost its directory, and starts without `directory_lost`");
+    } else if (!sim_life_is_dead(member)) {
+        world->cluster = status.identity.cluster;
+        member->has_lost_disk = member->says_lost = false;
+        sim_life_note(member, SIM_COUNT_ACT_LIFE);
+    }
+}
+
+/* Does what the message asks of the operator. */
+static void check_refusal(struct sim_life_member *member, uint64_t began_ns)
+{
+    struct sim_life_world *world = member->world;
+    sim_trace_line(&world->run->trace, member->id, "life: does not open: %s", member->why.text);
+    if (member->has_lost_disk && !member->says_lost && strstr(member->why.text, "`directory_lost`") != NULL) {
+        sim_life_note(member, SIM_COUNT_LIFE_LOST_DISK);
+        member->says_lost = true;
+    } else if (member->is_from_state && strstr(member->why.text, "the state machine's data") != NULL) {
+        sim_life_empty_state(member); /* a power failure has brought its old bookmark back */
+    } else if (member->disk->full_seen != 0) {
+        sim_life_note(member, SIM_COUNT_LIFE_START_FULL);
+    } else if (world->now_ns - began_ns < SIM_LIFE_FIRST_START_MS * NS_PER_MS) {
+        sim_life_fail(member, "L-OPEN", "does not open: %s", member->why.text);
+    }
+}
+
+static void open_replica(void *context)
+{
+    struct sim_life_member *member = context;
+    struct sim_life_process *process = &member->process;
+    char list[SIM_LIFE_TEXT_BYTES];
+    const uint64_t began_ns = member->world->now_ns;
+    const struct dgraft_replica_options options = sim_life_program(member, list);
+    process->replica = dgraft_open_replica(&options, &(struct replica_extras){.system = &member->system}, &member->why);
+    if (process->replica != NULL) {
+        check_cluster(member);
+        return;
+    }
+    process->driver = NULL;
+    if (sim_life_is_dead(member)) {
+        sim_life_note(member, SIM_COUNT_LIFE_START_CRASHED);
+    } else {
+        check_refusal(member, began_ns);
+    }
+}
+
+void sim_life_spawn(struct sim_life_member *member, void (*run)(void *member))
+{
+    member->starts++;
+    member->process = (struct sim_life_process){.runs = true, .turn_ns = UINT64_MAX};
+    member->state = member->committed;
+    member->disk->full_seen = 0;
+    sim_life_measure(member);
+    sim_task_start(&member->process.task, run, member);
+}
+
+static void plan_turn(struct sim_life_member *member, uint64_t at_ns)
+{
+    if (member->process.driver != NULL && at_ns < member->process.turn_ns) {
+        member->process.turn_ns = at_ns;
+        sim_life_later(member->world, at_ns - member->world->now_ns, SIM_LIFE_TURN, member->id);
+    }
+}
+
+/* Plans what the node's threads would do next. The process ends if it could not open its replica. */
+static void plan_steps(struct sim_life_member *member)
+{
+    struct sim_life_world *world = member->world;
+    struct sim_life_process *process = &member->process;
+    if (process->replica == NULL && !process->task.is_under_way && !sim_life_is_dead(member)) {
+        sim_life_crash(member, SIM_CRASH_PROCESS);
+    }
+    if (process->driver == NULL) {
+        return;
+    }
+    const bool looks_for_room = dgraft_driver_lacks_room(process->driver) && world->now_ns >= process->spare_ns;
+    if (!process->is_performing && (looks_for_room || dgraft_driver_write_ready(process->driver))) {
+        process->is_performing = true;
+        sim_life_later(world, sim_life_draw_ms(world, 1, 8), SIM_LIFE_PERFORM, member->id);
+    }
+    if (!process->is_working && dgraft_driver_file_work_ready(process->driver)) {
+        process->is_working = true;
+        sim_life_later(world, sim_life_draw_ms(world, 1, 20), SIM_LIFE_WORK, member->id);
+    }
+    const uint64_t at_ns = dgraft_driver_wake_at(process->driver);
+    plan_turn(member, at_ns > world->now_ns ? at_ns : world->now_ns + NS_PER_US);
+}
+
+void sim_life_start(struct sim_life_member *member)
+{
+    if (member->process.runs || member->listed == 0) {
+        return;
+    }
+    sim_trace_line(&member->world->run->trace, member->id, "life: starts with a list of %u", member->listed);
+    sim_life_strike(member, sim_random_chance(member->world->random, 500000) ? 20 : 100);
+    sim_life_spawn(member, open_replica);
+    plan_steps(member);
+}
+
+void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
+{
+    struct sim_life_world *world = member->world;
+    struct sim_life_process *process = &member->process;
+    if (!process->runs) {
+        return;
+    }
+    sim_trace_line(&world->run->trace, member->id, how == SIM_CRASH_POWER ? "life: loses power" : "life: ends");
+    sim_disk_power_off(member->disk);
+    if (process->task.is_under_way) {
+        sim_task_resume(&process->task); /* it does not wait again */
+    }
+    if (process->replica != NULL) {
+        dgraft_abandon_replica(process->replica);
+    }
+    *process = (struct sim_life_process){.runs = false};
+    if (how == SIM_CRASH_POWER) {
+        sim_disk_power_on(member->disk);
+        sim_disk_drop_orphans(member->disk);
+        member->committed = sim_random_chance(world->random, 500000) ? member->synced : member->committed;
+        member->synced = member->committed;
+    } else {
+        sim_disk_kill(member->disk);
+    }
+    member->disk->crash_in = 0;
+    sim_life_later(world, sim_life_draw_ms(world, 1, world->is_faulty ? 800 : 100), SIM_LIFE_START, member->id);
+}
+
+static void resume_task(struct sim_life_member *member)
+{
+    if (member->process.task.is_under_way) {
+        sim_task_resume(&member->process.task);
+    }
+}
+
+void sim_life_wake(struct sim_life_member *member)
+{
+    if (member->process.runs && member->process.replica == NULL) {
+        resume_task(member);
+        plan_steps(member);
+    }
+    plan_turn(member, member->world->now_ns);
+}
+
+void sim_life_step(struct sim_life_member *member, enum sim_life_event event)
+{
+    struct sim_life_world *world = member->world;
+    struct sim_life_process *process = &member->process;
+    sim_life_measure(member);
+    if (event == SIM_LIFE_PERFORM) {
+        process->is_performing = false;
+        process->spare_ns = world->now_ns + 300 * NS_PER_MS;
+        dgraft_driver_perform(process->driver);
+        dgraft_driver_spare(process->driver);
+        (void)dgraft_driver_fill(process->driver);
+    } else if (event == SIM_LIFE_WORK) {
+        process->is_working = false;
+        (void)dgraft_driver_file_work(process->driver);
+    } else if (event == SIM_LIFE_TURN) {
+        process->turn_ns = UINT64_MAX;
+        sim_turn(world->run, process->driver, world->now_ns, world->now_ns);
+    }
+    if (event == SIM_LIFE_TURN || event == SIM_LIFE_RESUME) {
+        resume_task(member);
+    }
+    plan_steps(member);
+    if (event != SIM_LIFE_TURN) {
+        plan_turn(member, world->now_ns);
+    }
+}
+
+struct sim_life_member *sim_life_draw_idle(struct sim_life_world *world)
+{
+    struct sim_life_member *member = &world->members[sim_random_between(world->random, 1, world->size)];
+    return member->process.replica != NULL && !member->process.task.is_under_way ? member : NULL;
+}

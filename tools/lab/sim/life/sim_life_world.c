@@ -1,0 +1,288 @@
+/* The events, the network and the faults of the act "life" (sim_life.h). */
+#include "sim_life.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* What a datagram begins with in this network, which knows only hosts. */
+struct envelope {
+    struct dgraft_address from;
+    struct dgraft_address to;
+};
+
+enum { HOST_DIGIT = sizeof "10.0.0." - 1 };
+
+uint64_t sim_life_draw_ms(struct sim_life_world *world, uint64_t least, uint64_t most)
+{
+    return sim_random_between(world->random, least * NS_PER_MS, most * NS_PER_MS);
+}
+
+void sim_life_note(const struct sim_life_member *member, enum sim_count count)
+{
+    struct sim_run *run = member->world->run;
+    run->counts.of[count]++;
+    sim_trace_event(&run->trace, member->id, SIM_EVENT_FAULT, &count, sizeof count);
+    sim_trace_line(&run->trace, member->id, "life: one of the %s", sim_count_text(count));
+}
+
+bool sim_life_fail(const struct sim_life_member *member, const char *rule, const char *format, ...)
+{
+    char text[SIM_FINDING_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    return !sim_life_is_dead(member) &&
+           sim_check_fail(&member->world->run->check, "%s: replica %u %s", rule, member->id, text);
+}
+
+static void plan_event(struct sim_life_world *world, uint64_t delay_ns, struct sim_planned planned)
+{
+    planned.at_ns = world->now_ns + delay_ns;
+    if (!sim_queue_push(&world->queue, &planned)) {
+        free(planned.data);
+        sim_check_fail(&world->run->check, "out of memory");
+    }
+}
+
+void sim_life_later(struct sim_life_world *world, uint64_t delay_ns, enum sim_life_event event, dgraft_node_id id)
+{
+    plan_event(world, delay_ns, (struct sim_planned){.kind = event, .node = id, .number = world->members[id].starts});
+}
+
+/* A first start sends to the addresses that a lookup gives, and a node to those of its transport. */
+static struct dgraft_address address_in_hub(const struct dgraft_address *address)
+{
+    struct dgraft_address in_hub = *address;
+    char text[DGRAFT_ADDRESS_TEXT_BYTES];
+    if (memcmp(address->bytes, "10.0.0.", HOST_DIGIT) != 0) {
+        dgraft_address_text(address, text, sizeof text);
+        dgraft_memory_address(text, &in_hub);
+    }
+    return in_hub;
+}
+
+static void deliver(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
+                    const uint8_t *bytes, size_t size)
+{
+    struct sim_life_world *world = context;
+    const struct envelope envelope = {*from, address_in_hub(to)};
+    const uint32_t sender = (uint32_t)(from->bytes[HOST_DIGIT] - '0');
+    uint8_t packet[sizeof envelope + SIM_LIFE_DATAGRAM_BYTES];
+    if (sender == SIM_LIFE_OPERATOR || !sim_life_is_dead(&world->members[sender])) {
+        memcpy(packet, &envelope, sizeof envelope);
+        memcpy(packet + sizeof envelope, bytes, size);
+        sim_network_send(&world->network, world->now_ns, sender, (uint32_t)(envelope.to.bytes[HOST_DIGIT] - '0'),
+                         packet, sizeof envelope + size);
+    }
+}
+
+static void plan_arrival(void *world, uint64_t delay_ns, struct sim_packet *packet)
+{
+    plan_event(world, delay_ns, (struct sim_planned){.kind = SIM_LIFE_ARRIVE, .data = packet});
+}
+
+static void arrive(struct sim_life_world *world, struct sim_packet *packet)
+{
+    struct envelope envelope;
+    const uint8_t *bytes = packet->bytes + sizeof envelope;
+    memcpy(&envelope, packet->bytes, sizeof envelope);
+    sim_trace_event(&world->run->trace, packet->to, SIM_EVENT_DELIVER, bytes, packet->size - sizeof envelope);
+    dgraft_memory_hub_inject(world->hub, &envelope.from, &envelope.to, bytes, packet->size - sizeof envelope);
+    if (packet->to == SIM_LIFE_OPERATOR) {
+        sim_life_take_answers(world);
+    } else {
+        sim_life_wake(&world->members[packet->to]);
+    }
+    free(packet);
+}
+
+static void fill_disk(struct sim_life_member *member)
+{
+    struct sim_random *random = member->world->random;
+    const uint64_t most = sim_random_chance(random, 500000) ? 5000 : 100000;
+    member->disk_bytes = sim_disk_used_bytes(member->disk) + sim_random_below(random, most);
+    sim_life_measure(member);
+    sim_trace_line(&member->world->run->trace, member->id, "life: has %llu free bytes",
+                   (unsigned long long)member->disk->free_bytes);
+}
+
+static void free_disk(struct sim_life_member *member)
+{
+    member->disk_bytes = UINT64_MAX;
+    sim_life_measure(member);
+}
+
+void sim_life_strike(struct sim_life_member *member, uint64_t operations)
+{
+    struct sim_life_world *world = member->world;
+    free_disk(member);
+    if (!world->is_faulty || !sim_random_chance(world->random, world->plan.struck_starts)) {
+        return;
+    }
+    if (sim_random_chance(world->random, 750000)) {
+        member->disk->crash_in = sim_random_between(world->random, 1, operations);
+    } else {
+        fill_disk(member);
+    }
+}
+
+static enum sim_crash draw_crash(struct sim_life_world *world)
+{
+    return sim_random_chance(world->random, 700000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS;
+}
+
+static void cause_fault(struct sim_life_world *world)
+{
+    struct sim_life_member *member = &world->members[sim_random_between(world->random, 1, world->size)];
+    const uint64_t kind = sim_random_below(world->random, 10);
+    if (kind < 2) {
+        sim_life_crash(member, draw_crash(world));
+    } else if (kind == 2 && member->process.runs) {
+        member->disk->crash_in = sim_random_between(world->random, 1, 30);
+    } else if (kind == 3) {
+        fill_disk(member);
+    } else if (kind < 6) {
+        free_disk(member);
+    } else if (kind == 6 && world->size > 1) {
+        sim_network_part(&world->network, world->size);
+    } else {
+        sim_network_heal(&world->network);
+    }
+}
+
+void sim_life_begin_faults(struct sim_life_world *world)
+{
+    world->is_faulty = true;
+    world->network.rates = world->faulty_rates;
+}
+
+void sim_life_end_faults(struct sim_life_world *world)
+{
+    sim_trace_line(&world->run->trace, 0, "life: the faults end");
+    world->is_faulty = false;
+    world->network.rates = (struct sim_network_rates){.delay_min_ns = 100 * NS_PER_US, .delay_max_ns = 2 * NS_PER_MS};
+    sim_network_heal(&world->network);
+    for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
+        world->members[id].disk->crash_in = 0;
+        free_disk(&world->members[id]);
+    }
+}
+
+static bool is_current(const struct sim_life_member *member, const struct sim_planned *planned)
+{
+    const struct sim_life_process *process = &member->process;
+    if (!process->runs || planned->number != member->starts) {
+        return false;
+    }
+    if (planned->kind == SIM_LIFE_RESUME) {
+        return planned->at_ns == process->resume_ns;
+    }
+    return process->driver != NULL && (planned->kind != SIM_LIFE_TURN || planned->at_ns == process->turn_ns);
+}
+
+static void happen(struct sim_life_world *world, const struct sim_planned *planned)
+{
+    struct sim_life_member *member = &world->members[planned->node];
+    const enum sim_life_event event = (enum sim_life_event)planned->kind;
+    switch (event) {
+    case SIM_LIFE_ARRIVE:
+        arrive(world, planned->data);
+        break;
+    case SIM_LIFE_RESUME:
+    case SIM_LIFE_TURN:
+    case SIM_LIFE_PERFORM:
+    case SIM_LIFE_WORK:
+        if (is_current(member, planned)) {
+            sim_life_step(member, event);
+        }
+        break;
+    case SIM_LIFE_START:
+        sim_life_start(member);
+        break;
+    case SIM_LIFE_CALL:
+        sim_life_submit(world);
+        sim_life_later(world, sim_random_between(world->random, 1, 2 * world->plan.call_every_ns), event, 0);
+        break;
+    case SIM_LIFE_FAULT:
+        if (world->is_faulty) {
+            cause_fault(world);
+        }
+        sim_life_later(world, sim_random_between(world->random, 1, 2 * world->plan.fault_every_ns), event, 0);
+        break;
+    }
+}
+
+static void end_dead_processes(struct sim_life_world *world)
+{
+    for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
+        if (sim_life_is_dead(&world->members[id])) {
+            sim_life_crash(&world->members[id], draw_crash(world));
+        }
+    }
+}
+
+bool sim_life_wait(struct sim_life_world *world, uint64_t duration_ns)
+{
+    struct sim_planned planned;
+    const uint64_t until_ns = world->now_ns + duration_ns;
+    end_dead_processes(world);
+    while (sim_next_event(world->run, &world->queue, until_ns, &planned)) {
+        world->now_ns = planned.at_ns;
+        happen(world, &planned);
+        end_dead_processes(world);
+        world->run->steps++;
+    }
+    world->now_ns = world->run->trace.now_ns = until_ns;
+    return !sim_check_broken(&world->run->check) && !sim_is_at_last_step(world->run);
+}
+
+bool sim_life_world_open(struct sim_life_world *world)
+{
+    char address[SIM_LIFE_TEXT_BYTES];
+    world->network = (struct sim_network){
+        .random = sim_random_fork(world->random), .counts = &world->counts, .plan = plan_arrival, .context = world};
+    world->faulty_rates = (struct sim_network_rates){.delay_min_ns = 100 * NS_PER_US, .delay_max_ns = 2 * NS_PER_MS};
+    if (sim_random_chance(world->random, 700000)) {
+        world->faulty_rates.lost = (uint32_t)sim_random_between(world->random, 1, 200000);
+        world->faulty_rates.twice = world->faulty_rates.late = 20000;
+        world->faulty_rates.late_max_ns = 2 * NS_PER_S;
+    }
+    sim_life_address(SIM_LIFE_OPERATOR, address);
+    world->hub = dgraft_memory_hub_open(deliver, world);
+    if (world->hub == NULL ||
+        dgraft_memory_open(world->hub, address, SIM_LIFE_DATAGRAM_BYTES, 64, &world->fetch.transport) != DGRAFT_OK) {
+        return sim_check_fail(&world->run->check, "out of memory");
+    }
+    for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
+        struct sim_life_member *member = &world->members[id];
+        member->world = world;
+        member->id = id;
+        if (!sim_life_mount(member, sim_disk_open(sim_random_next(world->random), &world->counts))) {
+            return false;
+        }
+    }
+    sim_life_later(world, 0, SIM_LIFE_CALL, 0);
+    sim_life_later(world, 0, SIM_LIFE_FAULT, 0);
+    return true;
+}
+
+void sim_life_world_close(struct sim_life_world *world)
+{
+    struct sim_planned planned;
+    for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
+        sim_life_crash(&world->members[id], SIM_CRASH_PROCESS);
+        sim_disk_close(world->members[id].disk);
+    }
+    if (world->fetch.transport != NULL) {
+        world->fetch.transport->ops->close(world->fetch.transport);
+    }
+    if (world->hub != NULL) {
+        dgraft_memory_hub_close(world->hub);
+    }
+    while (sim_queue_pop(&world->queue, &planned)) {
+        free(planned.data);
+    }
+    sim_queue_close(&world->queue);
+}
