@@ -151,7 +151,8 @@ static void brief_turn(struct dgraft_driver *driver)
 {
     struct dgraft_event event;
     dgraft_driver_complete_write(driver);
-    if (!dgraft_log_reserve_turn(&driver->log)) {
+    if (!dgraft_log_reserve_turn(&driver->log)) { /* there is no memory: the next whole turn tries again */
+        dgraft_base_request_turn(&driver->base);
         return;
     }
     dgraft_driver_receive(driver);

@@ -205,6 +205,9 @@ void dgraft_applier_end_snapshot_call(struct applier *applier)
 
 void dgraft_applier_resume(struct applier *applier)
 {
+    if (applier->watchdog.since_ns != 0) { /* a brief turn has run, and may have committed entries or indexed reads */
+        dgraft_base_request_turn(applier->base);
+    }
     applier->in_snapshot_call = false;
     dgraft_applier_machine_returned(applier);
     dgraft_sender_send_deferred(applier->sender);

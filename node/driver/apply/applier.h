@@ -185,7 +185,8 @@ void dgraft_applier_await_restore(struct applier *applier, const struct snapshot
  * dgraft_applier_resume must follow the end. */
 void dgraft_applier_begin_snapshot_call(struct applier *applier);
 void dgraft_applier_end_snapshot_call(struct applier *applier);
-/* Follows dgraft_base_end_apply: sends the answers and makes the calls that waited for the state machine. */
+/* Follows dgraft_base_end_apply: sends the answers and makes the calls that waited for the state machine. If a brief
+ * turn has run meanwhile, it requests a whole one. */
 void dgraft_applier_resume(struct applier *applier);
 /* Notes that the state machine has lost its state. Nothing is applied until dgraft_applier_clear. */
 void dgraft_applier_lose_state(struct applier *applier);
