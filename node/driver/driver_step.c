@@ -9,8 +9,7 @@
 /* The driver whose core this thread is running. */
 static _Thread_local struct dgraft_driver *stepping;
 
-/* Ends the process, and logs which rule is broken: continuing could lose data. */
-static void broken(struct dgraft_driver *driver, const char *rule)
+void dgraft_driver_broken(struct dgraft_driver *driver, const char *rule)
 {
     dgraft_driver_flight_save(driver);
     dgraft_base_stop_deferring(&driver->base);
@@ -29,7 +28,7 @@ void dgraft_core_broken(const char *function, const char *rule)
     char text[512];
     (void)snprintf(text, sizeof text, "%s: %s", function, rule);
     if (stepping != NULL) {
-        broken(stepping, text);
+        dgraft_driver_broken(stepping, text);
     }
     (void)fprintf(stderr, "dgraft: broken invariant: %s\n", text);
 }
@@ -64,7 +63,7 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
     }
     if (status != DGRAFT_OK) {
         (void)fprintf(stderr, "dgraft: event %d: %s\n", (int)event->kind, dgraft_status_text(status));
-        broken(driver, "the driver makes only events that the core allows");
+        dgraft_driver_broken(driver, "the driver makes only events that the core allows");
     }
     if (driver->events.before != NULL) {
         const char *rule = dgraft_core_check(driver->core);
@@ -72,12 +71,12 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
             rule = dgraft_core_check_step(driver->events.before, driver->core, event, driver->actions);
         }
         if (rule != NULL) {
-            broken(driver, rule);
+            dgraft_driver_broken(driver, rule);
         }
     }
     dgraft_driver_carry_out(driver, frame);
     if (driver->events.before != NULL && !dgraft_peers_members_agree(&driver->peers)) {
-        broken(driver, "the driver goes by the members that the core goes by");
+        dgraft_driver_broken(driver, "the driver goes by the members that the core goes by");
     }
 }
 

@@ -2,6 +2,10 @@
  * only they step the core. A module returns its events and failures to them. docs/architecture.md has the table of
  * modules.
  *
+ * Invariants: work implies a wake-up. If entries can be applied or a read can be answered, the next turn is due, or
+ * follows a write or a job. Each module states its own invariants in its header. They hold at the end of a turn,
+ * unless the node has stopped; dgraft_MODULE_check returns NULL, or the one that is broken.
+ *
  *   driver.c          open and close
  *   driver_calls.c    the functions of driver.h that one module answers
  *   driver_turn.c     the order of a turn, and when the next one is due
@@ -14,6 +18,7 @@
  *   driver_reopen.c   opens the storage again, after damage or when a full disk has free space
  *   driver_fitness.c  tells the core what the assessor finds, and stops the node
  *   driver_step.c     passes one event through the core
+ *   driver_check.c    checks the invariants after a turn
  *   driver_actions.c  hands each action to its module
  *   driver_leave.c    closes sessions and hands over, before the node closes
  *   driver_leaders.c  hands over to the members that should lead
@@ -244,6 +249,12 @@ void dgraft_driver_step(struct dgraft_driver *driver, struct dgraft_event *event
 /* The same, for an event from a peer's frame. */
 void dgraft_driver_step_frame(struct dgraft_driver *driver, struct dgraft_event *event,
                               const struct driver_frame *frame);
+
+/* Ends the process, and logs which rule is broken: continuing could lose data. */
+void dgraft_driver_broken(struct dgraft_driver *driver, const char *rule);
+
+/* driver_check.c: returns NULL, or an invariant that is broken. Not for a brief turn: another thread has the state. */
+const char *dgraft_driver_check(const struct dgraft_driver *driver);
 
 /* driver_actions.c */
 

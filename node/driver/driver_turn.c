@@ -169,6 +169,14 @@ static void brief_turn(struct dgraft_driver *driver)
     }
 }
 
+static void check_invariants(struct dgraft_driver *driver)
+{
+    const char *rule = driver->base.options.check_invariants ? dgraft_driver_check(driver) : NULL;
+    if (rule != NULL) {
+        dgraft_driver_broken(driver, rule);
+    }
+}
+
 static void whole_turn(struct dgraft_driver *driver)
 {
     size_t budget = PROPOSED_PER_TURN;
@@ -213,6 +221,7 @@ static void whole_turn(struct dgraft_driver *driver)
     dgraft_driver_begin_job(driver);
     dgraft_driver_watch_health(driver);
     dgraft_sender_flush_all(&driver->sender);
+    check_invariants(driver);
 }
 
 void dgraft_driver_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
@@ -293,7 +302,9 @@ dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time
     wake(driver);
     dgraft_sender_flush_all(&driver->sender);
     dgraft_base_end_turn(&driver->base);
-    return dgraft_driver_may_rest(driver, now_ns)
-               ? earlier(earlier(driver->actions->wake_at_ns, traffic_due_at(driver)), rest->work_due_at_ns)
-               : 0;
+    if (!dgraft_driver_may_rest(driver, now_ns)) {
+        return 0; /* more than routine has happened: a whole turn follows */
+    }
+    check_invariants(driver);
+    return earlier(earlier(driver->actions->wake_at_ns, traffic_due_at(driver)), rest->work_due_at_ns);
 }

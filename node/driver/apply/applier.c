@@ -263,3 +263,27 @@ dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier)
     }
     return at;
 }
+
+const char *dgraft_applier_check(const struct applier *applier, const struct dgraft_core_status *core)
+{
+    const struct peers_members *members = &applier->peers->members;
+    if (applier->applied > applier->to || applier->to > applier->offered || applier->offered > core->commit) {
+        return "applied <= to <= offered <= commit index";
+    }
+    if (applier->to != applier->offered && applier->awaited == 0) {
+        return "offered entries are held back only while one is awaited";
+    }
+    if (applier->state_lost || dgraft_applier_rebuilds(applier)) {
+        return NULL; /* `applied` has gone back, and the core's index cannot */
+    }
+    if (applier->applied != core->applied || applier->applied < core->compacted.index) {
+        return "the core has the applier's index, and has compacted nothing after it";
+    }
+    if (members->applied_index > applier->applied && members->applied_index > applier->stall.taken_to) {
+        return "the applied members are those of an applied entry";
+    }
+    if (members->index <= applier->applied && members->applied_index != members->index) {
+        return "the members in force are the applied ones once their entry is applied";
+    }
+    return NULL;
+}

@@ -1,4 +1,8 @@
-/* The replicated state: hands committed entries to the state machine, and keeps the session table and the bookmark. */
+/* The replicated state: hands committed entries to the state machine, and keeps the session table and the bookmark.
+ *
+ * Invariants: applied <= to <= offered <= the core's commit index, and `to` lags only while an entry is awaited.
+ * Unless the state is lost or being rebuilt, the core has the same applied index, the log continues from there, and
+ * the applied members are those of that index. */
 #ifndef DGRAFT_NODE_APPLIER_H
 #define DGRAFT_NODE_APPLIER_H
 
@@ -196,6 +200,7 @@ void dgraft_applier_clear(struct applier *applier);
 void dgraft_applier_rewind(struct applier *applier);
 void dgraft_applier_forget_cluster(struct applier *applier);
 dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier);
+const char *dgraft_applier_check(const struct applier *applier, const struct dgraft_core_status *core);
 
 /* applier_entries.c */
 

@@ -172,3 +172,11 @@ struct dgraft_frame_header dgraft_base_frame_header(const struct base *base, dgr
                                         .store = base->identity.store,
                                         .generation = base->generation};
 }
+
+const char *dgraft_base_check(const struct base *base, const struct dgraft_core_status *core)
+{
+    if (base->commit != core->commit || base->leads != (core->role == DGRAFT_ROLE_LEADER)) {
+        return "base has the core's commit index and role";
+    }
+    return NULL;
+}

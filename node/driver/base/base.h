@@ -1,5 +1,7 @@
 /* What all modules of the driver share: options, identity, time, logging, calls of the program, and the node's health.
- * It is the lowest module. It has the core only to read it: the top files alone step it. */
+ * It is the lowest module. It has the core only to read it: the top files alone step it.
+ *
+ * Invariants: `commit` and `leads` agree with the core. */
 #ifndef DGRAFT_NODE_BASE_H
 #define DGRAFT_NODE_BASE_H
 
@@ -107,6 +109,7 @@ void dgraft_base_end_turn(struct base *base);
 /* Follows the role and the commit index. */
 void dgraft_base_take_notice(struct base *base, const struct dgraft_action_notice *notice);
 void dgraft_base_set_commit(struct base *base, dgraft_index commit);
+const char *dgraft_base_check(const struct base *base, const struct dgraft_core_status *core);
 void dgraft_base_log(struct base *base, enum dgraft_log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char *format, va_list arguments)

@@ -79,3 +79,12 @@ bool dgraft_compactor_plan_drop(struct compactor *compactor)
     dgraft_jobs_plan(compactor->jobs, &drop_job, compactor);
     return true;
 }
+
+const char *dgraft_compactor_check(const struct compactor *compactor, const struct dgraft_core_status *core)
+{
+    const dgraft_index stored = dgraft_storage_snapshot(compactor->log->storage).position.index;
+    if (core->compacted.index > core->snapshot.position.index || compactor->log->forget > stored) {
+        return "nothing after the newest snapshot is compacted";
+    }
+    return NULL;
+}

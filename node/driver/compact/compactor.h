@@ -1,5 +1,7 @@
 /* Frees the disk space that a snapshot has made unnecessary, in jobs, and looks after the segments that are kept.
  *
+ * Invariants: nothing after the newest snapshot is compacted, or about to be.
+ *
  *     forget (memory) -> drop ... (files) -> history ... (kept segments) */
 #ifndef DGRAFT_NODE_COMPACTOR_H
 #define DGRAFT_NODE_COMPACTOR_H
@@ -37,6 +39,7 @@ void dgraft_compactor_open(struct compactor *compactor, struct log *log, struct 
 void dgraft_compactor_reset(struct compactor *compactor);
 void dgraft_compactor_load(struct compactor *compactor, const struct dgraft_found *found);
 void dgraft_compactor_close(struct compactor *compactor);
+const char *dgraft_compactor_check(const struct compactor *compactor, const struct dgraft_core_status *core);
 /* Lets the log forget compacted entries, if no job uses them. */
 void dgraft_compactor_forget(struct compactor *compactor);
 /* Notes that a snapshot has replaced an older one, whose file is to be removed. */

@@ -305,3 +305,40 @@ dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder)
                                          : forwarder->base->now_ns + forwarder->base->options.core.election_timeout_ns;
     return waits && due_at_ns < at ? due_at_ns : at;
 }
+
+const char *dgraft_forwarder_check(const struct forwarder *forwarder, const struct dgraft_core_status *core)
+{
+    const struct forward_stream *stream = &forwarder->stream;
+    uint64_t pending[FORWARD_SESSIONS_MAX] = {0};
+    uint64_t offset = 0;
+    bool has_cursor = stream->cursor == NULL;
+    if (forwarder->term != core->term || forwarder->leader != core->leader) {
+        return "the forwarder has the core's term and leader";
+    }
+    for (const struct driver_command *command = forwarder->first; command != NULL; command = command->next) {
+        if (command->offset < offset || dgraft_forwarder_find(forwarder, &command->head) == NULL) {
+            return "the forward stream is ordered, and its commands can be looked up";
+        }
+        offset = command->offset + 1;
+        has_cursor = has_cursor || command == stream->cursor;
+        if (command->session == NULL || command->head.session == 0 || command->head.session != command->session->id) {
+            continue; /* it is in no open session of this node */
+        }
+        pending[command->session - forwarder->sessions.all] |= UINT64_C(1) << command->head.sequence % SESSION_WINDOW;
+        /* While commands are held, the table may be ahead of the state. */
+        struct dgraft_proposal_answer reply;
+        if (!forwarder->holds && answer_from_table(forwarder, command, &reply) &&
+            reply.fate == DGRAFT_PROPOSAL_COMMITTED) {
+            return "no command of the forward stream is done in the session table";
+        }
+    }
+    if (!has_cursor || offset > stream->end || stream->acked > stream->end) {
+        return "the cursor, the commands and the acknowledged offset are within the forward stream";
+    }
+    for (uint32_t i = 0; i < forwarder->sessions.count; i++) {
+        if (forwarder->sessions.all[i].id != 0 && forwarder->sessions.all[i].pending != pending[i]) {
+            return "the pending sequences of a session are those in the forward stream";
+        }
+    }
+    return NULL;
+}

@@ -1,5 +1,9 @@
 /* Gets commands done on any member: sends them to the leader, and ends them when this node has applied them.
  *
+ * Invariants: term and leader are the core's. The stream is ordered by offset, and contains its cursor. The
+ * `pending` bits of an open session are those of its commands in the stream, and the session table has none of these
+ * as done.
+ *
  * Each command is put into a session, so that it is applied once however often it is appended. It then becomes an item
  * of this node's stream (struct dgraft_forward). A leader appends the items of a stream only in their order, and each
  * new leader is sent all that have not ended, from the oldest on. So whatever part of a leader's log survives, a command
@@ -94,6 +98,7 @@ struct forwarded_proposal;
 struct forward_proposals {
     struct forwarded_proposal *all; /* proposals_max */
     uint32_t count;                 /* of those that were ever used */
+    uint32_t in_use;
     struct forwarded_proposal *free;
 };
 
@@ -153,6 +158,7 @@ void dgraft_forwarder_note_snapshot(struct forwarder *forwarder);
 void dgraft_forwarder_hold(struct forwarder *forwarder);
 void dgraft_forwarder_release(struct forwarder *forwarder);
 dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder);
+const char *dgraft_forwarder_check(const struct forwarder *forwarder, const struct dgraft_core_status *core);
 
 static inline struct driver_command **dgraft_forwarder_bucket(const struct forwarder *forwarder,
                                                               const struct dgraft_session_head *head)

@@ -22,6 +22,7 @@ static bool answer_proposal(struct driver_command *command, const struct dgraft_
     struct forwarder *forwarder = forwarded->forwarder;
     forwarded->next_free = forwarder->proposals.free;
     forwarder->proposals.free = forwarded;
+    forwarder->proposals.in_use--;
     dgraft_proposals_end(forwarder->requests, forwarded->proposal, answer);
     return true;
 }
@@ -44,6 +45,7 @@ static void take_proposal(struct forwarder *forwarder, struct dgraft_proposal *p
     struct forwarded_proposal *forwarded =
         proposals->free != NULL ? proposals->free : &proposals->all[proposals->count++];
     proposals->free = forwarded->next_free;
+    proposals->in_use++;
     *forwarded = (struct forwarded_proposal){.command = {.bytes = (uint32_t)bytes,
                                                          .pieces = proposal->pieces,
                                                          .piece_count = proposal->piece_count,

@@ -1,6 +1,8 @@
 /* The node's health and standing: whether it can do its part, whether it is still a member, and why it has stopped.
  * The modules below report their faults to `base`, or show them in their fields. This one reads all that, adds what only
- * time can tell, and comes to one judgement. It steps nothing: driver_fitness.c passes its events to the core. */
+ * time can tell, and comes to one judgement. It steps nothing: driver_fitness.c passes its events to the core.
+ *
+ * Invariants: only a node that has stopped waits to resume. */
 #ifndef DGRAFT_NODE_ASSESSOR_H
 #define DGRAFT_NODE_ASSESSOR_H
 
@@ -111,6 +113,7 @@ void dgraft_assessor_end_look(struct assessor *assessor, const struct dgraft_dri
                               dgraft_time_ns passed_ns);
 /* Returns when a turn is needed for a look; UINT64_MAX: never. */
 dgraft_time_ns dgraft_assessor_wake_at(const struct assessor *assessor);
+const char *dgraft_assessor_check(const struct assessor *assessor);
 
 /* assessor_judge.c */
 

@@ -133,3 +133,9 @@ bool dgraft_assessor_end_resume(struct assessor *assessor, enum dgraft_status st
     assessor->stop.why = *why;
     return true;
 }
+
+const char *dgraft_assessor_check(const struct assessor *assessor)
+{
+    const bool waits = assessor->stop.resume_at_ns != 0;
+    return !waits || assessor->base->health.poisoned ? NULL : "only a node that has stopped waits to resume";
+}

@@ -65,3 +65,8 @@ dgraft_time_ns dgraft_jobs_wake_at(const struct jobs *jobs)
 {
     return atomic_load(&jobs->state) == JOB_DONE ? 0 : UINT64_MAX;
 }
+
+const char *dgraft_jobs_check(const struct jobs *jobs)
+{
+    return dgraft_jobs_idle(jobs) == (jobs->kind == NULL) ? NULL : "a job has a kind exactly while it is under way";
+}

@@ -3,6 +3,8 @@
  *     IDLE --plan--> READY --work--> WORKING --> DONE --finish, end--> IDLE
  *     a turn         the thread that calls dgraft_driver_file_work     a later turn
  *
+ * Invariants: `kind` is set exactly while the state is not IDLE.
+ *
  * This module knows nothing of what a job does. Each subject defines the kinds of its own jobs, and remembers which of
  * them are due. Whenever no job is under way, driver_jobs.c asks the subjects in the order of their urgency. */
 #ifndef DGRAFT_NODE_JOBS_H
@@ -53,6 +55,7 @@ void dgraft_jobs_end_wait(struct jobs *jobs);
 dgraft_time_ns dgraft_jobs_waits_since(const struct jobs *jobs);
 /* Returns 0 if a job is done, and otherwise UINT64_MAX. */
 dgraft_time_ns dgraft_jobs_wake_at(const struct jobs *jobs);
+const char *dgraft_jobs_check(const struct jobs *jobs);
 
 static inline enum job_state dgraft_jobs_state(const struct jobs *jobs)
 {

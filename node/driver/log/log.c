@@ -172,3 +172,29 @@ bool dgraft_log_forget_compacted(struct log *log)
     log->forget = 0;
     return true;
 }
+
+const char *dgraft_log_check(const struct log *log, const struct dgraft_core_status *core)
+{
+    const struct log_cache *cache = &log->cache;
+    if (cache->end != core->last.index + 1) {
+        return "the log cache ends with the core's last entry";
+    }
+    if (core->durable > log->durable || log->durable > core->last.index) {
+        return "durable in the core <= durable in the storage <= last entry";
+    }
+    for (dgraft_index index = log->durable + 1; index < cache->end; index++) {
+        const struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
+        if (slot == NULL || slot->record == NULL) {
+            return "the log cache holds every record that is not durable";
+        }
+    }
+    /* Only the newest slots are compared, so that the cost does not grow with the cache. */
+    for (dgraft_index index = cache->end - 1; index >= cache->first && cache->end - index <= 4; index--) {
+        const struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
+        const dgraft_term term = dgraft_core_term_at(log->base->core, index);
+        if (slot == NULL || slot->entry.index != index || (term != 0 && term != slot->entry.term)) {
+            return "the log cache has the core's terms";
+        }
+    }
+    return NULL;
+}

@@ -1,5 +1,8 @@
 /* The log: the storage, the newest records in memory, the pending and the running write, and the log's time. Every read
- * of entries from the disk is made here. */
+ * of entries from the disk is made here.
+ *
+ * Invariants: the cache ends with the core's last entry, has the core's terms, and holds every record that is not
+ * durable. The core counts an entry as durable only after the storage has reported it. */
 #ifndef DGRAFT_NODE_LOG_H
 #define DGRAFT_NODE_LOG_H
 
@@ -106,6 +109,7 @@ bool dgraft_log_start(struct log *log);
 /* Forgets all that was to be written, before the storage is opened again. */
 void dgraft_log_reset(struct log *log);
 void dgraft_log_close(struct log *log);
+const char *dgraft_log_check(const struct log *log, const struct dgraft_core_status *core);
 /* Reserve space for entries that the core makes itself: one, or the two that a turn may need. Return false if there is
  * no memory; then nothing may be stepped. */
 bool dgraft_log_reserve_entry(struct log *log);

@@ -1,5 +1,8 @@
 /* The members, and one record for each other node: its disk, whether it belongs to this cluster, and where it is sent
- * to. */
+ * to.
+ *
+ * Invariants: the members in force and the watched leader are the core's. Every other member is reached as a
+ * member, unless the transport has refused its address. A member whose route is diverted is probed. */
 #ifndef DGRAFT_NODE_PEERS_H
 #define DGRAFT_NODE_PEERS_H
 
@@ -143,6 +146,7 @@ struct peers_members {
     dgraft_index applied_index;
     dgraft_node_set reached;     /* nodes whose address the transport has */
     dgraft_node_set non_members; /* those of them that are not members, known only from their requests */
+    dgraft_node_set unusable;    /* members whose address the transport has refused */
     dgraft_node_set overridden;  /* members whose address in the log is not, or not yet known to be, the given one */
 };
 
@@ -221,6 +225,7 @@ enum admission {
 void dgraft_peers_open(struct peers *peers, struct log *log, const struct dgraft_members *given);
 /* Forgets what depended on the log, before the storage is opened again. */
 void dgraft_peers_reset(struct peers *peers);
+const char *dgraft_peers_check(const struct peers *peers, const struct dgraft_core_status *core);
 /* Decides whether a message counts, and notes its sender. */
 enum admission dgraft_peers_admit(struct peers *peers, const struct dgraft_message *message,
                                   const struct dgraft_address *source);

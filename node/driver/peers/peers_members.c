@@ -84,6 +84,7 @@ static void reach_members(struct peers *peers)
             }
         }
     }
+    members->unusable = wanted & ~members->reached;
     members->non_members &= ~wanted;
     for (dgraft_node_set left = members->reached & ~wanted & ~members->non_members; left != 0; left &= left - 1) {
         transport->ops->peer_remove(transport, dgraft_node_set_first(left));

@@ -84,3 +84,22 @@ void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_
         "node %u and add it again",
         id, (unsigned long long)disk_id, id, where_it_is(), id);
 }
+
+const char *dgraft_peers_check(const struct peers *peers, const struct dgraft_core_status *core)
+{
+    const struct peers_members *members = &peers->members;
+    const dgraft_node_set others =
+        dgraft_membership_all(&core->membership) & ~dgraft_node_set_of(core->self) & ~members->unusable;
+    if (peers->watch.follows && peers->watch.leader != core->leader) {
+        return "the watched leader is the core's";
+    }
+    if ((others & ~members->reached) != 0 || (others & members->non_members) != 0) {
+        return "every member with a usable address is reached as a member";
+    }
+    for (dgraft_node_set left = others & ~peers->routes.rerouted; left != 0; left &= left - 1) {
+        if (peers->of[dgraft_node_set_first(left)].route.uses_other) {
+            return "a diverted route is probed";
+        }
+    }
+    return NULL;
+}

@@ -133,3 +133,16 @@ void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct 
         quarantine->stage = saves->must_replace || is_log_too_long(quarantine) ? QUARANTINE_YIELDS : QUARANTINE_KEEPS;
     }
 }
+
+const char *dgraft_quarantine_check(const struct quarantine *quarantine)
+{
+    const struct suspect_snapshots *marked = &quarantine->marks.suspects;
+    if (quarantine->stage != QUARANTINE_NONE && wrong_from(quarantine) == 0) {
+        return "only a wrong state is in quarantine";
+    }
+    if (dgraft_jobs_idle(quarantine->jobs) &&
+        (marked->first != quarantine->suspects.first || marked->last != quarantine->suspects.last)) {
+        return "the suspect snapshots are marked, or a job is under way";
+    }
+    return NULL;
+}

@@ -1,5 +1,8 @@
 /* Remembers that a state cannot be trusted, and keeps it from spreading (docs/decisions/0020-quarantine.md).
  *
+ * Invariants: there is a stage only while the state is wrong. While no job is under way, the marks name the suspect
+ * snapshots, or their write has failed.
+ *
  *   the state was      a start then         until                                 the mark
  *   outvoted           goes on with it      a majority has it                     suspect.mark
  *   loaded wrongly     loads again          a load gives the saved digest         lost.mark
@@ -82,6 +85,7 @@ enum quarantine_demand {
 /* quarantine.c */
 
 void dgraft_quarantine_open(struct quarantine *quarantine, struct applier *applier, struct jobs *jobs);
+const char *dgraft_quarantine_check(const struct quarantine *quarantine);
 static inline dgraft_index dgraft_quarantine_newest(const struct quarantine *quarantine)
 {
     return dgraft_storage_snapshot(quarantine->log->storage).position.index;

@@ -63,3 +63,27 @@ dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests)
     }
     return reads->indexed.first != NULL ? reads->give_up_at_ns : UINT64_MAX;
 }
+
+static uint32_t count_list(const struct dgraft_proposal *proposal)
+{
+    uint32_t count = 0;
+    for (; proposal != NULL; proposal = proposal->next) {
+        count++;
+    }
+    return count;
+}
+
+const char *dgraft_requests_check(const struct requests *requests, dgraft_index applied, uint32_t forwarded)
+{
+    const struct log_cache *cache = &requests->log->cache;
+    uint32_t waiting = requests->proposals.queue.count + forwarded + count_list(requests->upgrades.asking) +
+                       count_list(requests->upgrades.later);
+    for (dgraft_index index = applied < cache->first ? cache->first : applied + 1; index < cache->end; index++) {
+        const struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
+        waiting += slot != NULL && slot->proposal != NULL;
+    }
+    if (waiting != requests->proposals.unanswered) {
+        return "every unanswered proposal is queued, forwarded, or in a slot after the applied index";
+    }
+    return NULL;
+}

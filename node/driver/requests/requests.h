@@ -1,5 +1,8 @@
 /* The inbox, through which any thread passes requests to the driver, and all that waits for an answer: proposals,
- * reads, changes of the members, and transfers. Each is answered exactly once. */
+ * reads, changes of the members, and transfers. Each is answered exactly once.
+ *
+ * Invariants: `unanswered` counts the proposals that are queued, wait as upgrades, are forwarded, or have a slot
+ * after the applied index. So none waits at or below that index. */
 #ifndef DGRAFT_NODE_REQUESTS_H
 #define DGRAFT_NODE_REQUESTS_H
 
@@ -134,6 +137,8 @@ void dgraft_requests_reset(struct requests *requests);
 void dgraft_requests_end(struct requests *requests);
 void dgraft_requests_close(struct requests *requests);
 dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests);
+/* `forwarded` is the number of proposals that the forwarder holds. */
+const char *dgraft_requests_check(const struct requests *requests, dgraft_index applied, uint32_t forwarded);
 
 /* requests_inbox.c */
 

@@ -121,3 +121,8 @@ void dgraft_sender_note_message(struct sender *sender, const struct dgraft_messa
         sender->asked[message->from] = token;
     }
 }
+
+const char *dgraft_sender_check(const struct sender *sender)
+{
+    return sender->heads_count == 0 ? NULL : "a turn flushes every append";
+}

@@ -1,4 +1,6 @@
-/* Sends the core's messages to peers, and answers to clients. It has the fragments of both transports. */
+/* Sends the core's messages to peers, and answers to clients. It has the fragments of both transports.
+ *
+ * Invariants: a turn flushes every append, so the transport keeps no view of a record after it. */
 #ifndef DGRAFT_NODE_SENDER_H
 #define DGRAFT_NODE_SENDER_H
 
@@ -45,6 +47,7 @@ struct sender {
 /* Returns OK, NO_MEMORY or CONFIG. It must be closed in any case. */
 enum dgraft_status dgraft_sender_open(struct sender *sender, const struct peers *peers, struct dgraft_why *why);
 void dgraft_sender_close(struct sender *sender);
+const char *dgraft_sender_check(const struct sender *sender);
 /* Flushes the peers' transport. Appends are sent without copying heads and records; after this the transport no longer
  * needs them. */
 void dgraft_sender_flush(struct sender *sender);

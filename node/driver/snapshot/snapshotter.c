@@ -95,3 +95,23 @@ dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter)
     }
     return at;
 }
+
+const char *dgraft_snapshotter_check(const struct snapshotter *snapshotter, const struct dgraft_core_status *core)
+{
+    const struct snapshot_making *making = &snapshotter->making;
+    const struct applier *applier = snapshotter->applier;
+    if (making->next != MAKE_NONE && making->snapshot.position.index > applier->applied &&
+        !dgraft_applier_rebuilds(applier)) {
+        return "no draft of a snapshot is beyond the applied index";
+    }
+    if (!dgraft_jobs_idle(snapshotter->jobs)) {
+        return NULL; /* the job may replace the snapshot, or use the save */
+    }
+    if (!core->repairing && core->snapshot.position.index != dgraft_quarantine_newest(snapshotter->quarantine)) {
+        return "core and storage name the same snapshot";
+    }
+    if (making->saving != NULL && applier->state_lost && !snapshotter->base->more_waits) {
+        return "no save of a lost state stays open";
+    }
+    return NULL;
+}

@@ -1,6 +1,9 @@
 /* The driver's snapshots, and backups, which are snapshots that somebody else reads. Their files are written in
  * parallel to the log, in jobs (jobs.h).
  *
+ * Invariants: while no job is under way and the log needs no repair, core and storage name the same snapshot. Except
+ * in a rebuild, no draft is beyond the applied index. No save of a lost state stays open.
+ *
  *   made here      begin -> write ... -> seal -> check ... -> publish -> the core hears SNAPSHOT
  *   for a backup   begin -> write ... -> seal -> check ... -> the backup opens the file -> discard
  *   a leader's     write chunk ... -> recheck ... -> load ... -> take -> the core hears SNAPSHOT_RECEIVED
@@ -223,6 +226,7 @@ void dgraft_snapshotter_close(struct snapshotter *snapshotter);
 /* Once a turn, before a job is planned: prepares backups, and begins or continues a snapshot if that is due. */
 void dgraft_snapshotter_tend(struct snapshotter *snapshotter);
 dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter);
+const char *dgraft_snapshotter_check(const struct snapshotter *snapshotter, const struct dgraft_core_status *core);
 
 /* These plan a job if one is due, and return whether they have. No job may be under way. */
 

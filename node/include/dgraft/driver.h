@@ -360,8 +360,8 @@ struct dgraft_driver_options {
     /* The flight recorder. path NULL: no recorder; fs NULL: the one above; the driver fills in `cluster`. If its disk
      * is full or fails, the record ends, and the driver logs that and continues. */
     struct dgraft_flight_options flight;
-    bool check_invariants;        /* check the core after every step: slow; a broken rule ends the process with a
-                                     message */
+    bool check_invariants;        /* check the core after every step, and the driver after every turn: slow; a broken
+                                     rule ends the process with a message */
     uint64_t snapshot_tail_bytes; /* limit for the entries kept before a snapshot; 0: only core.compact_tail limits
                                      them */
     /* Where members are, if the log may have old addresses: see `addresses` in struct dgraft_node_options. Only ids and
