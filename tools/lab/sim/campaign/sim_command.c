@@ -38,7 +38,7 @@ static const struct argp_option options[] = {
     {"seconds", 'T', "SECONDS", 0, "Stop after this long, such as 90 or 5m", 1},
     {"nodes", 'N', "LIST", 0, "Sizes of clusters, such as 1,2,3,5", 1},
     {"jobs", 'j', "N", 0, "Number of processes (1)", 1},
-    {"bare", 'b', NULL, 0, "Skip the core's own checks", 1},
+    {"bare", 'b', NULL, 0, "Skip the nodes' own checks", 1},
     {"acts", 'a', "LIST", 0, "Use these scenarios in every seed, instead of random ones: " SIM_ACT_NAMES, 1},
     {"rate", 'R', "N", 0, "Multiply the faults and the changes of members by N", 1},
     {"flights", 'F', "DIR", 0, "Directory for flight records (sim-flights)", 2},

@@ -152,6 +152,7 @@ static enum dgraft_status open_driver(struct sim_kv_node *node, struct dgraft_wh
                                             .clock = read_clock,
                                             .clock_context = world,
                                             .proposals_max = 256,
+                                            .check_invariants = !world->run->options.bare,
                                             .fragment_seed = sim_random_next(world->random) | 1};
     dgraft_config_defaults(&options.core, node->id);
     options.core.seed = sim_random_next(world->random);

@@ -167,6 +167,7 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
                                             .clock_context = member,
                                             .cache_bytes_max = 262144,
                                             .proposals_max = 256,
+                                            .check_invariants = !world->run->options.bare,
                                             .snapshot_every = world->plan.snapshot_every,
                                             .fragment_seed = sim_random_next(world->random) | 1,
                                             .forward = true};
