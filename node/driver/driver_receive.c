@@ -385,6 +385,7 @@ void dgraft_driver_receive(struct dgraft_driver *driver)
     if (apart) {
         receive_by(driver, &second);
     }
+    dgraft_peers_use_held_sources(&driver->peers);
     dgraft_driver_report_gaps(driver);
     dgraft_driver_append_forwarded(driver);
     struct dgraft_event event;

@@ -48,8 +48,9 @@ struct route_source {
 struct peer_route {
     struct dgraft_address listed;  /* as in the list of members */
     struct dgraft_address source;  /* another one, from which it sent while the listed one was silent */
+    struct dgraft_address held;    /* a third one, from which it sent just after `source` was heard; size 0: none */
     dgraft_time_ns listed_at_ns;   /* when it was last known to be at the listed address */
-    dgraft_time_ns heard_at_ns;    /* time of the last message from any address that counted */
+    dgraft_time_ns heard_at_ns;    /* time of the last message that counted, except from `held` */
     dgraft_time_ns tried_since_ns; /* since when the listed address is asked, because the member is heard elsewhere */
     bool uses_other;               /* the transport sends to `source` */
     bool copy_logged;              /* that another node runs with a copy of the disk */
@@ -290,6 +291,8 @@ bool dgraft_peers_find_old(struct peers *peers, dgraft_node_id *old);
 
 /* Once a turn: tries the other address of silent members. */
 void dgraft_peers_probe_routes(struct peers *peers);
+/* After receiving, in every kind of turn: uses an address that was held back, if the one in use has fallen silent. */
+void dgraft_peers_use_held_sources(struct peers *peers);
 
 /* Replaces a configured address by the one in the log if the member answers only there, so that clients can find it. */
 void dgraft_peers_report_addresses(const struct peers *peers, struct dgraft_members *members);

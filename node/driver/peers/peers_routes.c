@@ -7,6 +7,8 @@
  *     elsewhere diverts nothing.
  *   - If the member falls silent, both addresses are tried in turn. It may have moved back, and a learner sends nothing
  *     until it is asked.
+ * A datagram from a third address may be a late one, whose translated address has expired since. So that address is held
+ * back while the one in use is being heard.
  * If the list gives a member a new address before the member is there, the old one is used meanwhile. If the program
  * gives another address than the log has (peers_configured.c), that is the listed one, and the log's is the other one
  * from the beginning.
@@ -153,6 +155,7 @@ static void use_listed(struct peers *peers, dgraft_node_id id)
     route->listed_at_ns = peers->base->now_ns;
     route->heard_at_ns = peers->base->now_ns;
     route->tried_since_ns = 0;
+    route->held.size = 0;
     peers->routes.rerouted &= ~dgraft_node_set_of(id);
     if (route->uses_other) {
         send_to(peers, id, ROUTE_LISTED);
@@ -316,26 +319,75 @@ static bool list_is_silent(struct peers *peers, dgraft_node_id id, const struct 
     return silent_since(peers, route->tried_since_ns);
 }
 
-bool dgraft_peers_check_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
+/* Returns whether the member was heard so recently that its address is not in doubt. If that address has just expired,
+ * this time and one more heartbeat must pass without an election. */
+static bool was_just_heard(const struct peers *peers, const struct peer_route *route)
+{
+    const dgraft_time_ns quiet_ns = peers->base->now_ns - route->heard_at_ns;
+    return quiet_ns < 2 * peers->base->options.core.heartbeat_interval_ns && quiet_ns < timeout_ns(peers) / 2;
+}
+
+static void use_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
 {
     struct peer_route *route = &peers->of[id].route;
+    route->source = *source;
+    route->held.size = 0;
+    peers->routes.rerouted |= dgraft_node_set_of(id);
+    send_to(peers, id, ROUTE_OTHER);
+}
+
+/* Decides where a member is sent to, after a message from this source while its listed address is silent. */
+static void follow_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
+{
+    struct peer_route *route = &peers->of[id].route;
+    if (route->uses_other && dgraft_address_equal(source, &route->source)) {
+        route->held.size = 0; /* the address in use still works */
+        route->heard_at_ns = peers->base->now_ns;
+    } else if (route->uses_other && was_just_heard(peers, route)) {
+        route->held = *source; /* either address may be the expired one */
+    } else {
+        use_source(peers, id, source); /* no other address is known to work */
+        route->heard_at_ns = peers->base->now_ns;
+    }
+}
+
+bool dgraft_peers_check_source(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
+{
     if (is_listed(peers, id, source)) {
         use_listed(peers, id);
         return true;
     }
-    if (has_routes(peers, id)) {
-        if (!list_is_silent(peers, id, source)) {
-            if (!from_listed_process(peers, id, source)) {
-                return false;
-            }
-        } else if (!route->uses_other || !dgraft_address_equal(source, &route->source)) {
-            route->source = *source;
-            peers->routes.rerouted |= dgraft_node_set_of(id);
-            send_to(peers, id, ROUTE_OTHER);
+    if (!has_routes(peers, id)) {
+        peers->of[id].route.heard_at_ns = peers->base->now_ns;
+        return true; /* it has no address of its own to compare the source with */
+    }
+    if (list_is_silent(peers, id, source)) {
+        follow_source(peers, id, source);
+        return true; /* the member may have moved */
+    }
+    if (from_listed_process(peers, id, source)) {
+        peers->of[id].route.heard_at_ns = peers->base->now_ns;
+        return true; /* one process has several addresses */
+    }
+    return false; /* it may be a second process, with a copy of the directory */
+}
+
+/* A follower whose address has changed answers from the new one once, and then waits for the next heartbeat. Only a
+ * leader expects answers all the time, so only it can conclude from silence that the held address is the right one. */
+void dgraft_peers_use_held_sources(struct peers *peers)
+{
+    for (dgraft_node_set left = peers->routes.rerouted; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        struct peer_route *route = &peers->of[id].route;
+        if (route->held.size == 0 || was_just_heard(peers, route)) {
+            continue;
+        }
+        if (peers->base->leads && has_routes(peers, id)) {
+            use_source(peers, id, &route->held);
+        } else {
+            route->held.size = 0;
         }
     }
-    route->heard_at_ns = peers->base->now_ns;
-    return true;
 }
 
 /* Returns how long it takes until a majority has answered; 0: unknown. If the transport does not measure it, members

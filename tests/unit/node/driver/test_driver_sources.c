@@ -18,6 +18,11 @@ static struct rig_cluster twin; /* only its node 3 runs, at "copy:3" */
 static enum translation translation;
 static dgraft_node_id untranslated; /* 0: none is exempt */
 static dgraft_node_id moved;        /* it is reached only at "nat:N" */
+static char mapping[8] = "nat";     /* the host of its translated address; those before it have expired */
+static unsigned sent_to_expired;
+static uint8_t last_sent[DGRAFT_FRAME_HEAD_MAX]; /* its last heartbeat, or answer to one */
+static size_t last_sent_bytes;
+static dgraft_node_id last_sent_to;
 static bool as_version_0_1_1;
 static unsigned copies_reported;
 static unsigned reports_lost;
@@ -61,6 +66,16 @@ static void carry(void *context, const struct dgraft_address *from, const struct
         bytes = old;
     }
     copy_answered += decoded && frame.header.type == DGRAFT_MESSAGE_PRE_VOTE_REFUSE && id_at(to) == 3;
+    if (id_at(to) == moved && reply && !is_host(to, mapping)) {
+        sent_to_expired++;
+        return;
+    }
+    if (id_at(from) == moved && decoded && size <= sizeof last_sent &&
+        (frame.header.type == DGRAFT_MESSAGE_APPEND || frame.header.type == DGRAFT_MESSAGE_APPEND_ACK)) {
+        memcpy(last_sent, bytes, size);
+        last_sent_bytes = size;
+        last_sent_to = id_at(to);
+    }
     if ((id_at(to) == moved && !reply) ||
         (id_at(from) == moved && decoded && frame.header.type == DGRAFT_MESSAGE_PRE_VOTE_REQUEST)) {
         return;
@@ -69,9 +84,14 @@ static void carry(void *context, const struct dgraft_address *from, const struct
         reports_lost += decoded && frame.header.type == DGRAFT_FRAME_REPORT;
         return;
     }
-    const char *host = context == &twin                                                                   ? "copy"
-                       : id_at(from) == moved || (id_at(from) != untranslated && comes_translated(reply)) ? "nat"
-                                                                                                          : "node";
+    const char *host = "node";
+    if (context == &twin) {
+        host = "copy";
+    } else if (id_at(from) == moved) {
+        host = mapping;
+    } else if (id_at(from) != untranslated && comes_translated(reply)) {
+        host = "nat";
+    }
     const struct dgraft_address source = address_of(host, id_at(from));
     const struct dgraft_address target = address_of("node", id_at(to));
     dgraft_memory_hub_inject(is_host(to, "copy") ? twin.hub : cluster.hub, &source, &target, bytes, size);
@@ -177,6 +197,119 @@ Test(driver_sources, that_replace_an_expired_one_reach_a_member_that_has_moved)
     peers->routes.rerouted = dgraft_node_set_of(moved);
     rig_commit(&cluster, 1);
     cr_assert(rig_settled(&cluster, 10000));
+}
+
+/* Runs until the member that has moved has sent a heartbeat or an answer to one, and that has arrived. */
+static void await_heartbeat(void)
+{
+    last_sent_bytes = 0;
+    for (int ms = 0; ms < 1000 && last_sent_bytes == 0; ms++) {
+        rig_run(&cluster, 1);
+    }
+    cr_assert_neq(last_sent_bytes, 0u);
+    rig_run(&cluster, 1);
+}
+
+static void deliver_from(const char *host)
+{
+    const struct dgraft_address source = address_of(host, moved);
+    const struct dgraft_address target = address_of("node", last_sent_to);
+    dgraft_memory_hub_inject(cluster.hub, &source, &target, last_sent, last_sent_bytes);
+}
+
+/* Returns the leader. It needs the answers of the follower that has moved, because the other one is down. */
+static dgraft_node_id move_needed_follower(void)
+{
+    const dgraft_node_id leader = rig_lead(&cluster);
+    struct peers *peers = &cluster.nodes[leader].driver->peers;
+    moved = leader % 3 + 1;
+    strcpy(mapping, "nat1");
+    peers->of[moved].route.source = address_of(mapping, moved);
+    peers->routes.rerouted = dgraft_node_set_of(moved);
+    rig_run(&cluster, 5000);
+    await_heartbeat();
+    deliver_from("nat0"); /* the first doubt about the address in use begins the wait for the listed one */
+    rig_run(&cluster, 5000);
+    rig_kill(&cluster, moved % 3 + 1, NULL, NULL);
+    cluster.rests = true;
+    rig_run(&cluster, 1000);
+    cr_assert_eq(rig_lead(&cluster), leader);
+    await_heartbeat();
+    sent_to_expired = 0;
+    return leader;
+}
+
+static void expect_no_election(dgraft_node_id leader)
+{
+    const dgraft_term term = rig_status(&cluster, leader).core.term;
+    for (int ms = 0; ms < 2000; ms++) {
+        rig_run(&cluster, 1);
+        cr_assert_eq(rig_status(&cluster, leader).core.role, DGRAFT_ROLE_LEADER, "after %d ms", ms);
+    }
+    cr_assert_eq(rig_status(&cluster, leader).core.term, term);
+    rig_commit(&cluster, 1);
+    cr_assert(rig_settled(&cluster, 100));
+}
+
+Test(driver_sources, of_a_late_datagram_do_not_replace_one_that_was_just_heard)
+{
+    const dgraft_node_id leader = move_needed_follower();
+    deliver_from("nat0");
+    expect_no_election(leader);
+    cr_assert_eq(sent_to_expired, 0u);
+}
+
+/* The follower sends one datagram from its new address, as when a heartbeat or its answer was under way. */
+Test(driver_sources, that_a_follower_gets_anew_are_used_before_an_election)
+{
+    const dgraft_node_id leader = move_needed_follower();
+    strcpy(mapping, "nat2");
+    deliver_from(mapping);
+    expect_no_election(leader);
+    cr_assert_leq(sent_to_expired, 3u);
+}
+
+/* On a slow link, answers from the old address are still arriving when it has expired. */
+Test(driver_sources, that_follow_slow_answers_from_the_old_one_are_used_before_an_election)
+{
+    const dgraft_node_id leader = move_needed_follower();
+    const uint64_t heartbeat_ms = cluster.nodes[leader].options.core.heartbeat_interval_ns / RIG_MS;
+    strcpy(mapping, "nat2");
+    for (int answer = 0; answer < 2; answer++) {
+        deliver_from("nat1");
+        rig_run(&cluster, heartbeat_ms / 2);
+    }
+    deliver_from(mapping);
+    expect_no_election(leader);
+}
+
+Test(driver_sources, of_a_follower_that_restarts_elsewhere_are_used_soon)
+{
+    struct dgraft_why why = {.text = ""};
+    const dgraft_node_id leader = move_needed_follower();
+    const uint64_t timeout_ms = cluster.nodes[leader].options.core.election_timeout_ns / RIG_MS;
+    cr_assert_eq(rig_start(&cluster, moved % 3 + 1, &why), DGRAFT_OK, "%s", why.text);
+    rig_run(&cluster, 1000);
+    await_heartbeat();
+    rig_kill(&cluster, moved, NULL, NULL);
+    strcpy(mapping, "nat2");
+    cr_assert_eq(rig_start(&cluster, moved, &why), DGRAFT_OK, "%s", why.text);
+    rig_commit(&cluster, 1);
+    cr_assert(rig_settled(&cluster, 10 * timeout_ms));
+}
+
+Test(driver_sources, that_a_leader_gets_anew_are_used_before_an_election)
+{
+    moved = rig_lead(&cluster);
+    for (dgraft_node_id id = moved % 3 + 1; id != moved; id = id % 3 + 1) {
+        struct peer_route *route = &cluster.nodes[id].driver->peers.of[moved].route;
+        route->listed_at_ns = route->tried_since_ns = 1; /* the listed address has long been silent */
+    }
+    for (unsigned number = 1; number <= 3; number++) {
+        (void)snprintf(mapping, sizeof mapping, "nat%u", number);
+        expect_no_election(moved);
+        await_heartbeat();
+    }
 }
 
 static void note_left(void *context, dgraft_node_id successor)
