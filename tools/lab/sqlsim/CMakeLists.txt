@@ -13,7 +13,7 @@ add_custom_command(OUTPUT extension.o
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/isolate" "${CMAKE_LINKER}" "${CMAKE_NM}" "${CMAKE_OBJCOPY}" extension.o ${objects}
     DEPENDS isolate dgraft_sqlite ${objects} COMMAND_EXPAND_LISTS VERBATIM)
 
-add_executable(dgraft_sqlite_sim sqlsim_main.c sqlsim_calls.c sqlsim_clients.c sqlsim_faults.c sqlsim_files.c sqlsim_history.c
+add_executable(dgraft_sqlite_sim sqlsim_main.c sqlsim_ahead.c sqlsim_calls.c sqlsim_clients.c sqlsim_faults.c sqlsim_files.c sqlsim_history.c
     sqlsim_log.c sqlsim_plain.c sqlsim_process.c sqlsim_replica.c sqlsim_run.c sqlsim_threads.c extension.o)
 dgraft_compile_options(dgraft_sqlite_sim)
 target_compile_definitions(dgraft_sqlite_sim PRIVATE _GNU_SOURCE)

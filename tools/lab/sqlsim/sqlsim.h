@@ -6,7 +6,7 @@
  *   sqlsim_files.c    files, on the simulated disk of lab/sim
  *   sqlsim_plain.c    SQLite's VFS "unix", for temporary and attached files
  *   sqlsim_log.c      a model of Raft: one list of commands, and how much of it each member has
- *   sqlsim_replica.c  a model of replica.h on top of that, with sqlsim_calls.c
+ *   sqlsim_replica.c  a model of replica.h on top of that, with sqlsim_calls.c and sqlsim_ahead.c
  *
  * sqlsim_run.c runs one seed: clients (sqlsim_clients.c) work while faults strike (sqlsim_faults.c), and
  * sqlsim_history.c judges what they see. Each seed gets a real process of its own, so little is ever freed. */
@@ -37,7 +37,7 @@
 #define SQLSIM_COUNTS(X) \
     X(reads) X(commits) X(large_commits) X(vacuums) X(refused) X(refused_as_full) X(unknown) X(plain_faults) X(kills) \
     X(power_cuts) X(exits) X(handovers) X(cuts) X(slowdowns) X(fills) X(fills_of_all) X(damages) X(late_commands) X(saves) \
-    X(loads) X(not_stored) X(states_lost)
+    X(loads) X(not_stored) X(states_lost) X(awaited) X(short_at_search) X(short_at_open) X(truncations) X(files_kept)
 /* clang-format on */
 
 struct sqlsim_outcome {
@@ -98,6 +98,7 @@ struct sqlsim_member {
     uint64_t draft_bytes;
     struct sqlsim_snapshot snapshot;
     bool must_rebuild;
+    uint64_t lost_to; /* where its log ended when it last lost entries */
 };
 
 struct sqlsim_process {
@@ -109,12 +110,14 @@ struct sqlsim_process {
     bool has_read;        /* so its file is known to be whole */
     uint32_t newest_read; /* the position in the history */
     unsigned clients;     /* that have not finished */
+    uint32_t must_keep;   /* the change counter of a file whose last commit the log has lost; 0: none */
 };
 
 struct sqlsim_world {
     uint64_t seed;
     bool traces;
     struct sim_random random;
+    struct sim_random ahead_random; /* for sqlsim_ahead.c */
     uint64_t now_ns;
     struct sqlsim_outcome *outcome;
     struct sqlsim_process *process; /* of the running thread; NULL: it belongs to the simulator */
@@ -133,6 +136,7 @@ struct sqlsim_world {
     unsigned wait_ms;
     bool large; /* some rows need several commands */
     bool plain_faults;
+    bool doubts_logs; /* starts do not know how much of their logs is committed, and may lose the end */
 };
 
 extern struct sqlsim_world world;

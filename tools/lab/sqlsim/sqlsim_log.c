@@ -79,6 +79,15 @@ void sqlsim_log_compact(struct sqlsim_member *member, struct sqlsim_snapshot sna
     sqlsim_wake(member);
 }
 
+void sqlsim_log_truncate(struct sqlsim_member *member, uint64_t keep)
+{
+    member->lost_to = member->stored > member->lost_to ? member->stored : member->lost_to;
+    while (member->stored > keep) {
+        member->log_end -= entries[member->stored--].size + world.entry_bytes;
+    }
+    sqlsim_log_wake();
+}
+
 static bool is_majority(unsigned count)
 {
     return 2 * count > world.member_count;

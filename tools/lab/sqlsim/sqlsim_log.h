@@ -60,6 +60,9 @@ void sqlsim_log_abandon(struct sqlsim_call *call);
 /* Replaces the entries up to the snapshot's. */
 void sqlsim_log_compact(struct sqlsim_member *member, struct sqlsim_snapshot snapshot);
 
+/* Removes a member's entries after `keep`, which its snapshot must not include. */
+void sqlsim_log_truncate(struct sqlsim_member *member, uint64_t keep);
+
 /* Call it after any change of a member that may let the cluster go on. */
 void sqlsim_log_wake(void);
 

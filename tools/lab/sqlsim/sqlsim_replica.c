@@ -3,7 +3,6 @@
 
 #include "only_voter.h"
 #include "replica_bookmark.h"
-#include "replica_open.h"
 #include "snapshot_state.h"
 
 #include <dgraft/log_walk.h>
@@ -156,7 +155,7 @@ static void load_state(struct dgraft_replica *replica)
     void *state = replica->options.state;
     sqlsim_trace("loads the state at %llu", (unsigned long long)index);
     world.outcome->loads++;
-    replica->lost = true;
+    replica->lost = replica->has_loaded = true;
     replica->failed = false;
     replica->handed = 0;
     replica->resume_ns = world.now_ns + draw(10 * NS_PER_MS, 2 * NS_PER_S);
@@ -338,7 +337,7 @@ static void *run_applier(void *argument)
     struct dgraft_replica *replica = argument;
     struct sqlsim_member *member = replica->member;
     while (!replica->closing || replica->calls != NULL || replica->writer.view != NULL) {
-        const bool works = !replica->closing && world.now_ns >= replica->resume_ns;
+        const bool works = !replica->closing && !sqlsim_ahead_holds_back(replica) && world.now_ns >= replica->resume_ns;
         const bool must_load = replica->lost || replica->applied < member->snapshot.index;
         replica->writer.wanted = replica->writer.wanted && !must_load && !replica->closing;
         if (sqlsim_calls_answer(replica)) {
@@ -377,6 +376,10 @@ FAKE(struct dgraft_replica *, dgraft_open_replica, const struct dgraft_replica_o
     replica->loaded = replica->applied;
     replica->lost = member->must_rebuild || (replica->applied == 0 && error == EEXIST);
     sqlsim_trace("opens with the bookmark %llu", (unsigned long long)replica->applied);
+    if (!sqlsim_ahead_start(replica, extras, why)) {
+        free(replica);
+        return NULL;
+    }
     sqlsim_note_troubles();
     member->replica = replica;
     sqlsim_log_wake();

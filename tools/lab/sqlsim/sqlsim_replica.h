@@ -3,6 +3,7 @@
 #ifndef SQLSIM_REPLICA_H
 #define SQLSIM_REPLICA_H
 
+#include "replica_open.h"
 #include "sqlsim_log.h"
 
 struct dgraft_replica_writer {
@@ -35,6 +36,14 @@ struct dgraft_replica {
     bool failed;  /* either was reported during this batch */
     bool closing;
     bool closed;
+
+    /* For sqlsim_ahead.c. */
+    uint64_t awaited; /* `ahead_to`, until it is known to be committed, or is lost; 0: none */
+    enum dgraft_status (*keep_ahead)(void *keeper, struct dgraft_why *why);
+    void *keeper;
+    uint64_t first_snapshot; /* the index of the one that the start has found */
+    bool has_loaded;         /* or has tried to */
+    bool gives_up;           /* `keep_ahead` runs */
 };
 
 /* The last COMMIT that the running thread has submitted. */
@@ -55,5 +64,14 @@ void sqlsim_replica_drop(struct sqlsim_member *member);
 
 /* For the replica's thread: does what one call waits for. Returns false if there is nothing to do. */
 bool sqlsim_calls_answer(struct dgraft_replica *replica);
+
+/* Takes `ahead_to` and `keep_ahead` at a start. Returns false if the start fails. */
+bool sqlsim_ahead_start(struct dgraft_replica *replica, const struct replica_extras *extras, struct dgraft_why *why);
+
+/* Returns whether a member's log has lost entries, or is about to, and has not got them back. */
+bool sqlsim_ahead_has_lost(const struct sqlsim_member *member);
+
+/* For the replica's thread: returns whether replays and rebuilds must wait. It may give the state up instead. */
+bool sqlsim_ahead_holds_back(struct dgraft_replica *replica);
 
 #endif

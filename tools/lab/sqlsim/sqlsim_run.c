@@ -11,6 +11,7 @@
 #include <xxhash.h>
 
 #define PATIENCE_NS (120 * NS_PER_S)
+#define AHEAD_SEED  UINT64_C(0x6168656164)
 
 struct sqlsim_world world;
 
@@ -72,7 +73,7 @@ void *sqlsim_grow(void *memory, size_t old_size, size_t size)
     return grown;
 }
 
-/* SQLite's own lines name its version. No disk loses a synced write here. */
+/* SQLite's own lines name its version. A file is kept only after damage, or while its log lacks entries that it had. */
 static void trace_log(void *unused, int code, const char *line)
 {
     (void)unused;
@@ -80,7 +81,7 @@ static void trace_log(void *unused, int code, const char *line)
         sqlsim_trace("%s", line);
     }
     if ((strstr(line, "the log lacks") != NULL || strstr(line, "data.lost") != NULL) &&
-        !world.process->member->damaged) {
+        !world.process->member->damaged && !sqlsim_ahead_has_lost(world.process->member)) {
         sqlsim_fail("a start builds a second file after an ordinary crash");
     }
 }
@@ -169,6 +170,8 @@ void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *outcome)
     world.save_every = chance(80) ? (unsigned)draw(5, 100) : 1000;
     world.wait_ms = chance(50) ? 5000 : 2000;
     world.plain_faults = chance(40);
+    world.ahead_random.state = seed ^ AHEAD_SEED;
+    world.doubts_logs = sim_random_below(&world.ahead_random, 3) == 0;
     sqlsim_trace("%u members, wait_ms=%u", world.member_count, world.wait_ms);
     EACH_MEMBER (member) {
         *member = (struct sqlsim_member){.id = (unsigned)(member - world.members) + 1, .limit_bytes = SQLSIM_NEVER};
