@@ -1,4 +1,7 @@
 # The simulator's own parts, and a slice of what it is for.
+dgraft_test_program(sim_findings FILES sim_findings LINKS dgraft::sim dgraft_kv
+                    INCLUDES ${DGRAFT_STORAGE_FOLDERS} ${DGRAFT_NODE_FOLDERS})
+target_link_options(test_sim_findings PRIVATE -Wl,--wrap=sim_leaders_healed,--wrap=sim_kv_wait)
 dgraft_test_program(sim LINKS dgraft::sim INCLUDES ${DGRAFT_STORAGE_FOLDERS} ${DGRAFT_NODE_FOLDERS})
 
 add_test(NAME sim/slice COMMAND dgraft_sim --seeds 40 --slice)
@@ -19,7 +22,18 @@ if(TARGET dgraft_sqlite_sim)
     add_test(NAME sim/sqlite_futile_checkpoints COMMAND dgraft_sqlite_sim --seed 9202477)
     add_test(NAME sim/sqlite_torn_header COMMAND dgraft_sqlite_sim --seed 9400293)
     add_test(NAME sim/sqlite_no_room_for_a_snapshot COMMAND dgraft_sqlite_sim --seed 9300676)
+
+    add_executable(sqlsim_stall sqlsim_stall.c)
+    dgraft_compile_options(sqlsim_stall)
+    target_link_libraries(sqlsim_stall PRIVATE sqlite_simulator)
+    target_link_options(sqlsim_stall PRIVATE -Wl,--wrap=sqlsim_run_faults,--wrap=sqlsim_history_begin_read)
+    add_test(NAME sim/sqlite_stall COMMAND sqlsim_stall)
+    add_test(NAME sim/sqlite_stall_and_stale_read COMMAND sqlsim_stall forged)
+    set_tests_properties(sim/sqlite_stall PROPERTIES PASS_REGULAR_EXPRESSION "member 1 does not commit")
+    set_tests_properties(sim/sqlite_stall_and_stale_read PROPERTIES PASS_REGULAR_EXPRESSION "a read finds transaction")
+
     set_tests_properties(sim/sqlite sim/sqlite_twice sim/sqlite_futile_checkpoints sim/sqlite_torn_header
+                         sim/sqlite_stall sim/sqlite_stall_and_stale_read
                          PROPERTIES LABELS sim TIMEOUT ${DGRAFT_HANG_SECONDS})
 endif()
 

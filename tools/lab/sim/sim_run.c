@@ -398,7 +398,7 @@ static dgraft_term newest_term(const struct sim_run *run)
     return newest;
 }
 
-/* I-REPLY: no request is left unanswered. Only a node outside the cluster may keep commands that it would forward, as
+/* L-REPLY: no request is left unanswered. Only a node outside the cluster may keep commands that it would forward, as
  * long as it has not applied its removal: it knows no leader, and may still be added. */
 static bool all_answered(struct sim_run *run)
 {
@@ -412,7 +412,7 @@ static bool all_answered(struct sim_run *run)
         if (!operation->ended && operation->sequence == 0 &&
             (!operation->write || dgraft_node_set_has(answering, operation->node)) &&
             run->nodes[operation->node].incarnation == operation->incarnation) {
-            return sim_check_fail(&run->check, "I-REPLY: operation %llu of node %u was never answered",
+            return sim_check_fail(&run->check, "L-REPLY: operation %llu of node %u was never answered",
                                   (unsigned long long)operation->number, operation->node);
         }
     }
@@ -516,6 +516,9 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
             sim_lag(run) && sim_crowd(run) && sim_history_check(run) && sim_kv(run) && sim_stored(run)) {
             sim_life(run);
         }
+    }
+    if (sim_check_is_stalled(&run->check)) {
+        (void)sim_history_check(run); /* a cluster that hangs may also have given a false answer */
     }
     result->hash = run->trace.hash;
     result->events = run->trace.events;

@@ -13,12 +13,17 @@ add_custom_command(OUTPUT extension.o
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/isolate" "${CMAKE_LINKER}" "${CMAKE_NM}" "${CMAKE_OBJCOPY}" extension.o ${objects}
     DEPENDS isolate dgraft_sqlite ${objects} COMMAND_EXPAND_LISTS VERBATIM)
 
-add_executable(dgraft_sqlite_sim sqlsim_main.c sqlsim_ahead.c sqlsim_calls.c sqlsim_clients.c sqlsim_faults.c sqlsim_files.c sqlsim_history.c
-    sqlsim_log.c sqlsim_plain.c sqlsim_process.c sqlsim_replica.c sqlsim_run.c sqlsim_threads.c extension.o)
-dgraft_compile_options(dgraft_sqlite_sim)
-target_compile_definitions(dgraft_sqlite_sim PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_sqlite_sim PRIVATE ../../sqlite/include ../../sqlite/vfs
+add_library(sqlite_simulator STATIC sqlsim_ahead.c sqlsim_calls.c sqlsim_clients.c sqlsim_faults.c
+    sqlsim_files.c sqlsim_history.c sqlsim_log.c sqlsim_plain.c sqlsim_process.c sqlsim_replica.c sqlsim_run.c
+    sqlsim_threads.c extension.o)
+dgraft_compile_options(sqlite_simulator)
+target_compile_definitions(sqlite_simulator PUBLIC _GNU_SOURCE)
+target_include_directories(sqlite_simulator PUBLIC . PRIVATE ../../sqlite/include ../../sqlite/vfs
     $<TARGET_PROPERTY:sql_member,INTERFACE_INCLUDE_DIRECTORIES>)
-dgraft_uses_private(dgraft_sqlite_sim PRIVATE directory replica/base)
-target_link_libraries(dgraft_sqlite_sim PRIVATE dgraft::sim dgraft_cli SQLite::SQLite3)
-target_link_options(dgraft_sqlite_sim PRIVATE LINKER:--as-needed)
+dgraft_uses_private(sqlite_simulator PRIVATE directory replica/base)
+target_link_libraries(sqlite_simulator PUBLIC dgraft::sim dgraft_cli SQLite::SQLite3)
+target_link_options(sqlite_simulator INTERFACE LINKER:--as-needed)
+
+add_executable(dgraft_sqlite_sim sqlsim_main.c)
+dgraft_compile_options(dgraft_sqlite_sim)
+target_link_libraries(dgraft_sqlite_sim PRIVATE sqlite_simulator)

@@ -107,6 +107,7 @@ struct sqlsim_process {
     uint8_t *variables;          /* the extension's static ones */
     struct sql_cluster *cluster; /* of the member that it has started last */
     bool exits;
+    bool is_audited;
     bool has_read;        /* so its file is known to be whole */
     uint32_t newest_read; /* the position in the history */
     unsigned clients;     /* that have not finished */
@@ -161,6 +162,11 @@ _Noreturn void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *out
 
 void sqlsim_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void sqlsim_fail(const char *format, ...) __attribute__((noreturn, format(printf, 1, 2)));
+
+/* Notes a finding of liveness. The run goes on, and reports the first of these at its end, unless sqlsim_fail ends it. */
+void sqlsim_stall(const char *format, ...) __attribute__((format(printf, 1, 2)));
+bool sqlsim_has_stalled(void);
+
 void *sqlsim_allocate(size_t size);
 
 /* Returns memory for `size` bytes that begins with the first `old_size` of `memory`, which is NULL or was returned here. */

@@ -64,7 +64,7 @@ static void note_busy(const struct client *client)
     refusals.first_ns = refusals.count == 0 ? world.now_ns : refusals.first_ns;
     refusals.count = is_fair ? refusals.count + 1 : 0;
     if (refusals.count > 10 && world.now_ns > refusals.first_ns + 10 * NS_PER_S) {
-        sqlsim_fail("the database is busy, although nobody has got the write lock for ten seconds");
+        sqlsim_stall("the database is busy, although nobody has got the write lock for ten seconds");
     }
 }
 
@@ -79,12 +79,18 @@ static bool may_be_overtaken(const struct client *client)
     return world.stray_ns >= client->began_ns;
 }
 
+/* Returns whether the code only says that the database cannot be used now. */
+static bool is_unavailable(int code)
+{
+    return (code & 0xff) == SQLITE_IOERR || code == SQLITE_FULL || code == SQLITE_CANTOPEN;
+}
+
 static bool is_excused(const struct client *client, int code)
 {
     if (code == SQLITE_BUSY) {
         return client->purpose == FOR_WRITING;
     }
-    if ((code & 0xff) != SQLITE_IOERR && code != SQLITE_FULL && code != SQLITE_CANTOPEN) {
+    if (!is_unavailable(code)) {
         return false;
     }
     const struct sqlsim_member *member = world.process->member;
@@ -113,8 +119,13 @@ static bool check_code(struct client *client, int code, const char *sql)
     }
     sqlsim_trace("%s: %d", sql, code);
     if (!is_excused(client, code)) {
-        sqlsim_fail("`%s`%s fails without an excuse, with %d: %s", sql, client->local ? " with local=1" : "", code,
-                    sqlite3_errmsg(client->db));
+        char text[512];
+        (void)snprintf(text, sizeof text, "`%s`%s fails without an excuse, with %d: %s", sql,
+                       client->local ? " with local=1" : "", code, sqlite3_errmsg(client->db));
+        if (!is_unavailable(code)) {
+            sqlsim_fail("%s", text);
+        }
+        sqlsim_stall("%s", text);
     }
     if (code == SQLITE_BUSY) {
         note_busy(client);
@@ -428,7 +439,7 @@ void *sqlsim_run_auditor(void *unused)
         }
         (void)sqlite3_finalize(check);
         close_connection(&client);
-    } while (client.code != SQLITE_OK);
-    world.process->clients--;
+    } while (client.code != SQLITE_OK && !sqlsim_has_stalled());
+    world.process->is_audited = true;
     return unused;
 }

@@ -14,6 +14,7 @@
 #define AHEAD_SEED  UINT64_C(0x6168656164)
 
 struct sqlsim_world world;
+static char stall[512]; /* the first finding of liveness; empty: none */
 
 static double seconds(void)
 {
@@ -44,6 +45,23 @@ void sqlsim_fail(const char *format, ...)
     printf("\n");
     (void)fflush(stdout);
     _exit(1);
+}
+
+void sqlsim_stall(const char *format, ...)
+{
+    va_list arguments;
+    if (sqlsim_has_stalled()) {
+        return;
+    }
+    va_start(arguments, format);
+    (void)vsnprintf(stall, sizeof stall, format, arguments);
+    va_end(arguments);
+    sqlsim_trace("FINDING %s", stall);
+}
+
+bool sqlsim_has_stalled(void)
+{
+    return stall[0] != '\0';
 }
 
 void *sqlsim_allocate(size_t size)
@@ -91,12 +109,18 @@ static bool has_finished(const struct sqlsim_member *member)
     return member->process->clients == 0;
 }
 
+static bool is_audited(const struct sqlsim_member *member)
+{
+    return member->process->is_audited;
+}
+
 static bool has_applied_all(const struct sqlsim_member *member)
 {
     return sqlsim_replica_applied(member) == sqlsim_log_last();
 }
 
-static void await_all(bool (*holds)(const struct sqlsim_member *), const char *what)
+/* Returns whether it has come to hold for all members. */
+static bool await_all(bool (*holds)(const struct sqlsim_member *), const char *what)
 {
     const uint64_t end_ns = world.now_ns + PATIENCE_NS;
     for (unsigned i = 0; i < world.member_count;) {
@@ -107,9 +131,11 @@ static void await_all(bool (*holds)(const struct sqlsim_member *), const char *w
             i = 0;
         } else {
             sqlsim_threads_print();
-            sqlsim_fail("faults have ended, but member %u does not %s", i + 1, what);
+            sqlsim_stall("faults have ended, but member %u does not %s", i + 1, what);
+            return false;
         }
     }
+    return true;
 }
 
 /* Damage in a free page may never be noticed. A file may go on with zeros after the database's end. */
@@ -144,14 +170,17 @@ static void *run_world(void *unused)
     sqlsim_run_faults(draw(10, 40) * NS_PER_S);
     sqlsim_trace("faults end");
     world.healed = true;
-    await_all(has_finished, "commit on each connection");
+    const bool is_idle = await_all(has_finished, "commit on each connection");
     EACH_MEMBER (member) {
-        member->process->clients++;
         sqlsim_spawn(member->process, "auditor", sqlsim_run_auditor, NULL);
     }
-    await_all(has_finished, "read the database");
-    await_all(has_applied_all, "apply all commands");
-    compare_files();
+    (void)await_all(is_audited, "read the database");
+    if (await_all(has_applied_all, "apply all commands") && is_idle) {
+        compare_files();
+    }
+    if (sqlsim_has_stalled()) {
+        sqlsim_fail("%s", stall);
+    }
     sqlsim_trace("all is well after %llu entries", (unsigned long long)sqlsim_log_last());
     (void)fflush(stdout);
     _exit(0);

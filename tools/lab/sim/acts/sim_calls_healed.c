@@ -29,7 +29,7 @@ static bool all_end_within(struct sim_run *run, uint64_t duration_ns)
             return false;
         }
     }
-    return call == NULL || sim_check_fail(&run->check, "I-CALL: a call of kind %d on node %u does not end",
+    return call == NULL || sim_check_fail(&run->check, "L-CALL: a call of kind %d on node %u does not end",
                                           (int)call->kind, call->node);
 }
 

@@ -284,6 +284,7 @@ bool sim_history_check(struct sim_run *run)
         const size_t count = history_of(run, key, history);
         const enum sim_linear_verdict verdict = sim_linear_check(history, count, &value);
         if (verdict != SIM_LINEAR) {
+            sim_check_drop_stall(&run->check);
             good = sim_check_fail(&run->check, "history of register %u is not linearizable: value %llu, verdict %d",
                                   key, (unsigned long long)value, (int)verdict);
         }

@@ -233,7 +233,7 @@ bool sim_sessions_answered(struct sim_run *run, dgraft_node_set nodes)
     for (const struct sim_try *try = run->tries; try != NULL; try = try->next) {
         if (!try->answered && dgraft_node_set_has(nodes, try->node) &&
             run->nodes[try->node].incarnation == try->incarnation) {
-            return sim_check_fail(&run->check, "I-REPLY: a try of operation %llu on node %u was never answered",
+            return sim_check_fail(&run->check, "L-REPLY: a try of operation %llu on node %u was never answered",
                                   (unsigned long long)(try->operation != NULL ? try->operation->number : 0), try->node);
         }
     }

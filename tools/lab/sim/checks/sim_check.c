@@ -26,6 +26,18 @@ bool sim_check_broken(const struct sim_check *check)
     return (check->newer != NULL ? check->newer : check)->finding[0] != '\0';
 }
 
+bool sim_check_is_stalled(const struct sim_check *check)
+{
+    return strncmp((check->newer != NULL ? check->newer : check)->finding, "L-", 2) == 0;
+}
+
+void sim_check_drop_stall(struct sim_check *check)
+{
+    if (sim_check_is_stalled(check)) {
+        (check->newer != NULL ? check->newer : check)->finding[0] = '\0';
+    }
+}
+
 /* Makes room for element `at` of an array with elements of `size` bytes; new ones are zero. */
 static bool grow(void *array, uint64_t *capacity, uint64_t at, size_t size)
 {

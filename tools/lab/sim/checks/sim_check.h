@@ -177,6 +177,12 @@ bool sim_check_fail(struct sim_check *check, const char *format, ...) __attribut
 /* Returns whether a rule was broken. */
 bool sim_check_broken(const struct sim_check *check);
 
+/* Returns whether the finding is one of liveness. The names of those rules begin with "L-". */
+bool sim_check_is_stalled(const struct sim_check *check);
+
+/* Forgets a finding of liveness, so that one of safety can take its place. The trace shows both. */
+void sim_check_drop_stall(struct sim_check *check);
+
 /* Call it when a node sends a datagram; `to` is 0 for a client. */
 void sim_check_sent(struct sim_check *check, dgraft_node_id from, dgraft_node_id to, const uint8_t *bytes, size_t size);
 

@@ -353,8 +353,10 @@ bool sim_kv(struct sim_run *run)
         sim_trace_line(&run->trace, 0, "kv: begins with %u members, %u given, access %d", world->seats, world->given,
                        (int)world->access);
         format_cluster(world);
-        holds =
-            open_clients(world) && survive_faults(world) && survive_last_event(world) && sim_kv_check_history(world);
+        holds = open_clients(world) && survive_faults(world) && survive_last_event(world);
+        if (holds || sim_check_is_stalled(&run->check)) {
+            holds = sim_kv_check_history(world) && holds;
+        }
     }
     sim_kv_world_close(world);
     free(world);

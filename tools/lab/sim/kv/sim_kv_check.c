@@ -115,6 +115,7 @@ bool sim_kv_check_history(struct sim_kv *world)
     for (uint64_t i = 0; i < world->call_count; i++) {
         const struct sim_kv_call *call = world->calls[i];
         if (call->ended && (dgraft_client_ask_end(&call->ask) != call->end || call->ask.buffer != NULL)) {
+            sim_check_drop_stall(&world->run->check);
             return FAIL(world, "I-KV-END", call, "ends twice");
         }
     }
