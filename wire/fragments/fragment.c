@@ -92,6 +92,11 @@ bool dgraft_fragments_is_monitor(const struct dgraft_fragments *fragments, const
     return fragments->transport->encrypted && address->monitor;
 }
 
+bool dgraft_fragments_is_caller(const struct dgraft_fragments *fragments, const struct dgraft_address *address)
+{
+    return fragments->transport->encrypted && address->caller;
+}
+
 uint32_t dgraft_fragments_peer_count(const struct dgraft_transport *transport)
 {
     uint32_t count = 0;

@@ -17,9 +17,10 @@ static uint64_t stream_to(const struct dgraft_fragments *fragments, const struct
     _Static_assert(sizeof fragments->stream_key == crypto_shorthash_KEYBYTES, "of this key");
     const size_t size = address->size < sizeof address->bytes ? address->size : sizeof address->bytes;
     (void)crypto_shorthash((uint8_t *)&stream, address->bytes, size, fragments->stream_key);
-    /* A lane is sealed with the key of its newest message, so a monitor must not share one with a client. */
-    if (dgraft_fragments_is_monitor(fragments, address)) {
-        const uint64_t of_client = stream;
+    /* A lane is sealed with the key of its newest message, so clients, monitors and callers must not share one. */
+    const bool is_caller = dgraft_fragments_is_caller(fragments, address);
+    if (is_caller || dgraft_fragments_is_monitor(fragments, address)) {
+        const uint64_t of_client = is_caller ? ~stream : stream;
         (void)crypto_shorthash((uint8_t *)&stream, (const uint8_t *)&of_client, sizeof of_client,
                                fragments->stream_key);
     }

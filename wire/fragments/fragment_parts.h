@@ -50,6 +50,8 @@ bool dgraft_fragments_is_peer(const struct dgraft_transport *transport, const st
 
 /* Returns whether the sender at an address has only the monitors' key. */
 bool dgraft_fragments_is_monitor(const struct dgraft_fragments *fragments, const struct dgraft_address *address);
+/* The same for the callers' key. */
+bool dgraft_fragments_is_caller(const struct dgraft_fragments *fragments, const struct dgraft_address *address);
 uint32_t dgraft_fragments_peer_count(const struct dgraft_transport *transport);
 
 /* fragment_sender.c */

@@ -56,13 +56,15 @@ static void bit_set(uint64_t *bits, uint32_t at)
     bits[at / 64] |= UINT64_C(1) << (at % 64);
 }
 
-/* Finds a source and moves it to the front of the list. */
+/* Finds a source and moves it to the front of the list. A caller's pieces must not end up in a client's message, which has
+ * more rights. */
 static struct dgraft_source *find_source(struct dgraft_fragments *fragments, const struct dgraft_address *address,
                                          uint64_t stream)
 {
     for (struct dgraft_source **at = &fragments->sources; *at != NULL; at = &(*at)->next) {
         struct dgraft_source *source = *at;
-        if (source->stream == stream && dgraft_address_equal(&source->address, address)) {
+        if (source->stream == stream && dgraft_address_equal(&source->address, address) &&
+            dgraft_fragments_is_caller(fragments, &source->address) == dgraft_fragments_is_caller(fragments, address)) {
             *at = source->next;
             source->next = fragments->sources;
             fragments->sources = source;

@@ -26,7 +26,8 @@ static const struct {
     char words[WORDS_BYTES + 1];
 } kinds[] = {{DGRAFT_KEY_CLUSTER, "dgraft cluster key 1 "},
              {DGRAFT_KEY_CLIENTS, "dgraft clients key 1 "},
-             {DGRAFT_KEY_MONITORS, "dgraft-monitor key 1 "}};
+             {DGRAFT_KEY_MONITORS, "dgraft-monitor key 1 "},
+             {DGRAFT_KEY_CALLERS, "dgraft-callers key 1 "}};
 
 static enum dgraft_status refused_by_system(const char *verb, const char *path, int error, char *why, size_t why_bytes)
 {
@@ -38,11 +39,20 @@ static enum dgraft_status refused_by_system(const char *verb, const char *path, 
     return error == ENOENT ? DGRAFT_STATUS_NOT_FOUND : file_error_status(error);
 }
 
+static const char *words_for(enum dgraft_key_kind kind)
+{
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (kinds[i].kind == kind) {
+            return kinds[i].words;
+        }
+    }
+    return kinds[1].words;
+}
+
 enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *key, char *why, size_t why_bytes)
 {
     char line[LINE_BYTES + 1];
-    const size_t kind = key->kind == DGRAFT_KEY_CLUSTER ? 0 : key->kind == DGRAFT_KEY_MONITORS ? 2 : 1;
-    memcpy(line, kinds[kind].words, WORDS_BYTES);
+    memcpy(line, words_for(key->kind), WORDS_BYTES);
     for (size_t i = 0; i < DGRAFT_KEY_BYTES; i++) {
         (void)snprintf(line + WORDS_BYTES + 2 * i, 3, "%02x", key->bytes[i]);
     }

@@ -50,19 +50,31 @@ void dgraft_key_for_clients(const struct dgraft_key *key, struct dgraft_key *out
     *out = made;
 }
 
-/* A monitor cannot compute the name of the clients' key, so its own key begins with it. 224 secret bits remain. */
-void dgraft_key_for_monitors(const struct dgraft_key *key, struct dgraft_key *out)
+/* The holder of such a key cannot compute the name of the clients' key, so its own key begins with that. 224 secret bits
+ * remain. */
+static void derive_from_clients(const struct dgraft_key *key, enum dgraft_key_kind kind, const char *context,
+                                struct dgraft_key *out)
 {
     struct dgraft_key clients;
     const uint32_t name = dgraft_key_name(key);
     dgraft_key_for_clients(key, &clients);
     *out = clients;
     if (clients.kind == DGRAFT_KEY_CLIENTS) {
-        out->kind = DGRAFT_KEY_MONITORS;
-        derive(clients.bytes, "monitors", 1, out->bytes);
+        out->kind = kind;
+        derive(clients.bytes, context, 1, out->bytes);
         dgraft_put_u32(out->bytes, name);
     }
     sodium_memzero(&clients, sizeof clients);
+}
+
+void dgraft_key_for_monitors(const struct dgraft_key *key, struct dgraft_key *out)
+{
+    derive_from_clients(key, DGRAFT_KEY_MONITORS, "monitors", out);
+}
+
+void dgraft_key_for_callers(const struct dgraft_key *key, struct dgraft_key *out)
+{
+    derive_from_clients(key, DGRAFT_KEY_CALLERS, "callers.", out);
 }
 
 uint32_t dgraft_key_name(const struct dgraft_key *key)
@@ -72,7 +84,8 @@ uint32_t dgraft_key_name(const struct dgraft_key *key)
     dgraft_key_for_clients(key, &clients);
     derive(clients.bytes, "name....", 1, name);
     sodium_memzero(&clients, sizeof clients);
-    const uint32_t number = dgraft_get_u32(key->kind == DGRAFT_KEY_MONITORS ? key->bytes : name);
+    const bool has_name = key->kind == DGRAFT_KEY_MONITORS || key->kind == DGRAFT_KEY_CALLERS;
+    const uint32_t number = dgraft_get_u32(has_name ? key->bytes : name);
     return number != 0 ? number : 1;
 }
 

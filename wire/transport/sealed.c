@@ -28,9 +28,9 @@ struct keyed {
     struct seal_senders senders;
 };
 
-/* The first key seals, and the first two open. The third is the first key again, for a server's own requests. The last
- * two are the monitors' keys for the first two. */
-enum { KEYS = 5, KEY_AS_CLIENT = 2, KEY_MONITORS = 3 };
+/* The first key seals, and the first two open. The third is the first key again, for a server's own requests. The
+ * monitors' keys for the first two follow, and then the callers'. */
+enum { KEYS = 7, KEY_AS_CLIENT = 2, KEY_MONITORS = 3, KEY_CALLERS = 5 };
 
 /* One side of the transport. */
 struct end {
@@ -39,6 +39,7 @@ struct end {
     struct keyed keys[KEYS];
     struct dgraft_replays replays;
     struct dgraft_replays monitor_replays; /* separate, or a monitor could use up a client's counts */
+    struct dgraft_replays caller_replays;
 };
 
 struct sealed {
@@ -131,9 +132,16 @@ static struct keyed *key_to(struct end *end, const struct dgraft_outgoing *outgo
     if (outgoing->to != 0 || outgoing->address.key == 0) {
         return &end->keys[0];
     }
-    const bool monitor = outgoing->address.monitor && end->keys[KEY_MONITORS].name != 0;
-    const unsigned first = monitor ? KEY_MONITORS : 0;
-    for (unsigned i = first; i < (monitor ? KEYS : KEY_MONITORS); i++) {
+    unsigned first = 0;
+    unsigned after = KEY_MONITORS;
+    if (outgoing->address.monitor && end->keys[KEY_MONITORS].name != 0) {
+        first = KEY_MONITORS;
+        after = KEY_CALLERS;
+    } else if (outgoing->address.caller && end->keys[KEY_CALLERS].name != 0) {
+        first = KEY_CALLERS;
+        after = KEYS;
+    }
+    for (unsigned i = first; i < after; i++) {
         if (outgoing->address.key == end->keys[i].name) {
             return &end->keys[i];
         }
@@ -230,12 +238,14 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
         key = key_of(end, datagram->bytes, datagram->size);
     }
     key = key != NULL ? key : &end->keys[0]; /* it gives the reason for the refusal */
-    const bool monitor = key >= &end->keys[KEY_MONITORS];
+    const bool caller = key >= &end->keys[KEY_CALLERS];
+    const bool monitor = key >= &end->keys[KEY_MONITORS] && !caller;
+    struct dgraft_replays *replays = monitor ? &end->monitor_replays : &end->replays;
     uint8_t *bytes = datagram->buffer->bytes + (datagram->bytes - datagram->buffer->bytes);
     datagram->refusal = dgraft_seal_senders_open(&key->senders, &key->in, bytes, datagram->size);
     const uint64_t count = datagram->refusal == DGRAFT_ACCEPT ? dgraft_get_u64(bytes + 24) : 0;
     if (datagram->refusal == DGRAFT_ACCEPT) {
-        datagram->refusal = dgraft_replays_note(monitor ? &end->monitor_replays : &end->replays, bytes + 8, count);
+        datagram->refusal = dgraft_replays_note(caller ? &end->caller_replays : replays, bytes + 8, count);
     }
     if (datagram->refusal != DGRAFT_ACCEPT) {
         datagram->size = 0;
@@ -243,6 +253,7 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
     }
     datagram->source.key = key->name;
     datagram->source.monitor = monitor;
+    datagram->source.caller = caller;
     datagram->source.opens_aes = (count & DGRAFT_SEAL_COUNT_OPENS_AES) != 0;
     datagram->bytes += DGRAFT_SEAL_HEADER_BYTES;
     datagram->size -= DGRAFT_SEAL_BYTES;
@@ -339,6 +350,7 @@ static void end_clear(struct end *end)
     keys_clear(end->keys);
     dgraft_replays_clear(&end->replays);
     dgraft_replays_clear(&end->monitor_replays);
+    dgraft_replays_clear(&end->caller_replays);
     end->sealed = NULL;
 }
 
@@ -389,11 +401,18 @@ static enum dgraft_status end_take_keys(struct end *end, const struct dgraft_sea
             keyed_init(&keys[KEY_AS_CLIENT], options->key, &(struct dgraft_seal_options){.side = DGRAFT_SIDE_CLIENT});
         keys[KEY_AS_CLIENT].name = ~keys[0].name;
     }
-    for (unsigned i = 0; i < 2 && status == DGRAFT_OK && options->monitors && keys[i].name != 0; i++) {
-        struct dgraft_key monitors;
-        dgraft_key_for_monitors(i == 0 ? options->key : options->other_key, &monitors);
-        status = keyed_init(&keys[KEY_MONITORS + i], &monitors, options);
-        explicit_bzero(&monitors, sizeof monitors);
+    for (unsigned i = 0; i < 2 && keys[i].name != 0; i++) {
+        const struct dgraft_key *key = i == 0 ? options->key : options->other_key;
+        struct dgraft_key derived;
+        if (status == DGRAFT_OK && options->monitors) {
+            dgraft_key_for_monitors(key, &derived);
+            status = keyed_init(&keys[KEY_MONITORS + i], &derived, options);
+        }
+        if (status == DGRAFT_OK && options->callers) {
+            dgraft_key_for_callers(key, &derived);
+            status = keyed_init(&keys[KEY_CALLERS + i], &derived, options);
+        }
+        explicit_bzero(&derived, sizeof derived);
     }
     if (status != DGRAFT_OK) {
         keys_clear(keys);

@@ -24,8 +24,8 @@
  *
  * Peers' datagrams, clients' requests and the answers to them each have a key, derived from the cluster's key
  * (BLAKE2b). The peers' key also depends on the cluster's number. Clients have a key from which the last two can be
- * derived, but not the peers'. Monitors have a key that is derived from the clients', and gives them two directions of
- * their own.
+ * derived, but not the peers'. Monitors and callers each have a key that is derived from the clients', and gives them
+ * two directions of their own.
  *
  * A cluster may have two keys while one replaces the other: a node seals with the first, and opens datagrams sealed
  * with either. It answers a client with the key of the request. */
@@ -49,9 +49,10 @@ extern "C" {
 #define DGRAFT_SEAL_COUNT_MAX       (UINT64_C(1) << 36) /* datagrams of one start */
 
 enum dgraft_key_kind {
-    DGRAFT_KEY_CLUSTER = 1, /* for a node */
-    DGRAFT_KEY_CLIENTS = 2, /* for a client: it can send requests and read answers */
-    DGRAFT_KEY_MONITORS = 3 /* for a monitor: it can ask a node that answers raftctl for its status and metrics */
+    DGRAFT_KEY_CLUSTER = 1,  /* for a node */
+    DGRAFT_KEY_CLIENTS = 2,  /* for a client: it can send requests and read answers */
+    DGRAFT_KEY_MONITORS = 3, /* for a monitor: it can ask a node that answers raftctl for its status and metrics */
+    DGRAFT_KEY_CALLERS = 4   /* for a caller: it can make the calls of caller.h, and ask for the brief status */
 };
 
 struct dgraft_key {
@@ -65,9 +66,12 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_key_draw(struct dgraft_key *out);
 /* Derives the clients' key from a cluster's key, which cannot be computed from it. Any other key is copied. */
 void dgraft_key_for_clients(const struct dgraft_key *key, struct dgraft_key *out);
 
-/* Derives the monitors' key from a cluster's or clients' key, which cannot be computed from it. A monitors' key is
+/* Derives the monitors' key from a cluster's or clients' key, which cannot be computed from it. Any other key is
  * copied. */
 void dgraft_key_for_monitors(const struct dgraft_key *key, struct dgraft_key *out);
+
+/* The same for the callers' key. */
+void dgraft_key_for_callers(const struct dgraft_key *key, struct dgraft_key *out);
 
 /* Returns a number by which people can tell keys apart, and from which the key cannot be computed; never 0. A cluster's
  * key and the keys derived from it have the same number. */
@@ -147,6 +151,7 @@ struct dgraft_seal_options {
     /* For a server: also opens the datagrams of monitors, and sets `monitor` in their source. A driver lets monitors
      * make only the requests STATUS and METRICS of admin.h, so set this only if those kinds have that meaning. */
     bool monitors;
+    bool callers; /* the same for callers, who can make only the requests of caller.h */
 };
 
 /* Wraps a transport, which is transferred and closed with the wrapper. Sent datagrams are copied once, to be sealed.

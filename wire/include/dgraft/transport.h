@@ -24,6 +24,7 @@ struct dgraft_address {
                       (dgraft_key_name), so that the answer is sealed with the same; 0: the first key */
     bool opens_aes; /* on a sealed transport: the sender of the datagram also opens AES-256-GCM */
     bool monitor;   /* on a sealed transport: the sender has only the monitors' key */
+    bool caller;    /* the same for the callers' key */
 };
 
 /* The kind of a message, for transports that can match a question with its answers. Others treat all as ONE_WAY. */
