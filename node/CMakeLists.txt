@@ -48,15 +48,16 @@ node_folder(restore node_format.c restore.c restore_source.c restore_state.c sto
     stored_state.c verdict.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)
-node_folder(client kv_address.c kv_calls.c kv_client.c kv_client_answer.c kv_client_check.c kv_client_expire.c
-    kv_client_servers.c kv_client_socket.c kv_client_status_poll.c kv_cluster.c kv_host.c kv_page.c kv_report.c
-    kv_request.c kv_threads.c name_lookup.c)
+node_folder(client caller_calls.c caller_request.c kv_address.c kv_calls.c kv_client.c kv_client_answer.c
+    kv_client_check.c kv_client_expire.c kv_client_servers.c kv_client_socket.c kv_client_status_poll.c kv_cluster.c
+    kv_host.c kv_page.c kv_report.c kv_request.c kv_threads.c name_lookup.c)
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
     node_machine.c node_open.c stall_timer.c)
 node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
     replica_unsettled.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c
-    replica_call_apply.c replica_call_patience.c replica_call_wait.c replica_replies.c replica_submit.c)
+    replica_call_apply.c replica_call_patience.c replica_call_wait.c replica_outside.c replica_outside_pool.c
+    replica_outside_replies.c replica_replies.c replica_submit.c)
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)
 node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_save.c replica_operate_serve.c
     replica_operate_turn.c replica_removed.c)
@@ -90,3 +91,4 @@ dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_re
               replica/calls/replica_call_apply.c replica/calls/replica_call_result.c replica/abi/replica_plain.c
               replica/abi/replica_sized.c)
 dgraft_export(node include/dgraft/kv.h client/kv_calls.c)
+dgraft_export(node include/dgraft/caller.h client/caller_calls.c)

@@ -61,9 +61,7 @@ static char *status_text(const struct dgraft_admin *admin, struct dgraft_driver 
                                         .clients_apart = admin->options.clients_apart,
                                         .fields = admin->options.fields,
                                         .program = admin->program};
-    const bool is_brief =
-        asked->payload_bytes == sizeof(uint32_t) && dgraft_get_u32(asked->payload) == DGRAFT_ADMIN_STATUS_BRIEF;
-    return is_brief ? dgraft_admin_brief_json(&status) : dgraft_admin_status_json(&status);
+    return request_is_brief_status(asked) ? dgraft_admin_brief_json(&status) : dgraft_admin_status_json(&status);
 }
 
 static char *metrics_text(struct dgraft_driver *driver)

@@ -1,4 +1,4 @@
-/* The client of raftd (kv_client.h): opening and closing, and when requests are sent, repeated and given up. */
+/* The client (kv_client.h): opening and closing, and when requests are sent, repeated and given up. */
 #include "kv_client_state.h"
 #include "time_units.h"
 
@@ -94,6 +94,7 @@ enum dgraft_status dgraft_client_open_with(const struct kv_client_options *optio
     client->life = options->life;
     client->timeout_ns = options->timeout_ns;
     client->interrupt = -1;
+    client->version = 1;
     const dgraft_time_ns begun_ns = kv_client_now(client);
     client->emptied_at_ns = begun_ns;
     enum dgraft_status status = servers_parse(client, options->servers, why, why_bytes);
@@ -124,7 +125,7 @@ enum dgraft_status dgraft_client_open(const char *servers, const char *key_file,
 /* Closes the session. If the message is lost or not understood, the session ends by its timeout. */
 static void close_session(struct kv_client *client)
 {
-    struct kv_ask goodbye = {.kind = KV_CLOSE, .server = KV_LEADER, .sequence = ++client->sequence};
+    struct kv_ask goodbye = {.kind = client->close_kind, .server = KV_LEADER, .sequence = ++client->sequence};
     dgraft_client_encode(client, &goodbye);
     dgraft_client_send(client, &goodbye, kv_client_now(client));
     client->transport->ops->flush(client->transport);
@@ -181,6 +182,9 @@ void dgraft_client_finish(struct kv_client *client, struct kv_ask *ask, enum kv_
     client->ask_count--;
     cancel_transfers(client, ask);
     ask->fate = fate;
+    if (ask->kind == CALLER_SUBMIT && ask->name == client->session && dgraft_client_ask_end(ask) == DGRAFT_KV_UNKNOWN) {
+        client->session = 0; /* it stays open for the retries, and later commands cannot make it forget this one */
+    }
     ask->why[0] = 0;
     if (format != NULL) {
         va_list arguments;
@@ -197,20 +201,37 @@ void dgraft_client_drop(struct kv_client *client, struct kv_ask *ask)
     }
 }
 
+/* A caller's OPEN has the head of its command, which names the program. */
+static uint32_t sent_bytes(const struct kv_ask *ask)
+{
+    if (!ask->opens) {
+        return ask->payload_bytes;
+    }
+    return ask->kind == CALLER_SUBMIT ? CALLER_HEAD_BYTES : 0;
+}
+
+/* Chooses the session of a request, or the client's number. */
+static void name_ask(const struct kv_client *client, struct kv_ask *ask)
+{
+    const bool is_command = kv_kind_is_command(ask->kind);
+    if (is_command && ask->sent) {
+        return; /* in another session it could be applied twice */
+    }
+    /* While another cluster may take over, a command waits for an OPEN's answer. Once sent, it would be in doubt. */
+    ask->opens = is_command && (client->session == 0 || client->status_poll.successor_since_ns != 0);
+    ask->name = (is_command && !ask->opens) || kv_kind_closes(ask->kind) ? client->session : client->id;
+}
+
 void dgraft_client_encode(const struct kv_client *client, struct kv_ask *ask)
 {
     /* A server drops a request that names another cluster. */
     const struct dgraft_frame_header header = {.cluster = ask->server == KV_LEADER ? client->cluster.number : 0};
-    const bool in_session = kv_kind_changes(ask->kind) || ask->kind == KV_CLOSE;
-    /* While another cluster may take over, a change waits for an OPEN's answer. Once sent, it would be in doubt. */
-    ask->opens =
-        in_session && (client->session == 0 || (client->status_poll.successor_since_ns != 0 && ask->kind != KV_CLOSE));
-    ask->name = in_session && !ask->opens ? client->session : client->id;
+    name_ask(client, ask);
     const struct dgraft_client_request request = {.client = ask->name,
                                                   .sequence = ask->sequence,
                                                   .payload = ask->payload,
-                                                  .payload_bytes = ask->opens ? 0 : ask->payload_bytes,
-                                                  .kind = ask->opens ? KV_OPEN : ask->kind};
+                                                  .payload_bytes = sent_bytes(ask),
+                                                  .kind = kv_ask_sent_kind(ask)};
     ask->head_bytes = dgraft_frame_encode_request(&header, &request, ask->head, &ask->padding);
 }
 
@@ -277,10 +298,9 @@ void dgraft_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_tim
         server->unanswered_since_ns[server->address] = now_ns;
     }
     ask->asked |= UINT64_C(1) << ask->sent_to;
-    ask->silent |= ask->probed ? 0 : UINT64_C(1) << ask->sent_to;
     ask->retry_at_ns = now_ns + ask->wait_ns + (dgraft_time_ns)ask->payload_bytes * WAIT_PER_BYTE_NS;
     ask->wait_ns = ask->wait_ns * 2 < WAIT_MAX_NS ? ask->wait_ns * 2 : WAIT_MAX_NS;
-    const uint32_t payload_bytes = ask->opens ? 0 : ask->payload_bytes;
+    const uint32_t payload_bytes = sent_bytes(ask);
     const struct iovec pieces[3] = {{.iov_base = ask->head, .iov_len = ask->head_bytes},
                                     {.iov_base = (void *)(uintptr_t)ask->payload, .iov_len = payload_bytes},
                                     {.iov_base = (void *)(uintptr_t)zeros, .iov_len = ask->padding}};
@@ -295,6 +315,7 @@ void dgraft_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_tim
         ask->awaiting = true;
         return;
     }
+    ask->silent |= ask->probed ? 0 : UINT64_C(1) << ask->sent_to;
     ask->sent = ask->sent || !ask->opens;
     if (!needs_fragments(client, ask)) {
         struct dgraft_outgoing outgoing = {
@@ -331,29 +352,52 @@ static bool session_has_free_slot(const struct kv_client *client)
     return true;
 }
 
+/* Gives a new request its sequence, and decides whether it opens a session. */
+static void number_ask(struct kv_client *client, struct kv_ask *ask)
+{
+    /* A caller leaves more of the session's time, so that a retry has five minutes after the call's own timeout. */
+    const dgraft_time_ns idle_ns =
+        client->close_kind == CALLER_CLOSE ? CALLER_SESSION_NS / 3 : KV_SESSION_TIMEOUT_NS / 2;
+    if (kv_client_session_now(client) - client->used_at_ns > idle_ns) {
+        client->session = 0; /* it may end at any time, and its answers with it */
+    }
+    if (kv_kind_is_command(ask->kind) &&
+        (client->session == 0 || dgraft_session_token(client->sequence + 1) != client->token)) {
+        client->session = 0; /* this request opens one, with a block of sequences of its own */
+        client->sequence = dgraft_session_next_block(client->sequence);
+        client->token = dgraft_session_token(client->sequence);
+    }
+    ask->sequence = ++client->sequence;
+    ask->version = client->version;
+}
+
 bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
 {
     const dgraft_time_ns now = kv_client_now(client);
-    const bool changes = kv_kind_changes(ask->kind);
-    if (client->ask_count == KV_ASKS_MAX || (changes && !session_has_free_slot(client))) {
+    const bool is_retry = ask->retried.session != 0;
+    const bool needs_slot = kv_kind_is_command(ask->kind) && !is_retry;
+    if (client->ask_count == KV_ASKS_MAX || (needs_slot && !session_has_free_slot(client))) {
         return false;
     }
     if (client->ask_count == 0 && now - client->emptied_at_ns > WAIT_MAX_NS) {
         dgraft_client_receive(client, now); /* old answers, so that new ones count as fresh */
     }
-    if (kv_client_session_now(client) - client->used_at_ns > KV_SESSION_TIMEOUT_NS / 2) {
-        client->session = 0; /* it may end at any time, and its answers with it */
+    if (is_retry) {
+        ask->name = ask->retried.session;
+        ask->sequence = ask->retried.sequence;
+        ask->version = (uint32_t)ask->retried.version;
+        ask->opens = false;
+    } else {
+        number_ask(client, ask);
     }
-    if (changes && (client->session == 0 || dgraft_session_token(client->sequence + 1) != client->token)) {
-        client->session = 0; /* this request opens one, with a block of sequences of its own */
-        client->sequence = dgraft_session_next_block(client->sequence);
-        client->token = dgraft_session_token(client->sequence);
+    if (ask->version_field != NULL) {
+        dgraft_put_u32(ask->version_field, ask->version);
     }
     ask->fate = KV_UNDER_WAY;
+    ask->verdict = KV_VERDICT_NONE;
     ask->answer = NULL;
     ask->answer_bytes = 0;
     ask->buffer = NULL;
-    ask->sequence = ++client->sequence;
     ask->deadline_ns = ask->until_ns != 0 ? ask->until_ns : now + client->timeout_ns - client->waited_ns;
     ask->probe_at_ns = now + (ask->deadline_ns > now ? ask->deadline_ns - now : 0) / 2;
     if (ask->probe_at_ns + PROBE_NS < ask->deadline_ns) {
@@ -363,16 +407,17 @@ bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->silent = 0;
     ask->wait_ns = KV_WAIT_FIRST_NS;
     ask->searching_since_ns = 0;
+    ask->declined_since_ns = 0;
     ask->rebuffs = 0;
     ask->asked = 0;
     ask->awaiting = false;
     ask->checks = false;
     ask->foreign = false;
     ask->answered = false;
-    ask->sent = false;
+    ask->sent = is_retry;
     ask->name_moved = false;
     ask->timed_out = false;
-    ask->may_be_done = false;
+    ask->may_be_done = is_retry;
     dgraft_client_encode(client, ask);
     dgraft_client_status_poll_resume(client, now);
     client->asks[client->ask_count++] = ask;

@@ -1,4 +1,5 @@
-/* A client of raftd: finds the leader, and repeats a request until it is answered or the time is up.
+/* The client behind kv.h, caller.h and raftctl: finds the leader, and repeats a request until it is answered or the time
+ * is up.
  *
  * Changes belong to a session, which the first of them opens. They keep their sequence in all retries, so they
  * take effect at most once, however often the client or the network repeats them. Several requests may be under way.
@@ -34,16 +35,29 @@ enum kv_fate {
     KV_UNREACHABLE = 4 /* no server answered anything; otherwise as KV_IN_DOUBT */
 };
 
+/* What a leader has said about a caller's request that is not done. */
+enum kv_verdict { KV_VERDICT_NONE = 0, KV_VERDICT_REJECTED, KV_VERDICT_OUTDATED, KV_VERDICT_NO_SESSION };
+
+/* Names a caller's command, so that it can be retried. */
+struct kv_ticket {
+    uint64_t session; /* 0: none */
+    uint64_t sequence;
+    uint64_t version; /* of the cluster's commands, for which it is meant */
+};
+
 /* A request. The first fields are the caller's. The struct and the payload are retained until fate is no longer
  * KV_UNDER_WAY. */
 struct kv_ask {
     uint32_t kind; /* enum request_kind */
     const uint8_t *payload;
     uint32_t payload_bytes;
-    int server;              /* KV_LEADER, or the index of the only server to ask */
-    dgraft_time_ns until_ns; /* when to give up, on the host's clock; 0: after the client's timeout */
+    int server;               /* KV_LEADER, or the index of the only server to ask */
+    dgraft_time_ns until_ns;  /* when to give up, on the host's clock; 0: after the client's timeout */
+    uint8_t *version_field;   /* of CALLER_SUBMIT: the place in its payload where the client writes the version */
+    struct kv_ticket retried; /* of CALLER_SUBMIT: the command that it continues */
 
     enum kv_fate fate;
+    enum kv_verdict verdict;
     const uint8_t *answer; /* view into buffer */
     size_t answer_bytes;
     struct dgraft_buffer *buffer; /* a reference that belongs to the caller: dgraft_client_ask_clear releases it */
@@ -70,6 +84,8 @@ struct kv_ask {
     dgraft_time_ns probe_at_ns; /* when to ask silent servers whether they run */
     bool probed;
     dgraft_time_ns searching_since_ns; /* when it first missed the leader; 0: it has not */
+    dgraft_time_ns declined_since_ns;  /* when a server first declined it; `why` has the last reason. 0: none has */
+    uint32_t version;                  /* that was written to `version_field` */
     unsigned rebuffs;                  /* consecutive answers that did not carry out the request */
     bool awaiting;                     /* the last try has no answer yet */
     bool checks;                       /* the last try only asked for the server's status: see kv_client_check.c */
@@ -148,6 +164,13 @@ bool dgraft_client_ask_timed_out(const struct kv_ask *ask);
 
 /* Returns what kv.h reports for a request that has ended: DONE, NOT_DONE or UNKNOWN. */
 enum dgraft_kv_end dgraft_client_ask_end(const struct kv_ask *ask);
+
+/* Returns whether a caller's command has ended without effect, and should begin again: in another session, or for
+ * another version. */
+bool dgraft_client_ask_repeats(const struct kv_ask *ask);
+
+/* Returns the ticket for a retry of a caller's command that is in doubt. */
+struct kv_ticket dgraft_client_ask_ticket(const struct kv_ask *ask);
 
 /* Returns whether any server has answered anything since the client was opened. */
 bool dgraft_client_heard(const struct kv_client *client);

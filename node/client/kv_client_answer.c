@@ -5,18 +5,19 @@
 
 #include <dgraft/driver.h>
 
+#include <stdio.h>
 #include <string.h>
 
 #define BATCH         32u
 #define BACK_OFF_NS   (20 * NS_PER_MS) /* after the first time; it doubles each time */
 #define DOUBLINGS_MAX 4u               /* 320 ms */
+#define DECLINED_NS   NS_PER_S         /* long enough to learn the other members from a server that declines */
 
 static struct kv_ask *find(struct kv_client *client, const struct dgraft_client_answer *answer)
 {
     for (unsigned i = 0; i < client->ask_count; i++) {
         struct kv_ask *ask = client->asks[i];
-        if (ask->name == answer->client && ask->sequence == answer->sequence &&
-            answer->kind == (ask->opens ? KV_OPEN : ask->kind)) {
+        if (ask->name == answer->client && ask->sequence == answer->sequence && answer->kind == kv_ask_sent_kind(ask)) {
             return ask;
         }
     }
@@ -133,6 +134,7 @@ static void note_done(struct kv_client *client, struct kv_ask *ask, const struct
 static void take_session(struct kv_client *client, struct kv_ask *ask, uint64_t session, dgraft_time_ns now_ns)
 {
     client->session = client->session != 0 ? client->session : session; /* the old one ends the changes in doubt */
+    client->close_kind = ask->kind == CALLER_SUBMIT ? CALLER_CLOSE : KV_CLOSE;
     client->used_at_ns = kv_client_session_now(client);
     ask->awaiting = false;
     ask->asked = 0;
@@ -145,6 +147,13 @@ static void end_session(struct kv_client *client, struct kv_ask *ask)
 {
     if (ask->name == client->session) {
         client->session = 0;
+    }
+    if (ask->kind == CALLER_SUBMIT) {
+        ask->verdict = KV_VERDICT_NO_SESSION;
+    }
+    if (ask->kind == CALLER_SUBMIT && !ask->may_be_done) {
+        dgraft_client_finish(client, ask, KV_REFUSED, "its session had ended: submit the command again");
+        return;
     }
     dgraft_client_finish(
         client, ask, KV_IN_DOUBT,
@@ -192,6 +201,12 @@ static bool is_unaware(const struct kv_ask *ask, const struct dgraft_client_answ
     return strnlen((const char *)ask->payload + DGRAFT_ADMIN_CHANGE_HEAD_BYTES, rest) < rest;
 }
 
+/* Returns how much of a server's sentence is quoted. */
+static int text_bytes(const struct dgraft_client_answer *answer)
+{
+    return answer->payload_bytes < 400 ? (int)answer->payload_bytes : 400;
+}
+
 static void take_refusal(struct kv_client *client, struct kv_ask *ask, const struct dgraft_client_answer *answer)
 {
     /* These refusals depend on the moment: the store may have had room for an earlier try, and a late copy may find
@@ -209,8 +224,62 @@ static void take_refusal(struct kv_client *client, struct kv_ask *ask, const str
                              client->servers[ask->sent_to].text);
         return;
     }
-    dgraft_client_finish(client, ask, fate, "%.*s", (int)(answer->payload_bytes < 400 ? answer->payload_bytes : 400),
-                         (const char *)answer->payload);
+    dgraft_client_finish(client, ask, fate, "%.*s", text_bytes(answer), (const char *)answer->payload);
+}
+
+/* Returns whether every server has declined a request since then, and none has given another answer. */
+static bool all_have_declined(const struct kv_client *client, dgraft_time_ns since_ns)
+{
+    for (unsigned i = 0; i < client->server_count; i++) {
+        const struct kv_server *server = &client->servers[i];
+        if (server->declined_at_ns < since_ns || server->served_at_ns >= since_ns) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A server that takes no calls may be a follower of an older version, or stand at a wrong address. So the request moves
+ * on, and ends early only if no server is left. */
+static void take_decline(struct kv_client *client, struct kv_ask *ask, const struct dgraft_client_answer *answer,
+                         dgraft_time_ns now_ns)
+{
+    struct kv_server *server = &client->servers[ask->sent_to];
+    char why[KV_WHY_BYTES];
+    (void)snprintf(why, sizeof why, "%.100s does not take the call: %.*s", server->text, text_bytes(answer),
+                   (const char *)answer->payload);
+    ask->awaiting = false;
+    ask->declined_since_ns = ask->declined_since_ns != 0 ? ask->declined_since_ns : now_ns;
+    server->declined_at_ns = now_ns;
+    client->was_declined = true;
+    if (now_ns - ask->declined_since_ns >= DECLINED_NS && all_have_declined(client, ask->declined_since_ns)) {
+        dgraft_client_finish(client, ask, ask->may_be_done ? KV_IN_DOUBT : KV_REFUSED, "%s", why);
+        return;
+    }
+    memcpy(ask->why, why, sizeof why);
+    if (ask->sent_to == client->target) {
+        leave_target(client, 0, now_ns);
+    }
+    ask->retry_at_ns = dgraft_client_search_at(client, ask, now_ns);
+    ask->wait_ns = KV_WAIT_FIRST_NS;
+}
+
+/* Takes a refusal that holds for every try of a caller's request. */
+static void take_verdict(struct kv_client *client, struct kv_ask *ask, const struct dgraft_client_answer *answer)
+{
+    if (answer->index == CALLER_OUTDATED && answer->payload_bytes == 4 && dgraft_get_u32(answer->payload) != 0) {
+        client->version = dgraft_get_u32(answer->payload);
+        ask->verdict = KV_VERDICT_OUTDATED;
+        dgraft_client_finish(client, ask, KV_REFUSED,
+                             "the cluster was upgraded before the command was done: submit it again");
+        return;
+    }
+    ask->verdict = KV_VERDICT_REJECTED;
+    if (answer->payload_bytes == 0) {
+        dgraft_client_finish(client, ask, KV_REFUSED, "the program has refused it");
+    } else {
+        dgraft_client_finish(client, ask, KV_REFUSED, "%.*s", text_bytes(answer), (const char *)answer->payload);
+    }
 }
 
 /* Makes the first cluster that shows a leader the client's own. From now on the requests name it. */
@@ -240,9 +309,12 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
         return;
     }
     const bool current = is_current(client, ask, &message->source, frame->header.from, now_ns);
+    const bool refuses_call = answer->result == DGRAFT_CLIENT_REFUSED && caller_kind_is_known(ask->kind);
+    const bool is_verdict = refuses_call && (answer->index == CALLER_REJECTED || answer->index == CALLER_OUTDATED);
+    const bool is_from_leader = answer->result == DGRAFT_CLIENT_OK || is_verdict;
     ask->answered = true;
     client->trip_ns = current ? now_ns - ask->sent_at_ns : client->trip_ns;
-    if (ask->server == KV_LEADER && (answer->result == DGRAFT_CLIENT_OK || answer->leader != 0)) {
+    if (ask->server == KV_LEADER && (is_from_leader || answer->leader != 0)) {
         meet_cluster(client, ask, frame, &message->source, now_ns);
     }
     for (unsigned i = 0; i < client->server_count; i++) {
@@ -250,14 +322,24 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
             ask->silent &= ~(UINT64_C(1) << i);
         }
     }
-    if (ask->name == client->session) {
+    if (ask->name == client->session && answer->result == DGRAFT_CLIENT_OK) { /* only an entry keeps it open */
         client->used_at_ns = kv_client_session_now(client);
     }
-    if (answer->result == DGRAFT_CLIENT_OK) {
+    if (is_from_leader) {
         note_done(client, ask, &message->source, frame->header.from);
     }
-    if (answer->result == DGRAFT_CLIENT_OK && ask->server == KV_LEADER) {
+    if (is_from_leader && ask->server == KV_LEADER) {
         dgraft_client_status_poll_leader(client, frame->header.from, now_ns);
+    }
+    if (is_verdict) {
+        take_verdict(client, ask, answer);
+        return;
+    }
+    if (refuses_call) {
+        if (current) {
+            take_decline(client, ask, answer, now_ns);
+        }
+        return;
     }
     if (answer->result == DGRAFT_CLIENT_OK && ask->opens) {
         if (answer->index != 0) { /* otherwise the answer is invalid: ask again */
@@ -292,6 +374,7 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
         return;
     }
     ask->awaiting = false;
+    client->servers[ask->sent_to].served_at_ns = now_ns;
     ask->may_be_done = ask->may_be_done || answer->result == DGRAFT_CLIENT_UNKNOWN;
     if (answer->result == DGRAFT_CLIENT_NOT_LEADER && ask->server == KV_LEADER) {
         follow(client, ask, answer, now_ns);

@@ -12,8 +12,8 @@
 bool dgraft_client_check_is_due(const struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns own_at_ns = client->servers[ask->sent_to].own_at_ns[ask->sent_address];
-    const bool is_trusted = own_at_ns != 0 && (!kv_kind_changes(ask->kind) || now_ns < own_at_ns + TRUSTED_NS);
-    return !is_trusted && ask->server == KV_LEADER && ask->kind != KV_CLOSE &&
+    const bool is_trusted = own_at_ns != 0 && (!kv_kind_is_command(ask->kind) || now_ns < own_at_ns + TRUSTED_NS);
+    return !is_trusted && ask->server == KV_LEADER && !kv_kind_closes(ask->kind) &&
            dgraft_client_cluster_has_disks(&client->cluster);
 }
 

@@ -29,6 +29,10 @@ const char *dgraft_client_silence(const struct kv_client *client)
         return "a server runs, but does not answer raftctl: a program on replica.h needs dgraft "
                "0.2 or later, and its option `admin` must not be off";
     }
+    if (client->key.kind == DGRAFT_KEY_CALLERS) {
+        return "is a member running there, is the address right, and is this callers' key made from its key? Members "
+               "ignore such a key unless they have `accept` or `query`, and dgraft 0.5 or later";
+    }
     if (client->key.kind == DGRAFT_KEY_MONITORS) {
         return "is a node running there, is the address right, and is this monitors' key made from its key? Nodes "
                "before version 0.2 ignore such a key";
@@ -109,7 +113,7 @@ void dgraft_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_ti
 static bool stuck_server(const struct kv_client *client, const struct kv_ask *ask, char *text, size_t bytes)
 {
     const bool commits =
-        kv_kind_changes(ask->kind) || ask->kind == DGRAFT_ADMIN_CHANGE || ask->kind == DGRAFT_ADMIN_UPGRADE;
+        kv_kind_is_command(ask->kind) || ask->kind == DGRAFT_ADMIN_CHANGE || ask->kind == DGRAFT_ADMIN_UPGRADE;
     for (unsigned i = 0; i < client->server_count; i++) {
         const struct kv_server *server = &client->servers[i];
         if (ask->probed && (ask->silent >> i & 1) != 0 && server->heard_at_ns >= ask->probe_at_ns) {
@@ -134,6 +138,27 @@ static bool other_cluster(const struct kv_client *client, char *text, size_t byt
     return server != NULL;
 }
 
+/* Repeats why a server has declined a caller's request. Returns false if none has. */
+static bool declining_server(const struct kv_ask *ask, char *text, size_t bytes)
+{
+    if (ask->declined_since_ns != 0) {
+        (void)snprintf(text, bytes, "%.300s", ask->why);
+    }
+    return ask->declined_since_ns != 0;
+}
+
+static const char *silence_for(const struct kv_client *client, const struct kv_ask *ask)
+{
+    const bool has_own_text = foreign_server(client) != NULL || client->key.kind == DGRAFT_KEY_CALLERS;
+    if (has_own_text || !caller_kind_is_known(ask->kind)) {
+        return dgraft_client_silence(client);
+    }
+    if (client->transport->encrypted) {
+        return "is a member running there, is the address right, and does the cluster use this key, or none?";
+    }
+    return "is a member running there, and is the address right? If the cluster has a key, give the caller its file";
+}
+
 void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
@@ -141,8 +166,8 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
     ask->timed_out = true;
     list_servers(client, ask, true, asked, sizeof asked);
     const bool stuck = stuck_server(client, ask, reason, sizeof reason);
-    const bool known =
-        stuck || hidden_leader(client, ask, reason, sizeof reason) || other_cluster(client, reason, sizeof reason);
+    const bool known = stuck || hidden_leader(client, ask, reason, sizeof reason) ||
+                       other_cluster(client, reason, sizeof reason) || declining_server(ask, reason, sizeof reason);
     double seconds = (double)client->timeout_ns / 1e9;
     const bool may_be_done = ask->sent && request_traits_of(ask->kind).effect == REQUEST_WRITES;
     const char *changes = may_be_done ? " (the change may have been made all the same)" : "";
@@ -155,7 +180,11 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
         dgraft_client_finish(client, ask, KV_UNREACHABLE, "no address was found within %g s for %s", seconds, asked);
     } else if (!ask->answered && !stuck) {
         dgraft_client_finish(client, ask, KV_UNREACHABLE, "no answer within %g s from %s%s: %s", seconds, asked,
-                             changes, dgraft_client_silence(client));
+                             changes, silence_for(client, ask));
+    } else if (may_be_done && ask->kind == CALLER_SUBMIT) {
+        dgraft_client_finish(client, ask, KV_IN_DOUBT,
+                             "not known to be done within %g s: %s%sasked %s; retry the command to find out", seconds,
+                             known ? reason : "", known ? "; " : "", asked);
     } else if (may_be_done) {
         dgraft_client_finish(
             client, ask, KV_IN_DOUBT,

@@ -2,6 +2,7 @@
 #ifndef KV_CLIENT_STATE_H
 #define KV_CLIENT_STATE_H
 
+#include "caller_protocol.h"
 #include "kv_client.h"
 #include "kv_cluster.h"
 #include "time_units.h"
@@ -37,6 +38,8 @@ struct kv_server {
     dgraft_time_ns heard_at_ns;      /* 0: never */
     dgraft_time_ns fragment_at_ns;   /* 0: never */
     dgraft_time_ns silent_until_ns;  /* it did not answer: until then, other servers are preferred */
+    dgraft_time_ns declined_at_ns;   /* when it last declined a caller's request; 0: never */
+    dgraft_time_ns served_at_ns;     /* when it last gave another answer to one: a name may stand for several members */
 };
 
 /* The leader according to the last answer that named one. */
@@ -106,6 +109,8 @@ struct kv_client {
     uint64_t id;                   /* identifies requests that belong to no session */
     uint64_t session;              /* 0: none is open */
     uint64_t token;                /* of the session */
+    uint32_t close_kind;           /* of the request that closes it */
+    uint32_t version;              /* of the cluster's commands, as far as a caller knows */
     dgraft_time_ns used_at_ns;     /* when the session was last used, on the host's session_clock */
     uint64_t sequence;             /* of the last request of any kind */
     dgraft_time_ns timeout_ns;
@@ -119,7 +124,17 @@ struct kv_client {
     unsigned ask_count;
     int interrupt;       /* an eventfd that ends the wait of a turn; -1: none */
     bool status_refused; /* by some server: its program does not answer raftctl */
+    bool was_declined;   /* some server takes no calls, and names no leader: its status must show the others */
 };
+
+/* Returns the kind that is sent for a request now. */
+static inline uint32_t kv_ask_sent_kind(const struct kv_ask *ask)
+{
+    if (!ask->opens) {
+        return ask->kind;
+    }
+    return ask->kind == CALLER_SUBMIT ? CALLER_OPEN : KV_OPEN;
+}
 
 static inline dgraft_time_ns kv_client_now(const struct kv_client *client)
 {

@@ -185,12 +185,18 @@ static void forget_cluster(struct kv_client *client)
 }
 
 /* The first server has named a leader that its status does not show, as a learner does that outlives its cluster. So the
- * client has met no cluster yet. */
-static void withdraw_meeting(struct kv_client *client)
+ * client has met no cluster yet, and no check that is under way could succeed. A removed node does this, too, and the
+ * leader that it names may well be the right one. */
+static void withdraw_meeting(struct kv_client *client, dgraft_time_ns now_ns)
 {
     forget_cluster(client);
     for (unsigned i = 0; i < client->ask_count; i++) {
-        dgraft_client_encode(client, client->asks[i]);
+        struct kv_ask *ask = client->asks[i];
+        dgraft_client_encode(client, ask);
+        if (ask->checks && ask->awaiting) {
+            ask->awaiting = false;
+            ask->retry_at_ns = now_ns;
+        }
     }
 }
 
@@ -211,12 +217,13 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
     dgraft_client_cluster_meet(&client->cluster, stranger);
     for (unsigned i = client->ask_count; i-- > 0;) {
         struct kv_ask *ask = client->asks[i];
-        if (kv_kind_changes(ask->kind) && !ask->opens) {
+        if (kv_kind_is_command(ask->kind) && !ask->opens) {
             dgraft_client_finish(
                 client, ask, ask->sent ? KV_IN_DOUBT : KV_REFUSED,
                 "%s: another cluster has taken the place of the one that was asked, as after a restore; "
-                "read the key, and try again",
-                ask->sent ? "not known to be done" : "not done");
+                "%s, and try again",
+                ask->sent ? "not known to be done" : "not done",
+                ask->kind == CALLER_SUBMIT ? "look at the state" : "read the key");
         }
     }
     dgraft_client_resend(client, now_ns);
@@ -462,7 +469,7 @@ enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const st
         return judge_header(client, frame);
     }
     if (is_of_first && report.leader == 0 && client->status_poll.leader == 0) {
-        withdraw_meeting(client);
+        withdraw_meeting(client, now_ns);
         return KV_SENDER_UNDECIDED;
     }
     if (now_ns < client->status_poll.list_until_ns &&
@@ -482,7 +489,7 @@ enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const st
     if (is_own && report.leader != 0) {
         end_search(&client->status_poll);
     }
-    if (is_own && client->life == KV_LASTING && client->cluster.number != 0) {
+    if (is_own && client->life == KV_LASTING && (client->cluster.number != 0 || client->was_declined)) {
         learn_members(client, &report, frame->header.from);
     }
     return !is_own ? KV_SENDER_OTHER : client->cluster.number != 0 ? KV_SENDER_OWN : KV_SENDER_LIKELY;

@@ -44,6 +44,6 @@ const char *dgraft_client_condition_failure(uint32_t kind)
 
 enum dgraft_kv_end dgraft_client_ask_end(const struct kv_ask *ask)
 {
-    const bool may_have_changed = kv_kind_changes(ask->kind) && ask->sent && ask->fate != KV_REFUSED;
+    const bool may_have_changed = kv_kind_is_command(ask->kind) && ask->sent && ask->fate != KV_REFUSED;
     return ask->fate == KV_DONE ? DGRAFT_KV_DONE : may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;
 }

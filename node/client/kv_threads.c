@@ -121,14 +121,14 @@ static void refuse_call(struct kv_call *call, const char *why)
     (void)snprintf(call->ask.why, sizeof call->ask.why, "%s", why);
 }
 
-/* Begins the queued calls in order, while the client has room. They need no timer: the calls that they wait for are
- * older, and so end before their time is up. */
+/* Begins the queued calls in order, while the client has room. */
 static void begin_queued(struct dgraft_kv *kv, bool stopped, struct call_list *ended)
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();
     while (kv->queued.first != NULL) {
         struct kv_call *call = kv->queued.first;
         if (stopped) {
+            call->was_stopped = true;
             refuse_call(call, "the client was stopped or closed");
         } else if (now_ns >= call->ask.until_ns) {
             refuse_call(call, "the time was up before the request was sent, because earlier ones had no answer yet");
@@ -162,6 +162,7 @@ static void copy_answer(struct kv_call *call)
 
 static void collect_ended(struct dgraft_kv *kv, struct call_list *ended)
 {
+    struct call_list again = {.first = NULL};
     struct kv_call *next = kv->begun.first;
     kv->begun.first = NULL;
     while (next != NULL) {
@@ -169,11 +170,26 @@ static void collect_ended(struct dgraft_kv *kv, struct call_list *ended)
         next = call->next;
         if (call->ask.fate == KV_UNDER_WAY) {
             list_add(&kv->begun, call);
+        } else if (dgraft_client_ask_repeats(&call->ask)) {
+            call->ask.fate = KV_UNDER_WAY;
+            list_add(&again, call);
         } else {
             copy_answer(call);
             list_add(ended, call);
         }
     }
+    list_move(&kv->queued, &again); /* these are younger */
+    list_move(&again, &kv->queued);
+}
+
+/* Returns how long the runner may wait. A call that begins again may have to wait for younger ones. */
+static dgraft_time_ns wait_ns(const struct dgraft_kv *kv)
+{
+    if (kv->queued.first == NULL) {
+        return UINT64_MAX;
+    }
+    const dgraft_time_ns now_ns = dgraft_client_clock();
+    return kv->queued.first->ask.until_ns > now_ns ? kv->queued.first->ask.until_ns - now_ns : 0;
 }
 
 /* Runs the client until at least one call has ended. */
@@ -189,7 +205,7 @@ static void run_client(struct dgraft_kv *kv, struct call_list *ended)
         if (stopped) {
             drop_begun(kv);
         } else {
-            dgraft_client_turn(kv->client, ended->first == NULL ? UINT64_MAX : 0);
+            dgraft_client_turn(kv->client, ended->first == NULL ? wait_ns(kv) : 0);
         }
         collect_ended(kv, ended);
     }

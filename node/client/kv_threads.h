@@ -11,6 +11,7 @@ struct kv_call {
     struct kv_ask ask; /* the caller sets kind and payload; afterwards it has fate and why, but no answer */
     uint8_t *answer; /* KV_DONE: a copy with a zero byte after it, transferred; NULL if it is empty or has no memory */
     size_t answer_bytes;
+    bool was_stopped; /* KV_REFUSED: because the client was stopped */
 
     struct kv_call *next; /* this and the following fields belong to kv_threads.c */
     sem_t woken;

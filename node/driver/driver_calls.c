@@ -56,6 +56,12 @@ uint64_t dgraft_driver_sessions_digest(const struct dgraft_driver *driver)
     return dgraft_sessions_digest(&driver->applier.sessions);
 }
 
+const struct sessions *dgraft_driver_sessions(const struct dgraft_driver *driver, dgraft_index *applied)
+{
+    *applied = driver->applier.applied;
+    return &driver->applier.sessions;
+}
+
 void dgraft_driver_answer(struct dgraft_driver *driver, const struct dgraft_address *to,
                           const struct dgraft_client_answer *answer)
 {

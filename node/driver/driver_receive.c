@@ -166,17 +166,27 @@ static void hear_peer(struct dgraft_transport *transport, dgraft_node_id id, con
     }
 }
 
-/* Returns whether a monitor may send this frame. Otherwise refuses it, and tells the monitor why if it is a request. */
-static bool admit_monitor(struct dgraft_driver *driver, const struct dgraft_frame *frame,
-                          const struct dgraft_address *source)
+static bool key_allows(const struct dgraft_address *source, const struct dgraft_client_request *request)
 {
-    static const char text[] = "a monitors' key allows only status and metrics: use the clients' key";
+    const enum request_key needed = request_traits_of(request->kind).key;
+    if (source->monitor) {
+        return needed == REQUEST_KEY_MONITOR;
+    }
+    return needed == REQUEST_KEY_CALLER || request_is_brief_status(request);
+}
+
+/* Returns whether a monitor or a caller may send this frame. Otherwise refuses it, and says why if it is a request. */
+static bool admit_restricted(struct dgraft_driver *driver, const struct dgraft_frame *frame,
+                             const struct dgraft_address *source)
+{
     if (frame->header.type == DGRAFT_FRAME_CLIENT_REQUEST) {
-        const struct dgraft_client_request *request = &frame->request;
-        if (request_traits_of(request->kind).key == REQUEST_KEY_MONITOR) {
+        if (key_allows(source, &frame->request)) {
             return true;
         }
-        const struct dgraft_client_answer answer = answer_to(request, DGRAFT_CLIENT_REFUSED, text, sizeof text - 1);
+        const char *text = source->monitor ? "a monitors' key allows only status and metrics: use the clients' key"
+                                           : "a callers' key allows only commands and questions: use the clients' key";
+        const struct dgraft_client_answer answer =
+            answer_to(&frame->request, DGRAFT_CLIENT_REFUSED, text, strlen(text));
         dgraft_driver_answer(driver, source, &answer);
     }
     refuse_frame(driver, DGRAFT_REFUSAL_KEY, source);
@@ -235,8 +245,8 @@ static void take_frame(struct dgraft_driver *driver, const struct endpoint *endp
                                          .group = driver->base.identity.group,
                                          .self = driver->base.identity.node,
                                          .members = UINT64_MAX}; /* the core decides which messages count */
-    if (endpoint->transport->encrypted && datagram->source.monitor &&
-        !admit_monitor(driver, frame, &datagram->source)) {
+    if (endpoint->transport->encrypted && (datagram->source.monitor || datagram->source.caller) &&
+        !admit_restricted(driver, frame, &datagram->source)) {
         return;
     }
     enum dgraft_refusal refusal = dgraft_frame_check(frame, &expect);

@@ -57,6 +57,12 @@ static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, si
 /* Steps only proposals that wait now: an answer's callback may propose again, and this would never end. */
 static void step_proposals(struct dgraft_driver *driver, size_t *budget)
 {
+    if (driver->base.calls.caller.collect != NULL) {
+        size_t outside = *budget; /* these come from other processes, which must not starve the member's own commands */
+        step_next_proposals(driver, dgraft_proposals_take_in(&driver->requests), &outside);
+        dgraft_driver_forward(driver, budget);
+        return;
+    }
     if (driver->base.options.forward) { /* only the proposals that open and close sessions are stepped as they are */
         step_next_proposals(driver, dgraft_forwarder_take_proposals(&driver->forwarder), budget);
         dgraft_driver_forward(driver, budget);

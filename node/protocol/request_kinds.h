@@ -4,15 +4,17 @@
  *   KV_            raftd's (kv_protocol.h)
  *   REPLICA_       between members of replica.h (bootstrap.h, replica_operate.h). Their numbers are far from raftd's,
  *                  in case an address is wrong
+ *   CALLER_        from callers to such members (caller_protocol.h)
  *   LEGACY_        how such members forward commands if one of them runs version 0.1.1 */
 #ifndef DGRAFT_NODE_REQUEST_KINDS_H
 #define DGRAFT_NODE_REQUEST_KINDS_H
 
 #include <dgraft/admin.h>
+#include <dgraft/record.h>
 
-/* The weakest key that a request needs, if the cluster has keys. The driver only keeps monitors out: the handler of a
- * CLUSTER request must check a MAC itself. */
-enum request_key { REQUEST_KEY_MONITOR, REQUEST_KEY_CLIENT, REQUEST_KEY_CLUSTER };
+/* The weakest key that a request needs, if the cluster has keys. The driver only keeps monitors and callers out: the
+ * handler of a CLUSTER request must check a MAC itself. Callers may also ask for the brief STATUS. */
+enum request_key { REQUEST_KEY_MONITOR, REQUEST_KEY_CALLER, REQUEST_KEY_CLIENT, REQUEST_KEY_CLUSTER };
 
 /* A request that writes is in doubt if it gets no answer. */
 enum request_effect { REQUEST_READS, REQUEST_WRITES };
@@ -66,7 +68,13 @@ struct request_traits {
         "`index`: of the members that lack it, or 0") \
     OWN(REPLICA_, NEWCOMER, 0x64670008, CLIENT, READS, "0.2.0", "as WHO, for the list without the sender", \
         "as WHO; only for a non-member") \
-    OWN(REPLICA_, LEARN, 0x64670009, CLIENT, WRITES, "0.3.0", "as JOIN, for a learner", "as JOIN")
+    OWN(REPLICA_, LEARN, 0x64670009, CLIENT, WRITES, "0.3.0", "as JOIN, for a learner", "as JOIN") \
+    OWN(CALLER_, OPEN, 0x6467000a, CALLER, WRITES, "0.5.0", "CRC-32C of the program's name u32 (0: any), unused u32", \
+        "`index`: the session") \
+    OWN(CALLER_, CLOSE, 0x6467000b, CALLER, WRITES, "0.5.0", "-", "-") \
+    OWN(CALLER_, SUBMIT, 0x6467000c, CALLER, WRITES, "0.5.0", "program u32, version u32, command", \
+        "flags u32 (1: result lost, 2: reply lost), result length u32, result, reply") \
+    OWN(CALLER_, QUERY, 0x6467000d, CALLER, READS, "0.5.0", "program u32, 0 u32, question", "the reply")
 /* clang-format on */
 
 #define REQUEST_SKIP(...)
@@ -87,6 +95,12 @@ static inline struct request_traits request_traits_of(uint32_t kind)
         }
     }
     return (struct request_traits){kind, REQUEST_KEY_CLIENT, REQUEST_WRITES};
+}
+
+static inline bool request_is_brief_status(const struct dgraft_client_request *request)
+{
+    return request->kind == DGRAFT_ADMIN_STATUS && request->payload_bytes == sizeof(uint32_t) &&
+           dgraft_get_u32(request->payload) == DGRAFT_ADMIN_STATUS_BRIEF;
 }
 
 #endif

@@ -103,6 +103,7 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
         }
     }
     replica->program = *options;
+    (void)snprintf(replica->name, sizeof replica->name, "%s", options->program != NULL ? options->program : "");
     replica->program.directory = strdup(options->directory);
     replica->program.listen = strdup(listen != NULL ? listen : "127.0.0.1:0"); /* no other member needs to reach it */
     replica->program.flight_path = options->flight_path != NULL ? strdup(options->flight_path) : NULL;

@@ -71,6 +71,7 @@ static void begin_replacing(struct dgraft_replica *replica, const char *function
 {
     dgraft_replica_enter(replica, "save");
     dgraft_replica_await_thaw(replica);
+    dgraft_outside_replies_clear(&replica->pool->outside.replies);
     atomic_store(&replica->lost, false);
     atomic_store(&replica->mark.applies, true);
     dgraft_replica_distrust(replica);
@@ -189,6 +190,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .puts_off = dgraft_replica_puts_off,
         .distrust = dgraft_replica_distrust,
         .trust = dgraft_replica_trust,
+        .takes_calls = dgraft_replica_takes_calls(program),
         .is_past_bookmark = replica->extras.is_past_bookmark,
         .ahead = {replica->extras.ahead_to, replica->extras.keep_ahead, replica->extras.keeper},
         .reserve = replica->extras.reserve.lend != NULL ? &replica->extras.reserve : NULL};

@@ -1,5 +1,6 @@
-/* Answers requests of other members: those that start for the first time, and those of version 0.1.1, which forward
- * each command as a request (replica_top.h). */
+/* Answers requests of callers and of other members: those that start for the first time, and those of version 0.1.1,
+ * which forward each command as a request (replica_top.h). */
+#include "admin_status.h"
 #include "driver_private.h"
 #include "replica_top.h"
 
@@ -77,10 +78,34 @@ static void propose_forwarded(struct dgraft_driver *driver, const struct dgraft_
     }
 }
 
+/* Callers learn the members from it, so they need it also if `admin` is off. */
+static void answer_brief_status(struct dgraft_replica *replica, struct reply reply)
+{
+    struct dgraft_driver_status status;
+    dgraft_driver_status(reply.driver, &status);
+    char *text =
+        dgraft_admin_brief_json(&(struct admin_status){.driver = &status,
+                                                       .now_ns = dgraft_replica_clock_ns(replica),
+                                                       .fingerprint = dgraft_driver_fingerprint(reply.driver)});
+    reply_text(reply, text != NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, text != NULL ? text : "");
+    free(text);
+}
+
 void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     struct dgraft_replica *replica = context;
+    if (request_is_brief_status(&request->request) && dgraft_replica_takes_calls(&replica->program) &&
+        replica->driver != NULL) {
+        answer_brief_status(replica, reply_to(driver, request));
+        return;
+    }
     switch (request->request.kind) {
+    case CALLER_OPEN:
+    case CALLER_CLOSE:
+    case CALLER_SUBMIT:
+    case CALLER_QUERY:
+        dgraft_outside_serve(replica, driver, request);
+        return;
     case REPLICA_WHO:
         dgraft_replica_answer_who(replica, driver, request);
         return;

@@ -1,5 +1,6 @@
 /* Opens and closes a node: the directory, the transports, the driver and its threads (node_loop.h). */
 #include "admin_private.h"
+#include "machine_stream.h"
 #include "driver_private.h"
 #include "forks.h"
 #include "listen_default.h"
@@ -398,6 +399,7 @@ static enum dgraft_status open_node_transports(struct dgraft_node *node, const s
     log_buffers(options, node->loop.clients != NULL ? node->loop.clients : node->loop.transport);
     node->loop.cluster = identity->cluster;
     node->loop.clients_side = options->forward ? DGRAFT_SIDE_SERVER_AND_CLIENT : DGRAFT_SIDE_SERVER;
+    node->loop.takes_calls = options->machine.extension != NULL && options->machine.extension->takes_calls;
     return options->key != NULL ? dgraft_node_seal(node, options->key, options->other_key, why) : DGRAFT_OK;
 }
 

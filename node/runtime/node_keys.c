@@ -5,6 +5,14 @@
 
 #include <string.h>
 
+static const char *holders_of(const struct dgraft_key *key)
+{
+    if (key->kind == DGRAFT_KEY_CALLERS) {
+        return "callers";
+    }
+    return key->kind == DGRAFT_KEY_MONITORS ? "monitors" : "clients";
+}
+
 static enum dgraft_status check_kinds(const struct dgraft_key *key, const struct dgraft_key *other,
                                       struct dgraft_why *why)
 {
@@ -12,7 +20,7 @@ static enum dgraft_status check_kinds(const struct dgraft_key *key, const struct
         return dgraft_why_set(
             why, DGRAFT_STATUS_CONFIG,
             "this is the key of %s, and a node needs the cluster's: the file that `raftctl key new` made",
-            (key->kind != DGRAFT_KEY_CLUSTER ? key : other)->kind == DGRAFT_KEY_MONITORS ? "monitors" : "clients");
+            holders_of(key->kind != DGRAFT_KEY_CLUSTER ? key : other));
     }
     return DGRAFT_OK;
 }
@@ -34,8 +42,11 @@ enum dgraft_status dgraft_node_seal(struct dgraft_node *node, const struct dgraf
     struct node_loop *loop = &node->loop;
     const struct dgraft_seal_options peers = {
         .side = DGRAFT_SIDE_PEER, .key = key, .cluster = loop->cluster, .other_key = other};
-    const struct dgraft_seal_options clients = {
-        .side = loop->clients_side, .key = key, .other_key = other, .monitors = loop->admin != NULL};
+    const struct dgraft_seal_options clients = {.side = loop->clients_side,
+                                                .key = key,
+                                                .other_key = other,
+                                                .monitors = loop->admin != NULL,
+                                                .callers = loop->takes_calls};
     enum dgraft_status status = check_kinds(key, other, why);
     if (status != DGRAFT_OK) {
         return status;
@@ -64,8 +75,11 @@ void dgraft_node_take_keys(struct node_loop *loop)
     }
     const struct dgraft_seal_options peers = {
         .side = DGRAFT_SIDE_PEER, .key = &keys[0], .cluster = loop->cluster, .other_key = &keys[1]};
-    const struct dgraft_seal_options clients = {
-        .side = loop->clients_side, .key = &keys[0], .other_key = &keys[1], .monitors = loop->admin != NULL};
+    const struct dgraft_seal_options clients = {.side = loop->clients_side,
+                                                .key = &keys[0],
+                                                .other_key = &keys[1],
+                                                .monitors = loop->admin != NULL,
+                                                .callers = loop->takes_calls};
     enum dgraft_status status = dgraft_sealed_change_keys(loop->transport, &peers);
     if (status == DGRAFT_OK) {
         status = dgraft_sealed_change_keys(loop->clients, &clients);

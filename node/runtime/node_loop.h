@@ -62,6 +62,7 @@ struct node_loop {
     struct dgraft_key new_keys[2]; /* protected by published_lock */
     uint64_t cluster;              /* the cluster's number */
     enum dgraft_seal_side clients_side;
+    bool takes_calls; /* it opens datagrams with the callers' key */
 
     atomic_bool stopping;
     atomic_bool turn_wanted; /* by another thread, so an idle turn is not enough */

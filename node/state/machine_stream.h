@@ -53,6 +53,7 @@ struct dgraft_machine_extension {
     bool may_predate_log;
     bool copies_state;     /* before a start replaces one that may have data of its own (reconcile_table.h) */
     bool is_past_bookmark; /* at the start, the stored state may have later commands than its bookmark says */
+    bool takes_calls;      /* from callers that are not members */
 };
 
 static inline bool dgraft_machine_freezes(const struct dgraft_state_machine *machine)

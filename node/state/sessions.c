@@ -357,6 +357,27 @@ bool dgraft_sessions_has_other_token(const struct sessions *sessions, dgraft_ind
     return fraction != 0 && fraction != fraction_of(token);
 }
 
+static bool has_timeout(const struct session *session, uint64_t timeout_ns)
+{
+    return session != NULL && session->timeout_ns / NS_PER_S == timeout_ns / NS_PER_S;
+}
+
+bool dgraft_sessions_has_timeout(const struct sessions *sessions, dgraft_index id, uint64_t timeout_ns)
+{
+    return has_timeout(find(sessions, id), timeout_ns);
+}
+
+uint32_t dgraft_sessions_list(const struct sessions *sessions, uint64_t timeout_ns, dgraft_index *ids, uint32_t most)
+{
+    uint32_t count = 0;
+    for (const struct session *session = sessions->oldest; session != NULL; session = session->after) {
+        if (has_timeout(session, timeout_ns) && count++ < most) {
+            ids[count - 1] = session->id;
+        }
+    }
+    return count;
+}
+
 uint64_t dgraft_sessions_digest(const struct sessions *sessions)
 {
     const uint64_t head[3] = {sessions->count, sessions->log_time_ns, sessions->time_ns};

@@ -142,6 +142,12 @@ uint64_t dgraft_sessions_timeout_with_token(uint64_t timeout_ns, uint64_t token)
  * never depends on tokens, because older versions do not know them. */
 bool dgraft_sessions_has_other_token(const struct sessions *sessions, dgraft_index id, uint64_t token);
 
+/* Returns whether a session exists, and was opened with this timeout of whole seconds and any token. */
+bool dgraft_sessions_has_timeout(const struct sessions *sessions, dgraft_index id, uint64_t timeout_ns);
+
+/* Returns how many sessions have such a timeout, and writes the ids of up to `most`, the one unused longest first. */
+uint32_t dgraft_sessions_list(const struct sessions *sessions, uint64_t timeout_ns, dgraft_index *ids, uint32_t most);
+
 /* Returns a hash of everything except the statistics. Equal tables have equal digests. */
 uint64_t dgraft_sessions_digest(const struct sessions *sessions);
 

@@ -101,7 +101,7 @@ struct driver_command {
 };
 
 /* The layer above a node with the option `forward`, which keeps calls of its own. A driver that has one also forwards
- * to leaders of version 0.1.1. */
+ * to leaders of version 0.1.1. It forwards only what dgraft_driver_submit is given: proposals go to its own log. */
 struct driver_caller {
     /* Passes new calls to the driver, several times in a turn. Returns whether `deliver` has work. */
     bool (*collect)(void *context, struct dgraft_driver *driver);
@@ -211,6 +211,11 @@ struct driver_leadership {
 };
 
 struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *driver);
+
+struct sessions;
+
+/* Returns the session table, which may be ahead of the state machine, and the last entry that the machine has applied. */
+const struct sessions *dgraft_driver_sessions(const struct dgraft_driver *driver, dgraft_index *applied);
 
 enum driver_standing {
     STANDING_TAKES_PART = 0, /* or will do so again by itself */

@@ -45,7 +45,9 @@
  *     replica_async.h       calls that do not wait, large results and local reads; signals and fork
  *     replica_disk.h        a state that lives in a database
  *     replica_restore.h     a new cluster from a backup
- *     replica_testing.h     checks that all members get the same state */
+ *     replica_testing.h     checks that all members get the same state
+ *
+ * Processes that are not members use caller.h. */
 #ifndef DGRAFT_REPLICA_H
 #define DGRAFT_REPLICA_H
 
@@ -76,6 +78,7 @@ enum dgraft_replica_admin {
  *     first       directory, state, apply
  *     cluster     members, id, key_file, listen, first_start_ms
  *     production  save, load, save_after_mib, log, program, digest
+ *     callers     accept, query
  *     leadership  election_timeout_ms, leader_changed, leaders, no_early_election
  *     upkeep      directory_lost, admin, flight_path, version, keep_log_seconds, cancel_start
  *     database    commit, bookmark, roll_back, is_empty, clear, freeze, load_from
@@ -176,6 +179,20 @@ struct dgraft_replica_options {
     /* For a state in a database: see replica_disk.h. */
     bool (*is_empty)(void *state);
     void (*roll_back)(void *state);
+
+    /* Lets processes that are not members submit commands (caller.h). Returns NULL to allow a command, or a sentence that
+     * tells the caller why it is refused; up to 400 bytes of that are copied. A refused command never reaches the log.
+     * Refuse whatever could crash `apply`: it would crash every member, and again at each start.
+     *
+     * The verdict must depend only on the command and on `version`, which is that of the cluster's commands: not on the
+     * state, and not on the version of your program. It is called on the leader, perhaps more than once for a command.
+     * The members' own commands do not pass through it. NULL: callers cannot submit. */
+    const char *(*accept)(void *state, const void *command, size_t size, unsigned version);
+
+    /* Answers a caller's question with dgraft_replica_reply. It runs on the leader, like `look` in dgraft_replica_read:
+     * the state includes every command that was done before, and must not be changed. Commands wait while it runs, but
+     * heartbeats do not. A question may have any bytes, and may come more than once. NULL: callers cannot ask. */
+    void (*query)(void *state, const void *question, size_t size);
 };
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with

@@ -117,10 +117,12 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
 #define DGRAFT_REPLICA_KEPT_REPLIES_MAX     8192u
 #define DGRAFT_REPLICA_KEPT_REPLY_BYTES_MAX 67108864u /* the newest one may be larger */
 
-/* For `apply` only: adds bytes to the command's *reply*, a result of any size besides the bytes that `apply` returns.
+/* For `apply`: adds bytes to the command's *reply*, a result of any size besides the bytes that `apply` returns.
  * Call it on every member alike: only the caller's member copies them. If the call has ended as UNKNOWN, that member keeps
  * the reply until a retry has it. The result says `reply_lost` if the member has dropped it, had no memory for it, was
- * closed meanwhile, or received the command's effect in a saved state. Members do not compare replies. */
+ * closed meanwhile, or received the command's effect in a saved state. Members do not compare replies.
+ *
+ * `query` gives its answer with this function, too. caller.h has the limits for callers. */
 void dgraft_replica_reply(const void *bytes, size_t size);
 
 #ifdef __cplusplus

@@ -82,11 +82,14 @@ struct dgraft_replica_status {
      * of commands, so send only those that must get through. */
     bool majority_lacks_room;
     bool lacks_room; /* this member, for its log, its state, or a snapshot that it needs */
+    /* The term in which `leader` leads; without a leader, this member's newest. A term has one leader at most, and a later
+     * leader has a higher one, until the cluster is restored without `continue_log`. */
+    uint64_t term;
 };
 
 /* Reports this member's status, without waiting for others. It reflects every call that has ended on this member. If
  * something should be done on one member only, do it where `leader` equals `id`; but for a moment two members, or none,
- * may believe that they are the leader. */
+ * may believe that they are the leader. `term` can fence such work: see docs/embedding.md. */
 void dgraft_replica_get_status(struct dgraft_replica *replica, struct dgraft_replica_status *status);
 
 /* Writes this member's metrics in Prometheus' text format, for your HTTP server, and returns their length as snprintf

@@ -10,6 +10,7 @@
 #include "replica_operation.h"
 #include "time_units.h"
 
+#include <dgraft/program.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -77,6 +78,7 @@ struct dgraft_replica {
      * compared with NULL. */
     struct dgraft_replica_options program;
     char *place; /* the directory's absolute path, because the program may call chdir; NULL: unknown */
+    char name[DGRAFT_PROGRAM_NAME_BYTES]; /* a copy of the option `program`; empty: none */
     dgraft_node_id id;
     struct replica_extras extras;
     struct dgraft_members *list; /* the members, as the program gave them */

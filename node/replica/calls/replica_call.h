@@ -18,6 +18,7 @@
 
 #include "driver_private.h"
 #include "metrics_record.h"
+#include "replica_outside.h"
 #include "replica_replies.h"
 #include "replica_state.h"
 
@@ -124,6 +125,7 @@ struct call_pool {
     uint32_t ended;              /* bits of the callers that are still to be woken */
     bool rebuilds;               /* the state is lost, or older than one that was read */
     struct kept_replies replies;
+    struct outside outside;
     bool uses_context;    /* `apply` has asked for its context */
     bool pretends_caller; /* see dgraft_calls_pretend_caller */
     void *pretended_argument;
@@ -196,6 +198,8 @@ void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entr
 void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count);
 /* Ends a batch that has failed, if one is open. */
 void dgraft_calls_roll_back(struct dgraft_replica *replica);
+/* Makes dgraft_replica_reply on this thread add to this reply; NULL: to none. */
+void dgraft_calls_collect_reply(struct call_reply *reply);
 /* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
 void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);
 
@@ -271,6 +275,11 @@ static inline struct call *dgraft_calls_take_all(struct call_list *list)
     struct call *first = list->first;
     *list = (struct call_list){.first = NULL};
     return first;
+}
+
+static inline bool dgraft_calls_lack_state(struct dgraft_replica *replica)
+{
+    return replica->pool->rebuilds || atomic_load(&replica->lost);
 }
 
 static inline bool dgraft_calls_is_withdrawn(const struct call *call)

@@ -16,6 +16,9 @@ struct applying {
 /* The one that runs on this thread. */
 static _Thread_local struct applying *applying;
 
+/* The reply of the `apply` or `query` that runs on this thread. */
+static _Thread_local struct call_reply *replying;
+
 /* Returns the call that is a proposal's context; NULL if it is a request of another member. */
 static struct call *call_of(struct call_pool *pool, void *proposal)
 {
@@ -78,7 +81,8 @@ static void apply_command(struct dgraft_replica *replica, struct applying *now, 
     const bool awaited = replies->count > 0 && dgraft_replies_have(replies, &head);
     now->call = call_of(now->pool, entry->proposal);
     now->holds = false;
-    now->reply = (struct call_reply){.known = now->call != NULL || awaited};
+    const bool is_outside = now->call == NULL && !awaited && dgraft_outside_wants_reply(replica, entry);
+    now->reply = (struct call_reply){.known = now->call != NULL || awaited || is_outside};
     if (now->call != NULL && (now->pool->uses_context || now->call->argument != NULL)) {
         (void)hold_caller(now);
     }
@@ -96,6 +100,8 @@ static void apply_command(struct dgraft_replica *replica, struct applying *now, 
         free(dgraft_replies_take(replies, &head).bytes);
     } else if (awaited) {
         dgraft_replies_keep(replies, &head, &now->reply);
+    } else if (is_outside) {
+        dgraft_outside_take_reply(&now->pool->outside, entry, &now->reply);
     }
 }
 
@@ -121,11 +127,13 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
     struct applying now = {.pool = replica->pool};
     dgraft_replica_enter(replica, "apply");
     applying = &now;
+    replying = &now.reply;
     for (size_t i = 0; i < count && !has_failed(replica); i++) {
         now.entry = &entries[i];
         apply_command(replica, &now, entries[i].remembered != NULL ? entries[i].remembered : &unheard);
     }
     applying = NULL;
+    replying = NULL;
     dgraft_replica_return(replica);
     if (has_failed(replica)) {
         forget_results(replica->pool, entries, count);
@@ -180,9 +188,14 @@ void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entr
 
 void dgraft_replica_reply(const void *bytes, size_t size)
 {
-    if (applying != NULL) {
-        dgraft_reply_add(&applying->reply, bytes, size);
+    if (replying != NULL) {
+        dgraft_reply_add(replying, bytes, size);
     }
+}
+
+void dgraft_calls_collect_reply(struct call_reply *reply)
+{
+    replying = reply;
 }
 
 bool dgraft_replica_get_context_own(struct dgraft_replica_context *context)

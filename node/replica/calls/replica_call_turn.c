@@ -192,7 +192,9 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
         }
     }
     dgraft_calls_wake(pool);
-    return dgraft_replica_note_leader(replica) || pool->ready.first != NULL || expiry_due_in_ns(replica) == 0;
+    dgraft_outside_send_answers(&pool->outside);
+    return dgraft_replica_note_leader(replica) || pool->ready.first != NULL || pool->outside.ready.first != NULL ||
+           expiry_due_in_ns(replica) == 0;
 }
 
 static dgraft_time_ns due_in_ns(void *context)
@@ -200,7 +202,8 @@ static dgraft_time_ns due_in_ns(void *context)
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
     if (atomic_load(&pool->incoming) != NULL || atomic_load(&pool->withdrawn) || pool->ready.first != NULL ||
-        pool->ended != 0 || dgraft_replica_has_new_leader(replica)) {
+        pool->outside.ready.first != NULL || pool->outside.answered.first != NULL || pool->ended != 0 ||
+        dgraft_replica_has_new_leader(replica)) {
         return 0;
     }
     const dgraft_time_ns stalled_ns = stalled_due_in_ns(replica);
@@ -236,11 +239,6 @@ static void call_back(struct call *call, enum command_state state, unsigned hold
     dgraft_replica_count_down(replica);
 }
 
-static bool lacks_state(struct dgraft_replica *replica)
-{
-    return replica->pool->rebuilds || atomic_load(&replica->lost);
-}
-
 /* Lets a read look at the state. Returns false if its caller has left, or it must wait for a state. */
 static bool run_look(struct call *call)
 {
@@ -253,11 +251,11 @@ static bool run_look(struct call *call)
         return refused;
     }
     call->fate = DGRAFT_PROPOSAL_COMMITTED;
-    if (call->look != NULL && !lacks_state(replica)) {
+    if (call->look != NULL && !dgraft_calls_lack_state(replica)) {
         atomic_store_explicit(&replica->function, "look", memory_order_relaxed);
         call->look(replica->program.state, call->argument);
     }
-    const bool counts = !lacks_state(replica);
+    const bool counts = !dgraft_calls_lack_state(replica);
     atomic_store_explicit(&call->command.state, counts ? COMMAND_ENDED : COMMAND_UNSENT, memory_order_release);
     if (!counts) {
         stall_read(call);
@@ -311,6 +309,7 @@ static void deliver_results(void *context)
     if (expiry_due_in_ns(replica) == 0) {
         expire_calls(replica);
     }
+    dgraft_outside_deliver(replica);
     dgraft_replica_return(replica);
 }
 

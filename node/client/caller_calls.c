@@ -1,0 +1,126 @@
+/* The calls of dgraft/caller.h. A caller is a client of kv.h that sends other kinds of requests (caller_request.h). */
+#include "caller_request.h"
+#include "kv_threads.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct dgraft_caller {
+    struct dgraft_kv *client;
+    uint32_t program;
+};
+
+struct dgraft_caller *dgraft_caller_open(const struct dgraft_caller_options *options, char *why, size_t why_bytes)
+{
+    char text[DGRAFT_KV_WHY_BYTES] = "out of memory";
+    struct dgraft_caller *caller = malloc(sizeof *caller);
+    if (caller != NULL) {
+        caller->program = caller_program_sum(options->program);
+        caller->client = dgraft_kv_open(options->servers, options->key_file, options->timeout_ms, text);
+        if (caller->client != NULL) {
+            return caller;
+        }
+    }
+    free(caller);
+    if (why != NULL) {
+        (void)snprintf(why, why_bytes, "%s", text);
+    }
+    return NULL;
+}
+
+/* Sends a request and waits for it. Returns why it cannot be sent; NULL: it has ended. */
+static const char *perform(struct dgraft_caller *caller, struct kv_call *call, const void *bytes, size_t size)
+{
+    if (caller == NULL) {
+        return "the caller is NULL: check what dgraft_caller_open has returned";
+    }
+    if (bytes == NULL && size > 0) {
+        return "the command or question is NULL, but its size is not 0";
+    }
+    if (size > DGRAFT_CALLER_BYTES_MAX) {
+        return "the command or question is too large: it may have 1048576 bytes (1 MiB)";
+    }
+    const struct dgraft_caller own = *caller; /* it may be closed during the call */
+    if (!dgraft_client_enter(own.client)) {
+        return "the caller belongs to the parent process: open another one after fork";
+    }
+    int cancel;
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
+    uint8_t *payload = dgraft_client_call_encode(&call->ask, own.program, bytes, size);
+    const char *fault = "out of memory";
+    if (payload != NULL) {
+        dgraft_client_perform(own.client, call);
+        fault = call->was_stopped ? "the caller was stopped or closed" : NULL;
+    }
+    free(payload);
+    dgraft_client_leave(own.client);
+    (void)pthread_setcancelstate(cancel, NULL);
+    return fault;
+}
+
+static enum dgraft_replica_end make_call(struct dgraft_caller *caller, struct kv_call *call, const void *bytes,
+                                         size_t size, struct dgraft_replica_result *result)
+{
+    struct dgraft_replica_result unread;
+    const char *fault = perform(caller, call, bytes, size);
+    if (fault != NULL) {
+        call->ask.fate = KV_REFUSED;
+        (void)snprintf(call->ask.why, sizeof call->ask.why, "%s", fault);
+    }
+    const enum dgraft_replica_end end =
+        dgraft_client_call_report(&call->ask, call->answer, call->answer_bytes, result != NULL ? result : &unread);
+    if (result == NULL) {
+        free(unread.reply);
+    }
+    /* Only a retry is in doubt without having been sent, and the next one would meet the same fault. */
+    return fault != NULL && end == DGRAFT_REPLICA_UNKNOWN ? DGRAFT_REPLICA_GIVEN_UP : end;
+}
+
+enum dgraft_replica_end dgraft_caller_submit(struct dgraft_caller *caller, const void *command, size_t size,
+                                             struct dgraft_replica_result *result)
+{
+    return make_call(caller, &(struct kv_call){.ask.kind = CALLER_SUBMIT}, command, size, result);
+}
+
+enum dgraft_replica_end dgraft_caller_retry(struct dgraft_caller *caller, const void *command, size_t size,
+                                            struct dgraft_replica_result *result)
+{
+    if (result == NULL) {
+        return DGRAFT_REPLICA_NOT_DONE;
+    }
+    if (result->session == 0) {
+        (void)snprintf(result->why, sizeof result->why,
+                       "there is nothing to retry: pass the result of a command that ended as UNKNOWN");
+        return DGRAFT_REPLICA_NOT_DONE;
+    }
+    const struct kv_ticket ticket = {result->session, result->sequence, result->token};
+    if (!dgraft_client_ticket_is_valid(&ticket)) {
+        (void)snprintf(result->why, sizeof result->why,
+                       "this result does not come from a caller: retry the command where it was submitted");
+        return DGRAFT_REPLICA_GIVEN_UP;
+    }
+    return make_call(caller, &(struct kv_call){.ask = {.kind = CALLER_SUBMIT, .retried = ticket}}, command, size,
+                     result);
+}
+
+enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const void *question, size_t size,
+                                            struct dgraft_replica_result *result)
+{
+    return make_call(caller, &(struct kv_call){.ask.kind = CALLER_QUERY}, question, size, result);
+}
+
+void dgraft_caller_stop(struct dgraft_caller *caller)
+{
+    if (caller != NULL) {
+        dgraft_kv_stop(caller->client);
+    }
+}
+
+void dgraft_caller_close(struct dgraft_caller *caller)
+{
+    if (caller != NULL) {
+        dgraft_kv_close(caller->client);
+        free(caller);
+    }
+}

@@ -1,0 +1,111 @@
+/* Writes callers' requests, and reads how they have ended (caller_request.h). */
+#include "caller_request.h"
+
+#include "admin_escape.h"
+
+#include <dgraft/session_entry.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+uint8_t *dgraft_client_call_encode(struct kv_ask *ask, uint32_t program, const void *bytes, size_t size)
+{
+    uint8_t *payload = malloc(CALLER_HEAD_BYTES + size);
+    if (payload == NULL) {
+        return NULL;
+    }
+    dgraft_put_u32(payload, program);
+    dgraft_put_u32(payload + 4, 0);
+    if (size > 0) {
+        memcpy(payload + CALLER_HEAD_BYTES, bytes, size);
+    }
+    ask->payload = payload;
+    ask->payload_bytes = (uint32_t)(CALLER_HEAD_BYTES + size);
+    ask->version_field = ask->kind == CALLER_SUBMIT ? payload + 4 : NULL;
+    return payload;
+}
+
+bool dgraft_client_ticket_is_valid(const struct kv_ticket *ticket)
+{
+    return ticket->session > 0 && ticket->session <= DGRAFT_RECORD_NUMBER_MAX &&
+           ticket->sequence >= DGRAFT_SESSION_BLOCKS_FROM && ticket->sequence <= DGRAFT_RECORD_NUMBER_MAX &&
+           ticket->version > 0 && ticket->version <= UINT32_MAX;
+}
+
+/* Makes the bytes after `offset` the reply, which takes over the answer's memory. */
+static void keep_reply(uint8_t *answer, size_t answer_bytes, size_t offset, struct dgraft_replica_result *result)
+{
+    if (answer_bytes == offset) {
+        free(answer);
+        return;
+    }
+    result->reply_size = answer_bytes - offset;
+    result->reply = memmove(answer, answer + offset, result->reply_size + 1);
+}
+
+/* The command is done, even if its answer cannot be read. */
+static void read_result(uint8_t *answer, size_t answer_bytes, struct dgraft_replica_result *result)
+{
+    const bool has_head = answer != NULL && answer_bytes >= CALLER_RESULT_HEAD_BYTES;
+    const size_t size = has_head ? dgraft_get_u32(answer + 4) : 0;
+    if (!has_head || size > sizeof result->bytes || size > answer_bytes - CALLER_RESULT_HEAD_BYTES) {
+        result->result_lost = result->reply_lost = true;
+        free(answer);
+        return;
+    }
+    result->result_lost = (dgraft_get_u32(answer) & CALLER_RESULT_LOST) != 0;
+    result->reply_lost = (dgraft_get_u32(answer) & CALLER_REPLY_LOST) != 0;
+    result->size = size;
+    memcpy(result->bytes, answer + CALLER_RESULT_HEAD_BYTES, size);
+    keep_reply(answer, answer_bytes, CALLER_RESULT_HEAD_BYTES + size, result);
+}
+
+static enum dgraft_replica_end end_without_result(const struct kv_ask *ask)
+{
+    if (ask->kind == CALLER_QUERY || ask->verdict == KV_VERDICT_REJECTED || ask->verdict == KV_VERDICT_OUTDATED) {
+        return DGRAFT_REPLICA_NOT_DONE;
+    }
+    if (ask->retried.session != 0) { /* whatever has become of this try, an earlier one may be done */
+        return ask->verdict == KV_VERDICT_NO_SESSION ? DGRAFT_REPLICA_GIVEN_UP : DGRAFT_REPLICA_UNKNOWN;
+    }
+    return dgraft_client_ask_end(ask) == DGRAFT_KV_UNKNOWN ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
+}
+
+enum dgraft_replica_end dgraft_client_call_report(const struct kv_ask *ask, uint8_t *answer, size_t answer_bytes,
+                                                  struct dgraft_replica_result *result)
+{
+    memset(result, 0, offsetof(struct dgraft_replica_result, reply_size) + sizeof result->reply_size);
+    if (ask->fate == KV_DONE && ask->kind == CALLER_SUBMIT) {
+        read_result(answer, answer_bytes, result);
+        return DGRAFT_REPLICA_DONE;
+    }
+    if (ask->fate == KV_DONE && answer == NULL && answer_bytes > 0) {
+        (void)snprintf(result->why, sizeof result->why, "out of memory for the answer");
+        return DGRAFT_REPLICA_NOT_DONE;
+    }
+    if (ask->fate == KV_DONE) {
+        keep_reply(answer, answer_bytes, 0, result);
+        return DGRAFT_REPLICA_DONE;
+    }
+    const enum dgraft_replica_end end = end_without_result(ask);
+    dgraft_escape(ask->why, strlen(ask->why), result->why, sizeof result->why);
+    if (end != DGRAFT_REPLICA_NOT_DONE) {
+        const struct kv_ticket ticket = dgraft_client_ask_ticket(ask);
+        result->session = ticket.session;
+        result->sequence = ticket.sequence;
+        result->token = ticket.version;
+    }
+    return end;
+}
+
+bool dgraft_client_ask_repeats(const struct kv_ask *ask)
+{
+    if (ask->retried.session != 0) {
+        return false; /* it would get another ticket, and a second retry with the old one would be applied, too */
+    }
+    return ask->verdict == KV_VERDICT_OUTDATED || (ask->verdict == KV_VERDICT_NO_SESSION && ask->fate == KV_REFUSED);
+}
+
+struct kv_ticket dgraft_client_ask_ticket(const struct kv_ask *ask)
+{
+    return ask->retried.session != 0 ? ask->retried : (struct kv_ticket){ask->name, ask->sequence, ask->version};
+}

@@ -1,0 +1,97 @@
+/* A client for your own replicated program. Any process can use it to submit commands to the members of replica.h, and
+ * to ask them questions. The members need the callbacks `accept` and `query`.
+ *
+ *     char why[DGRAFT_REPLICA_WHY_BYTES];
+ *     struct dgraft_replica_result result;
+ *     struct dgraft_caller_options options = {.servers = "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"};
+ *     struct dgraft_caller *caller = dgraft_caller_open(&options, why, sizeof why);
+ *     if (caller != NULL && dgraft_caller_submit(caller, "add", 3, &result) == DGRAFT_REPLICA_DONE) ...
+ *     dgraft_caller_close(caller);
+ *
+ * Each call finds the leader, and repeats its request until it is answered or the time is up. A command is applied at
+ * most once, however often it is repeated. Calls end as those of replica.h do, and fill in the same result.
+ *
+ * A caller may stay open, and idle, for any time. It follows changes of members, names and keys, and a restore, as the
+ * client of kv.h does.
+ *
+ * Threads: any number of threads may share a caller, and their requests travel together. A thread that is cancelled
+ * (pthread_cancel) during a call completes it. Signal handlers must not call these functions, and neither must a
+ * member's callbacks: they could wait for themselves.
+ *
+ * Processes: a caller belongs to the process that opened it. In a child made by fork, calls end as NOT_DONE, or
+ * GIVEN_UP for a retry, and stopping and closing do nothing: open another caller there. */
+#ifndef DGRAFT_CALLER_H
+#define DGRAFT_CALLER_H
+
+#include "replica.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define DGRAFT_CALLER_BYTES_MAX 1048576u /* largest size of a command, a question, or the reply to either */
+
+struct dgraft_caller; /* a client of one cluster */
+
+/* Strings are needed only until dgraft_caller_open returns. */
+struct dgraft_caller_options {
+    /* 1 to 64 members, as "HOST:PORT,HOST:PORT" or as in their option `members`. One that runs is enough to find the
+     * others. */
+    const char *servers;
+
+    /* File with the callers' key, made by `raftctl key callers`. The clients' and the cluster's key work, too. NULL: the
+     * cluster has no key. */
+    const char *key_file;
+
+    /* The members' option `program`. Members with another name refuse the calls, which guards against a wrong port.
+     * NULL: any program. */
+    const char *program;
+
+    unsigned timeout_ms; /* how long each call waits at most; 0: 10,000 */
+};
+
+/* Opens a caller. It looks up names, but contacts no member, so the cluster need not run yet. Returns NULL on failure,
+ * and writes a sentence to `why`, which has space for `why_bytes` (DGRAFT_REPLICA_WHY_BYTES is enough). */
+struct dgraft_caller *dgraft_caller_open(const struct dgraft_caller_options *options, char *why, size_t why_bytes);
+
+/* Submits a command, and waits until the leader has applied it. `result` may be NULL.
+ *
+ * After DONE, `bytes` has what `apply` returned, and `reply` what it passed to dgraft_replica_reply; pass that to
+ * free(). `reply_lost` is set if the reply is too large, or if the request had to be repeated and the leader no longer
+ * has the reply: each member keeps the newest 16 MiB of them in memory.
+ *
+ * After NOT_DONE, `why` has the cause. If `accept` has refused the command, that is the program's own sentence. After
+ * UNKNOWN, call dgraft_caller_retry. */
+enum dgraft_replica_end dgraft_caller_submit(struct dgraft_caller *caller, const void *command, size_t size,
+                                             struct dgraft_replica_result *result);
+
+/* Continues a command that ended as UNKNOWN: pass the same command and the same `result`. If the command was done
+ * meanwhile, this returns DONE with its result. Otherwise the command is done now, or ends as NOT_DONE. Call it as long
+ * as it returns UNKNOWN. Any caller of the cluster can make the retry, also in another process: it needs only `session`,
+ * `sequence` and `token` of the result.
+ *
+ * Returns GIVEN_UP if the members no longer remember whether the command was done. They do so for at least five minutes,
+ * unless 2,048 other callers open or use sessions meanwhile, or the cluster is restored. It also returns GIVEN_UP if the
+ * caller was stopped. Returns NOT_DONE if `result` does not come from an UNKNOWN command. */
+enum dgraft_replica_end dgraft_caller_retry(struct dgraft_caller *caller, const void *command, size_t size,
+                                            struct dgraft_replica_result *result);
+
+/* Has the leader's `query` answer a question. The answer reflects every command that was done before this call. Returns
+ * DONE or NOT_DONE; it is always safe to ask again. After DONE, `reply` is the answer, or NULL if that is empty; pass it
+ * to free(). A zero byte follows every reply, which `reply_size` does not count. `result` may be NULL. */
+enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const void *question, size_t size,
+                                            struct dgraft_replica_result *result);
+
+/* Ends the calls that wait, as UNKNOWN or NOT_DONE, and refuses all later ones. If other threads may still begin calls,
+ * call this, wait for these threads, and then close the caller. NULL is ignored. */
+void dgraft_caller_stop(struct dgraft_caller *caller);
+
+/* Stops the caller, ends its session, and frees it as soon as the calls under way have returned. No call may begin from
+ * now on. NULL is ignored. */
+void dgraft_caller_close(struct dgraft_caller *caller);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,49 @@
+/* What callers (dgraft/caller.h) ask the members of replica.h. request_kinds.h has the kinds and their payloads.
+ *
+ * Sessions work as those of raftd do (kv_protocol.h): SUBMIT and CLOSE have their session as `client`, and the
+ * sequences carry its token.
+ *
+ * A SUBMIT names the version of the cluster's commands, and only a leader with that version passes it to `accept`. So
+ * all tries of a command get the same verdict, and no late copy of a refused one is accepted after an upgrade. */
+#ifndef DGRAFT_NODE_CALLER_PROTOCOL_H
+#define DGRAFT_NODE_CALLER_PROTOCOL_H
+
+#include "request_kinds.h"
+#include "time_units.h"
+
+#include <dgraft/caller.h>
+#include <dgraft/record.h>
+
+#include <string.h>
+
+/* Members know callers' sessions by this timeout: their own have a longer one. */
+#define CALLER_SESSION_NS (600 * NS_PER_S)
+
+#define CALLER_HEAD_BYTES        8u /* of OPEN, SUBMIT and QUERY: program u32, version u32 */
+#define CALLER_RESULT_HEAD_BYTES 8u /* of the answer to SUBMIT: flags u32, size of the result u32 */
+
+enum caller_result_flag { CALLER_RESULT_LOST = 1, CALLER_REPLY_LOST = 2 };
+
+/* The `index` of an answer REFUSED. */
+enum caller_refusal {
+    CALLER_DECLINED = 0, /* this server takes no such calls, but another may. Servers before 0.5.0 send this */
+    CALLER_REJECTED = 1, /* no try of this call has taken effect, or will */
+    CALLER_OUTDATED = 2  /* the same, because the cluster has another version: the payload, a u32 */
+};
+
+static inline bool caller_kind_is_known(uint32_t kind)
+{
+    return request_traits_of(kind).key == REQUEST_KEY_CALLER;
+}
+
+/* Returns how a request names a program; 0: it names none. */
+static inline uint32_t caller_program_sum(const char *name)
+{
+    if (name == NULL || name[0] == '\0') {
+        return 0;
+    }
+    const uint32_t sum = dgraft_crc32c(0, name, strlen(name));
+    return sum != 0 ? sum : 1;
+}
+
+#endif

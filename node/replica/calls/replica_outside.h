@@ -1,0 +1,98 @@
+/* Serves calls from outside: the requests of callers that are not members (caller_protocol.h). Only the leader does.
+ *
+ *   replica_outside.c          decides about each request, and calls `accept` and `query`
+ *   replica_outside_pool.c     the requests under way, and their limits
+ *   replica_outside_replies.c  replies for requests that are repeated
+ *
+ * What always holds:
+ *
+ *   - A command is proposed only after `accept` has allowed it, and only to this member's own log. If it were
+ *     forwarded, it could take effect after the next leader has refused it.
+ *   - A request keeps its struct until it is answered, and its repetitions get none. So a refusal never overtakes a try
+ *     that this leader has stored. A read confirms that no earlier leader has stored one that can still commit.
+ *   - At most OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX sessions belong to callers. The others are the members'.
+ *
+ * For the node's threads, one at a time. */
+#ifndef REPLICA_OUTSIDE_H
+#define REPLICA_OUTSIDE_H
+
+#include "caller_protocol.h"
+#include "replica_outside_replies.h"
+#include "replica_state.h"
+#include "reply.h"
+
+#define OUTSIDE_REQUESTS_MAX 4096u
+#define OUTSIDE_BYTES_MAX    ((size_t)64 * 1024 * 1024) /* of their payloads together */
+#define OUTSIDE_SESSIONS_MAX 2048u
+#define OUTSIDE_OPENINGS_MAX 256u /* under way */
+#define OUTSIDE_BUCKETS      1024u
+
+struct outside_request {
+    struct dgraft_replica *replica;
+    struct reply to;    /* names the request. Without an address, this member closes an idle session */
+    struct iovec bytes; /* a copy of the command or question */
+    uint32_t version;   /* that a command is meant for */
+    dgraft_term term;   /* of this member's leadership, when the read began; 0: no read has confirmed it */
+    bool is_rejected;   /* by `accept`, and `reply` has the reason */
+    struct call_reply reply;
+    dgraft_time_ns heard_at_ns; /* when it last arrived */
+    struct dgraft_proposal proposal;
+    struct dgraft_read read;
+    struct outside_request *next; /* in the one list that holds it */
+    struct outside_request *next_in_bucket;
+};
+
+struct outside_list {
+    struct outside_request *first;
+    struct outside_request *last;
+};
+
+struct outside {
+    struct outside_request *requests; /* OUTSIDE_REQUESTS_MAX; NULL before the first one */
+    struct outside_request **buckets; /* OUTSIDE_BUCKETS, for those under way */
+    unsigned used;                    /* of the requests: the others were never touched */
+    struct outside_request *free;
+    size_t bytes;
+    unsigned openings;            /* proposed, and not answered yet */
+    unsigned evictions;           /* the same for idle sessions that are being closed */
+    struct outside_list ready;    /* for `accept` or `query` */
+    struct outside_list answered; /* by `query` */
+    struct outside_replies replies;
+};
+
+static inline bool dgraft_replica_takes_calls(const struct dgraft_replica_options *program)
+{
+    return program->accept != NULL || program->query != NULL;
+}
+
+/* replica_outside.c */
+
+/* Handles a request of one of the kinds CALLER_. */
+void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
+                          const struct dgraft_request *request);
+/* Sends the answers of `query`. Call it in a turn. */
+void dgraft_outside_send_answers(struct outside *outside);
+/* Calls `accept` and `query` for some of the requests that are ready. Brief turns may run meanwhile. */
+void dgraft_outside_deliver(struct dgraft_replica *replica);
+/* Returns whether a member must collect the reply of this command. */
+bool dgraft_outside_wants_reply(const struct dgraft_replica *replica, const struct dgraft_applied *entry);
+/* Takes that reply, after `apply`. */
+void dgraft_outside_take_reply(struct outside *outside, const struct dgraft_applied *entry, struct call_reply *reply);
+
+/* replica_outside_pool.c */
+
+/* Returns the request under way that this answer would name; NULL: none. */
+struct outside_request *dgraft_outside_find(struct outside *outside, const struct dgraft_client_answer *name);
+/* Returns a struct for a request, with a copy of the bytes; NULL if a limit is reached, or there is no memory. */
+struct outside_request *dgraft_outside_take(struct dgraft_replica *replica, struct reply to, const uint8_t *bytes,
+                                            size_t size);
+void dgraft_outside_release(struct outside_request *request);
+/* Returns the request that is a proposal's context; NULL if that is something else. */
+struct outside_request *dgraft_outside_request_of(const struct outside *outside, void *context);
+void dgraft_outside_push(struct outside_list *list, struct outside_request *request);
+/* Returns NULL if the list is empty. */
+struct outside_request *dgraft_outside_pop(struct outside_list *list);
+/* Frees everything, after the node has closed. */
+void dgraft_outside_free(struct outside *outside);
+
+#endif

@@ -1,0 +1,101 @@
+/* The callers' requests that are under way, and their limits (replica_outside.h). */
+#include "replica_call.h"
+
+#include <stdlib.h>
+
+/* Returns the pointer to a request's struct, which is NULL if there is none. */
+static struct outside_request **find_link(struct outside *outside, const struct dgraft_client_answer *name)
+{
+    struct outside_request **link = &outside->buckets[(67 * name->client + name->sequence) % OUTSIDE_BUCKETS];
+    for (; *link != NULL; link = &(*link)->next_in_bucket) {
+        const struct dgraft_client_answer *other = &(*link)->to.answer;
+        if (other->client == name->client && other->sequence == name->sequence && other->kind == name->kind) {
+            break;
+        }
+    }
+    return link;
+}
+
+struct outside_request *dgraft_outside_find(struct outside *outside, const struct dgraft_client_answer *name)
+{
+    return outside->used > 0 ? *find_link(outside, name) : NULL;
+}
+
+static bool reserve_tables(struct outside *outside)
+{
+    if (outside->requests == NULL) {
+        outside->requests = calloc(OUTSIDE_REQUESTS_MAX, sizeof *outside->requests);
+    }
+    if (outside->buckets == NULL) {
+        outside->buckets = calloc(OUTSIDE_BUCKETS, sizeof(struct outside_request *));
+    }
+    return outside->requests != NULL && outside->buckets != NULL;
+}
+
+struct outside_request *dgraft_outside_take(struct dgraft_replica *replica, struct reply to, const uint8_t *bytes,
+                                            size_t size)
+{
+    struct outside *outside = &replica->pool->outside;
+    const bool is_full = outside->free == NULL && outside->used == OUTSIDE_REQUESTS_MAX;
+    if (is_full || size > OUTSIDE_BYTES_MAX - outside->bytes || !reserve_tables(outside)) {
+        return NULL;
+    }
+    uint8_t *copy = malloc(size + 1);
+    if (copy == NULL) {
+        return NULL;
+    }
+    if (size > 0) {
+        memcpy(copy, bytes, size);
+    }
+    struct outside_request *request = outside->free != NULL ? outside->free : &outside->requests[outside->used++];
+    outside->free = request->next;
+    outside->bytes += size;
+    *request = (struct outside_request){.replica = replica, .to = to, .bytes = {copy, size}};
+    *find_link(outside, &to.answer) = request;
+    return request;
+}
+
+void dgraft_outside_release(struct outside_request *request)
+{
+    struct outside *outside = &request->replica->pool->outside;
+    *find_link(outside, &request->to.answer) = request->next_in_bucket;
+    outside->bytes -= request->bytes.iov_len;
+    free(request->bytes.iov_base);
+    request->bytes.iov_base = NULL;
+    dgraft_reply_free(&request->reply);
+    request->next = outside->free;
+    outside->free = request;
+}
+
+struct outside_request *dgraft_outside_request_of(const struct outside *outside, void *context)
+{
+    return (uintptr_t)context - (uintptr_t)outside->requests < outside->used * sizeof *outside->requests ? context
+                                                                                                         : NULL;
+}
+
+void dgraft_outside_push(struct outside_list *list, struct outside_request *request)
+{
+    request->next = NULL;
+    *(list->first != NULL ? &list->last->next : &list->first) = request;
+    list->last = request;
+}
+
+struct outside_request *dgraft_outside_pop(struct outside_list *list)
+{
+    struct outside_request *request = list->first;
+    if (request != NULL) {
+        list->first = request->next;
+    }
+    return request;
+}
+
+void dgraft_outside_free(struct outside *outside)
+{
+    for (unsigned i = 0; i < outside->used; i++) {
+        free(outside->requests[i].bytes.iov_base);
+        free(outside->requests[i].reply.bytes);
+    }
+    free(outside->requests);
+    free((void *)outside->buckets);
+    dgraft_outside_replies_clear(&outside->replies);
+}
