@@ -31,7 +31,7 @@ if(PROJECT_IS_TOP_LEVEL AND NOT DGRAFT_SANITIZE AND NOT DGRAFT_FUZZ)
 else()
     set(dgraft_shared_default OFF)
 endif()
-option(DGRAFT_SHARED "also build libdgraft_shared.so, which has replica.h and kv.h" ${dgraft_shared_default})
+option(DGRAFT_SHARED "also build libdgraft_shared.so, which has replica.h, caller.h and kv.h" ${dgraft_shared_default})
 set(DGRAFT_FUZZ_ENGINE "$ENV{LIB_FUZZING_ENGINE}" CACHE STRING
     "with DGRAFT_FUZZ: the engine to link instead of libFuzzer; the compiler or its flags must instrument the code")
 

@@ -83,7 +83,7 @@ struct dgraft_replica_status {
     bool majority_lacks_room;
     bool lacks_room; /* this member, for its log, its state, or a snapshot that it needs */
     /* The term in which `leader` leads; without a leader, this member's newest. A term has one leader at most, and a later
-     * leader has a higher one, until the cluster is restored without `continue_log`. */
+     * leader has a higher one, except that a restored cluster may use terms again. */
     uint64_t term;
 };
 
