@@ -147,13 +147,13 @@ PATH=$prefix/bin:$PATH timeout 300 tests/delivery/install/tutorial
 
 say 'by the commands in the manual'
 # shellcheck disable=SC2016 # $work is for eval
-mapfile -t typed < <(sed -n 's,^    \(cc .* -o \)\([a-z_]*\)$,\1"$work/typed_\2",p' docs/{embedding,state-on-disk,client,node}.md)
+mapfile -t typed < <(sed -n 's,^    \(cc .* -o \)\([a-z_]*\)$,\1"$work/typed_\2",p' docs/{embedding,callers,state-on-disk,client,node}.md)
 [ ${#typed[@]} -ge 3 ]
 for command in "${typed[@]}"; do eval "$command"; done
 
-say 'replica.h and kv.h, with all warnings'
+say 'replica.h, caller.h and kv.h, with all warnings'
 for compiler in 'gcc -std=c11 -x c' 'clang -std=c11 -x c' 'g++ -std=c++17 -x c++' 'g++ -std=c++20 -x c++' 'clang++ -std=c++17 -x c++' \
     'clang++ -std=c++20 -x c++'; do
     # shellcheck disable=SC2086 # a compiler and its options
-    $compiler -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -fsyntax-only "$prefix/include/dgraft/"{replica,kv}.h
+    $compiler -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -fsyntax-only "$prefix/include/dgraft/"{replica,caller,kv}.h
 done
