@@ -43,7 +43,7 @@ int main(int argc, char **argv)
     static unsigned long taken;
     char why[DGRAFT_REPLICA_WHY_BYTES] = "usage: tickets DIRECTORY NUMBER MEMBERS [KEY_FILE]";
     const struct dgraft_replica_options options = {.directory = argv[1],
-                                                   .id = argc > 3 ? (unsigned)atoi(argv[2]) : 0,
+                                                   .id = argc > 3 ? (unsigned)strtoul(argv[2], NULL, 10) : 0,
                                                    .members = argc > 3 ? argv[3] : NULL,
                                                    .key_file = argc > 4 ? argv[4] : NULL,
                                                    .program = "tickets",

@@ -6,8 +6,10 @@
 
 static bool is_forged;
 
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
 __typeof__(sqlsim_run_faults) __real_sqlsim_run_faults, __wrap_sqlsim_run_faults;
 __typeof__(sqlsim_history_begin_read) __real_sqlsim_history_begin_read, __wrap_sqlsim_history_begin_read;
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
 
 void __wrap_sqlsim_run_faults(uint64_t duration_ns)
 {

@@ -9,8 +9,10 @@
 static const char *stall; /* the finding that ends the run */
 static bool is_forged;
 
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
 __typeof__(sim_leaders_healed) __real_sim_leaders_healed, __wrap_sim_leaders_healed;
 __typeof__(sim_kv_wait) __real_sim_kv_wait, __wrap_sim_kv_wait;
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
 
 /* Lets a read return a value that nobody has written. */
 bool __wrap_sim_leaders_healed(struct sim_run *run, uint64_t healed_ns)
