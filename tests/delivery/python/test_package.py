@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import dgraft
-from dgraft import _kv_h, _replica_h
+from dgraft import _caller_h, _kv_h, _replica_h
 from harness import TOP
 from support import Case
 
@@ -31,7 +31,7 @@ class Package(Case):
     def test_structs_and_constants_are_those_of_the_headers(self) -> None:
         """A struct may grow in the header. The package tells the library how much of each it knows."""
         facts = {}
-        for module in _replica_h, _kv_h:
+        for module in _replica_h, _kv_h, _caller_h:
             for name, value in vars(module).items():
                 if name.isupper() and isinstance(value, int):
                     facts[module.PREFIX.upper() + name] = value
@@ -51,7 +51,7 @@ class Package(Case):
             facts[f'DGRAFT_REPLICA_{"" if finding.name == "NOT_CHECKED" else "FOUND_"}{finding.name}'] = finding.value
         self.assertGreater(len(facts), 130)
         lines = ''.join(f'printf("%zu\\n", (size_t)({fact}));\n' for fact in facts)
-        Path('facts.c').write_text('#include <dgraft/replica.h>\n#include <dgraft/kv.h>\n#include <stdio.h>\n'
+        Path('facts.c').write_text('#include <dgraft/caller.h>\n#include <dgraft/kv.h>\n#include <stdio.h>\n'
                                    f'int main(void) {{\n{lines}}}\n')
         includes = [f'-I{folder}' for folder in TOP.glob('[nt]*/**/include')]
         library = Path(dgraft.__file__).with_name('libdgraft_shared.so.0')

@@ -23,6 +23,7 @@ have it on disk; from then on it is never lost and never done twice. An exceptio
 
     State     the methods that your class needs
     Replica   a member: commands, reads, status and operating, blocking, with futures or for asyncio
+    Caller    commands and questions from a process that is not a member; see Accepting and Queryable
     check     finds what would make members differ, for your unit tests
     Client    a client for raftd, the key-value server that comes with dgraft
 
@@ -33,17 +34,20 @@ Your methods need the global interpreter lock. While another thread computes wit
 for sys.getswitchinterval(), 5 ms: move such work to another process.
 """
 
+from ._caller import Caller, Result
 from ._check import Command, Finding, Report, check
 from ._disk import Clearable, Durable, Freezable, Streaming, View
 from ._errors import Error, GivenUp, NotDone, NotStored, OpenError, ResultLost, SaveLater, StateLost, Unknown
 from ._kv import Client
 from ._machine import Context, State, context, note_size, save_version
+from ._outside import Accepting, Queryable
 from ._replica import Replica
 from ._status import Member, Status
 
-__all__ = ['Clearable', 'Client', 'Command', 'Context', 'Durable', 'Error', 'Finding', 'Freezable', 'GivenUp', 'Member',
-           'NotDone', 'NotStored', 'OpenError', 'Replica', 'Report', 'ResultLost', 'SaveLater', 'State', 'StateLost',
-           'Status', 'Streaming', 'Unknown', 'View', 'check', 'context', 'note_size', 'save_version']
+__all__ = ['Accepting', 'Caller', 'Clearable', 'Client', 'Command', 'Context', 'Durable', 'Error', 'Finding',
+           'Freezable', 'GivenUp', 'Member', 'NotDone', 'NotStored', 'OpenError', 'Queryable', 'Replica', 'Report',
+           'Result', 'ResultLost', 'SaveLater', 'State', 'StateLost', 'Status', 'Streaming', 'Unknown', 'View', 'check',
+           'context', 'note_size', 'save_version']
 
 for _name in __all__:  # for tracebacks and help()
     globals()[_name].__module__ = __name__

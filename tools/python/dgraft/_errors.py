@@ -8,7 +8,7 @@ class Error(Exception):
 
 
 class OpenError(Error):
-    """A replica or client could not be opened, or a directory could not be restored."""
+    """A replica, caller or client could not be opened, or a directory could not be restored."""
 
 
 class NotDone(Error):
@@ -16,7 +16,7 @@ class NotDone(Error):
 
 
 class Unknown(Error):
-    """The time was up, or the replica was closed, after the command was sent: it may have been done, or may still be.
+    """The time was up, or `close` was called, after the command was sent: it may have been done, or may still be.
 
     Do not submit it again. Pass this exception to `retry`, which applies the command once in all. After a call that
     changes members, leader or version, or writes a backup, just make the same call again.
@@ -36,6 +36,9 @@ class ResultLost(Error):
     the call or its retry has it. It is lost if that member was closed meanwhile, received the command's effect in a
     snapshot, or has 8,192 newer ones or 64 MiB waiting. Any result is lost if the start of a Durable state has skipped
     the command, here or on the member that sent a snapshot.
+
+    For a Caller, a long result is lost if it has more than 1 MiB, or if the request had to be repeated and the leader
+    no longer has it: each member keeps the newest 16 MiB of them.
     """
 
 

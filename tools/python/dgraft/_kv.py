@@ -1,28 +1,21 @@
-"""The class Client, for raftd. The calls of dgraft/kv.h wait, so workers make them for asyncio and for the main thread
-(_threads.py says why)."""
+"""The class Client, for raftd."""
 
-import asyncio
-import atexit
 import builtins
 import ctypes
 import os
-import threading
-import weakref
-from collections.abc import Callable, Iterable
-from typing import Any, Self, TypeVar
+from collections.abc import Iterable
+from typing import Any
 
 from . import _kv_h as c
 from ._arguments import Bytes, address_list, as_bytes, milliseconds, string, unsigned
+from ._connection import Connected, Connection, Request
 from ._errors import NotDone, OpenError, Unknown
 from ._library import bytes_at, sentence
-from ._threads import Workers, immortal
-from ._waiting import is_patched
+from ._threads import immortal
 
-T = TypeVar('T')
 Data = str | Bytes
 
 WORKERS_MAX = 64
-GREENLETS_MAX = 1024
 
 
 class _Listing:
@@ -45,27 +38,13 @@ def _visit(listing: _Listing, key: int, key_size: int, value: int | None, size: 
 _VISIT = immortal(c.Visit(_visit))
 
 
-class _Connection:
-    """The library's client. Each call refers to this object, so it is freed only after the last one."""
-
-    def __init__(self, handle: int) -> None:
-        self.handle = handle
-        self.workers = Workers(WORKERS_MAX)
-        self.main_workers = Workers(GREENLETS_MAX)  # calls of the main thread must not queue behind the `_async` ones
-        for finalizer in (weakref.finalize(self, c.close, handle), weakref.finalize(self, self.workers.end),
-                          weakref.finalize(self, self.main_workers.end)):
-            finalizer.atexit = False  # daemon threads may still begin calls
-
-    def call(self, function: Any, *arguments: object) -> bool:
-        """Returns False if the key is missing or the condition has failed."""
-        why = ctypes.create_string_buffer(c.WHY_BYTES)
-        end: int = function(self.handle, *arguments, why)
-        if end not in (c.DONE, c.NOT_FOUND, c.CONDITION_FAILED):
-            raise (NotDone if end == c.NOT_DONE else Unknown)(sentence(why.value))
-        return end == c.DONE
-
-
-Request = Callable[[_Connection], T]
+def _call(connection: Connection, function: Any, *arguments: object) -> bool:
+    """Returns False if the key is missing or the condition has failed."""
+    why = ctypes.create_string_buffer(c.WHY_BYTES)
+    end: int = function(connection.handle, *arguments, why)
+    if end not in (c.DONE, c.NOT_FOUND, c.CONDITION_FAILED):
+        raise (NotDone if end == c.NOT_DONE else Unknown)(sentence(why.value))
+    return end == c.DONE
 
 
 def _sized(name: str, data: Data) -> tuple[bytes, int]:
@@ -76,10 +55,10 @@ def _sized(name: str, data: Data) -> tuple[bytes, int]:
 def _get(key: Data) -> Request[bytes | None]:
     sized = _sized('a key', key)
 
-    def request(connection: _Connection) -> bytes | None:
+    def request(connection: Connection) -> bytes | None:
         value, size = ctypes.c_void_p(), ctypes.c_size_t()
         try:
-            return bytes_at(value.value, size.value) if connection.call(c.get, *sized, value, size) else None
+            return bytes_at(value.value, size.value) if _call(connection, c.get, *sized, value, size) else None
         finally:
             c.free(value)
 
@@ -88,7 +67,7 @@ def _get(key: Data) -> Request[bytes | None]:
 
 def _change(function: Any, key: Data, *values: Data) -> Request[bool]:
     arguments = [*_sized('a key', key), *(part for value in values for part in _sized('a value', value))]
-    return lambda connection: connection.call(function, *arguments)
+    return lambda connection: _call(connection, function, *arguments)
 
 
 def _compare_and_set(key: Data, expected: Data | None, value: Data | None) -> Request[bool]:
@@ -104,8 +83,8 @@ def _list(function: Any, prefix: Data, limit: int | None) -> Request[dict[bytes,
     sized = _sized('a prefix', prefix)
     listing = _Listing(None if limit is None else unsigned('limit', limit, 2**64 - 1))
 
-    def request(connection: _Connection) -> dict[bytes, bytes]:
-        connection.call(function, *sized, _VISIT, listing)
+    def request(connection: Connection) -> dict[bytes, bytes]:
+        _call(connection, function, *sized, _VISIT, listing)
         if listing.error is not None:
             raise listing.error
         return listing.found
@@ -113,7 +92,7 @@ def _list(function: Any, prefix: Data, limit: int | None) -> Request[dict[bytes,
     return request
 
 
-class Client:
+class Client(Connected):
     """A client for raftd, the replicated key-value store. Close it, or use `with` or `async with`.
 
     servers   "HOST:PORT,HOST:PORT", or a list of addresses. One running member is enough to find the others
@@ -141,27 +120,7 @@ class Client:
         handle = c.open(address_list(servers), string('key_file', key_file), milliseconds(timeout), why)
         if handle is None:
             raise OpenError(sentence(why.value))
-        self._connection: _Connection | None = _Connection(handle)
-        self._process = os.getpid()
-        _clients.add(self)
-
-    def close(self) -> None:
-        """Ends the calls that wait, with NotDone or Unknown. Later calls raise NotDone."""
-        connection, self._connection = self._connection, None
-        if connection is not None:
-            c.stop(connection.handle)
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *exception: object) -> None:
-        self.close()
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *exception: object) -> None:
-        self.close()
+        super().__init__('client', Connection(handle, c.stop, c.close, WORKERS_MAX))
 
     def get(self, key: Data) -> bytes | None:
         """Returns the value of a key, or None if the key does not exist."""
@@ -215,31 +174,3 @@ class Client:
     async def keys_async(self, prefix: Data = b'', *, limit: int | None = None) -> builtins.list[bytes]:
         """As `keys`, for asyncio."""
         return [*await self._await(_list(c.list_keys, prefix, limit))]
-
-    def _usable(self) -> _Connection:
-        connection = self._connection
-        if connection is None:
-            raise NotDone('the client is closed: make a new one')
-        if self._process != os.getpid():
-            raise NotDone('this process was forked after the client was made: make a new one here')
-        return connection
-
-    def _wait(self, request: Request[T]) -> T:
-        connection = self._usable()
-        if threading.current_thread() is not threading.main_thread() and not is_patched():
-            return request(connection)
-        return connection.main_workers.submit(lambda: request(connection)).result()
-
-    async def _await(self, request: Request[T]) -> T:
-        connection = self._usable()
-        return await asyncio.wrap_future(connection.workers.submit(lambda: request(connection)))
-
-
-_clients: weakref.WeakSet[Client] = weakref.WeakSet()
-
-
-@atexit.register
-def _close_all() -> None:
-    """A listing must not call back once the interpreter is being taken apart."""
-    for client in list(_clients):
-        client.close()

@@ -18,11 +18,13 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, BinaryIO, NoReturn, Protocol
 
+from . import _caller_h
 from . import _replica_h as c
 from ._arguments import Bytes, as_bytes, check_function, check_takes_one, has_plain_method, unsigned
 from ._disk import Clearable, Durable, Freezable, Streaming, View
 from ._errors import NotStored, SaveLater, StateLost
 from ._library import bytes_at, sentence
+from ._outside import Accepting, Queryable
 from ._reader import Reader
 from ._threads import enter_callback, enter_only_callback, immortal, in_thread
 from ._waiting import tell_program
@@ -31,7 +33,7 @@ log = logging.getLogger('dgraft')
 
 METHODS: list[tuple[type, str]] = [
     (object, 'save'), (object, 'load'), (object, 'digest'), (Durable, 'commit'), (Durable, 'bookmark'),
-    (Freezable, 'freeze'), (Streaming, 'load_from'), (Clearable, 'clear')]
+    (Freezable, 'freeze'), (Streaming, 'load_from'), (Clearable, 'clear'), (Accepting, 'accept')]
 
 
 class State(Protocol):
@@ -47,7 +49,8 @@ class State(Protocol):
                         in the log and the status. Use hashlib or zlib: hash() differs between processes. An
                         exception is logged, and counts as no digest
 
-    For a state that is large or on a disk, inherit from Durable, Freezable, Streaming or Clearable.
+    For a state that is large or on a disk, inherit from Durable, Freezable, Streaming or Clearable. To serve
+    processes that are not members, inherit from Accepting and Queryable.
     """
 
     def apply(self, command: bytes, /) -> Bytes | None:
@@ -135,6 +138,8 @@ class Machine:
                 check_function(name, getattr(state, name))
         if not isinstance(state, Streaming):
             check_takes_one('load', state.load, 'the saved bytes')
+        if isinstance(state, Queryable):
+            check_takes_one('query', state.query, 'the question')
         if leader_changed is not None:
             check_takes_one('leader_changed', leader_changed, "the leader's number")
         self.state = state
@@ -145,12 +150,28 @@ class Machine:
         self.load_error: BaseException | None = None  # if set, the state may be half loaded
         self.digest_fails = False
         self.view: View | None = None  # from `freeze` until `save`
+        self.reason = ctypes.create_string_buffer(c.WHY_BYTES)  # the library copies it after `accept` has returned
+        self.logged: set[tuple[str, type]] = set()  # the exceptions of `accept` and `query`
 
     def apply(self, command: bytes) -> bytes:
         returned = self.state.apply(command)
         if type(returned) is bytes:
             return returned
         return b'' if returned is None else as_bytes('the result of apply', returned)
+
+    def accept(self, command: bytes, version: int) -> bytes | None:
+        reason = self.state.accept(command, version)
+        if reason is None:
+            return None
+        if not isinstance(reason, str):
+            raise TypeError(f'it must return None to allow a command, or a str, not {type(reason).__name__}')
+        return reason.encode(errors='backslashreplace') or b'accept has refused the command'
+
+    def query(self, question: bytes) -> bytes:
+        if self.load_error is not None:
+            raise RuntimeError('load failed, so the state is incomplete: correct it, and start this member again')
+        answer = self.state.query(question)
+        return b'' if answer is None else as_bytes('the answer of query', answer)
 
     def commit(self, bookmark: bytes) -> None:
         self.state.commit(bookmark)
@@ -200,6 +221,10 @@ class Machine:
             options.freeze = _FREEZE
         if isinstance(self.state, Clearable):
             options.clear = _CLEAR
+        if isinstance(self.state, Accepting):
+            options.accept = _ACCEPT
+        if isinstance(self.state, Queryable):
+            options.query = _QUERY
         options.version = self.version
         if callable(getattr(self.state, 'digest', None)):
             options.digest = _DIGEST
@@ -215,6 +240,8 @@ class Machine:
 _SQLITE_NOT_STORED = (5, 261, 517, 773, 13, 778, 4874)  # four kinds of BUSY, FULL, IOERR_WRITE (a quota), IOERR_SHMSIZE
 _keys = itertools.count(1)
 _machines: dict[int, Machine] = {}  # by the library's `state`
+# No reply would be a valid, empty answer. The library fails a question only if its answer is too large.
+_NO_ANSWER = bytes(_caller_h.BYTES_MAX + 1)
 _ResultBytes = ctypes.c_char * c.RESULT_BYTES_MAX
 
 
@@ -251,6 +278,11 @@ def report_lost(error: BaseException) -> None:
     c.state_lost(None, _cause(error))
 
 
+def hash_of_result(result: bytes) -> bytes:
+    """Returns the bytes that stand for a long result. `raftctl submit` knows them, too."""
+    return hashlib.blake2b(result, digest_size=c.RESULT_BYTES_MAX).digest()
+
+
 def _apply(key: int, command: int | None, size: int, result: int) -> int:
     try:
         enter_callback()
@@ -258,7 +290,7 @@ def _apply(key: int, command: int | None, size: int, result: int) -> int:
         if len(returned) >= c.RESULT_BYTES_MAX:
             # The caller gets it as a reply. The library remembers and compares a hash, which its length marks as one.
             c.reply(returned, len(returned))
-            returned = hashlib.blake2b(returned, digest_size=c.RESULT_BYTES_MAX).digest()
+            returned = hash_of_result(returned)
         _ResultBytes.from_address(result).raw = returned
         return len(returned)
     except StateLost as error:
@@ -275,6 +307,41 @@ def _report(text: str) -> None:
     error = sys.exception()
     with suppress(BaseException):  # from a log handler
         tell_program(lambda: log.error(text, exc_info=error))
+
+
+def _report_once(machine: Machine, text: str, error: BaseException) -> None:
+    """Callers can cause an exception as often as they like, and must not flood the log."""
+    if (text, type(error)) not in machine.logged:
+        machine.logged.add((text, type(error)))
+        _report(f'{text}; further exceptions of this type are not logged')
+
+
+def _accept(key: int, command: int | None, size: int, version: int) -> int | None:
+    machine = _machines[key]
+    try:
+        enter_callback()
+        reason = machine.accept(bytes_at(command, size), version)
+        if reason is None:
+            return None
+    except BaseException as error:
+        reason = b'accept failed: ' + _cause(error)
+        _report_once(machine, 'accept failed, so the command is refused', error)
+    # Only so much is copied, into memory that exists: if this function failed, the command might count as allowed.
+    machine.reason.value = reason[:len(machine.reason) - 1]
+    return ctypes.addressof(machine.reason)
+
+
+def _query(key: int, question: int | None, size: int) -> None:
+    machine = _machines[key]
+    try:
+        enter_callback()
+        answer = machine.query(bytes_at(question, size))
+        c.reply(answer, len(answer))
+    except StateLost as error:  # the caller asks again
+        report_lost(error)
+    except BaseException as error:
+        c.reply(_NO_ANSWER, len(_NO_ANSWER))
+        _report_once(machine, 'query failed, so the question is not answered', error)
 
 
 def _commit(key: int, bookmark: int) -> None:
@@ -425,6 +492,8 @@ def _leader_changed(key: int, replica: int, leader: int) -> None:
 
 
 _APPLY = immortal(c.Apply(_apply))
+_ACCEPT = immortal(c.Accept(_accept))
+_QUERY = immortal(c.Query(_query))
 _SAVE = immortal(c.Save(_save))
 _LOAD = immortal(c.Load(_load))
 _LOAD_FROM = immortal(c.LoadFrom(_load_from))

@@ -31,6 +31,8 @@ LoadFrom = CFUNCTYPE(c_bool, c_void_p, c_void_p)
 Clear = CFUNCTYPE(c_bool, c_void_p)
 IsEmpty = CFUNCTYPE(c_bool, c_void_p)
 RollBack = CFUNCTYPE(None, c_void_p)
+Accept = CFUNCTYPE(c_void_p, c_void_p, c_void_p, c_size_t, c_uint)
+Query = CFUNCTYPE(None, c_void_p, c_void_p, c_size_t)
 Look = CFUNCTYPE(None, c_void_p, c_void_p)
 Open = CFUNCTYPE(c_void_p, c_char_p)
 Done = CFUNCTYPE(None, c_void_p, c_int, c_void_p)
@@ -45,7 +47,7 @@ class Options(Structure):
                 ('commit', Commit), ('bookmark', c_char_p), ('freeze', Freeze), ('load_from', LoadFrom),
                 ('clear', Clear), ('leaders', c_char_p), ('cancel_start', POINTER(c_int)), ('save_after_mib', c_uint),
                 ('no_early_election', c_bool), ('reserved', c_ubyte * 3), ('is_empty', IsEmpty),
-                ('roll_back', RollBack)]
+                ('roll_back', RollBack), ('accept', Accept), ('query', Query)]
 
 
 class Result(Structure):
@@ -64,7 +66,7 @@ class Status(Structure):
                 ('why', c_char * WHY_BYTES), ('member', Member * MEMBERS_MAX), ('version', c_uint),
                 ('states_differ', c_bool), ('results_differ', c_bool), ('difference', c_char * WHY_BYTES),
                 ('time_ahead_ns', c_uint64), ('stands_in', c_bool), ('majority_lacks_room', c_bool),
-                ('lacks_room', c_bool)]
+                ('lacks_room', c_bool), ('term', c_uint64)]
 
 
 class Call(Structure):

@@ -34,6 +34,7 @@ class Status:
     stands_in: bool = False  # the leader is not in `leaders`, and hands over when it can
     majority_lacks_room: bool = False  # too many voters with a state on a disk are short of room
     lacks_room: bool = False  # this member, for its log, its state, or a snapshot that it needs
+    term: int = 0  # in which `leader` leads; a later leader has a higher one. Without a leader, this member's newest
 
 
 def status_of(replica: int) -> Status:
@@ -43,4 +44,4 @@ def status_of(replica: int) -> Status:
                     for member in found.member[:found.members])
     return Status(found.id, found.leader, found.healthy, sentence(found.why), members, found.version,
                   found.states_differ, found.results_differ, sentence(found.difference), found.time_ahead_ns,
-                  found.stands_in, found.majority_lacks_room, found.lacks_room)
+                  found.stands_in, found.majority_lacks_room, found.lacks_room, found.term)

@@ -1,0 +1,34 @@
+"""The optional methods that serve callers: processes that are not members.
+
+A class offers them by inheriting from the classes here. A method that merely has one of these names is never called, so
+no program is opened to callers by accident."""
+
+from abc import ABC, abstractmethod
+
+from ._arguments import Bytes
+
+
+class Accepting(ABC):
+    """A base class for a state that takes commands from a Caller, or from `raftctl submit`."""
+
+    @abstractmethod
+    def accept(self, command: bytes, version: int, /) -> str | None:
+        """Returns None to allow a command, or a sentence that tells the caller why it is refused; up to 400 bytes of
+        that are sent. An exception refuses the command, too, and the caller gets its text. So does any other result,
+        such as True. Refuse whatever could make `apply` raise an exception: that would end every member.
+
+        The verdict must depend only on the command and on `version`, which is that of the cluster's commands: not on
+        the state. The leader calls this, perhaps more than once for a command, but not for Replica.submit."""
+
+
+class Queryable(ABC):
+    """A base class for a state that answers the questions of a Caller, or of `raftctl query`."""
+
+    @abstractmethod
+    def query(self, question: bytes, /) -> Bytes | None:
+        """Returns an answer of up to 1 MiB; None stands for b''. It runs on the leader, as a read does: the state
+        includes every command that was done before, and must not be changed. A question may have any bytes, and may
+        come more than once.
+
+        After an exception the call ends as not done, and the member goes on. The first exception of each type is
+        logged. The caller does not get its text, so to explain why a question is invalid, say so in the answer."""
