@@ -29,11 +29,14 @@ enum output {
     CONFIRMS /* it confirms something that is done, also if the output is lost */
 };
 
-enum group { KEYS, CLUSTER, BACKUPS, FILES, DEVELOPERS, GROUPS };
+enum group { KEYS, CALLS, CLUSTER, BACKUPS, FILES, DEVELOPERS, GROUPS };
 
 static const char *const headings[GROUPS] = {
-    [KEYS] = "Keys and values of raftd", [CLUSTER] = "Setting up and running a cluster",
-    [BACKUPS] = "Snapshots and backups", [FILES] = "Examining a node's files",
+    [KEYS] = "Keys and values of raftd",
+    [CALLS] = "Calling a replicated program",
+    [CLUSTER] = "Setting up and running a cluster",
+    [BACKUPS] = "Snapshots and backups",
+    [FILES] = "Examining a node's files",
     [DEVELOPERS] = "For developers",
 };
 
@@ -53,6 +56,9 @@ static const struct command commands[] = {
     {"list", "list the keys, or export keys and values", command_list, &command_list_argp, PRINTS, KEYS},
     {"delete", "remove a key", command_delete, &command_delete_argp, CONFIRMS, KEYS},
     {"load", "store files, or import keys and values", command_load, &command_load_argp, CONFIRMS, KEYS},
+
+    {"submit", "submit a command, and print its result", command_submit, &command_submit_argp, CONFIRMS, CALLS},
+    {"query", "ask a question, and print the answer", command_query, &command_query_argp, PRINTS, CALLS},
 
     {"format", "make the directory of a new node", command_format, &command_format_argp, CONFIRMS, CLUSTER},
     {"key", "make the keys of a cluster and of its clients", command_key, &command_key_argp, CONFIRMS, CLUSTER},

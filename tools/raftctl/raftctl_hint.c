@@ -18,6 +18,8 @@ static const struct {
     {"`load --json`", {"import"}},
     {"`backup` or `snapshot`", {"save"}},
     {"`snapshot`", {"compact"}},
+    {"`submit`", {"apply", "propose", "send"}},
+    {"`submit` or `query`", {"call", "ask"}},
     {"`format`", {"init", "create", "bootstrap"}},
     {"`format --join`", {"join"}},
     {"`format --replace`", {"replace"}},

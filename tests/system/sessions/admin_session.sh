@@ -91,10 +91,21 @@ for key in cluster client; do
     expect 0 "$raftctl" key monitor $key.key from-$key.key
     cmp monitor.key from-$key.key || die "the monitors' key has changed"
 done
-expect 1 "$raftctl" key client monitor.key stolen.key
+expect 0 "$raftctl" key callers cluster.key callers.key
+expect 0 "$raftctl" key callers client.key callers-from-client.key
+cmp callers.key callers-from-client.key || die "there are two callers' keys"
+expect 0 "$raftctl" key show callers.key
+says out "callers' key"
+for derivation in 'client monitor.key' 'callers monitor.key' 'client callers.key' 'monitor callers.key'; do
+    # shellcheck disable=SC2086 # they are two words
+    expect 1 "$raftctl" key $derivation stolen.key
+    says err 'cannot be derived'
+done
 expect 0 "$raftctl" format n1 --cluster keys --node 1 --members "$one"
 expect 1 timeout "$patience" "$raftd" n1 --key monitor.key
 says err 'key of monitors'
+expect 1 timeout "$patience" "$raftd" n1 --key callers.key
+says err 'key of callers'
 start 1 --key cluster.key
 healthy --key monitor.key
 for command in 'put key value' 'get key' snapshot 'member remove 1' 'backup stolen'; do

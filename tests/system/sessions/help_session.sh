@@ -38,7 +38,8 @@ serve_briefly() {
     stop 0
 }
 
-# Cuts the commands short that would run for long; the later option wins. The options of bench are only parsed.
+# Cuts the commands short that would run for long; the later option wins. The options of bench are only parsed,
+# and so are those of submit and query, which raftd does not serve.
 raftctl() {
     case "$1 ${2:-}" in
     *' --help') command raftctl "$@" ;;
@@ -47,7 +48,7 @@ raftctl() {
     sim\ --seed) command raftctl "$@" --steps 200 ;;
     sim\ *) command raftctl "$@" --seeds 1 --nodes 1 --slice ;;
     explore\ *) command raftctl "$@" --states 100 ;;
-    bench\ *) command raftctl "$@" --usage ;;
+    bench\ * | submit\ * | query\ *) command raftctl "$@" --usage ;;
     *) operate "$@" ;;
     esac
 }

@@ -129,6 +129,17 @@ for command in $commands; do
         ;;
     esac
 done
+for command in submit query; do
+    expect 2 'which servers' "$raftctl" $command a
+    expect 2 'standard input has none' "$raftctl" $command --servers 127.0.0.1:1
+    expect 2 'at a time' "$raftctl" $command a b --servers 127.0.0.1:1
+    expect 2 'program is empty' "$raftctl" $command a --program '' --servers 127.0.0.1:1
+    expect 2 'nowhere' "$raftctl" $command a --key nowhere --servers 127.0.0.1:1
+done
+for ticket in '' 1-2 0-2-3 1-2-3x 1--2-3 1-2-99999999999999999999; do
+    expect 2 'needs the ticket' "$raftctl" submit a --retry "$ticket" --servers 127.0.0.1:1
+done
+expect 2 'key callers KEY FILE' "$raftctl" key callers k
 expect 2 'which servers' "$raftctl" status
 expect 2 'for remove and demote' "$raftctl" member add 1=127.0.0.1:1 --force --servers 127.0.0.1:1
 expect 2 'seconds' "$raftctl" status --servers 127.0.0.1:1 --timeout never

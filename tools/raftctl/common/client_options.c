@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,
@@ -113,11 +114,33 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 
 const struct argp client_argp = {options, parse, NULL, NULL, NULL, NULL, NULL};
 
+/* A pipe can be read only once, so it is left to the client. */
+static bool has_callers_key(const char *key_file)
+{
+    struct dgraft_key key;
+    struct stat file;
+    char why[KV_WHY_BYTES];
+    if (key_file == NULL || stat(key_file, &file) != 0 || !S_ISREG(file.st_mode)) {
+        return false;
+    }
+    const bool has = dgraft_key_read(key_file, &key, why, sizeof(why)) == DGRAFT_OK && key.kind == DGRAFT_KEY_CALLERS;
+    explicit_bzero(&key, sizeof(key));
+    return has;
+}
+
 struct kv_client *client_open(const char *program, const struct client_options *client, int *exit_code)
 {
     struct kv_client *opened = NULL;
     char why[KV_WHY_BYTES] = "";
     char escaped[2 * KV_WHY_BYTES];
+    if (has_callers_key(client->key_file)) { /* members would refuse the status, as if `admin` were off */
+        (void)fprintf(stderr,
+                      "%s: %s has a callers' key, which allows only `raftctl submit` and `raftctl query`: give the "
+                      "clients' key\n",
+                      program, cli_escape_text(client->key_file, escaped, sizeof(escaped)));
+        *exit_code = EXIT_MISUSE;
+        return NULL;
+    }
     enum dgraft_status status = dgraft_client_open(
         client->servers, client->key_file, (dgraft_time_ns)(client->timeout_seconds * 1e9), &opened, why, sizeof(why));
     if (status == DGRAFT_OK) {

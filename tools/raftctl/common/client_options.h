@@ -30,7 +30,7 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
 /* For argp's children; its input is a struct client_options with the defaults. */
 extern const struct argp client_argp;
 
-/* Opens a client. On failure prints a sentence to stderr, sets the exit code and returns NULL. */
+/* Opens a client; a callers' key is refused. On failure prints a sentence to stderr, sets the exit code and returns NULL. */
 struct kv_client *client_open(const char *program, const struct client_options *client, int *exit_code);
 
 /* Prints why a request was not done to stderr. Returns the exit code. */

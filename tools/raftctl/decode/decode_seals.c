@@ -5,25 +5,39 @@
 #include <stdio.h>
 #include <string.h>
 
+static bool add_sealer(struct decode_seals *seals, const struct dgraft_key *key, enum dgraft_seal_way way,
+                       uint64_t cluster)
+{
+    return dgraft_sealer_init(&seals->sealers[seals->count++], key, way, cluster) == DGRAFT_OK;
+}
+
+/* Adds all directions that a key opens. A key that cannot be derived from it is a copy, which does no harm. */
+static bool add_sealers(struct decode_seals *seals, const struct dgraft_key *key, uint64_t cluster)
+{
+    struct dgraft_key keys[3];
+    dgraft_key_for_monitors(key, &keys[0]);
+    dgraft_key_for_callers(key, &keys[1]);
+    dgraft_key_for_clients(key, &keys[2]);
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (!add_sealer(seals, &keys[i], DGRAFT_SEAL_REQUESTS, cluster) ||
+            !add_sealer(seals, &keys[i], DGRAFT_SEAL_ANSWERS, cluster)) {
+            return false;
+        }
+    }
+    return key->kind != DGRAFT_KEY_CLUSTER || cluster == 0 || add_sealer(seals, key, DGRAFT_SEAL_PEERS, cluster);
+}
+
 bool decode_seals_begin(struct decode_seals *seals, const char *key_file, uint64_t cluster, char *why, size_t why_bytes)
 {
-    static const enum dgraft_seal_way directions[] = {DGRAFT_SEAL_REQUESTS, DGRAFT_SEAL_ANSWERS, DGRAFT_SEAL_REQUESTS,
-                                                      DGRAFT_SEAL_ANSWERS, DGRAFT_SEAL_PEERS};
     struct dgraft_key keys[2];
     seals->count = 0;
     if (dgraft_keys_read(key_file, &keys[0], &keys[1], why, why_bytes) != DGRAFT_OK) {
         return false;
     }
     for (size_t i = 0; i < 2 && keys[i].kind != 0; i++) {
-        const size_t wanted = keys[i].kind == DGRAFT_KEY_CLUSTER && cluster != 0 ? 5 : 4;
-        struct dgraft_key monitors; /* for the first two directions */
-        dgraft_key_for_monitors(&keys[i], &monitors);
-        for (size_t direction = 0; direction < wanted; direction++) {
-            if (dgraft_sealer_init(&seals->sealers[seals->count++], direction < 2 ? &monitors : &keys[i],
-                                   directions[direction], cluster) != DGRAFT_OK) {
-                (void)snprintf(why, why_bytes, "the system gives no random numbers");
-                return false;
-            }
+        if (!add_sealers(seals, &keys[i], cluster)) {
+            (void)snprintf(why, why_bytes, "the system gives no random numbers");
+            return false;
         }
     }
     return true;

@@ -8,12 +8,13 @@
 #include <stddef.h>
 
 struct decode_seals {
-    struct dgraft_sealer sealers[10]; /* one for each direction and key */
+    struct dgraft_sealer sealers[14]; /* one for each direction and key */
     size_t count;                     /* 0: there is no key */
 };
 
 /* Reads a key file. A cluster's key opens all datagrams if `cluster` is the cluster's number, and only those of clients
- * if it is 0. A clients' key opens those of clients and monitors. Returns false, and a sentence in `why`, on failure. */
+ * if it is 0. A clients' key opens those of clients, monitors and callers. Returns false, and a sentence in `why`, on
+ * failure. */
 bool decode_seals_begin(struct decode_seals *seals, const char *key_file, uint64_t cluster, char *why,
                         size_t why_bytes);
 

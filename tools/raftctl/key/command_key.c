@@ -15,9 +15,29 @@ struct arguments {
     unsigned count;
 };
 
+/* `derive` copies a key from which it cannot derive this kind. */
+static const struct derivation {
+    const char *verb;
+    enum dgraft_key_kind kind;
+    void (*derive)(const struct dgraft_key *key, struct dgraft_key *out);
+} derivations[] = {{"client", DGRAFT_KEY_CLIENTS, dgraft_key_for_clients},
+                   {"monitor", DGRAFT_KEY_MONITORS, dgraft_key_for_monitors},
+                   {"callers", DGRAFT_KEY_CALLERS, dgraft_key_for_callers}};
+
+/* Returns NULL if the verb derives no key. */
+static const struct derivation *find_derivation(const char *verb)
+{
+    for (size_t i = 0; i < sizeof derivations / sizeof derivations[0]; i++) {
+        if (strcmp(verb, derivations[i].verb) == 0) {
+            return &derivations[i];
+        }
+    }
+    return NULL;
+}
+
 static error_t parse(int key, char *argument, struct argp_state *state)
 {
-    static const char *const verbs[] = {"new", "client", "monitor", "show", NULL};
+    static const char *const verbs[] = {"new", "client", "monitor", "callers", "show", NULL};
     struct arguments *arguments = state->input;
     switch (key) {
     case ARGP_KEY_ARG:
@@ -31,10 +51,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case ARGP_KEY_END:
         if (!(arguments->count == 2 && strcmp(arguments->words[0], "new") == 0) &&
             !(arguments->count == 2 && strcmp(arguments->words[0], "show") == 0) &&
-            !(arguments->count == 3 &&
-              (strcmp(arguments->words[0], "client") == 0 || strcmp(arguments->words[0], "monitor") == 0))) {
-            argp_error(state,
-                       "it is `key new FILE`, `key client CLUSTERKEY FILE`, `key monitor KEY FILE` or `key show FILE`");
+            !(arguments->count == 3 && find_derivation(arguments->words[0]) != NULL)) {
+            argp_error(state, "it is `key new FILE`, `key client CLUSTERKEY FILE`, `key monitor KEY FILE`, "
+                              "`key callers KEY FILE` or `key show FILE`");
         }
         if (strcmp(arguments->words[0], "show") != 0 && strcmp(arguments->words[arguments->count - 1], "-") == 0) {
             argp_error(state, "a key is written only to a new file that nobody else can read: give its name");
@@ -45,11 +64,27 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     }
 }
 
-/* Makes a random key, or derives the clients' or the monitors' key from the key in a file. */
+static const char *name_of_kind(enum dgraft_key_kind kind)
+{
+    switch (kind) {
+    case DGRAFT_KEY_CLUSTER:
+        return "cluster's key";
+    case DGRAFT_KEY_CLIENTS:
+        return "clients' key";
+    case DGRAFT_KEY_MONITORS:
+        return "monitors' key";
+    case DGRAFT_KEY_CALLERS:
+        break;
+    }
+    return "callers' key";
+}
+
+/* Makes a random key, or derives one from the key in a file. */
 static enum dgraft_status key_make(const struct arguments *arguments, struct dgraft_key *key, char *why,
                                    size_t why_bytes)
 {
-    if (arguments->count == 2) {
+    const struct derivation *derivation = find_derivation(arguments->words[0]);
+    if (derivation == NULL) {
         (void)snprintf(why, why_bytes, "the system gives no random numbers");
         return dgraft_key_draw(key);
     }
@@ -57,16 +92,12 @@ static enum dgraft_status key_make(const struct arguments *arguments, struct dgr
     if (status != DGRAFT_OK) {
         return status;
     }
-    if (strcmp(arguments->words[0], "monitor") == 0) {
-        dgraft_key_for_monitors(key, key);
-        return DGRAFT_OK;
-    }
-    if (key->kind == DGRAFT_KEY_MONITORS) {
-        (void)snprintf(why, why_bytes,
-                       "the clients' key cannot be derived from a monitors' key; name the cluster's key");
+    derivation->derive(key, key);
+    if (key->kind != derivation->kind) {
+        (void)snprintf(why, why_bytes, "the %s cannot be derived from a %s; name the cluster's key",
+                       name_of_kind(derivation->kind), name_of_kind(key->kind));
         return DGRAFT_STATUS_CONFIG;
     }
-    dgraft_key_for_clients(key, key);
     return DGRAFT_OK;
 }
 
@@ -76,10 +107,7 @@ static enum dgraft_status keys_show(const char *file, char *why, size_t why_byte
     struct dgraft_key keys[2];
     const enum dgraft_status status = dgraft_keys_read(file, &keys[0], &keys[1], why, why_bytes);
     for (unsigned i = 0; i < 2 && status == DGRAFT_OK && keys[i].kind != 0; i++) {
-        (void)printf("%08x %s\n", dgraft_key_name(&keys[i]),
-                     keys[i].kind == DGRAFT_KEY_CLUSTER   ? "cluster's key"
-                     : keys[i].kind == DGRAFT_KEY_CLIENTS ? "clients' key"
-                                                          : "monitors' key");
+        (void)printf("%08x %s\n", dgraft_key_name(&keys[i]), name_of_kind(keys[i].kind));
     }
     explicit_bzero(keys, sizeof(keys));
     return status;
@@ -103,6 +131,12 @@ static const struct cli_subcommand subcommands[] = {
      "\vFILE must not exist yet. Only you can read it.\n\n"
      "Examples:\n"
      "  raftctl key monitor demo.key demo-monitor.key"},
+    {"callers", "KEY FILE", "",
+     "Derives the callers' key from the cluster's or the clients' key, and writes it to FILE. It allows only the "
+     "commands and questions that a replicated program takes from callers."
+     "\vFILE must not exist yet. Only you can read it.\n\n"
+     "Examples:\n"
+     "  raftctl key callers demo.key demo-callers.key"},
     {"show", "FILE", "",
      "Prints the number and the kind of each key in FILE."
      "\v`raftctl status --json` shows the same numbers in `keys`. A number does not reveal its key.\n\n"
@@ -113,11 +147,12 @@ static const struct cli_subcommand subcommands[] = {
 
 const struct argp command_key_argp = {NULL,
                                       parse,
-                                      "new FILE\nclient CLUSTERKEY FILE\nmonitor KEY FILE\nshow FILE",
+                                      "new FILE\nclient CLUSTERKEY FILE\nmonitor KEY FILE\ncallers KEY FILE\nshow FILE",
                                       "Makes and identifies the keys that encrypt and authenticate datagrams."
                                       "\v  new        make the key of a cluster\n"
                                       "  client     derive the key for its clients\n"
                                       "  monitor    derive a key that allows only status and metrics\n"
+                                      "  callers    derive a key that allows only `submit` and `query`\n"
                                       "  show       identify the keys in a file\n\n"
                                       "`raftctl key COMMAND --help` describes one command.\n\n"
                                       "Examples:\n"
@@ -158,6 +193,10 @@ int command_key(int argc, char **argv)
     } else if (strcmp(arguments.words[0], "monitor") == 0) {
         (void)printf("%s: the key of monitors; it allows only status and metrics: `raftctl status --key %s`\n", escaped,
                      escaped);
+    } else if (strcmp(arguments.words[0], "callers") == 0) {
+        (void)printf("%s: the key of callers; it allows only commands and questions: `raftctl submit --key %s`, or "
+                     "`key_file` in caller.h\n",
+                     escaped, escaped);
     } else {
         (void)printf("%s: the key of clients; they ask with `raftctl COMMAND --key %s`\n", escaped, escaped);
     }
