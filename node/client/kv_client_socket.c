@@ -180,9 +180,11 @@ static bool offer_key(struct kv_client *client, const struct dgraft_key *key)
     if (is_same_key(key, client->next_key.kind != 0 ? &client->next_key : &client->key)) {
         return false;
     }
-    /* A monitors' key has the name of its clients' key, so the transport cannot try one beside the other. */
+    /* A derived key has the name of its clients' key, so the transport cannot try one beside the other. */
     if (dgraft_key_name(key) == client->transport->keys[0]) {
-        (void)use_keys(client, allows_less ? &client->key : key, &none);
+        const bool has_all_rights = client->key.kind == DGRAFT_KEY_CLUSTER || client->key.kind == DGRAFT_KEY_CLIENTS;
+        const bool keeps_key = allows_less || (has_all_rights && key->kind == DGRAFT_KEY_CALLERS);
+        (void)use_keys(client, keeps_key ? &client->key : key, &none);
         return false;
     }
     return (!allows_less || client->life == KV_WATCHING) && use_keys(client, &client->key, key);

@@ -189,9 +189,10 @@ struct dgraft_replica_options {
      * The members' own commands do not pass through it. NULL: callers cannot submit. */
     const char *(*accept)(void *state, const void *command, size_t size, unsigned version);
 
-    /* Answers a caller's question with dgraft_replica_reply. It runs on the leader, like `look` in dgraft_replica_read:
-     * the state includes every command that was done before, and must not be changed. Commands wait while it runs, but
-     * heartbeats do not. A question may have any bytes, and may come more than once. NULL: callers cannot ask. */
+    /* Answers a caller's question with dgraft_replica_reply, or calls dgraft_replica_refuse. It runs on the leader, like
+     * `look` in dgraft_replica_read: the state includes every command that was done before, and must not be changed.
+     * Commands wait while it runs, but heartbeats do not. A question may have any bytes, and may come more than once.
+     * NULL: callers cannot ask. */
     void (*query)(void *state, const void *question, size_t size);
 };
 

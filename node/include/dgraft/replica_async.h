@@ -125,6 +125,10 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * `query` gives its answer with this function, too. caller.h has the limits for callers. */
 void dgraft_replica_reply(const void *bytes, size_t size);
 
+/* For `query` only: refuses the question, whatever was replied before or is replied afterwards. The call ends as NOT_DONE,
+ * and its `why` has up to 400 bytes of this sentence. */
+void dgraft_replica_refuse(const char *why);
+
 #ifdef __cplusplus
 }
 #endif

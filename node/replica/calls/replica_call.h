@@ -5,7 +5,7 @@
  *   replica_submit.c         the functions of replica.h that submit and read
  *   replica_call_count.c     counts the calls that are under way, for closing
  *   replica_call_pool.c      the structs and the copies of commands, and their limits
- *   replica_call_apply.c     calls `apply` and `commit`
+ *   replica_call_apply.c     calls `apply`, `commit` and `query`
  *   replica_call_turn.c      all else that happens on the node's threads
  *   replica_call_wait.c      how callers sleep, and are woken
  *   replica_call_patience.c  lets them wait longer while their member makes progress
@@ -198,8 +198,8 @@ void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entr
 void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count);
 /* Ends a batch that has failed, if one is open. */
 void dgraft_calls_roll_back(struct dgraft_replica *replica);
-/* Makes dgraft_replica_reply on this thread add to this reply; NULL: to none. */
-void dgraft_calls_collect_reply(struct call_reply *reply);
+/* Calls `query`, which leaves its answer or its refusal in the request. */
+void dgraft_calls_query(struct outside_request *request);
 /* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
 void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);
 

@@ -1,4 +1,4 @@
-/* Calls the program's `apply` and `commit`, and serves the functions that `apply` may call (replica_call.h). */
+/* Calls the program's `apply`, `commit` and `query`, and serves the functions that they may call (replica_call.h). */
 #include "replica_call.h"
 
 #include <stdio.h>
@@ -16,8 +16,8 @@ struct applying {
 /* The one that runs on this thread. */
 static _Thread_local struct applying *applying;
 
-/* The reply of the `apply` or `query` that runs on this thread. */
-static _Thread_local struct call_reply *replying;
+/* The question whose `query` runs on this thread, unless it was refused. */
+static _Thread_local struct outside_request *asking;
 
 /* Returns the call that is a proposal's context; NULL if it is a request of another member. */
 static struct call *call_of(struct call_pool *pool, void *proposal)
@@ -127,13 +127,11 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
     struct applying now = {.pool = replica->pool};
     dgraft_replica_enter(replica, "apply");
     applying = &now;
-    replying = &now.reply;
     for (size_t i = 0; i < count && !has_failed(replica); i++) {
         now.entry = &entries[i];
         apply_command(replica, &now, entries[i].remembered != NULL ? entries[i].remembered : &unheard);
     }
     applying = NULL;
-    replying = NULL;
     dgraft_replica_return(replica);
     if (has_failed(replica)) {
         forget_results(replica->pool, entries, count);
@@ -188,14 +186,29 @@ void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entr
 
 void dgraft_replica_reply(const void *bytes, size_t size)
 {
-    if (replying != NULL) {
-        dgraft_reply_add(replying, bytes, size);
+    if (applying != NULL) {
+        dgraft_reply_add(&applying->reply, bytes, size);
+    } else if (asking != NULL) {
+        dgraft_reply_add(&asking->reply, bytes, size);
     }
 }
 
-void dgraft_calls_collect_reply(struct call_reply *reply)
+void dgraft_replica_refuse(const char *why)
 {
-    replying = reply;
+    if (asking != NULL) {
+        dgraft_outside_reject(asking, why != NULL ? why : "");
+        asking = NULL;
+    }
+}
+
+void dgraft_calls_query(struct outside_request *request)
+{
+    struct dgraft_replica *replica = request->replica;
+    atomic_store_explicit(&replica->function, "query", memory_order_relaxed);
+    request->reply.known = true;
+    asking = request;
+    replica->program.query(replica->program.state, request->bytes.iov_base, request->bytes.iov_len);
+    asking = NULL;
 }
 
 bool dgraft_replica_get_context_own(struct dgraft_replica_context *context)

@@ -315,6 +315,14 @@ void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *
 
 /* The program's functions. */
 
+void dgraft_outside_reject(struct outside_request *request, const char *reason)
+{
+    dgraft_reply_free(&request->reply);
+    request->is_rejected = true;
+    request->reply.known = true;
+    dgraft_reply_add(&request->reply, reason, strnlen(reason, REASON_BYTES_MAX));
+}
+
 static void call_accept(struct outside_request *request)
 {
     struct dgraft_replica *replica = request->replica;
@@ -325,9 +333,7 @@ static void call_accept(struct outside_request *request)
         (void)propose(request);
         return;
     }
-    request->is_rejected = true;
-    request->reply.known = true;
-    dgraft_reply_add(&request->reply, reason, strnlen(reason, REASON_BYTES_MAX));
+    dgraft_outside_reject(request, reason);
     confirm(request);
 }
 
@@ -337,11 +343,7 @@ static void call_query(struct outside_request *request)
 {
     struct dgraft_replica *replica = request->replica;
     if (!dgraft_calls_lack_state(replica)) {
-        atomic_store_explicit(&replica->function, "query", memory_order_relaxed);
-        request->reply.known = true;
-        dgraft_calls_collect_reply(&request->reply);
-        replica->program.query(replica->program.state, request->bytes.iov_base, request->bytes.iov_len);
-        dgraft_calls_collect_reply(NULL);
+        dgraft_calls_query(request);
     }
     if (dgraft_calls_lack_state(replica)) {
         dgraft_reply_free(&request->reply);
@@ -375,6 +377,8 @@ void dgraft_outside_send_answers(struct outside *outside)
         struct outside_request *request = dgraft_outside_pop(&outside->answered);
         if (!request->reply.known) {
             answer_plainly(request, DGRAFT_CLIENT_BUSY);
+        } else if (request->is_rejected) {
+            answer_refusal(request, CALLER_REJECTED, request->reply.bytes, request->reply.size);
         } else if (request->reply.size > DGRAFT_CALLER_BYTES_MAX) {
             answer_refusal(request, CALLER_REJECTED, too_large, sizeof too_large - 1);
         } else {

@@ -33,7 +33,7 @@ struct outside_request {
     struct iovec bytes; /* a copy of the command or question */
     uint32_t version;   /* that a command is meant for */
     dgraft_term term;   /* of this member's leadership, when the read began; 0: no read has confirmed it */
-    bool is_rejected;   /* by `accept`, and `reply` has the reason */
+    bool is_rejected;   /* by the program, and `reply` has the reason */
     struct call_reply reply;
     dgraft_time_ns heard_at_ns; /* when it last arrived */
     struct dgraft_proposal proposal;
@@ -74,6 +74,8 @@ void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *
 void dgraft_outside_send_answers(struct outside *outside);
 /* Calls `accept` and `query` for some of the requests that are ready. Brief turns may run meanwhile. */
 void dgraft_outside_deliver(struct dgraft_replica *replica);
+/* Notes that the program refuses a request, and copies its reason. */
+void dgraft_outside_reject(struct outside_request *request, const char *reason);
 /* Returns whether a member must collect the reply of this command. */
 bool dgraft_outside_wants_reply(const struct dgraft_replica *replica, const struct dgraft_applied *entry);
 /* Takes that reply, after `apply`. */

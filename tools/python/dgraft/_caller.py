@@ -17,7 +17,6 @@ from ._replica_h import Result as Outcome
 from ._threads import check_may_wait
 
 WORKERS_MAX = 64
-TOO_LARGE = 'the answer of `query` is too large'  # also stands for an exception: see _machine.py
 
 
 class Result(bytes):
@@ -51,8 +50,6 @@ def _call(function: Any, connection: Connection, sent: bytes, outcome: Outcome) 
 
 def _error(end: int, sent: bytes, outcome: Outcome) -> Error:
     why = outcome.why.decode(errors='backslashreplace')  # `sentence` would reword the reason that `accept` gave
-    if TOO_LARGE in why:
-        why += "; or `query` has raised an exception, which is in the leader's log"
     error = ERRORS[end](why)
     if isinstance(error, Unknown):
         error._retry = _Ticket(sent, outcome.session, outcome.sequence, outcome.token)

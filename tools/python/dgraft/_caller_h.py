@@ -7,7 +7,6 @@ from ._library import function
 
 PREFIX = 'dgraft_caller_'
 
-BYTES_MAX = 1048576
 
 
 class Options(Structure):

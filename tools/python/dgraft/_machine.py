@@ -18,7 +18,6 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, BinaryIO, NoReturn, Protocol
 
-from . import _caller_h
 from . import _replica_h as c
 from ._arguments import Bytes, as_bytes, check_function, check_takes_one, has_plain_method, unsigned
 from ._disk import Clearable, Durable, Freezable, Streaming, View
@@ -240,8 +239,6 @@ class Machine:
 _SQLITE_NOT_STORED = (5, 261, 517, 773, 13, 778, 4874)  # four kinds of BUSY, FULL, IOERR_WRITE (a quota), IOERR_SHMSIZE
 _keys = itertools.count(1)
 _machines: dict[int, Machine] = {}  # by the library's `state`
-# No reply would be a valid, empty answer. The library fails a question only if its answer is too large.
-_NO_ANSWER = bytes(_caller_h.BYTES_MAX + 1)
 _ResultBytes = ctypes.c_char * c.RESULT_BYTES_MAX
 
 
@@ -340,7 +337,7 @@ def _query(key: int, question: int | None, size: int) -> None:
     except StateLost as error:  # the caller asks again
         report_lost(error)
     except BaseException as error:
-        c.reply(_NO_ANSWER, len(_NO_ANSWER))
+        c.refuse(b"`query` has raised an exception: see the leader's log")
         _report_once(machine, 'query failed, so the question is not answered', error)
 
 
