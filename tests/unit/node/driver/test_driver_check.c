@@ -55,6 +55,15 @@ Test(invariants, of_each_module_are_checked)
     EXPECT_NOTICED(peers.watch.leader, 1);
 }
 
+Test(invariants, allow_a_stopped_node_to_have_read_a_part_of_its_members)
+{
+    struct dgraft_event wake = {.kind = DGRAFT_EVENT_WAKE};
+    dgraft_driver_poison(lone.driver, &(struct dgraft_why){.text = "the file `moved` cannot be read"});
+    lone.driver->peers.members.index = 0;
+    cr_assert_not(dgraft_peers_members_agree(&lone.driver->peers));
+    dgraft_driver_step(lone.driver, &wake); /* a broken invariant would end the process */
+}
+
 Test(invariants, require_a_turn_for_a_read_that_can_be_answered)
 {
     struct dgraft_read read = {.index = lone.driver->applier.applied};
