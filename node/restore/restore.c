@@ -111,7 +111,7 @@ static enum dgraft_status publish_files(const struct restore_place *place, struc
 static int refuse_foreign_name(void *context, const char *name)
 {
     (void)context;
-    return !dgraft_name_is_reserved(name);
+    return !dgraft_name_is_left_by_restore(name);
 }
 
 /* Removes what an interrupted restore has left in `partial`. A power failure may leave any of its files. */
@@ -140,7 +140,7 @@ static void move_files_back(const struct restore_place *place)
         return; /* the directory is a member's */
     }
     if (!dgraft_system_has_file(system, place->partial, DGRAFT_STATE_FILE)) {
-        return; /* no restore has come that far, so its files are the user's */
+        return; /* no restore was interrupted here, so the files are the user's */
     }
     while (fs->ops->list(fs, place->directory, pick_restored_file, name) > 0) {
         if (move_file(fs, place->directory, name, place->partial) != 0) {

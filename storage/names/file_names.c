@@ -146,13 +146,21 @@ bool dgraft_name_resembles_snapshot(const char *name)
 
 bool dgraft_name_is_restored(const char *name)
 {
-    return has_prefix(name, "log-") || has_prefix(name, "snapshot-") || has_prefix(name, "spare") ||
-           has_prefix(name, DGRAFT_PROGRAM_FILE) || has_prefix(name, DGRAFT_ORIGIN_FILE);
+    return dgraft_name_is_segment(name) || dgraft_snapshot_named(name).index != 0 || dgraft_spare_number(name) != 0 ||
+           equals(name, DGRAFT_PROGRAM_FILE) || equals(name, DGRAFT_ORIGIN_FILE);
+}
+
+bool dgraft_name_is_left_by_restore(const char *name)
+{
+    return dgraft_name_is_restored(name) || equals(name, DGRAFT_STATE_FILE) || equals(name, DGRAFT_STATE_DRAFT) ||
+           equals(name, DGRAFT_LOCK_FILE) || equals(name, DGRAFT_SNAPSHOT_DRAFT) ||
+           equals(name, DGRAFT_SNAPSHOT_PART_FILE) || matches_metadata(name, equals);
 }
 
 bool dgraft_name_is_reserved(const char *name)
 {
-    return dgraft_name_is_restored(name) || has_prefix(name, "snapshot") || has_prefix(name, DGRAFT_STATE_FILE) ||
-           has_prefix(name, DGRAFT_LOCK_FILE) || has_prefix(name, DGRAFT_RESTORE_FOLDER) || is_rescue_copy(name) ||
-           matches_metadata(name, has_prefix);
+    return has_prefix(name, "log-") || has_prefix(name, "snapshot") || has_prefix(name, "spare") ||
+           has_prefix(name, DGRAFT_PROGRAM_FILE) || has_prefix(name, DGRAFT_ORIGIN_FILE) ||
+           has_prefix(name, DGRAFT_STATE_FILE) || has_prefix(name, DGRAFT_LOCK_FILE) ||
+           has_prefix(name, DGRAFT_RESTORE_FOLDER) || is_rescue_copy(name) || matches_metadata(name, has_prefix);
 }

@@ -71,13 +71,14 @@ struct dgraft_position dgraft_snapshot_named_loosely(const char *name);
 uint64_t dgraft_spare_number(const char *name);
 
 bool dgraft_spare_name_is_old(const char *name);
-bool dgraft_name_is_segment(const char *name);  /* of any sequence, even 0 */
-bool dgraft_name_is_metadata(const char *name); /* a marker file, `moved`, their drafts, copies, `kept` */
+bool dgraft_name_is_segment(const char *name);         /* of any sequence, even 0 */
+bool dgraft_name_is_metadata(const char *name);        /* a marker file, `moved`, their drafts, copies, `kept` */
+bool dgraft_name_is_restored(const char *name);        /* a file that a restore makes, except `state` and `lock` */
+bool dgraft_name_is_left_by_restore(const char *name); /* those too, and the drafts of one that was interrupted */
 
 /* These compare only how a name begins, so they also accept a copy with a suffix. */
 bool dgraft_name_resembles_segment(const char *name);
 bool dgraft_name_resembles_snapshot(const char *name);
-bool dgraft_name_is_restored(const char *name); /* a file that a restore makes, except `state` and `lock` */
 bool dgraft_name_is_reserved(const char *name); /* any file of a node */
 
 /* Returns whether the path is, or would be, a file of a node's directory. Any other file there may be a backup. */

@@ -169,9 +169,10 @@ Test(restore, spares_a_directory_without_state_and_files_of_others)
 
     cr_assert_eq(mkdir("n2", 0755), 0);
     cr_assert_eq(restore("n2/partial", 1, &state, 7), DGRAFT_OK, "%s", why.text);
-    cr_assert_eq(system("mv n2/partial/lock n2/ && touch n2/mine"), 0);
+    cr_assert_eq(system("mv n2/partial/lock n2/ && touch n2/snapshot-monday.bak n2/log-of-incident.txt"), 0);
     cr_assert_eq(restore("n2", 1, &state, 7), DGRAFT_STATUS_CONFIG);
-    cr_assert_eq(access("n2/mine", F_OK), 0);
+    cr_assert_eq(access("n2/snapshot-monday.bak", F_OK), 0);
+    cr_assert_eq(access("n2/log-of-incident.txt", F_OK), 0);
 }
 
 Test(restore, spares_a_folder_that_only_has_the_name)
@@ -179,11 +180,11 @@ Test(restore, spares_a_folder_that_only_has_the_name)
     struct state state = {.text = "all there is"};
     cr_assert_eq(mkdir("n1", 0755), 0);
     cr_assert_eq(mkdir("n1/partial", 0755), 0);
-    FILE *file = fopen("n1/partial/mine", "w");
+    FILE *file = fopen("n1/partial/statement.pdf", "w");
     cr_assert_not_null(file);
     cr_assert_eq(fclose(file), 0);
     cr_assert_eq(restore("n1", 1, &state, 7), DGRAFT_STATUS_CONFIG);
-    cr_assert_eq(access("n1/partial/mine", F_OK), 0);
+    cr_assert_eq(access("n1/partial/statement.pdf", F_OK), 0);
 }
 
 Test(restore, of_two_at_once_one_is_refused)
