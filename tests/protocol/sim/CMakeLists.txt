@@ -10,10 +10,12 @@ add_test(NAME sim/forward COMMAND dgraft_sim --seeds 20 --slice --acts forward)
 add_test(NAME sim/programs COMMAND dgraft_sim --seeds 12 --slice --acts digest,upgrade,clock)
 add_test(NAME sim/stored COMMAND dgraft_sim --seeds 300 --acts stored)
 add_test(NAME sim/life COMMAND dgraft_sim --seeds 100 --acts life)
+add_test(NAME sim/callers COMMAND dgraft_sim --seeds 60 --slice --acts callers)
 add_test(NAME sim/seeds COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TARGET_FILE:dgraft_sim>
                                 "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
-set_tests_properties(sim/slice sim/icmp sim/forward sim/programs sim/stored sim/life sim/seeds PROPERTIES LABELS sim
-                     TIMEOUT ${DGRAFT_HANG_SECONDS} FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+set_tests_properties(sim/slice sim/icmp sim/forward sim/programs sim/stored sim/life sim/callers sim/seeds
+                     PROPERTIES LABELS sim TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 set_tests_properties(sim/seeds PROPERTIES LABELS searches)
 
 if(TARGET dgraft_sqlite_sim)

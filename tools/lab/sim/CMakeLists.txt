@@ -12,6 +12,7 @@ add_library(simulator STATIC
     checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
     checks/sim_linear.c checks/sim_members.c checks/sim_tree.c
     kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_world.c
+    life/sim_callers.c life/sim_callers_clients.c life/sim_callers_program.c
     life/sim_life.c life/sim_life_backup.c life/sim_life_member.c life/sim_life_program.c life/sim_life_restore.c
     life/sim_life_system.c life/sim_life_world.c
     stored/sim_stored.c stored/sim_stored_calls.c stored/sim_stored_check.c stored/sim_stored_faults.c
@@ -23,7 +24,7 @@ dgraft_compile_options(simulator)
 target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.
 target_include_directories(simulator PUBLIC . acts campaign checks kv life stored world PRIVATE ${DGRAFT_STORAGE_FOLDERS})
-# The acts "calls", "stored" and "life" host a replica in place of a node.
+# The acts "calls", "stored", "life" and "callers" host a replica in place of a node.
 dgraft_uses_private(simulator PRIVATE admin driver/private metrics state system
                     replica replica/base replica/bootstrap replica/calls replica/operate)
 target_link_libraries(simulator PUBLIC dgraft::node PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_cli dgraft_kv)

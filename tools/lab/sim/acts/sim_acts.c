@@ -69,15 +69,20 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
 
 bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner)
 {
-    return manner->told && manner->acts != 0 && (manner->acts & ~(1u << SIM_ACT_STORED | 1u << SIM_ACT_LIFE)) == 0;
+    const uint32_t apart = 1u << SIM_ACT_STORED | 1u << SIM_ACT_LIFE | 1u << SIM_ACT_CALLERS;
+    return manner->told && manner->acts != 0 && (manner->acts & ~apart) == 0;
 }
 
 bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
 {
     const bool is_of_stored = count >= SIM_COUNT_ACT_STORED && count <= SIM_COUNT_STORED_CRASH_WITHIN;
     const bool is_of_life = count >= SIM_COUNT_ACT_LIFE && count <= SIM_COUNT_LIFE_RESTORE_STRUCK;
-    if (sim_manner_lacks_usual_cluster(manner) && !is_of_stored && !is_of_life) {
+    const bool is_of_callers = count >= SIM_COUNT_ACT_CALLERS && count <= SIM_COUNT_CALLERS_GIVEN_UP;
+    if (sim_manner_lacks_usual_cluster(manner) && !is_of_stored && !is_of_life && !is_of_callers) {
         return false;
+    }
+    if (!manner->told && (count == SIM_COUNT_CALLERS_CROWD || count == SIM_COUNT_CALLERS_GIVEN_UP)) {
+        return false; /* a few in a thousand seeds have them */
     }
     if (count >= SIM_COUNT_EARLY_FORWARD && count <= SIM_COUNT_EARLY_NAT) {
         /* They need two acts. Preferred leaders are so rare that a short campaign may well have none. */
@@ -93,6 +98,8 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
         count = SIM_COUNT_ACT_STORED;
     } else if (is_of_life) {
         count = SIM_COUNT_ACT_LIFE;
+    } else if (is_of_callers) {
+        count = SIM_COUNT_ACT_CALLERS;
     } else if (count == SIM_COUNT_LEADERS_SOON) {
         count = SIM_COUNT_ACT_LEADERS;
     } else if (count == SIM_COUNT_KV_OPERATED) {

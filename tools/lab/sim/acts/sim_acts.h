@@ -42,7 +42,8 @@
     X(LAG, "lag", ACT_LAG, 60000)                                                                                      \
     X(STORED, "stored", ACT_STORED, 300000)                                                                            \
     X(FORWARD, "forward", ACT_FORWARD, 300000)                                                                         \
-    X(LIFE, "life", ACT_LIFE, 150000)
+    X(LIFE, "life", ACT_LIFE, 150000)                                                                                  \
+    X(CALLERS, "callers", ACT_CALLERS, 100000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,
@@ -62,7 +63,7 @@ struct sim_manner {
     uint32_t rate; /* how many times more faults and changes of members than usual; 0: 1 */
 };
 
-#define SIM_MANNER_BYTES 200u
+#define SIM_MANNER_BYTES 224u
 
 /* Parses names separated by commas, "all" or "none". Returns false if one is unknown. */
 bool sim_acts_parse(const char *names, struct sim_manner *manner);
@@ -70,8 +71,8 @@ bool sim_acts_parse(const char *names, struct sim_manner *manner);
 /* Writes the options that run a seed in the same way, each after a space; nothing if everything is as usual. */
 void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES]);
 
-/* Returns whether seeds have only the acts "stored" or "life". They have clusters of their own, so the usual one is left
- * out then. */
+/* Returns whether seeds have only the acts "stored", "life" or "callers". They have clusters of their own, so the usual
+ * one is left out then. */
 bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner);
 
 /* Returns whether a campaign run in this manner must have counted this at least once. */

@@ -239,6 +239,15 @@
     X(LIFE_UNCOMMITTED, "directories whose log had commands that no member had applied")                               \
     X(LIFE_POINT_REFUSED, "points that the files did not reach")                                                       \
     X(LIFE_RESTORE_STRUCK, "restores that met a crash or a full disk")                                                 \
+    X(ACT_CALLERS, "commands of callers that were done")                                                               \
+    X(CALLERS_QUERY, "queries of callers that were answered")                                                          \
+    X(CALLERS_RETRY_DONE, "retries of callers that were done")                                                         \
+    X(CALLERS_REFUSED, "commands that `accept` refused")                                                               \
+    X(CALLERS_OUTDATED, "commands that named an old version")                                                          \
+    X(CALLERS_DECLINED, "calls that met a member without the callbacks")                                               \
+    X(CALLERS_REPLY_LOST, "replies that the leader no longer had")                                                     \
+    X(CALLERS_CROWD, "crowds of callers")                                                                              \
+    X(CALLERS_GIVEN_UP, "retries of callers that were given up")                                                       \
     X(HEALED, "clusters healed in time")
 
 enum sim_count {

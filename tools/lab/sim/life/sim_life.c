@@ -2,6 +2,8 @@
  * when the cluster has recovered from them. */
 #include "sim_life.h"
 
+#include "sim_callers.h"
+
 #include <stdlib.h>
 
 #define BEGIN_NS  (1000 * NS_PER_S) /* the same with and without the other acts */
@@ -46,7 +48,9 @@ static bool operate(struct sim_life_world *world, uint64_t duration_ns)
 {
     for (const uint64_t until_ns = world->now_ns + duration_ns; world->now_ns < until_ns;) {
         struct sim_life_member *member = sim_life_draw_idle(world);
-        if (world->adding == 0) {
+        if (world->callers != NULL) {
+            sim_callers_operate(world);
+        } else if (world->adding == 0) {
             sim_life_back_up(world);
         } else if (member != NULL && member->id != world->adding) {
             sim_task_start(&member->process.task, add_member, member);
@@ -84,8 +88,7 @@ static const char *find_lack(const struct sim_life_member *member, uint32_t comm
     return NULL;
 }
 
-/* L-OPEN, after so many milliseconds of faults at most. */
-static bool recovers(struct sim_life_world *world, uint64_t faulty_ms)
+bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms)
 {
     if (!operate(world, sim_life_draw_ms(world, 1, faulty_ms))) {
         return false;
@@ -119,12 +122,14 @@ static bool starts_all(struct sim_life_world *world)
     for (dgraft_node_id id = 1; id <= world->size; id++) {
         start_soon(world, id);
     }
-    return recovers(world, 5000);
+    return sim_life_recovers(world, 5000);
 }
 
-static bool is_founded(struct sim_life_world *world)
+bool sim_life_is_founded(struct sim_life_world *world)
 {
     struct sim_life_member *first = &world->members[1];
+    sim_trace_line(&world->run->trace, 0, "life: begins with %u founders; stored %d, is_empty %d, earlier data %d",
+                   world->plan.founders, world->plan.is_stored, world->plan.has_is_empty, world->plan.has_earlier_data);
     (void)snprintf(world->directory, sizeof world->directory, "data");
     world->size = world->plan.founders;
     first->committed.data.earlier = first->synced.data.earlier = world->plan.has_earlier_data;
@@ -168,7 +173,7 @@ static bool grows(struct sim_life_world *world)
         sim_life_note(&world->members[world->size], SIM_COUNT_LIFE_JOINED);
         restart_with_full_lists(world);
     }
-    return recovers(world, 4000);
+    return sim_life_recovers(world, 4000);
 }
 
 static bool replaces_disk(struct sim_life_world *world)
@@ -177,7 +182,7 @@ static bool replaces_disk(struct sim_life_world *world)
     restart_with_full_lists(world);
     sim_life_crash(member, SIM_CRASH_POWER);
     member->has_lost_disk = true;
-    return gets_new_disk(member) && recovers(world, 4000);
+    return gets_new_disk(member) && sim_life_recovers(world, 4000);
 }
 
 static bool survives_its_loss(struct sim_life_world *world)
@@ -194,7 +199,7 @@ static bool survives_its_loss(struct sim_life_world *world)
 
 static bool lives(struct sim_life_world *world)
 {
-    bool holds = is_founded(world);
+    bool holds = sim_life_is_founded(world);
     for (uint32_t i = 0; holds && i < world->plan.joiners; i++) {
         holds = grows(world);
     }
@@ -208,24 +213,26 @@ static bool lives(struct sim_life_world *world)
     return holds;
 }
 
-bool sim_life(struct sim_run *run)
+bool sim_life_run(struct sim_run *run, struct sim_random *random, struct sim_callers *callers,
+                  bool (*story)(struct sim_life_world *world))
 {
-    if (!sim_does(run, SIM_ACT_LIFE)) {
-        return true;
-    }
     struct sim_life_world *world = calloc(1, sizeof *world);
     if (world == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }
     world->run = run;
-    world->random = &run->act_random[SIM_ACT_LIFE];
+    world->random = random;
+    world->callers = callers;
     world->now_ns = run->trace.now_ns = BEGIN_NS;
     draw_plan(&world->plan, world->random);
-    sim_trace_line(&run->trace, 0, "life: begins with %u founders; stored %d, is_empty %d, earlier data %d",
-                   world->plan.founders, world->plan.is_stored, world->plan.has_is_empty, world->plan.has_earlier_data);
-    const bool holds = sim_life_world_open(world) && lives(world);
+    const bool holds = sim_life_world_open(world) && story(world);
     sim_life_world_close(world);
     run->now_ns += world->now_ns - BEGIN_NS;
     free(world);
     return holds;
+}
+
+bool sim_life(struct sim_run *run)
+{
+    return !sim_does(run, SIM_ACT_LIFE) || sim_life_run(run, &run->act_random[SIM_ACT_LIFE], NULL, lives);
 }

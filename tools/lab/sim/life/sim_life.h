@@ -28,6 +28,7 @@
 
 #define SIM_LIFE_MEMBERS_MAX    4u
 #define SIM_LIFE_OPERATOR       7u /* its host */
+#define SIM_LIFE_PORT           7000u
 #define SIM_LIFE_COMMANDS_MAX   4000u
 #define SIM_LIFE_PADDING_MAX    6000u
 #define SIM_LIFE_FIRST_START_MS 3000u
@@ -156,6 +157,7 @@ struct sim_life_world {
     uint32_t done;                              /* the last place whose command was DONE */
     struct sim_life_backup backup;              /* the newest of this cluster */
     struct sim_life_fetch fetch;
+    struct sim_callers *callers; /* NULL except in the act "callers" (sim_callers.h) */
 };
 
 enum sim_life_event {
@@ -166,7 +168,8 @@ enum sim_life_event {
     SIM_LIFE_WORK,
     SIM_LIFE_START,
     SIM_LIFE_CALL,
-    SIM_LIFE_FAULT
+    SIM_LIFE_FAULT,
+    SIM_LIFE_CALLER
 };
 
 /* The power fails within a call of the library, which then runs to its end. Nothing that it does then counts. */
@@ -174,6 +177,14 @@ static inline bool sim_life_is_dead(const struct sim_life_member *member)
 {
     return member->disk->crashed;
 }
+
+/* sim_life.c. These return false after a finding. */
+/* Draws a world from this stream, and runs a story in it. */
+bool sim_life_run(struct sim_run *run, struct sim_random *random, struct sim_callers *callers,
+                  bool (*story)(struct sim_life_world *world));
+bool sim_life_is_founded(struct sim_life_world *world);
+/* L-OPEN, after so many milliseconds of faults at most. Then the faults begin again. */
+bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms);
 
 /* sim_life_world.c */
 bool sim_life_world_open(struct sim_life_world *world);

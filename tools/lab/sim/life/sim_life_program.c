@@ -1,6 +1,6 @@
 /* The program of the act "life" (sim_life.h). Its state is the list of its commands, in memory or on a disk. A command ends
  * with its number. */
-#include "sim_life.h"
+#include "sim_callers.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -169,6 +169,9 @@ struct dgraft_replica_options sim_life_program(struct sim_life_member *member, c
         options.clear = clear;
         options.is_empty = plan->has_is_empty ? is_empty : NULL;
         options.bookmark = member->committed.bookmark;
+    }
+    if (member->world->callers != NULL) {
+        sim_callers_extend_program(member, &options);
     }
     return options;
 }

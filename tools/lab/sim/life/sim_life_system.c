@@ -6,11 +6,10 @@
 
 #define INBOX_MAX     512u
 #define SEGMENT_BYTES 16384u
-#define MEMBER_PORT   7000u
 
 void sim_life_address(dgraft_node_id id, char text[SIM_LIFE_TEXT_BYTES])
 {
-    (void)snprintf(text, SIM_LIFE_TEXT_BYTES, "10.0.0.%u:%u", id, MEMBER_PORT);
+    (void)snprintf(text, SIM_LIFE_TEXT_BYTES, "10.0.0.%u:%u", id, SIM_LIFE_PORT);
 }
 
 static dgraft_time_ns read_clock(void *context)

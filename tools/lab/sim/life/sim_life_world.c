@@ -1,5 +1,5 @@
 /* The events, the network and the faults of the act "life" (sim_life.h). */
-#include "sim_life.h"
+#include "sim_callers.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -70,7 +70,7 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
     const struct envelope envelope = {*from, address_in_hub(to)};
     const uint32_t sender = (uint32_t)(from->bytes[HOST_DIGIT] - '0');
     uint8_t packet[sizeof envelope + SIM_LIFE_DATAGRAM_BYTES];
-    if (sender == SIM_LIFE_OPERATOR || !sim_life_is_dead(&world->members[sender])) {
+    if (sender > SIM_LIFE_MEMBERS_MAX || !sim_life_is_dead(&world->members[sender])) {
         memcpy(packet, &envelope, sizeof envelope);
         memcpy(packet + sizeof envelope, bytes, size);
         sim_network_send(&world->network, world->now_ns, sender, (uint32_t)(envelope.to.bytes[HOST_DIGIT] - '0'),
@@ -89,6 +89,14 @@ static void arrive(struct sim_life_world *world, struct sim_packet *packet)
     const uint8_t *bytes = packet->bytes + sizeof envelope;
     memcpy(&envelope, packet->bytes, sizeof envelope);
     sim_trace_event(&world->run->trace, packet->to, SIM_EVENT_DELIVER, bytes, packet->size - sizeof envelope);
+    if (packet->to == SIM_CALLERS_HOST) {
+        sim_callers_deliver(world, packet->from, &envelope.to, bytes, packet->size - sizeof envelope);
+        free(packet);
+        return;
+    }
+    if (world->callers != NULL && packet->from <= SIM_LIFE_MEMBERS_MAX) {
+        sim_callers_check_datagram(&world->members[packet->from], bytes, packet->size - sizeof envelope);
+    }
     dgraft_memory_hub_inject(world->hub, &envelope.from, &envelope.to, bytes, packet->size - sizeof envelope);
     if (packet->to == SIM_LIFE_OPERATOR) {
         sim_life_take_answers(world);
@@ -204,6 +212,9 @@ static void happen(struct sim_life_world *world, const struct sim_planned *plann
     case SIM_LIFE_CALL:
         sim_life_submit(world);
         sim_life_later(world, sim_random_between(world->random, 1, 2 * world->plan.call_every_ns), event, 0);
+        break;
+    case SIM_LIFE_CALLER:
+        sim_callers_step(&world->callers->clients[planned->node]);
         break;
     case SIM_LIFE_FAULT:
         if (world->is_faulty) {

@@ -1,0 +1,286 @@
+/* What a seed draws for the act "callers", what its operator does, and when calls must succeed (sim_callers.h). */
+#include "sim_callers.h"
+
+#include "replica_outside.h"
+#include "sessions.h"
+
+#include <driver_private.h>
+#include <stdlib.h>
+
+#define POLL_NS        (50 * NS_PER_MS)
+#define SETTLE_NS      (20 * NS_PER_S) /* the longest timeout, an election, and enough calls of each kind */
+#define CROWD_OPENINGS (SESSIONS_MAX + 1000u)
+#define CROWD_BURST    48u
+#define CROWD_EVERY_NS (10 * NS_PER_MS)
+#define CROWD_NS       (30 * NS_PER_S) /* at most */
+
+static void upgrade_cluster(void *context)
+{
+    const struct sim_life_member *member = context;
+    (void)dgraft_replica_upgrade(member->process.replica, 2, NULL, 1000);
+}
+
+static void take_leadership(void *context)
+{
+    const struct sim_life_member *member = context;
+    (void)dgraft_replica_transfer(member->process.replica, member->id, NULL, 1000);
+}
+
+static void restart_with_other_callbacks(struct sim_life_member *member)
+{
+    member->world->callers->lacking ^= dgraft_node_set_of(member->id);
+    sim_life_crash(member, SIM_CRASH_PROCESS);
+}
+
+void sim_callers_operate(struct sim_life_world *world)
+{
+    struct sim_callers *callers = world->callers;
+    struct sim_life_member *member = sim_life_draw_idle(world);
+    const uint64_t kind = sim_random_below(world->random, 100);
+    if (!world->is_faulty || member == NULL || callers->clients[0].client == NULL) {
+        return;
+    }
+    if (kind < 4) {
+        sim_callers_reopen(&callers->clients[sim_random_below(world->random, SIM_CALLERS_COUNT)]);
+    } else if (kind < 6 && callers->may_upgrade) {
+        sim_task_start(&member->process.task, upgrade_cluster, member);
+    } else if (kind >= 6 && kind < 9) {
+        sim_task_start(&member->process.task, take_leadership, member);
+    } else if (kind >= 9 && kind < 12 && callers->lacking != 0) {
+        restart_with_other_callbacks(member);
+    }
+    sim_life_wake(member);
+}
+
+static struct sim_life_member *find_leader(struct sim_life_world *world)
+{
+    struct sim_life_member *leader = NULL;
+    dgraft_term newest = 0;
+    for (struct sim_life_member *member = &world->members[1]; member <= &world->members[world->size]; member++) {
+        const dgraft_term term =
+            member->process.replica != NULL ? dgraft_driver_leadership(member->process.driver).own_term : 0;
+        if (term > newest) {
+            newest = term;
+            leader = member;
+        }
+    }
+    return leader;
+}
+
+/* Returns whether a caller has outcomes for all commands from before that time, and has had a new command and a new
+ * query done. */
+static bool has_succeeded(const struct sim_callers_client *client, uint64_t since_ns)
+{
+    for (uint32_t thread = 0; thread < SIM_CALLERS_THREADS; thread++) {
+        if (client->calls[thread].kind != 0 && client->calls[thread].begun_ns < since_ns) {
+            return false;
+        }
+    }
+    return client->query_ns >= since_ns &&
+           (client->submit_ns >= since_ns || client->world->submitted == SIM_LIFE_COMMANDS_MAX);
+}
+
+/* L-CALL. A leader gets the callbacks, and followers stay without them. */
+static bool calls_succeed(struct sim_life_world *world)
+{
+    const uint64_t since_ns = world->now_ns;
+    sim_life_end_faults(world);
+    for (uint32_t i = 0; i < SIM_CALLERS_COUNT;) {
+        struct sim_life_member *leader = find_leader(world);
+        if (leader != NULL && dgraft_node_set_has(world->callers->lacking, leader->id)) {
+            restart_with_other_callbacks(leader);
+        }
+        if (has_succeeded(&world->callers->clients[i], since_ns)) {
+            i++;
+        } else if (world->now_ns - since_ns > SETTLE_NS) {
+            return sim_check_fail(&world->run->check, "L-CALL: calls of caller %u fail, long after the faults", i);
+        } else if (!sim_life_wait(world, POLL_NS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void set_idle(struct sim_callers_client *client, bool is_idle)
+{
+    client->is_idle = is_idle;
+    sim_callers_wake(client, client->world->now_ns);
+}
+
+/* Opens sessions that are never used or closed. */
+static void send_openings(struct sim_life_world *world, dgraft_node_id leader)
+{
+    static const uint8_t payload[CALLER_HEAD_BYTES];
+    struct dgraft_transport *transport = world->fetch.transport;
+    char address[SIM_LIFE_TEXT_BYTES];
+    sim_life_address(leader, address);
+    for (uint32_t i = 0; i < CROWD_BURST; i++) {
+        uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+        size_t padding = 0;
+        const struct dgraft_client_request request = {.client = sim_random_next(world->random) | 1,
+                                                      .sequence = dgraft_session_next_block(0) + 1,
+                                                      .kind = CALLER_OPEN,
+                                                      .payload = payload,
+                                                      .payload_bytes = sizeof payload};
+        const size_t head_bytes =
+            dgraft_frame_encode_request(&(struct dgraft_frame_header){0}, &request, head, &padding);
+        const struct iovec pieces[2] = {{head, head_bytes}, {(void *)(uintptr_t)payload, sizeof payload}};
+        struct dgraft_outgoing outgoing = {.pieces = pieces, .piece_count = 2};
+        dgraft_memory_address(address, &outgoing.address);
+        (void)transport->ops->send(transport, &outgoing);
+    }
+    transport->ops->flush(transport);
+}
+
+/* The callers use their sessions only when these are about to be closed, so that commands race with evictions. */
+static void wake_callers_at_risk(struct sim_life_world *world, const struct sessions *sessions)
+{
+    dgraft_index idlest[2 * CROWD_BURST];
+    const uint32_t listed = sizeof idlest / sizeof idlest[0];
+    const bool is_full =
+        dgraft_sessions_list(sessions, CALLER_SESSION_NS, idlest, listed) >= OUTSIDE_SESSIONS_MAX - listed;
+    for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
+        struct sim_callers_client *client = &world->callers->clients[i];
+        bool is_at_risk = false;
+        for (uint32_t place = 0; is_full && place < listed; place++) {
+            is_at_risk = is_at_risk || idlest[place] == client->session;
+        }
+        set_idle(client, !is_at_risk);
+    }
+}
+
+static const struct sessions *sessions_of(const struct sim_life_member *member)
+{
+    dgraft_index applied = 0;
+    return dgraft_driver_sessions(member->process.driver, &applied);
+}
+
+/* I-CALL-CROWD. A member that is killed leaves its session open, so all of these must outlast the crowd. */
+static bool keeps_sessions(const struct sim_life_member *leader, const dgraft_index *own, uint32_t own_count)
+{
+    const struct sessions *sessions = sessions_of(leader);
+    if (dgraft_sessions_list(sessions, CALLER_SESSION_NS, NULL, 0) > OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX) {
+        return sim_life_fail(leader, "I-CALL-CROWD", "has too many sessions of callers");
+    }
+    for (uint32_t i = 0; i < own_count; i++) {
+        if (!dgraft_sessions_has_timeout(sessions, own[i], FORWARD_SESSION_NS)) {
+            return sim_life_fail(leader, "I-CALL-CROWD", "has lost session %llu of a member",
+                                 (unsigned long long)own[i]);
+        }
+    }
+    return true;
+}
+
+static bool survives_crowd(struct sim_life_world *world)
+{
+    dgraft_index own[64];
+    uint32_t own_count = 0;
+    uint32_t sent = 0;
+    const uint64_t until_ns = world->now_ns + CROWD_NS;
+    sim_trace_line(&world->run->trace, 0, "callers: a crowd comes");
+    sim_callers_count(world, SIM_COUNT_CALLERS_CROWD);
+    world->callers->has_met_crowd = true;
+    sim_life_begin_faults(world);
+    while (sent < CROWD_OPENINGS + CROWD_OPENINGS / 2 && world->now_ns < until_ns) {
+        const struct sim_life_member *leader = find_leader(world);
+        if (leader != NULL && !dgraft_driver_leadership(leader->process.driver).is_behind) {
+            if (own_count == 0) {
+                own_count = dgraft_sessions_list(sessions_of(leader), FORWARD_SESSION_NS, own, 64);
+                own_count = own_count < 64 ? own_count : 64;
+            }
+            if (!keeps_sessions(leader, own, own_count)) {
+                return false;
+            }
+            wake_callers_at_risk(world, sessions_of(leader));
+            send_openings(world, leader->id);
+            sent += CROWD_BURST;
+        }
+        if (!sim_life_wait(world, CROWD_EVERY_NS)) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
+        set_idle(&world->callers->clients[i], false);
+    }
+    return true;
+}
+
+/* The callers are closed with their calls under way, and new ones retry these after minutes. The members' own commands
+ * go on, so that sessions expire. */
+static bool survives_pause(struct sim_life_world *world)
+{
+    const uint64_t pause_ns = (sim_random_chance(world->random, 500000) ? 290 : 620) * NS_PER_S;
+    const uint64_t call_every_ns = world->plan.call_every_ns;
+    for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
+        struct sim_callers_client *client = &world->callers->clients[i];
+        sim_callers_reopen(client);
+        for (uint32_t thread = 0; thread < SIM_CALLERS_THREADS; thread++) {
+            client->calls[thread].next_ns = world->now_ns + pause_ns;
+        }
+    }
+    sim_life_end_faults(world);
+    world->plan.call_every_ns = 5 * NS_PER_S;
+    const bool holds = sim_life_wait(world, pause_ns);
+    world->plan.call_every_ns = call_every_ns;
+    return holds;
+}
+
+static void draw_plan(struct sim_life_world *world, bool has_crowd)
+{
+    struct sim_random *random = world->random;
+    struct sim_callers *callers = world->callers;
+    world->plan.founders = sim_random_chance(random, 200000) ? 1 : 3;
+    world->plan.has_earlier_data = false;
+    world->plan.struck_starts /= 4;
+    world->plan.snapshot_every = has_crowd ? 2000 : world->plan.snapshot_every;
+    if (sim_random_chance(random, 500000) ||
+        has_crowd) { /* an outcome is at risk if a copy of its request comes late */
+        world->faulty_rates.lost = (uint32_t)sim_random_between(random, 1, 150000);
+        world->faulty_rates.twice = 200000;
+        world->faulty_rates.late = 100000;
+        world->faulty_rates.late_max_ns = sim_life_draw_ms(world, 20, has_crowd ? 50 : 3000);
+    }
+    callers->call_every_ns = sim_life_draw_ms(world, 50, 300);
+    callers->may_upgrade = sim_random_chance(random, 700000);
+    if (!has_crowd && sim_random_chance(random, 400000)) {
+        callers->lacking = sim_random_between(random, 1, (1u << world->plan.founders) - 1);
+    }
+}
+
+static bool serves_callers(struct sim_life_world *world)
+{
+    struct sim_callers *callers = world->callers;
+    const uint64_t ending = sim_random_below(world->random, 100);
+    draw_plan(world, ending < 4);
+    bool holds = sim_life_is_founded(world);
+    for (uint32_t i = 0; i < SIM_CALLERS_COUNT && holds; i++) {
+        callers->clients[i] = (struct sim_callers_client){.world = world, .due_ns = UINT64_MAX};
+        sim_callers_reopen(&callers->clients[i]);
+    }
+    holds = holds && sim_life_recovers(world, 12000);
+    if (holds && ending < 4) {
+        holds = calls_succeed(world) && survives_crowd(world);
+    } else if (holds && ending < 7) {
+        holds = sim_life_wait(world, NS_PER_S) && survives_pause(world);
+    }
+    /* Late copies of requests arrive within this wait. */
+    holds = holds && calls_succeed(world) && sim_life_wait(world, world->faulty_rates.late_max_ns / 2);
+    for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
+        sim_callers_close(&callers->clients[i]);
+    }
+    return holds && !sim_check_broken(&world->run->check);
+}
+
+bool sim_callers(struct sim_run *run)
+{
+    if (!sim_does(run, SIM_ACT_CALLERS)) {
+        return true;
+    }
+    struct sim_callers *callers = calloc(1, sizeof *callers);
+    if (callers == NULL) {
+        return sim_check_fail(&run->check, "out of memory");
+    }
+    const bool holds = sim_life_run(run, &run->act_random[SIM_ACT_CALLERS], callers, serves_callers);
+    free(callers);
+    return holds;
+}

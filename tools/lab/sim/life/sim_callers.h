@@ -1,0 +1,118 @@
+/* The act "callers": processes that are not members call a cluster of replicas (dgraft/caller.h).
+ *
+ * The cluster, its faults and the members' own commands are those of the act "life" (sim_life.h). The callers are the real
+ * client on a simulated host. Only its sharing between threads is left out.
+ *
+ *   sim_callers.c          what a seed draws, the operator, and the crowd
+ *   sim_callers_clients.c  the callers, their host and their retries
+ *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
+ *
+ * The state is the list of its commands, and I-ONCE holds for the callers' too. With I-CALL-DONE and I-CALL-READ, that
+ * makes the history linearizable.
+ *
+ *   I-CALL-DONE     A command that is DONE was applied, and has its own result and reply. They are lost only if the reply
+ *                   is too large, or if the member that answers has started or loaded a state since the call began.
+ *   I-CALL-NEVER    A command that is NOT_DONE is never applied.
+ *   I-CALL-ACCEPT   A command is applied only if `accept` has allowed it. No member sends another one a command that all
+ *                   versions refuse. A refusal has the program's reason.
+ *   I-CALL-READ     A query sees all commands that were applied anywhere when it began, and only committed ones.
+ *   I-CALL-GIVEN-UP A retry is given up only after a crowd, or five minutes after the command ended as UNKNOWN.
+ *   I-CALL-CROWD    A crowd stays within its share of the sessions, and ends no session of a member.
+ *   L-CALL          Each try ends within its timeout. Soon after the faults, every command has an outcome and new calls
+ *                   succeed, if the leader has the callbacks. */
+#ifndef SIM_CALLERS_H
+#define SIM_CALLERS_H
+
+#include "sim_life.h"
+
+#include <caller_request.h>
+
+#define SIM_CALLERS_HOST              6u /* all callers run there */
+#define SIM_CALLERS_COUNT             4u
+#define SIM_CALLERS_THREADS           3u /* of each caller */
+#define SIM_CALLERS_COMMAND_BYTES_MAX 10000u
+
+_Static_assert(SIM_CALLERS_COUNT <= SIM_LIFE_MEMBERS_MAX + 1, "events name a caller in the place of a member");
+
+/* Which versions of the cluster's commands allow a command. */
+enum sim_callers_rule { SIM_CALLERS_ALWAYS = 0, SIM_CALLERS_NEVER, SIM_CALLERS_BEFORE, SIM_CALLERS_AFTER };
+
+/* What is known about a command. The number of a member's own one has `is_callers` false. */
+struct sim_callers_command {
+    bool is_callers;
+    bool is_accepted;
+    bool is_refused;
+    bool is_not_done;
+};
+
+/* A call of caller.h, with its retries. */
+struct sim_callers_call {
+    uint32_t kind;   /* CALLER_SUBMIT or CALLER_QUERY; 0: the thread has no call */
+    uint32_t number; /* of the command, or any for a query */
+    enum sim_callers_rule rule;
+    uint32_t size;
+    uint32_t reply_bytes;
+    uint32_t must; /* commands that were applied when it began */
+    uint64_t begun_ns;
+    uint64_t unknown_ns; /* when it first ended as UNKNOWN; 0: it has not */
+    struct kv_ticket ticket;
+    uint64_t next_ns; /* when the next call or retry begins */
+    uint8_t *payload; /* of the try under way; NULL: there is none */
+    bool is_begun;    /* otherwise that try waits for room in the client */
+    struct kv_ask ask;
+};
+
+struct sim_callers_client {
+    struct sim_life_world *world;
+    struct kv_host host;
+    struct kv_client *client; /* NULL: not open yet */
+    uint64_t timeout_ns;
+    uint64_t due_ns; /* of its next step; UINT64_MAX: none is planned */
+    struct sim_callers_call calls[SIM_CALLERS_THREADS];
+    uint64_t session;   /* of its last command that was DONE */
+    bool is_idle;       /* its threads begin no new calls */
+    uint64_t submit_ns; /* when the newest command that was DONE began */
+    uint64_t query_ns;
+};
+
+struct sim_callers {
+    struct sim_callers_client clients[SIM_CALLERS_COUNT];
+    uint32_t ports; /* that their sockets have had */
+    uint64_t call_every_ns;
+    dgraft_node_set lacking; /* these members start without the callbacks */
+    bool may_upgrade;
+    bool has_met_crowd;
+    uint64_t replaced_ns[SIM_LIFE_MEMBERS_MAX + 1]; /* when each member last started or loaded a state */
+    struct dgraft_replica_options plain;            /* the program of the act "life" */
+    struct sim_callers_command commands[SIM_LIFE_COMMANDS_MAX + 1];
+};
+
+static inline void sim_callers_count(struct sim_life_world *world, enum sim_count count)
+{
+    world->run->counts.of[count]++;
+}
+
+/* sim_callers.c */
+/* May begin an upgrade or a transfer, replace a caller, or change which members have the callbacks. */
+void sim_callers_operate(struct sim_life_world *world);
+
+/* sim_callers_clients.c */
+/* Replaces the caller by a new one, which retries the commands that were under way. */
+void sim_callers_reopen(struct sim_callers_client *client);
+void sim_callers_close(struct sim_callers_client *client);
+void sim_callers_wake(struct sim_callers_client *client, uint64_t at_ns);
+/* Runs a SIM_LIFE_CALLER. */
+void sim_callers_step(struct sim_callers_client *client);
+void sim_callers_deliver(struct sim_life_world *world, dgraft_node_id from, const struct dgraft_address *to,
+                         const uint8_t *bytes, size_t size);
+
+/* sim_callers_program.c */
+/* Adds the callbacks to the options of a member that starts. */
+void sim_callers_extend_program(struct sim_life_member *member, struct dgraft_replica_options *options);
+/* Writes a command or question of `call->size` bytes. */
+void sim_callers_write_call(const struct sim_callers_call *call, uint8_t *bytes);
+void sim_callers_check_datagram(const struct sim_life_member *sender, const uint8_t *bytes, size_t size);
+void sim_callers_check_end(struct sim_life_world *world, const struct sim_callers_call *call,
+                           enum dgraft_replica_end end, const struct dgraft_replica_result *result);
+
+#endif
