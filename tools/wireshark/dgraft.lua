@@ -43,16 +43,23 @@ local DIRECTIONS = {"node to node", "client to node", "node to client"}
 -- raftd's requests with a condition, and the one byte of their answers: the result OK does not say whether it held.
 local CONDITIONS = {[20] = "PUT_IF_ABSENT", [21] = "PUT_IF_VALUE", [22] = "DELETE_IF_VALUE"}
 local OUTCOMES = {"held", "failed"}
+-- Callers' requests (node/protocol/request_kinds.h), and what the index of their refusals means.
+local CALLER_OPEN, CALLER_CLOSE, CALLER_SUBMIT, CALLER_QUERY = 0x6467000a, 0x6467000b, 0x6467000c, 0x6467000d
+local CALLS = {[CALLER_OPEN] = "CALLER_OPEN", [CALLER_CLOSE] = "CALLER_CLOSE", [CALLER_SUBMIT] = "CALLER_SUBMIT",
+               [CALLER_QUERY] = "CALLER_QUERY"}
+local REFUSALS = {[0] = "declined", "rejected", "outdated"}
 local KINDS = {[1] = "command", [2] = "no-op", [3] = "membership", [4] = "session"}
 local WORDS = { -- what numbers of some fields mean
     reason = {"term", "log", "voted", "leader alive", "mismatch", "recovering", "full"},
     verdict = {"have", "have not", "damaged", "compacted"},
     state = {"appended", "gap", "busy"},
-    result = {"ok", "not leader", "busy", "unknown", "refused"},
+    result = {"ok", "not leader", "busy", "unknown", "refused", "no session"},
 }
 
 local HEADER_BYTES, RECORD_BYTES, FRAGMENT_BYTES = 64, 40, 48
-local CLIENT_REQUEST = 32
+local CLIENT_REQUEST, CLIENT_ANSWER = 32, 33
+local RESULT_OK, RESULT_REFUSED = 1, 5
+local CALL_HEAD_BYTES = 8
 
 local dgraft = Proto("dgraft", "dgraft")
 local fields, body_fields = dgraft.fields, {}
@@ -91,6 +98,17 @@ local f_to = field(ProtoField.uint64, "to", "to", base.HEX)
 local f_store = field(ProtoField.uint64, "store", "store", base.HEX)
 local f_frame_term = field(ProtoField.uint64, "frame_term", "frame term")
 local f_payload = field(ProtoField.bytes, "payload", "payload")
+local f_call = field(ProtoField.uint32, "call", "call", base.HEX, CALLS)
+local f_call_program = field(ProtoField.uint32, "call.program", "program (CRC32C of its name)", base.HEX)
+local f_call_version = field(ProtoField.uint32, "call.version", "version of the commands")
+local f_call_command = field(ProtoField.bytes, "call.command", "command")
+local f_call_question = field(ProtoField.bytes, "call.question", "question")
+local f_call_result_lost = field(ProtoField.bool, "call.result_lost", "result lost", 32, nil, 1)
+local f_call_reply_lost = field(ProtoField.bool, "call.reply_lost", "reply lost", 32, nil, 2)
+local f_call_result = field(ProtoField.bytes, "call.result", "result")
+local f_call_reply = field(ProtoField.bytes, "call.reply", "reply")
+local f_call_refusal = field(ProtoField.string, "call.refusal", "refusal")
+local f_call_why = field(ProtoField.string, "call.why", "why")
 local f_record = field(ProtoField.none, "record", "Record")
 local f_record_bytes = field(ProtoField.uint32, "record.payload_bytes", "payload length")
 local f_record_kind = field(ProtoField.uint8, "record.kind", "kind", base.DEC, KINDS)
@@ -204,6 +222,65 @@ local function add_body(buffer, message, tree)
     return at, values, text
 end
 
+-- Adds bytes of a call, unless there are none.
+local function add_bytes(tree, bytes_field, buffer, at, bytes)
+    if bytes > 0 then
+        tree:add(bytes_field, buffer(at, bytes))
+    end
+end
+
+local function add_call_request(buffer, at, values, tree)
+    local rest = values.payload_bytes - CALL_HEAD_BYTES
+    if values.kind == CALLER_CLOSE then
+        return
+    elseif rest < 0 then
+        complain(tree, "the call is shorter than its head")
+        return
+    end
+    tree:add_le(f_call_program, buffer(at, 4))
+    if values.kind == CALLER_SUBMIT then
+        tree:add_le(f_call_version, buffer(at + 4, 4))
+        add_bytes(tree, f_call_command, buffer, at + CALL_HEAD_BYTES, rest)
+    elseif values.kind == CALLER_QUERY then
+        add_bytes(tree, f_call_question, buffer, at + CALL_HEAD_BYTES, rest)
+    end
+end
+
+local function add_call_result(buffer, at, values, tree)
+    local rest = values.payload_bytes - CALL_HEAD_BYTES
+    local result_bytes = rest >= 0 and buffer(at + 4, 4):le_uint()
+    if not result_bytes or result_bytes > rest then
+        complain(tree, "the answer is shorter than its result")
+        return
+    end
+    tree:add_le(f_call_result_lost, buffer(at, 4))
+    tree:add_le(f_call_reply_lost, buffer(at, 4))
+    add_bytes(tree, f_call_result, buffer, at + CALL_HEAD_BYTES, result_bytes)
+    add_bytes(tree, f_call_reply, buffer, at + CALL_HEAD_BYTES + result_bytes, rest - result_bytes)
+end
+
+-- Adds a caller's request or its answer, whose payload begins at `at`. Returns a few words for the list of packets.
+local function add_call(buffer, at, values, frame)
+    local call = frame:add(f_call, buffer(at - (values.result and 12 or 4), 4), values.kind)
+    if not values.result then
+        add_call_request(buffer, at, values, call)
+    elseif values.result == RESULT_OK and values.kind == CALLER_SUBMIT then
+        add_call_result(buffer, at, values, call)
+    elseif values.result == RESULT_OK then
+        add_bytes(call, f_call_reply, buffer, at, values.payload_bytes)
+    elseif values.result == RESULT_REFUSED then
+        local refusal = REFUSALS[values.index:tonumber()] or "invalid"
+        call:add(f_call_refusal, refusal):set_generated()
+        if refusal == "outdated" and values.payload_bytes == 4 then
+            call:add_le(f_call_version, buffer(at, 4))
+        else
+            add_bytes(call, f_call_why, buffer, at, values.payload_bytes)
+        end
+        return " " .. CALLS[values.kind] .. " " .. refusal
+    end
+    return " " .. CALLS[values.kind]
+end
+
 -- One frame, which is all of the buffer. Returns a few words for the list of packets.
 local function add_frame(buffer, tree)
     local number = buffer(18, 2):le_uint()
@@ -226,6 +303,10 @@ local function add_frame(buffer, tree)
                 local outcome = values.result == 1 and (OUTCOMES[buffer(at, 1):uint()] or "invalid")
                 remark = " " .. CONDITIONS[values.kind] .. (outcome and " condition=" .. outcome or "")
             end
+        end
+        if (number == CLIENT_REQUEST or number == CLIENT_ANSWER) and CALLS[values.kind] and
+            buffer:len() - at >= payload_bytes then
+            remark = add_call(buffer, at, values, frame)
         end
         at = at + payload_bytes + padding(payload_bytes)
     end

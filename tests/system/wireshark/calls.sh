@@ -1,0 +1,70 @@
+#!/bin/bash
+# tests/system/wireshark/calls.sh: the dissector shows callers' requests and their answers. The frames are written here
+# as docs/wire-format.md describes them, without checksums, so that rare and invalid ones are among them.
+set -uo pipefail
+here=$(cd "$(dirname "$0")/../../.." && pwd) || exit 1
+# shellcheck source=tests/support/harness.sh
+source "$here/tests/support/harness.sh"
+make_work
+cd "$work" || exit 1
+OPEN=0x6467000a CLOSE=0x6467000b SUBMIT=0x6467000c QUERY=0x6467000d
+OK=1 REFUSED=5
+
+# number BYTES VALUE: little-endian, in hexadecimal.
+number() {
+    local i
+    for ((i = 0; i < $1; i++)); do printf %02x $(($2 >> 8 * i & 255)); done
+}
+
+# frame TYPE BODY: a line for text2pcap.
+frame() {
+    local body=$2
+    while ((${#body} % 16)); do body+=00; done
+    printf '64677266%s%s0100%s%088d%s\n' "$(number 4 $((64 + ${#body} / 2)))" "$(number 8 0)" "$(number 2 "$1")" 0 "$body" |
+        sed 's/../ &/g; s/^/0000/'
+}
+
+# request KIND PAYLOAD
+request() {
+    frame 32 "$(number 8 7)$(number 8 9)$(number 4 $((${#2} / 2)))$(number 4 "$1")$2"
+}
+
+# answer KIND RESULT INDEX PAYLOAD
+answer() {
+    frame 33 "$(number 8 7)$(number 8 9)$(number 8 "$3")$(number 4 $((${#4} / 2)))$(number 4 "$1")$(number 4 "$2")$(number 4 1)$4"
+}
+
+# shows FRAME FILTER: adds a frame to the capture, which must match the filter.
+filters=()
+shows() {
+    echo "$1" >>calls.txt
+    filters+=("(frame.number == $((${#filters[@]} + 1)) && ${2//@/dgraft.call})")
+}
+
+shows "$(request $OPEN 0500000000000000)" "@ == $OPEN && @.program == 5 && !@.version && !dgraft.malformed"
+shows "$(request $CLOSE '')" "@ == $CLOSE && !dgraft.malformed"
+shows "$(request $SUBMIT 0500000002000000616464)" '@.version == 2 && @.command == 61:64:64 && !dgraft.malformed'
+shows "$(request $QUERY 0000000000000000676574)" '@.question == 67:65:74 && !dgraft.malformed'
+shows "$(request $QUERY 0000000000000000)" "@ == $QUERY && !@.question && !dgraft.malformed"
+shows "$(request $SUBMIT 05)" dgraft.malformed
+shows "$(answer $SUBMIT $OK 4 0000000002000000010203)" '@.result == 01:02 && @.reply == 03 && @.reply_lost == 0'
+shows "$(answer $SUBMIT $OK 4 0200000000000000)" '@.reply_lost == 1 && @.result_lost == 0 && !@.result'
+shows "$(answer $SUBMIT $OK 4 000000000200000001)" dgraft.malformed
+shows "$(answer $QUERY $OK 0 3432)" '@.reply == 34:32'
+shows "$(answer $OPEN $REFUSED 0 6e6f)" '@.refusal == "declined" && @.why == "no"'
+shows "$(answer $SUBMIT $REFUSED 1 6e6f)" '@.refusal == "rejected" && @.why == "no"'
+shows "$(answer $SUBMIT $REFUSED 2 03000000)" '@.refusal == "outdated" && @.version == 3'
+
+# Wireshark 4.4 loads no scripts for root: tshark runs as nobody, or in a namespace without root.
+chmod a+rx . && cp "$here/tools/wireshark/dgraft.lua" . && chmod a+r dgraft.lua || exit 1
+nobody=(env HOME="$work" setpriv --reuid 65534 --regid 65534 --clear-groups)
+"${nobody[@]}" true 2>/dev/null || nobody=(env HOME="$work" unshare --user)
+
+text2pcap -q -u 40000,7001 calls.txt calls.pcapng >out 2>&1 || die "text2pcap: $(cat out)"
+any=$(printf ' || %s' "${filters[@]}")
+"${nobody[@]}" tshark -X lua_script:dgraft.lua -r - -T fields -e frame.number -Y "!_ws.lua.error && (${any:4})" \
+    <calls.pcapng >shown 2>shark.err || die "tshark: $(cat shark.err)"
+for i in "${!filters[@]}"; do
+    grep -qx $((i + 1)) shown || die "no packet has ${filters[i]}"
+done
+echo "${#filters[@]} frames of callers dissected"
