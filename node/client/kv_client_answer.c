@@ -253,7 +253,9 @@ static void take_decline(struct kv_client *client, struct kv_ask *ask, const str
     server->declined_at_ns = now_ns;
     client->was_declined = true;
     if (now_ns - ask->declined_since_ns >= DECLINED_NS && all_have_declined(client, ask->declined_since_ns)) {
-        dgraft_client_finish(client, ask, ask->may_be_done ? KV_IN_DOUBT : KV_REFUSED, "%s", why);
+        /* A late copy of a command may reach a member that has been restarted with the callbacks. */
+        const bool is_in_doubt = ask->kind == CALLER_SUBMIT && ask->sent;
+        dgraft_client_finish(client, ask, is_in_doubt ? KV_IN_DOUBT : KV_REFUSED, "%s", why);
         return;
     }
     memcpy(ask->why, why, sizeof why);
