@@ -158,36 +158,45 @@ static void confirm(struct outside_request *request)
 
 /* Sessions. */
 
-/* Closes the callers' sessions that have been idle longest, until there is room for one more. An opening is never
- * refused for lack of room: sessions expire only as entries are applied, so a quiet cluster would lock callers out. */
-static void evict_idle_sessions(struct dgraft_replica *replica, const struct sessions *sessions)
+static bool has_room_for_session(const struct outside *outside, uint32_t callers_sessions)
+{
+    return callers_sessions + outside->openings < OUTSIDE_SESSIONS_MAX + outside->evictions;
+}
+
+/* Closes the callers' sessions that have been idle longest, and returns whether that makes room for one more. It never
+ * waits for sessions to expire: they do so only as entries are applied, so a quiet cluster would lock callers out.
+ *
+ * A session with a request under way is not idle, although the table does not show that yet. Otherwise:
+ *   1. Its command is proposed, and then its end. Both are applied, and the answer is lost.
+ *   2. A duplicate of the request gets NO_SESSION.
+ *   3. The caller has sent the command only once, so it submits it again in a new session. */
+static bool evict_idle_sessions(struct dgraft_replica *replica, const struct sessions *sessions)
 {
     struct outside *outside = &replica->pool->outside;
+    struct outside_users users;
     dgraft_index idle[2 * OUTSIDE_OPENINGS_MAX];
     const uint32_t listed = sizeof idle / sizeof idle[0];
     if (sessions->count + outside->openings < OUTSIDE_SESSIONS_MAX) {
-        return;
+        return true;
     }
     const uint32_t count = dgraft_sessions_list(sessions, CALLER_SESSION_NS, idle, listed);
-    for (uint32_t i = 0;
-         i < count && i < listed && count + outside->openings >= OUTSIDE_SESSIONS_MAX + outside->evictions; i++) {
+    dgraft_outside_list_users(outside, &users);
+    for (uint32_t i = 0; i < count && i < listed && !has_room_for_session(outside, count); i++) {
         const struct reply nobody = {.driver = replica->driver, .answer = {.client = idle[i], .kind = CALLER_CLOSE}};
         struct outside_request *eviction =
-            dgraft_outside_find(outside, &nobody.answer) == NULL ? dgraft_outside_take(replica, nobody, NULL, 0) : NULL;
+            dgraft_outside_may_use(&users, idle[i]) ? NULL : dgraft_outside_take(replica, nobody, NULL, 0);
         outside->evictions += eviction != NULL && propose(eviction);
     }
+    return has_room_for_session(outside, count);
 }
 
 static void open_session(struct outside_request *request, const struct sessions *sessions)
 {
     struct outside *outside = outside_of(request);
-    /* The requests of a crowd may leave no struct for an eviction. */
-    const bool can_evict = outside->free != NULL || outside->used < OUTSIDE_REQUESTS_MAX;
-    if (outside->openings == OUTSIDE_OPENINGS_MAX || !can_evict) {
-        answer_plainly(request, DGRAFT_CLIENT_BUSY);
+    if (outside->openings == OUTSIDE_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
+        answer_plainly(request, DGRAFT_CLIENT_BUSY); /* until other requests have ended */
         return;
     }
-    evict_idle_sessions(request->replica, sessions);
     outside->openings += propose(request);
 }
 

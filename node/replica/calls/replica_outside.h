@@ -11,6 +11,7 @@
  *   - A request keeps its struct until it is answered, and its repetitions get none. So a refusal never overtakes a try
  *     that this leader has stored. A read confirms that no earlier leader has stored one that can still commit.
  *   - At most OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX sessions belong to callers. The others are the members'.
+ *   - A session is not closed to make room while it has a request under way.
  *
  * For the node's threads, one at a time. */
 #ifndef REPLICA_OUTSIDE_H
@@ -26,6 +27,7 @@
 #define OUTSIDE_SESSIONS_MAX 2048u
 #define OUTSIDE_OPENINGS_MAX 256u /* under way */
 #define OUTSIDE_BUCKETS      1024u
+#define OUTSIDE_USER_BITS    65536u
 
 struct outside_request {
     struct dgraft_replica *replica;
@@ -60,6 +62,17 @@ struct outside {
     struct outside_replies replies;
 };
 
+/* The sessions that have a command or their end under way, as a bit for each remainder of their numbers. */
+struct outside_users {
+    uint8_t bits[OUTSIDE_USER_BITS / 8];
+};
+
+/* May also return true for a session that is not in use. */
+static inline bool dgraft_outside_may_use(const struct outside_users *users, dgraft_index session)
+{
+    return (users->bits[session % OUTSIDE_USER_BITS / 8] >> session % 8 & 1) != 0;
+}
+
 static inline bool dgraft_replica_takes_calls(const struct dgraft_replica_options *program)
 {
     return program->accept != NULL || program->query != NULL;
@@ -89,6 +102,7 @@ struct outside_request *dgraft_outside_find(struct outside *outside, const struc
 struct outside_request *dgraft_outside_take(struct dgraft_replica *replica, struct reply to, const uint8_t *bytes,
                                             size_t size);
 void dgraft_outside_release(struct outside_request *request);
+void dgraft_outside_list_users(const struct outside *outside, struct outside_users *users);
 /* Returns the request that is a proposal's context; NULL if that is something else. */
 struct outside_request *dgraft_outside_request_of(const struct outside *outside, void *context);
 void dgraft_outside_push(struct outside_list *list, struct outside_request *request);

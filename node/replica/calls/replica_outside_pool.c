@@ -67,6 +67,20 @@ void dgraft_outside_release(struct outside_request *request)
     outside->free = request;
 }
 
+void dgraft_outside_list_users(const struct outside *outside, struct outside_users *users)
+{
+    memset(users, 0, sizeof *users);
+    for (unsigned i = 0; i < OUTSIDE_BUCKETS && outside->used > 0; i++) {
+        for (const struct outside_request *request = outside->buckets[i]; request != NULL;
+             request = request->next_in_bucket) {
+            const struct dgraft_client_answer *name = &request->to.answer;
+            if (name->kind == CALLER_SUBMIT || name->kind == CALLER_CLOSE) {
+                users->bits[name->client % OUTSIDE_USER_BITS / 8] |= (uint8_t)(1u << name->client % 8);
+            }
+        }
+    }
+}
+
 struct outside_request *dgraft_outside_request_of(const struct outside *outside, void *context)
 {
     return (uintptr_t)context - (uintptr_t)outside->requests < outside->used * sizeof *outside->requests ? context
