@@ -46,7 +46,7 @@ void sim_callers_operate(struct sim_life_world *world)
         sim_task_start(&member->process.task, upgrade_cluster, member);
     } else if (kind >= 6 && kind < 9) {
         sim_task_start(&member->process.task, take_leadership, member);
-    } else if (kind >= 9 && kind < 12 && callers->lacking != 0) {
+    } else if (kind >= 9 && kind < 12 && callers->may_lack) {
         restart_with_other_callbacks(member);
     }
     sim_life_wake(member);
@@ -118,7 +118,7 @@ static void send_openings(struct sim_life_world *world, dgraft_node_id leader)
         uint8_t head[DGRAFT_FRAME_HEAD_MAX];
         size_t padding = 0;
         const struct dgraft_client_request request = {.client = sim_random_next(world->random) | 1,
-                                                      .sequence = dgraft_session_next_block(0) + 1,
+                                                      .sequence = DGRAFT_SESSION_BLOCKS_FROM + 1,
                                                       .kind = CALLER_OPEN,
                                                       .payload = payload,
                                                       .payload_bytes = sizeof payload};
@@ -178,7 +178,6 @@ static bool survives_crowd(struct sim_life_world *world)
     uint32_t sent = 0;
     const uint64_t until_ns = world->now_ns + CROWD_NS;
     sim_trace_line(&world->run->trace, 0, "callers: a crowd comes");
-    sim_callers_count(world, SIM_COUNT_CALLERS_CROWD);
     world->callers->has_met_crowd = true;
     sim_life_begin_faults(world);
     while (sent < CROWD_OPENINGS + CROWD_OPENINGS / 2 && world->now_ns < until_ns) {
@@ -233,17 +232,16 @@ static void draw_plan(struct sim_life_world *world, bool has_crowd)
     world->plan.has_earlier_data = false;
     world->plan.struck_starts /= 4;
     world->plan.snapshot_every = has_crowd ? 2000 : world->plan.snapshot_every;
-    if (sim_random_chance(random, 500000) ||
-        has_crowd) { /* an outcome is at risk if a copy of its request comes late */
-        world->faulty_rates.lost = (uint32_t)sim_random_between(random, 1, 150000);
-        world->faulty_rates.twice = 200000;
-        world->faulty_rates.late = 100000;
-        world->faulty_rates.late_max_ns = sim_life_draw_ms(world, 20, has_crowd ? 50 : 3000);
+    if (has_crowd) {
+        callers->copy_late_ns = 60 * NS_PER_MS;
+    } else if (sim_random_chance(random, 500000)) {
+        callers->copy_late_ns = sim_life_draw_ms(world, 20, 3000);
     }
     callers->call_every_ns = sim_life_draw_ms(world, 50, 300);
     callers->may_upgrade = sim_random_chance(random, 700000);
-    if (!has_crowd && sim_random_chance(random, 400000)) {
-        callers->lacking = sim_random_between(random, 1, (1u << world->plan.founders) - 1);
+    callers->may_lack = !has_crowd && sim_random_chance(random, 400000);
+    if (callers->may_lack) {
+        callers->lacking = sim_random_below(random, UINT64_C(1) << world->plan.founders);
     }
 }
 
@@ -264,7 +262,7 @@ static bool serves_callers(struct sim_life_world *world)
         holds = sim_life_wait(world, NS_PER_S) && survives_pause(world);
     }
     /* Late copies of requests arrive within this wait. */
-    holds = holds && calls_succeed(world) && sim_life_wait(world, world->faulty_rates.late_max_ns / 2);
+    holds = holds && calls_succeed(world) && sim_life_wait(world, callers->copy_late_ns);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         sim_callers_close(&callers->clients[i]);
     }

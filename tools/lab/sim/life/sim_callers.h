@@ -79,7 +79,9 @@ struct sim_callers {
     struct sim_callers_client clients[SIM_CALLERS_COUNT];
     uint32_t ports; /* that their sockets have had */
     uint64_t call_every_ns;
+    uint64_t copy_late_ns;   /* during faults, a copy of some requests arrives up to so much later; 0: never */
     dgraft_node_set lacking; /* these members start without the callbacks */
+    bool may_lack;
     bool may_upgrade;
     bool has_met_crowd;
     uint64_t replaced_ns[SIM_LIFE_MEMBERS_MAX + 1]; /* when each member last started or loaded a state */

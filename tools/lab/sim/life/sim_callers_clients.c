@@ -194,6 +194,9 @@ static bool collect_try(struct sim_callers_client *client, struct sim_callers_ca
     if (call->ask.verdict == KV_VERDICT_OUTDATED) {
         sim_callers_count(world, SIM_COUNT_CALLERS_OUTDATED);
     }
+    if (call->ask.verdict == KV_VERDICT_NO_SESSION && world->callers->has_met_crowd) {
+        sim_callers_count(world, SIM_COUNT_CALLERS_CROWD);
+    }
     if (dgraft_client_ask_repeats(&call->ask)) {
         sim_trace_line(&world->run->trace, 0, "callers: command %u begins again: %s", call->number, call->ask.why);
         call->ask.fate = KV_UNDER_WAY;

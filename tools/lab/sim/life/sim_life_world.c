@@ -78,8 +78,26 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
     }
 }
 
+/* The outcome of a call is at risk if a copy of its request arrives after the answer, or in the place of a lost one. */
+static void plan_late_copy(struct sim_life_world *world, const struct sim_packet *packet)
+{
+    const uint64_t late_ns = world->callers->copy_late_ns;
+    if (!world->is_faulty || late_ns == 0 || !sim_random_chance(world->random, 500000)) {
+        return;
+    }
+    struct sim_packet *copy = malloc(sizeof *packet + packet->size);
+    if (copy != NULL) {
+        memcpy(copy, packet, sizeof *packet + packet->size);
+        plan_event(world, sim_random_below(world->random, late_ns),
+                   (struct sim_planned){.kind = SIM_LIFE_ARRIVE, .data = copy});
+    }
+}
+
 static void plan_arrival(void *world, uint64_t delay_ns, struct sim_packet *packet)
 {
+    if (packet->from == SIM_CALLERS_HOST) {
+        plan_late_copy(world, packet);
+    }
     plan_event(world, delay_ns, (struct sim_planned){.kind = SIM_LIFE_ARRIVE, .data = packet});
 }
 
