@@ -1,4 +1,4 @@
-/* A client of raftd that hears anything from anybody. The input is a list of steps:
+/* A client of raftd, or a caller, that hears anything from anybody. The input is a list of steps:
  *
  *   1 byte   what: 0 a datagram, 1 the same sealed as a frame, 2 sealed as a fragment, 3 an answer to a request,
  *            4 begin a request, 5 time passes, 6 take a finished request's answer
@@ -8,12 +8,15 @@
  *            a status poll, and `request` is its server and address. Bits 2 to 6 of the source choose the cluster, the
  *            node and its disk
  *
+ * The kinds of request from 224 to 239 are those of a caller. `leader` also chooses the reason for their refusals.
  * The size of the input chooses the life of the client.
  * What a request ends with is what its kind allows, and everything that is kept of an answer lies within it.
  */
 #include "numeric_hosts.h"
 
+#include <caller_request.h>
 #include <dgraft/record.h>
+#include <dgraft/session_entry.h>
 #include <kv_client_state.h>
 #include <kv_command.h>
 
@@ -34,6 +37,7 @@ struct scene {
     struct kv_client *client;
     struct kv_ask asks[ASKS];
     bool begun[ASKS];
+    uint8_t *payloads[ASKS]; /* of a caller's requests */
     dgraft_time_ns now_ns;
 };
 
@@ -154,21 +158,55 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
     const struct dgraft_frame_header header = {
         .cluster = 5 + (which >> 2 & 1), .from = 1 + (which >> 3 & 3), .store = which >> 5 & 3};
     const uint64_t round = scene->client->status_poll.round * KV_SERVERS_MAX * NAME_ADDRESSES_MAX;
+    const uint32_t result = 1 + data[1] % 6u;
+    const bool refuses_call = caller_kind_is_known(ask->kind) && result == DGRAFT_CLIENT_REFUSED;
     const struct dgraft_client_answer made = {.client = polled ? scene->client->id : ask->name,
                                               .sequence = polled ? round + data[0] : ask->sequence,
-                                              .index = 9,
+                                              .index = refuses_call ? data[2] % 4u : 9,
                                               .payload = bytes + DGRAFT_FRAME_HEAD_MAX,
                                               .payload_bytes = (uint32_t)length,
-                                              .kind = polled       ? DGRAFT_ADMIN_STATUS
-                                                      : ask->opens ? KV_OPEN
-                                                                   : ask->kind,
-                                              .result = 1 + data[1] % 6u,
+                                              .kind = polled ? DGRAFT_ADMIN_STATUS : kv_ask_sent_kind(ask),
+                                              .result = result,
                                               .leader = data[2] % (DGRAFT_NODE_ID_MAX + 1)};
     const size_t head = dgraft_frame_encode_answer(&header, &made, bytes, &padding);
     memmove(bytes + head, data + 4, length);
     memset(bytes + head + length, 0, padding);
     arrive(scene, which, bytes, head + length + padding);
     return 4 + length;
+}
+
+/* Makes a request a query, a command or a retry. */
+static void prepare_call(struct scene *scene, unsigned slot, unsigned which)
+{
+    static const uint8_t command[DATAGRAM_BYTES + 1];
+    struct kv_ask *ask = &scene->asks[slot];
+    *ask = (struct kv_ask){.kind = which % 4 == 0 ? CALLER_QUERY : CALLER_SUBMIT, .server = KV_LEADER};
+    if (which % 4 == 3) {
+        ask->retried = (struct kv_ticket){9, DGRAFT_SESSION_BLOCKS_FROM + slot, 1};
+    }
+    free(scene->payloads[slot]);
+    scene->payloads[slot] = dgraft_client_call_encode(ask, 0, command, (which & 4) != 0 ? sizeof command : 3);
+    require(scene->payloads[slot] != NULL);
+}
+
+static void report_call(const struct kv_ask *ask)
+{
+    struct dgraft_replica_result result;
+    uint8_t *copy = ask->answer_bytes > 0 ? calloc(1, ask->answer_bytes + 1) : NULL;
+    if (copy != NULL) {
+        memcpy(copy, ask->answer, ask->answer_bytes);
+    }
+    const enum dgraft_replica_end end = dgraft_client_call_report(ask, copy, ask->answer_bytes, &result);
+    require((end == DGRAFT_REPLICA_DONE) == (ask->fate == KV_DONE));
+    require(ask->kind == CALLER_SUBMIT || end == DGRAFT_REPLICA_DONE || end == DGRAFT_REPLICA_NOT_DONE);
+    require(end != DGRAFT_REPLICA_UNKNOWN ||
+            dgraft_client_ticket_is_valid(&(struct kv_ticket){result.session, result.sequence, result.token}));
+    require(result.size <= sizeof result.bytes && result.size + result.reply_size <= ask->answer_bytes);
+    require(result.reply == NULL ? result.reply_size == 0 : ((const char *)result.reply)[result.reply_size] == 0);
+    for (const char *at = result.why; *at != 0; at++) {
+        require((uint8_t)*at >= ' ');
+    }
+    free(result.reply);
 }
 
 static void begin(struct scene *scene, unsigned which)
@@ -181,6 +219,9 @@ static void begin(struct scene *scene, unsigned which)
             scene->asks[i] = (struct kv_ask){.kind = kind, .payload = payload, .payload_bytes = bytes};
             const bool by_index = (which & 4) != 0 && scene->client->life != KV_LASTING;
             scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->server_count : KV_LEADER;
+            if (which / 16 == 14) {
+                prepare_call(scene, i, which);
+            }
             scene->begun[i] = dgraft_client_begin(scene->client, &scene->asks[i]);
             return;
         }
@@ -197,8 +238,11 @@ static void take(struct scene *scene, unsigned which)
 {
     struct kv_ask *ask = &scene->asks[which % ASKS];
     if (scene->begun[which % ASKS] && ask->fate != KV_UNDER_WAY) {
+        if (caller_kind_is_known(ask->kind)) {
+            report_call(ask);
+        }
         dgraft_client_ask_clear(ask);
-        scene->begun[which % ASKS] = false;
+        scene->begun[which % ASKS] = dgraft_client_ask_repeats(ask) && dgraft_client_begin(scene->client, ask);
     }
 }
 
@@ -284,5 +328,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         dgraft_client_ask_clear(&scene.asks[i]);
     }
     dgraft_client_close(scene.client);
+    for (unsigned i = 0; i < ASKS; i++) {
+        free(scene.payloads[i]);
+    }
     return 0;
 }

@@ -1,9 +1,11 @@
 /* Datagrams that come to a node's sealed transport: the input is a list of them, of any bytes, or of any bytes sealed
- * by a peer, with either cipher, or by a client, with any number, or the one before once more, as it was or with a bit flipped. What is handed
- * on is what was sealed, byte by byte, by whom it should be, and never twice; everything else is empty and has a
- * reason.
+ * by a peer, with either cipher, or by a client, a monitor or a caller, with any number, or the one before once more, as
+ * it was or with a bit flipped. What is handed on is what was sealed, byte by byte, by whom it should be, and never twice;
+ * everything else is empty and has a reason.
  *
  *   kind  size  bytes of the datagram
+ *
+ * The kind divided by KIND_TOTAL chooses a client's key.
  */
 #include "seal_ciphers.h"
 
@@ -24,13 +26,15 @@ enum kind {
     KIND_TOTAL = 6
 };
 
+enum sender { SENDER_PEER = 0, SENDER_CLIENT, SENDER_MONITOR, SENDER_CALLER, SENDER_TOTAL };
+
 struct scene {
     struct dgraft_memory_hub *hub;
     struct dgraft_transport *peers;
     struct dgraft_transport *clients;
-    struct dgraft_sealer sealers[2]; /* of a peer, of a client */
-    struct seal_cipher cipher;       /* of the peer */
-    uint64_t came[2][4];             /* numbers 0 to 255, one bit each */
+    struct dgraft_sealer sealers[SENDER_TOTAL];
+    struct seal_cipher cipher;      /* of the peer */
+    uint64_t came[SENDER_TOTAL][4]; /* numbers 0 to 255, one bit each */
     uint8_t last[DATAGRAM_MAX];
     size_t last_bytes;
 };
@@ -47,7 +51,8 @@ static void scene_open(struct scene *scene)
     static const struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "of the fuzzer"};
     /* Both keys have the same name in a header, so the authenticator must decide. */
     const struct dgraft_seal_options peer = {.side = DGRAFT_SIDE_PEER, .key = &key, .other_key = &key, .cluster = 1};
-    const struct dgraft_seal_options server = {.side = DGRAFT_SIDE_SERVER, .key = &key};
+    const struct dgraft_seal_options server = {
+        .side = DGRAFT_SIDE_SERVER, .key = &key, .monitors = true, .callers = true};
     struct dgraft_transport *carrier = NULL;
     memset(scene, 0, sizeof *scene);
     scene->hub = dgraft_memory_hub_open(NULL, NULL);
@@ -57,13 +62,18 @@ static void scene_open(struct scene *scene)
     require(dgraft_sealer_init(&scene->sealers[0], &key, DGRAFT_SEAL_PEERS, 1) == DGRAFT_OK);
     require(dgraft_seal_cipher_begin(&scene->cipher, &scene->sealers[0]));
     require(dgraft_sealer_init(&scene->sealers[1], &key, DGRAFT_SEAL_REQUESTS, 0) == DGRAFT_OK);
+    struct dgraft_key derived;
+    dgraft_key_for_monitors(&key, &derived);
+    require(dgraft_sealer_init(&scene->sealers[SENDER_MONITOR], &derived, DGRAFT_SEAL_REQUESTS, 0) == DGRAFT_OK);
+    dgraft_key_for_callers(&key, &derived);
+    require(dgraft_sealer_init(&scene->sealers[SENDER_CALLER], &derived, DGRAFT_SEAL_REQUESTS, 0) == DGRAFT_OK);
 }
 
 /* The node stays, because to open it takes a thousand times as long as a datagram: for each input others speak to it.
  */
 static void scene_begin(struct scene *scene, uint64_t input)
 {
-    for (unsigned i = 0; i < 2; i++) {
+    for (unsigned i = 0; i < SENDER_TOTAL; i++) {
         memset(scene->sealers[i].start, 0, sizeof scene->sealers[i].start);
         dgraft_put_u64(scene->sealers[i].start, input);
     }
@@ -94,11 +104,11 @@ static bool noted(struct scene *scene, unsigned sender, uint8_t number)
     return before;
 }
 
-static void play(struct scene *scene, enum kind kind, const uint8_t *bytes, size_t size)
+static void play(struct scene *scene, enum kind kind, unsigned client, const uint8_t *bytes, size_t size)
 {
     bool by_client = false;
     bool before = true;
-    const unsigned sender = kind == KIND_CLIENT ? 1 : 0;
+    const unsigned sender = kind == KIND_CLIENT ? client : SENDER_PEER;
     const bool sealed = (kind == KIND_PEER || kind == KIND_PEER_AES || kind == KIND_CLIENT) && size > 0;
     if (kind == KIND_RAW) {
         memcpy(scene->last, bytes, size);
@@ -116,6 +126,7 @@ static void play(struct scene *scene, enum kind kind, const uint8_t *bytes, size
     const struct dgraft_datagram got = deliver(scene, &by_client);
     if (sealed && !before) {
         require(got.refusal == DGRAFT_ACCEPT && by_client == (kind == KIND_CLIENT));
+        require(got.source.monitor == (sender == SENDER_MONITOR) && got.source.caller == (sender == SENDER_CALLER));
         require(got.size == size && memcmp(got.bytes, bytes, size) == 0);
     } else {
         require(got.refusal != DGRAFT_ACCEPT && got.size == 0 && !by_client);
@@ -135,10 +146,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     scene_begin(&scene, ++inputs);
     for (size_t at = 0; size - at >= 2;) {
         const enum kind kind = (enum kind)(data[at] % KIND_TOTAL);
+        const unsigned client = SENDER_CLIENT + data[at] / KIND_TOTAL % 3u;
         size_t bytes = data[at + 1];
         at += 2;
         bytes = bytes < size - at ? bytes : size - at;
-        play(&scene, kind, data + at, bytes);
+        play(&scene, kind, client, data + at, bytes);
         at += bytes;
     }
     return 0;

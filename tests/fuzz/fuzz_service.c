@@ -1,7 +1,8 @@
 /* A running leader and its follower (small_cluster.h) receive any requests and forwarded commands. Both answer as raftd
  * does, and as a member of replica.h does. The first byte of the input: bit 0, no leader is elected first; bit 1, the
- * nodes do not forward as replicas; bit 2, all frames come from a monitor. Steps follow. Each begins with a byte that has the step (bits 0 to 2), the
- * node (3), and a variant (4 to 7). Numbers and sized bytes are those of input_reader.h:
+ * nodes do not forward as replicas; bit 2, all frames come from a monitor; bit 3, the program has `accept` and `query`,
+ * and bit 2 means a caller instead. Steps follow. Each begins with a byte that has the step (bits 0 to 2), the node (3),
+ * and a variant (4 to 7). Numbers and sized bytes are those of input_reader.h:
  *
  *   0, 1  request      kind u8, client, sequence, sized payload; the variant writes a value that is hard to guess
  *   2     answer       kind u8, client, sequence, index, sized payload; the variant is the result
@@ -19,6 +20,7 @@
 #include <driver_private.h>
 #include <kv_protocol.h>
 #include <kv_service.h>
+#include <replica_call.h>
 #include <replica_top.h>
 
 enum { PROPOSALS = 12, FRAME_BYTES = 1400 };
@@ -42,6 +44,7 @@ static struct small_cluster cluster;
 static struct program programs[SMALL_NODES];
 static struct dgraft_members list;
 static bool from_monitor;
+static bool from_caller;
 
 static void serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
@@ -80,7 +83,38 @@ static bool collect(void *context, struct dgraft_driver *driver)
     struct dgraft_replica *replica = context;
     replica->driver = driver;
     dgraft_removed_watch(replica, driver);
-    return false;
+    if (replica->pool == NULL) {
+        return false;
+    }
+    dgraft_outside_send_answers(&replica->pool->outside);
+    return replica->pool->outside.ready.first != NULL;
+}
+
+static void call_program(void *replica)
+{
+    dgraft_outside_deliver(replica);
+}
+
+/* Refuses the commands whose last byte is odd. */
+static const char *accept_command(void *state, const void *command, size_t size, unsigned version)
+{
+    (void)state;
+    require(version != 0);
+    return size > 0 && ((const uint8_t *)command)[size - 1] % 2 != 0 ? "it is odd" : NULL;
+}
+
+static void echo_question(void *state, const void *question, size_t size)
+{
+    (void)state;
+    dgraft_replica_reply(question, size);
+}
+
+static void take_calls(struct dgraft_replica *replica)
+{
+    replica->program.accept = accept_command;
+    replica->program.query = echo_question;
+    (void)snprintf(replica->name, sizeof replica->name, "%s", replica->id == 1 ? "fuzz" : "");
+    require(dgraft_calls_open(replica));
 }
 
 static dgraft_time_ns read_clock(void *context)
@@ -117,6 +151,9 @@ static void close_program(struct program *program)
     for (unsigned i = 0; i < PROPOSALS; i++) {
         require(!program->proposals[i].waits);
     }
+    const struct call_pool *pool = program->replica.pool;
+    require(pool == NULL || (pool->outside.openings == 0 && pool->outside.evictions == 0));
+    dgraft_calls_close(&program->replica);
     dgraft_admin_free(program->admin);
     kv_service_free(program->service);
 }
@@ -142,6 +179,7 @@ static void deliver(unsigned node, const uint8_t *head, size_t head_bytes, const
     dgraft_memory_address("node:1", &addresses[0]);
     dgraft_memory_address("node:2", &addresses[1]);
     addresses[1 - node].monitor = from_monitor;
+    addresses[1 - node].caller = from_caller;
     memcpy(frame, head, head_bytes);
     memcpy(frame + head_bytes, body, body_bytes);
     dgraft_memory_hub_inject(cluster.hub, &addresses[1 - node], &addresses[node], frame, head_bytes + body_bytes);
@@ -183,6 +221,11 @@ static void send_request(unsigned node, unsigned variant, struct input *input)
         dgraft_put_u64(body + 8, 300 * SMALL_MS); /* a backup's ticket */
     } else if (variant == 3) {
         dgraft_put_u64(body + 8, SMALL_CLUSTER); /* of an upgrade */
+    } else if ((variant == 4 || variant == 5) && caller_kind_is_known(request.kind)) {
+        request.sequence = DGRAFT_SESSION_BLOCKS_FROM + request.sequence % 256;
+        if (variant == 5) {
+            dgraft_put_u32(body, caller_program_sum("fuzz"));
+        }
     }
     const size_t head_bytes = dgraft_frame_encode_request(&header, &request, head, &padding);
     deliver(node, head, head_bytes, body, request.payload_bytes + padding);
@@ -342,15 +385,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const uint8_t flags = input_byte(&input);
     require(dgraft_members_parse("1=node:1,2=node:2,3=node:3,4=node:4", &list, NULL, 0) == DGRAFT_OK);
     small_cluster_init(&cluster);
-    from_monitor = (flags & 4) != 0;
+    from_monitor = (flags & 12) == 4;
+    from_caller = (flags & 12) == 12;
     for (unsigned i = 0; i < SMALL_NODES; i++) {
         open_program(&programs[i], &cluster.nodes[i]);
-        cluster.nodes[i].options.transport->encrypted = from_monitor; /* only then does it know its senders */
+        if ((flags & 8) != 0) {
+            take_calls(&programs[i].replica);
+        }
+        cluster.nodes[i].options.transport->encrypted = (flags & 4) != 0; /* only then does it know its senders */
     }
     small_cluster_start(&cluster);
     for (unsigned i = 0; i < SMALL_NODES && (flags & 2) == 0; i++) {
-        const struct driver_caller caller = {
-            .collect = collect, .answered = dgraft_operate_take_answer, .context = &programs[i].replica};
+        const struct driver_caller caller = {.collect = collect,
+                                             .deliver = call_program,
+                                             .answered = dgraft_operate_take_answer,
+                                             .context = &programs[i].replica};
         dgraft_driver_set_caller(cluster.nodes[i].driver, &caller);
     }
     if ((flags & 1) == 0) {

@@ -7,7 +7,7 @@ dgraft_fuzzer(limits INPUT_BYTES_MAX 512 COVERS "the cgroup and /proc files that
               SOURCES fuzz_limits.c "${tools}/raftd/raftd_cgroups.c" "${tools}/raftd/raftd_figures.c"
                       "${tools}/raftd/raftd_memory.c"
               LINKS Threads::Threads INCLUDES "${tools}/raftd")
-dgraft_fuzzer(answer INPUT_BYTES_MAX 512 COVERS "answers and other datagrams that a client of raftd receives"
+dgraft_fuzzer(answer INPUT_BYTES_MAX 512 COVERS "answers and other datagrams that a client of raftd or a caller receives"
               SOURCES fuzz_answer.c RIG numeric_hosts.c LINKS kv_client PkgConfig::XXHASH)
 dgraft_fuzzer(status_poll INPUT_BYTES_MAX 1024 COVERS "the servers' JSON from which a client of kv.h learns the members"
               SOURCES fuzz_status_poll.c LINKS kv_client PkgConfig::JANSSON)
