@@ -37,8 +37,10 @@ static void answer_plainly(struct outside_request *request, enum dgraft_client_r
 
 static void answer_refusal(struct outside_request *request, enum caller_refusal refusal, const void *bytes, size_t size)
 {
-    request->to.answer.index = refusal;
-    answer_bytes(request, DGRAFT_CLIENT_REFUSED, bytes, size);
+    struct reply to = request->to;
+    to.answer.index = refusal;
+    reply_bytes(to, DGRAFT_CLIENT_REFUSED, bytes, size);
+    dgraft_outside_release(request);
 }
 
 static void answer_not_leader(struct outside_request *request, dgraft_node_id leader)
@@ -53,24 +55,28 @@ static void answer_not_leader(struct outside_request *request, dgraft_node_id le
 static void answer_done(struct outside_request *request, dgraft_index index, const struct dgraft_remembered *result)
 {
     const struct dgraft_remembered *lost = dgraft_sessions_lost_answer();
-    const struct call_reply reply =
-        request->reply.known ? request->reply : dgraft_outside_replies_find(&outside_of(request)->replies, index);
+    const struct call_reply *reply = &request->reply;
+    struct call_reply kept;
+    if (!reply->known) {
+        kept = dgraft_outside_replies_find(&outside_of(request)->replies, index);
+        reply = &kept;
+    }
     const bool result_lost =
-        !reply.known && result->size == lost->size && memcmp(result->bytes, lost->bytes, lost->size) == 0;
+        !reply->known && result->size == lost->size && memcmp(result->bytes, lost->bytes, lost->size) == 0;
     const uint32_t size = result_lost ? 0 : result->size;
-    uint8_t *payload = malloc(CALLER_RESULT_HEAD_BYTES + size + reply.size);
+    uint8_t *payload = malloc(CALLER_RESULT_HEAD_BYTES + size + reply->size);
     if (payload == NULL) {
         answer_plainly(request, DGRAFT_CLIENT_UNKNOWN);
         return;
     }
-    dgraft_put_u32(payload, (result_lost ? CALLER_RESULT_LOST : 0u) | (reply.known ? 0u : CALLER_REPLY_LOST));
+    dgraft_put_u32(payload, (result_lost ? CALLER_RESULT_LOST : 0u) | (reply->known ? 0u : CALLER_REPLY_LOST));
     dgraft_put_u32(payload + 4, size);
     memcpy(payload + CALLER_RESULT_HEAD_BYTES, result->bytes, size);
-    if (reply.size > 0) {
-        memcpy(payload + CALLER_RESULT_HEAD_BYTES + size, reply.bytes, reply.size);
+    if (reply->size > 0) {
+        memcpy(payload + CALLER_RESULT_HEAD_BYTES + size, reply->bytes, reply->size);
     }
     request->to.answer.index = index;
-    answer_bytes(request, DGRAFT_CLIENT_OK, payload, CALLER_RESULT_HEAD_BYTES + size + reply.size);
+    answer_bytes(request, DGRAFT_CLIENT_OK, payload, CALLER_RESULT_HEAD_BYTES + size + reply->size);
     free(payload);
 }
 

@@ -50,7 +50,8 @@ struct outside_request *dgraft_outside_take(struct dgraft_replica *replica, stru
     struct outside_request *request = outside->free != NULL ? outside->free : &outside->requests[outside->used++];
     outside->free = request->next;
     outside->bytes += size;
-    *request = (struct outside_request){.replica = replica, .to = to, .bytes = {copy, size}};
+    *request = (struct outside_request){.replica = replica, .to = to, .bytes.iov_len = size};
+    request->bytes.iov_base = copy;
     *find_link(outside, &to.answer) = request;
     return request;
 }
