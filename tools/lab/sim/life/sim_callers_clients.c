@@ -55,6 +55,9 @@ void sim_callers_deliver(struct sim_life_world *world, dgraft_node_id from, cons
         .sin_family = AF_INET, .sin_port = htons(SIM_LIFE_PORT), .sin_addr.s_addr = htonl(10u << 24 | from)};
     struct dgraft_address source = {.size = sizeof member};
     const unsigned long port = strtoul(strchr((const char *)to->bytes, ':') + 1, NULL, 10);
+    if (world->callers->has_met_crowd && world->is_faulty && sim_random_chance(world->random, 500000)) {
+        return; /* a crowd overflows the queues, and a lost answer lets a duplicate's answer count */
+    }
     memcpy(source.bytes, &member, sizeof member);
     dgraft_memory_hub_inject(world->hub, &source, to, bytes, size);
     sim_callers_wake(&world->callers->clients[(port - FIRST_PORT) % SIM_CALLERS_COUNT], world->now_ns);
