@@ -298,6 +298,7 @@ void dgraft_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_tim
         server->unanswered_since_ns[server->address] = now_ns;
     }
     ask->asked |= UINT64_C(1) << ask->sent_to;
+    ask->tried |= ask->asked;
     ask->retry_at_ns = now_ns + ask->wait_ns + (dgraft_time_ns)ask->payload_bytes * WAIT_PER_BYTE_NS;
     ask->wait_ns = ask->wait_ns * 2 < WAIT_MAX_NS ? ask->wait_ns * 2 : WAIT_MAX_NS;
     const uint32_t payload_bytes = sent_bytes(ask);
@@ -410,6 +411,7 @@ bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
     ask->declined_since_ns = 0;
     ask->rebuffs = 0;
     ask->asked = 0;
+    ask->tried = 0;
     ask->awaiting = false;
     ask->checks = false;
     ask->foreign = false;

@@ -80,6 +80,7 @@ struct kv_ask {
     unsigned sent_to;       /* KV_DONE: the server that did it, unless it answered from an unknown address */
     unsigned sent_address;  /* which of the server's addresses */
     uint64_t asked;         /* a bit for each server that it was sent to */
+    uint64_t tried;         /* the same, but its OPEN counts, too */
     uint64_t silent;        /* a bit for each server that had not answered when the servers were probed, nor since */
     dgraft_time_ns probe_at_ns; /* when to ask silent servers whether they run */
     bool probed;

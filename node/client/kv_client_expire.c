@@ -64,14 +64,25 @@ bool dgraft_client_heard(const struct kv_client *client)
     return false;
 }
 
-/* Writes which servers a request was for: those with an address, or those without one. */
-static void list_servers(const struct kv_client *client, const struct kv_ask *ask, bool found, char *text, size_t bytes)
+/* Returns the servers that a request was for, and that have no address. */
+static uint64_t servers_without_address(const struct kv_client *client, const struct kv_ask *ask)
+{
+    uint64_t servers = 0;
+    for (unsigned i = 0; i < client->server_count; i++) {
+        if ((ask->server == KV_LEADER || ask->server == (int)i) && client->servers[i].address_count == 0) {
+            servers |= UINT64_C(1) << i;
+        }
+    }
+    return servers;
+}
+
+static void list_servers(const struct kv_client *client, uint64_t servers, char *text, size_t bytes)
 {
     size_t used = 0;
     text[0] = '\0';
     for (unsigned i = 0; i < client->server_count && used < bytes; i++) {
         const struct kv_server *server = &client->servers[i];
-        if ((ask->server == KV_LEADER || ask->server == (int)i) && (server->address_count > 0) == found) {
+        if ((servers >> i & 1) != 0) {
             used += (size_t)snprintf(text + used, bytes - used, "%s%s", used == 0 ? "" : ", ", server->text);
         }
     }
@@ -92,7 +103,7 @@ static bool hidden_leader(const struct kv_client *client, const struct kv_ask *a
         (void)snprintf(node, sizeof node, "node %u", (unsigned)leader->node);
     }
     (void)snprintf(text, bytes, "%s leads according to %s, but %s %s", node, client->servers[leader->by].text,
-                   found ? "does not answer this client at" : "this client finds no address for", leader->text);
+                   found ? "has not answered this client at" : "this client finds no address for", leader->text);
     return true;
 }
 
@@ -109,17 +120,15 @@ void dgraft_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_ti
     }
 }
 
-/* Returns whether a server runs, but has not answered a request, and describes it. */
+/* Returns whether a server runs, but has not answered a request, and describes it. The client knows neither whether that
+ * server leads, nor whether the request has reached it. */
 static bool stuck_server(const struct kv_client *client, const struct kv_ask *ask, char *text, size_t bytes)
 {
-    const bool commits =
-        kv_kind_is_command(ask->kind) || ask->kind == DGRAFT_ADMIN_CHANGE || ask->kind == DGRAFT_ADMIN_UPGRADE;
     for (unsigned i = 0; i < client->server_count; i++) {
         const struct kv_server *server = &client->servers[i];
         if (ask->probed && (ask->silent >> i & 1) != 0 && server->heard_at_ns >= ask->probe_at_ns) {
             (void)snprintf(text, bytes,
-                           commits ? "the leader at %s runs, but could not commit the change in time"
-                                   : "%s runs, but could not answer in time",
+                           "%s runs, but has not answered this request: it may lack a majority, or be slow",
                            server->text);
             return true;
         }
@@ -164,10 +173,11 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
     char reason[2 * DGRAFT_ADDRESS_TEXT_BYTES + 100];
     ask->timed_out = true;
-    list_servers(client, ask, true, asked, sizeof asked);
+    list_servers(client, ask->tried, asked, sizeof asked);
     const bool stuck = stuck_server(client, ask, reason, sizeof reason);
     const bool known = stuck || hidden_leader(client, ask, reason, sizeof reason) ||
                        other_cluster(client, reason, sizeof reason) || declining_server(ask, reason, sizeof reason);
+    const uint64_t unfound = servers_without_address(client, ask);
     double seconds = (double)client->timeout_ns / 1e9;
     const bool may_be_done = ask->sent && request_traits_of(ask->kind).effect == REQUEST_WRITES;
     const char *changes = may_be_done ? " (the change may have been made all the same)" : "";
@@ -175,9 +185,12 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
     if (may_be_done) {
         client->sequence += KV_SESSION_WINDOW; /* so far behind that the next change ends it */
     }
-    if (asked[0] == '\0') {
-        list_servers(client, ask, false, asked, sizeof asked);
+    if (ask->tried == 0 && unfound != 0) {
+        list_servers(client, unfound, asked, sizeof asked);
         dgraft_client_finish(client, ask, KV_UNREACHABLE, "no address was found within %g s for %s", seconds, asked);
+    } else if (ask->tried == 0) { /* names were being looked up again, or the server that was asked has left */
+        dgraft_client_finish(client, ask, KV_UNREACHABLE, "no answer within %g s%s: check the servers and their names",
+                             seconds, changes);
     } else if (!ask->answered && !stuck) {
         dgraft_client_finish(client, ask, KV_UNREACHABLE, "no answer within %g s from %s%s: %s", seconds, asked,
                              changes, silence_for(client, ask));
@@ -192,6 +205,7 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
             seconds, changes, known ? reason : "", known ? "; " : "", asked, look);
     } else {
         dgraft_client_finish(client, ask, KV_REFUSED, "not done within %g s: %s; asked %s; %s", seconds,
-                             known ? reason : "there is no leader, or it has no room or is too slow", asked, look);
+                             known ? reason : "there may be no leader, or it may be full, slow or out of reach", asked,
+                             look);
     }
 }

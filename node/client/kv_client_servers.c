@@ -225,6 +225,7 @@ void dgraft_client_server_remove(struct kv_client *client, unsigned index)
         }
         ask->sent_to = index_after_move(ask->sent_to, last, index);
         ask->asked = set_after_move(ask->asked, last, index);
+        ask->tried = set_after_move(ask->tried, last, index);
         ask->silent = set_after_move(ask->silent, last, index);
     }
 }
