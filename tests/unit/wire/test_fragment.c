@@ -772,3 +772,43 @@ Test(fragments, want_options_that_hold)
     dgraft_fragments_close(fragments);
     dgraft_fragments_close(NULL);
 }
+
+Test(fragments, of_a_caller_and_a_client_are_never_joined)
+{
+    const struct forged first = forge(PIECE, 0, 2000, 1, 1000, 1000);
+    const struct forged second = forge(PIECE, 1, 2000, 1, 1000, 1000);
+    for (unsigned caller_begins = 0; caller_begins < 2; caller_begins++) {
+        struct fixture *fixture = open_with(1024 * KIB, 1024 * KIB);
+        struct dgraft_address one = non_peer(1);
+        struct dgraft_address other = non_peer(1);
+        fixture->net.ends[0].transport.encrypted = true;
+        one.caller = caller_begins == 1;
+        other.caller = !one.caller;
+        cr_assert_not(take(fixture, &one, &first).complete);
+        cr_assert_not(take(fixture, &other, &second).complete);
+        cr_assert(take(fixture, &one, &second).complete);
+        cr_assert(take(fixture, &other, &first).complete);
+        close_all(fixture);
+    }
+}
+
+Test(fragments, to_a_client_a_caller_and_a_monitor_have_separate_streams)
+{
+    static uint8_t bytes[100];
+    struct fixture *fixture = open_with(1024 * KIB, 1024 * KIB);
+    const struct iovec piece = {bytes, sizeof bytes};
+    uint64_t streams[3];
+    fixture->net.ends[0].transport.encrypted = true;
+    for (unsigned i = 0; i < 3; i++) {
+        struct dgraft_address to = lossy_address(1);
+        struct forged datagram;
+        to.caller = i == 1;
+        to.monitor = i == 2;
+        cr_assert_eq(dgraft_fragments_send(fixture->fragments, fixture->net.now_ns, &to, 0, &piece, 1), DGRAFT_OK);
+        (void)dgraft_fragments_wake(fixture->fragments, fixture->net.now_ns);
+        cr_assert(sent(fixture, &datagram));
+        streams[i] = dgraft_get_u64(datagram.bytes + 24);
+    }
+    cr_assert(streams[0] != streams[1] && streams[0] != streams[2] && streams[1] != streams[2]);
+    close_all(fixture);
+}
