@@ -15,9 +15,11 @@ from xml.etree.ElementTree import Element, fromstring
 
 STORED = Path(__file__).with_name("interface.txt")
 HEADERS = ("replica.h", "replica_abi.h", "replica_async.h", "replica_disk.h", "replica_operations.h",
-           "replica_restore.h", "replica_testing.h", "kv.h")
+           "replica_restore.h", "replica_testing.h", "kv.h", "caller.h")
 # The library never translates these: one is an array in the middle of the status, and the other is the table itself.
 NOT_SIZED = ("dgraft_replica_member", "dgraft_replica_sizes")
+# caller.h passes no sizes. A new option needs a function dgraft_caller_open_sized first.
+FIXED = ("dgraft_caller_options",)
 # The library looks for bytes that are not 0 in the fields that it lacks, so these must not get new padding.
 INPUTS = tuple(f"dgraft_replica_{name}" for name in ("options", "call", "source", "command", "check_options"))
 
@@ -109,7 +111,9 @@ def struct_faults(name: str, fields: list[Field], stored: set[str], told: int) -
             yield f"{field.line}: older programs have padding here; add the field at the end"
         if name in INPUTS and field.start >= first_end and field.start != before.end:
             yield f"{field.line}: there is padding before it; fill that with a field"
-    if name not in NOT_SIZED and told != fields[-1].end:
+    if name in FIXED and 0 <= last_stored < fields[-1].start:
+        yield f"{fields[-1].line}: older programs lack this field, and do not tell the library"
+    if name not in NOT_SIZED + FIXED and told != fields[-1].end:
         yield f"{name} ends at {fields[-1].end}, not {told}: correct dgraft_replica_header_sizes"
 
 
