@@ -1,0 +1,30 @@
+# caller.h with real processes. `tests/run callers-long` runs the same scenes with more commands, kills and callers.
+if(CMAKE_CROSSCOMPILING)
+    return()
+endif()
+dgraft_test_helper(caller_service LINKS harness dgraft::node)
+dgraft_test_helper(caller_client LINKS harness dgraft::node)
+dgraft_test_helper(caller_keys LINKS harness dgraft::node)
+target_include_directories(caller_keys PRIVATE ${DGRAFT_NODE_FOLDERS})
+add_custom_target(callers_programs DEPENDS caller_service caller_client caller_keys)
+add_dependencies(threads_programs caller_service caller_client)
+if(DGRAFT_SHARED)
+    foreach(name caller_service caller_client)
+        add_executable(${name}_shared ${name}.c)
+        dgraft_compile_options(${name}_shared)
+        target_link_libraries(${name}_shared PRIVATE harness dgraft::shared)
+        add_dependencies(callers_programs ${name}_shared)
+    endforeach()
+endif()
+
+foreach(class Calls Crowd Keys Kills Mixed Threads)
+    string(TOLOWER ${class} name)
+    add_test(NAME callers/${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/scenes.py ${CMAKE_CURRENT_BINARY_DIR} ${class})
+    set_tests_properties(callers/${name} PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
+endforeach()
+set_tests_properties(callers/threads PROPERTIES LABELS threads)
+dgraft_long_tests(10 callers/calls callers/crowd callers/kills)
+
+# For docs/performance.md: figures.py runs it.
+dgraft_test_helper(caller_speed EXCLUDE_FROM_ALL LINKS harness dgraft::node)

@@ -1,0 +1,293 @@
+#!/usr/bin/env python3
+"""scenes.py FOLDER [--long] [--old SERVICE] [CLASS...]: tests caller.h with real processes.
+
+FOLDER has the programs of this folder. --long runs 100,000 commands under 20 kills, and a crowd of 10,000. --old names a
+caller_service that was built against a release without callers.
+"""
+import argparse
+import os
+import sys
+import unittest
+from pathlib import Path
+
+from harness import address, run, until
+from service import DONE, GIVEN_UP, NOT_DONE, REPLY_LOST, UNKNOWN, Service, call, numbers
+
+parser = argparse.ArgumentParser(usage=__doc__)
+parser.add_argument("folder", type=os.path.abspath)
+parser.add_argument("--long", action="store_true")
+parser.add_argument("--old", type=os.path.abspath)
+given, chosen = parser.parse_known_args()
+PROGRAMS = Path(given.folder)
+MIB = 2**20
+
+
+class Scene(unittest.TestCase):
+    def service(self, count=3, **options):
+        return self.enterContext(Service(PROGRAMS / "caller_service", PROGRAMS / "caller_client", count, **options))
+
+    def started(self, count=3, **options):
+        service = self.service(count, **options)
+        service.start_all()
+        return service
+
+    def expect(self, outcome, end, why="", **fields):
+        self.assertEqual((outcome.end, {name: getattr(outcome, name) for name in fields}), (end, fields), outcome)
+        self.assertIn(why, outcome.why)
+        return outcome
+
+    def expect_calls_to_work(self, caller):
+        total = self.expect(call(caller, "submit 0 echo 100"), DONE, reply_size=100).total
+        self.expect(call(caller, "query 0 total"), DONE, total=total)
+
+    def retry(self, caller, unknown, command):
+        def ended():
+            outcome = call(caller, "retry", unknown.ticket, 0, command)
+            return outcome.end != UNKNOWN and outcome
+        return until("a retry to end", ended)
+
+    def leave_unknown(self, service, caller, command):
+        """Submits a command "hold" with a caller that has a short timeout. It is done after this has returned."""
+        service.hold()
+        unknown = until("a command to be sent", lambda: (one := call(caller, "submit 0", command)).end != NOT_DONE and one)
+        self.expect(unknown, UNKNOWN)
+        until("the command to arrive", lambda: (service.directory / "held").exists()
+              or call(caller, "retry", unknown.ticket, 0, command) is None)
+        service.release()
+        return unknown
+
+
+class Kills(Scene):
+    def run_kills(self, commands, kills, **options):
+        """Eight processes with two threads each submit. Most kills hit the leader, and all of them fall in the load."""
+        service = self.started(**options)
+        callers = [service.caller(timeout=300 if i % 2 else 10000) for i in range(8)]
+
+        def done():
+            return sum(int(caller.ask("done")) for caller in callers)
+
+        for i, caller in enumerate(callers):
+            caller.ask("load", 2 * i, 2, 0)
+        for kill in range(kills + 1):
+            goal = done() + commands // (kills + 1) + 1
+            until("more commands", lambda: done() >= goal)
+            if kill < kills:
+                leader = service.leader()
+                service.start(leader if kill % 4 != 3 else leader % 3 + 1)
+        counts = [numbers(caller, "join")[0] for caller in callers]
+        self.assertGreater(min(counts), 0)
+        self.assertEqual(service.tallies(), {(sum(counts), 0)})
+        print(f"{sum(counts)} commands, {kills} kills, each applied once", file=sys.stderr)
+
+    def test_each_command_is_applied_once(self):
+        self.run_kills(*((100000, 20) if given.long else (4000, 4)))
+
+    def test_each_command_is_applied_once_to_a_state_on_disk(self):
+        self.run_kills(*((10000, 10) if given.long else (1000, 3)), commit=True)
+
+    def test_each_leader_has_a_higher_term(self):
+        service = self.started()
+        terms = []
+        for _ in range(3):
+            service.transfer(service.leader() % 3 + 1)
+            (_, term), = until("one term", lambda: len(seen := service.statuses()) == 1 and seen)
+            terms.append(term)
+        self.assertTrue(0 < terms[0] < terms[1] < terms[2], terms)
+
+
+class Calls(Scene):
+    def test_messages_may_have_one_mib(self):
+        service = self.started()
+        caller = service.caller()
+        self.expect(call(caller, "submit", MIB, "echo", MIB), DONE, total=1, reply_size=MIB, lost=0)
+        self.expect(call(caller, "query", MIB, "echo", MIB), DONE, reply_size=MIB)
+        self.expect(call(caller, "submit 0 echo", MIB + 1), DONE, total=2, reply_size=0, lost=REPLY_LOST)
+        self.expect(call(caller, "query 0 echo", MIB + 1), NOT_DONE, str(MIB))
+        self.expect(call(caller, "query 0 echo 0"), DONE, reply_size=0)
+        self.assertEqual(service.tallies(), {(2, 0)})
+        for member in service.members.values():
+            member.crash()  # the caller refuses these by itself
+        self.expect(call(caller, "submit", MIB + 1, "echo 0"), NOT_DONE, str(MIB))
+        self.expect(call(caller, "query", MIB + 1, "echo 0"), NOT_DONE, str(MIB))
+
+    def test_a_refused_command_never_reaches_the_log(self):
+        service = self.started(1)
+        caller = service.caller()
+        self.assertEqual(self.expect(call(caller, "submit 0 forbidden"), NOT_DONE).why, "there is no such command")
+        self.expect(call(caller, "submit 0 echo 0 permitted"), DONE, total=1)
+        stored = b"".join(path.read_bytes() for path in (service.directory / "n1").rglob("*") if path.is_file())
+        self.assertEqual((b"permitted" in stored, b"forbidden" in stored), (True, False))
+
+    def test_a_slow_query_causes_no_election(self):
+        service = self.started()
+        caller = service.caller()
+        for _ in range(3):  # a busy machine can cause one, but a query that stops heartbeats always does
+            self.expect_calls_to_work(caller)
+            before = until("one term", lambda: len(seen := service.statuses()) == 1 and seen)
+            self.expect(call(caller, "query 0 slow"), DONE)
+            if service.statuses() == before:
+                return
+        self.fail("each slow query has changed the term")
+
+    def test_another_program_refuses(self):
+        service = self.started(1, program="counter")
+        wrong = service.caller(program="queue")
+        self.expect(call(wrong, "submit 0 echo 0"), NOT_DONE, '"counter"')
+        self.expect(call(wrong, "query 0 total"), NOT_DONE, '"counter"')
+        self.expect(call(service.caller(program="counter"), "submit 0 echo 0"), DONE, total=1)
+        self.expect(call(service.caller(), "submit 0 echo 0"), DONE, total=2)
+
+    def test_each_kind_of_call_needs_its_callback(self):
+        service = self.started(1, without="accept")
+        caller = service.caller()
+        self.expect(call(caller, "submit 0 echo 0"), NOT_DONE, "`accept`")
+        self.expect(call(caller, "query 0 total"), DONE, total=0)
+        service.start_all(without="query")
+        self.expect(call(caller, "submit 0 echo 0"), DONE, total=1)
+        self.expect(call(caller, "query 0 total"), NOT_DONE, "`query`")
+
+    def test_one_given_server_is_enough_without_admin(self):
+        service = self.started(admin=2)
+        follower = service.leader() % 3 + 1
+        caller = service.caller(servers=address(follower))
+        self.expect_calls_to_work(caller)
+        service.transfer(follower)
+        self.expect_calls_to_work(caller)
+        service.members[follower].crash()
+        self.expect_calls_to_work(caller)
+
+    @unittest.skipUnless((PROGRAMS / "caller_client_shared").exists(), "this build has no shared library")
+    def test_the_shared_library_has_callers(self):
+        service = self.service(1)
+        service.start_all(path=PROGRAMS / "caller_service_shared")
+        self.expect_calls_to_work(service.caller(PROGRAMS / "caller_client_shared"))
+
+
+class Mixed(Scene):
+    def test_calls_work_whenever_the_leader_has_the_callbacks(self):
+        service = self.service()
+        service.start(1, given.old, without="accept,query")
+        service.start(2)
+        service.start(3)
+        service.transfer(2)
+        lasting = service.caller()
+        for leader in 2, 3:
+            service.transfer(leader)
+            self.expect_calls_to_work(lasting)
+            self.expect_calls_to_work(service.caller(servers=address(1)))
+        service.transfer(1)
+        self.expect(call(service.caller(timeout=500), "submit 0 echo 0"), NOT_DONE)
+        service.transfer(2)
+        self.expect_calls_to_work(lasting)
+        self.assertEqual(service.tallies(), {(5, 0)})
+
+
+class Threads(Scene):
+    def test_a_retry_learns_the_outcome_while_other_threads_go_on(self):
+        service = self.started()
+        caller = service.caller(timeout=1000)
+        unknown = self.leave_unknown(service, caller, "hold 5000")
+        until("the command to be applied", lambda: service.tallies() == {(1, 0)})
+        caller.ask("load 0 256 0")
+        until("more commands than a session remembers", lambda: int(caller.ask("done")) > 1000)
+        learned = {"total": 1, "reply_size": 5000, "lost": 0}
+        self.expect(self.retry(caller, unknown, "hold 5000"), DONE, **learned)
+        self.expect(self.retry(service.caller(), unknown, "hold 5000"), DONE, **learned)
+        service.members[service.leader()].crash()
+        self.expect(self.retry(caller, unknown, "hold 5000"), DONE, **learned)
+        done, _ = numbers(caller, "join")
+        self.assertEqual(service.tallies(), {(1 + done, 0)})
+
+    def end_during_call(self, how):
+        service = self.started(1)
+        caller = service.caller()
+        service.hold()
+        caller.ask("begin submit 0 hold 10")
+        service.await_held()
+        caller.ask(how)
+        unknown = self.expect(call(caller, "end"), UNKNOWN)
+        service.release()
+        self.expect(self.retry(service.caller(), unknown, "hold 10"), DONE, total=1, reply_size=10)
+        return caller, unknown
+
+    def test_stop_ends_calls_and_refuses_later_ones(self):
+        caller, unknown = self.end_during_call("stop")
+        self.expect(call(caller, "submit 0 echo 0"), NOT_DONE)
+        self.expect(call(caller, "query 0 total"), NOT_DONE)
+        self.expect(call(caller, "retry", unknown.ticket, "0 hold 10"), GIVEN_UP)
+
+    def test_close_ends_calls_and_leaves_their_session_open(self):
+        self.end_during_call("close")
+
+    def test_a_child_cannot_use_or_disturb_a_caller(self):
+        service = self.started(1)
+        caller = service.caller(timeout=500)
+        unknown = self.leave_unknown(service, caller, "hold 0")
+        self.expect(call(caller, "fork submit 0 echo 0"), NOT_DONE, "fork")
+        self.expect(call(caller, "fork query 0 total"), NOT_DONE, "fork")
+        self.expect(call(caller, "fork retry", unknown.ticket, "0 hold 0"), GIVEN_UP)
+        self.expect(self.retry(caller, unknown, "hold 0"), DONE, total=1)
+        self.expect(call(caller, "retry 0 0 0 0 hold 0"), NOT_DONE)
+        self.assertEqual(service.tallies(), {(1, 0)})
+
+
+class Crowd(Scene):
+    def test_a_crowd_ends_only_the_sessions_of_idle_callers(self):
+        size = 10000 if given.long else 4400  # more than all sessions
+        service = self.started(1)
+        member = service.members[1]
+        idle, hasty = service.caller(), service.caller(timeout=500)
+        self.expect(call(idle, "submit 0 echo 0"), DONE, total=1)
+        unknown = self.leave_unknown(service, hasty, "hold 0")
+        until("the command to be applied", lambda: service.tallies() == {(2, 0)})
+        service.hold()
+        until("the member's own command to be sent", lambda: numbers(member, "hold")[0] == UNKNOWN)
+        service.await_held()
+        service.release()
+        for _ in range(size // 200):
+            with service.caller() as crowd:
+                crowd.ask("crowd 200")
+        self.assertEqual(numbers(member, "retry"), (DONE, 3, 1000))
+        self.expect(self.retry(hasty, unknown, "hold 0"), GIVEN_UP)
+        self.expect(call(idle, "submit 0 echo 0"), DONE, total=size + 4)
+
+
+class Keys(Scene):
+    def with_keys(self, count, **options):
+        """Returns a service with the files of two keys, and no member."""
+        service = self.service(count, key="old.cluster", **options)
+        for name in "old", "new":
+            run(PROGRAMS / "caller_keys", "make", name, cwd=service.directory)
+        return service
+
+    def test_the_callers_key_allows_calls_and_the_brief_status_only(self):
+        service = self.with_keys(1)
+        for admin in 1, 2:
+            service.start_all(admin=admin)
+            caller = service.caller(key="old.callers")
+            self.expect(call(caller, "submit", MIB, "echo", MIB), DONE, reply_size=MIB)
+            self.expect(call(caller, "query", MIB, "echo", MIB), DONE, reply_size=MIB)
+            run(PROGRAMS / "caller_keys", "try", "old.callers", address(1), cwd=service.directory)
+        self.expect_calls_to_work(service.caller(key="old.cluster"))
+        self.expect(call(service.caller(key="new.callers", timeout=300), "submit 0 echo 0"), NOT_DONE, "callers' key")
+        self.expect(call(service.caller(timeout=300), "submit 0 echo 0"), NOT_DONE, "key")
+        self.assertEqual(service.tallies(), {(3, 0)})
+
+    def test_an_open_caller_follows_a_change_of_keys(self):
+        service = self.with_keys(3)
+        folder = service.directory
+        (folder / "both.cluster").touch(0o600)
+        (folder / "both.cluster").write_text((folder / "new.cluster").read_text() + (folder / "old.cluster").read_text())
+        service.start_all()
+        caller = service.caller(key="old.callers")
+        self.expect_calls_to_work(caller)
+        service.start_all(key="both.cluster")
+        self.expect_calls_to_work(caller)
+        (folder / "new.callers").rename(folder / "old.callers")
+        service.start_all(key="new.cluster")
+        self.expect_calls_to_work(caller)
+        self.assertEqual(service.tallies(), {(3, 0)})
+
+
+if __name__ == "__main__":
+    unittest.main(argv=[sys.argv[0], "--verbose", *chosen])
