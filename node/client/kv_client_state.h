@@ -74,6 +74,7 @@ struct kv_status_poll {
     dgraft_time_ns answered_by_ns;      /* the answers to the last questions are due by then */
     unsigned unanswered;                /* how many of these are missing */
     struct kv_new_disks new_disks;      /* in this round */
+    bool has_undecided;                 /* a status came before the first server's, and was not judged */
     bool is_confirmed;                  /* most given servers have answered for the own cluster */
     dgraft_node_id leader;              /* the node that last carried out a request */
 };

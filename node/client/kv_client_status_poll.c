@@ -184,6 +184,18 @@ static void forget_cluster(struct kv_client *client)
     }
 }
 
+static void repeat_checks(struct kv_client *client, dgraft_time_ns now_ns)
+{
+    client->status_poll.has_undecided = false;
+    for (unsigned i = 0; i < client->ask_count; i++) {
+        struct kv_ask *ask = client->asks[i];
+        if (ask->checks && ask->awaiting) {
+            ask->awaiting = false;
+            ask->retry_at_ns = now_ns;
+        }
+    }
+}
+
 /* The first server has named a leader that its status does not show, as a learner does that outlives its cluster. So the
  * client has met no cluster yet, and no check that is under way could succeed. A removed node does this, too, and the
  * leader that it names may well be the right one. */
@@ -191,13 +203,9 @@ static void withdraw_meeting(struct kv_client *client, dgraft_time_ns now_ns)
 {
     forget_cluster(client);
     for (unsigned i = 0; i < client->ask_count; i++) {
-        struct kv_ask *ask = client->asks[i];
-        dgraft_client_encode(client, ask);
-        if (ask->checks && ask->awaiting) {
-            ask->awaiting = false;
-            ask->retry_at_ns = now_ns;
-        }
+        dgraft_client_encode(client, client->asks[i]);
     }
+    repeat_checks(client, now_ns);
 }
 
 /* A change that was sent is not repeated in the new cluster, whose backup may include it. */
@@ -462,6 +470,9 @@ enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const st
     const bool is_of_first =
         client->status_poll.list_until_ns != 0 && dgraft_client_cluster_knows(&client->cluster, &frame->header);
     client->status_poll.list_until_ns = is_of_first ? 0 : client->status_poll.list_until_ns;
+    if (is_of_first && client->status_poll.has_undecided) {
+        repeat_checks(client, now_ns);
+    }
     client->status_poll.unanswered -=
         client->status_poll.unanswered > 0 && dgraft_client_status_poll_asked(client, answer) ? 1 : 0;
     if (answer->result != DGRAFT_CLIENT_OK ||
@@ -474,6 +485,7 @@ enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const st
     }
     if (now_ns < client->status_poll.list_until_ns &&
         !dgraft_client_cluster_is_named(&client->cluster, &frame->header, &report)) {
+        client->status_poll.has_undecided = true;
         return KV_SENDER_UNDECIDED;
     }
     if (client->life == KV_WATCHING && report.leader != 0) {
