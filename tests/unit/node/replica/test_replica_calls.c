@@ -48,9 +48,12 @@ static void overhear(void *context, const struct dgraft_address *from, const str
     }
 }
 
+static dgraft_time_ns tick_ns; /* passes whenever a replica reads the clock: for calls that wait */
+
 static dgraft_time_ns read_clock(void *node)
 {
     (void)node;
+    cluster.now_ns += tick_ns;
     return cluster.now_ns;
 }
 
@@ -713,6 +716,7 @@ Test(replica_calls, a_repeated_change_that_gets_no_place_stays_unknown)
     call.local = true;
     while (dgraft_replica_read_async(&replicas[caller], NULL, &call) == DGRAFT_REPLICA_STARTED) {
     }
+    tick_ns = 100000;
     cr_assert_eq(dgraft_replica_remove_member(&replicas[caller], third, &outcome.result, 1), DGRAFT_REPLICA_UNKNOWN);
     cr_assert_eq(dgraft_replica_remove_member(&replicas[caller], leader, &outcome.result, 1), DGRAFT_REPLICA_NOT_DONE);
 }
