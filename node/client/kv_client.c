@@ -16,6 +16,7 @@
 #define WAIT_MAX_NS       NS_PER_S
 #define NAME_WAIT_NS      (5 * NS_PER_MS)   /* how often to look whether a server's name has been found */
 #define PROBE_NS          (500 * NS_PER_MS) /* how long before the deadline silent servers are probed */
+#define LATE_NS           (10 * NS_PER_MS)  /* an answer is late after this, and two round trips */
 #define WAIT_PER_BYTE_NS  125u              /* 8 MB/s: additional time for a large value */
 #define SEARCH_MIN_NS     (2 * NS_PER_MS)
 #define SEARCH_MAX_NS     (320 * NS_PER_MS)
@@ -278,6 +279,25 @@ static void leave_closed_port(struct kv_client *client, dgraft_time_ns now_ns)
     }
 }
 
+/* A process that dies with a request in hand causes no report about its port: only another datagram does. So a lasting
+ * client sends one for a try whose answer is late. Returns when that is due; UINT64_MAX: never. */
+static dgraft_time_ns test_port(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns late_ns = ask->sent_at_ns + LATE_NS + 2 * client->trip_ns;
+    if (client->life != KV_LASTING || client->watched.size == 0 || !ask->awaiting ||
+        client->port_tested_at_ns >= ask->sent_at_ns + LATE_NS) {
+        return UINT64_MAX;
+    }
+    const dgraft_time_ns spaced_ns = client->port_tested_at_ns + LATE_NS;
+    const dgraft_time_ns due_ns = late_ns > spaced_ns ? late_ns : spaced_ns;
+    if (now_ns < due_ns) {
+        return due_ns;
+    }
+    client->port_tested_at_ns = now_ns;
+    dgraft_client_status_poll_port(client, &client->watched);
+    return UINT64_MAX;
+}
+
 void dgraft_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
 {
     static const uint8_t zeros[8];
@@ -513,6 +533,8 @@ static dgraft_time_ns asks_wake(struct kv_client *client, dgraft_time_ns now_ns)
         if (now_ns >= ask->retry_at_ns) {
             retry_ask(client, ask, now_ns);
         }
+        const dgraft_time_ns test_ns = test_port(client, ask, now_ns);
+        next = test_ns < next ? test_ns : next;
         next = ask->retry_at_ns < next ? ask->retry_at_ns : next;
         const dgraft_time_ns end_ns = ask->probed ? ask->deadline_ns : ask->probe_at_ns;
         next = end_ns < next ? end_ns : next;

@@ -106,14 +106,15 @@ struct kv_client {
     unsigned last_in_order; /* the last server that was asked because it was next, not because another named it */
     uint64_t not_leading;   /* a bit for each server that has said since then that it does not lead */
     struct kv_leader leader;
-    struct dgraft_address watched; /* the leader's presumed address; the transport reports if its port is closed */
-    uint64_t id;                   /* identifies requests that belong to no session */
-    uint64_t session;              /* 0: none is open */
-    uint64_t token;                /* of the session */
-    uint32_t close_kind;           /* of the request that closes it */
-    uint32_t version;              /* of the cluster's commands, as far as a caller knows */
-    dgraft_time_ns used_at_ns;     /* when the session was last used, on the host's session_clock */
-    uint64_t sequence;             /* of the last request of any kind */
+    struct dgraft_address watched;    /* the leader's presumed address; the transport reports if its port is closed */
+    dgraft_time_ns port_tested_at_ns; /* when a datagram was last sent there only to cause such a report */
+    uint64_t id;                      /* identifies requests that belong to no session */
+    uint64_t session;                 /* 0: none is open */
+    uint64_t token;                   /* of the session */
+    uint32_t close_kind;              /* of the request that closes it */
+    uint32_t version;                 /* of the cluster's commands, as far as a caller knows */
+    dgraft_time_ns used_at_ns;        /* when the session was last used, on the host's session_clock */
+    uint64_t sequence;                /* of the last request of any kind */
     dgraft_time_ns timeout_ns;
     dgraft_time_ns waited_ns;       /* opening took so long, which the first requests' time includes */
     dgraft_time_ns patience_ns;     /* how long calls may still wait for names: most are found in a file */
@@ -282,6 +283,9 @@ void dgraft_client_status_poll_confirm(struct kv_client *client);
 
 /* Asks a server for its status, at the address in use. */
 void dgraft_client_status_poll_one(struct kv_client *client, unsigned index);
+
+/* Asks an address for its status outside of any round, so that the answer does not end the server's silence. */
+void dgraft_client_status_poll_port(struct kv_client *client, const struct dgraft_address *address);
 
 /* Asks the follower through which the client has just met its cluster for the disks of the other members. */
 void dgraft_client_status_poll_follower(struct kv_client *client, unsigned index, dgraft_time_ns now_ns);

@@ -35,7 +35,8 @@ static void expect_answer(struct kv_client *client)
 
 /* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
  * client that falls idle acknowledges nothing. */
-static void ask_status(struct kv_client *client, unsigned index, unsigned address, uint32_t key_name)
+static void send_status_request(struct kv_client *client, const struct dgraft_address *to, uint64_t sequence,
+                                uint32_t key_name)
 {
     const struct dgraft_frame_header header = {.cluster = 0}; /* other clusters shall answer, too */
     uint8_t payload[8] = {0};                                 /* with its padding */
@@ -43,20 +44,29 @@ static void ask_status(struct kv_client *client, unsigned index, unsigned addres
     const struct dgraft_client_request request = {.client = client->id,
                                                   .payload = payload,
                                                   .payload_bytes = sizeof(uint32_t),
-                                                  .sequence = client->status_poll.round * SEQUENCES_PER_ROUND +
-                                                              (uint64_t)index * NAME_ADDRESSES_MAX + address,
+                                                  .sequence = sequence,
                                                   .kind = DGRAFT_ADMIN_STATUS};
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
     const struct iovec pieces[2] = {{head, dgraft_frame_encode_request(&header, &request, head, &padding)},
                                     {payload, sizeof payload}};
-    struct dgraft_outgoing outgoing = {.address = client->servers[index].addresses[address],
-                                       .class_ = DGRAFT_SEND_ONE_WAY,
-                                       .pieces = pieces,
-                                       .piece_count = 2};
+    struct dgraft_outgoing outgoing = {
+        .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
     outgoing.address.key = key_name;
     expect_answer(client);
     (void)client->transport->ops->send(client->transport, &outgoing);
+}
+
+static void ask_status(struct kv_client *client, unsigned index, unsigned address, uint32_t key_name)
+{
+    const uint64_t sequence =
+        client->status_poll.round * SEQUENCES_PER_ROUND + (uint64_t)index * NAME_ADDRESSES_MAX + address;
+    send_status_request(client, &client->servers[index].addresses[address], sequence, key_name);
+}
+
+void dgraft_client_status_poll_port(struct kv_client *client, const struct dgraft_address *address)
+{
+    send_status_request(client, address, 1, 0); /* of round 0, which is always void */
 }
 
 static void next_round(struct kv_status_poll *status_poll)
