@@ -8,8 +8,8 @@ import time
 from pathlib import Path
 from statistics import median
 
-from harness import Nodes, run, until
-from service import Service, numbers
+from harness import Nodes, run
+from service import Service
 
 KILLS = 21
 
@@ -32,25 +32,12 @@ def compare_rates(build, programs):
 
 
 def measure_failover(programs):
-    """One thread submits all the time. The wait is its longest call around a kill."""
     with Service(programs / "caller_service", programs / "caller_client", election=None) as service:
         service.start_all()
         caller = service.caller()
         waits = []
-
-        def await_commands():
-            goal = int(caller.ask("done")) + 5
-            until("more commands", lambda: int(caller.ask("done")) >= goal)
-
         for _ in range(KILLS):
-            leader = service.leader()
-            caller.ask("load 0 1 0")
-            await_commands()
-            service.members[leader].crash()
-            await_commands()
-            waits.append(numbers(caller, "join")[1] / 1000)
-            service.start(leader)
-            service.tallies()
+            waits.append(service.time_failover(caller))
             time.sleep(0.5)
         print(f"wait after {KILLS} kills of the leader: median {median(waits):.1f} ms, "
               f"from {min(waits):.1f} to {max(waits):.1f}")

@@ -85,6 +85,14 @@ class Kills(Scene):
     def test_each_command_is_applied_once_to_a_state_on_disk(self):
         self.run_kills(*((10000, 10) if given.long else (1000, 3)), commit=True)
 
+    def test_a_caller_notices_that_the_leader_died_with_its_request(self):
+        service = self.started()
+        caller = service.caller()
+        waits = []
+        while min(waits, default=150) >= 150:  # the first repetition comes after this many ms
+            self.assertLess(len(waits), 20, waits)
+            waits.append(service.time_failover(caller))
+
     def test_each_leader_has_a_higher_term(self):
         service = self.started()
         terms = []

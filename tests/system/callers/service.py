@@ -79,6 +79,22 @@ class Service(Room):
         """Returns the different pairs of total and faults among the members that run."""
         return {numbers(member, "tally") for member in self.members.values() if member.poll() is None}
 
+    def time_failover(self, caller):
+        """Kills and restarts the leader while one thread submits. Returns the longest call in ms."""
+        def await_commands():
+            goal = int(caller.ask("done")) + 5
+            until("more commands", lambda: int(caller.ask("done")) >= goal)
+
+        leader = self.leader()
+        self.tallies()
+        caller.ask("load 0 1 0")
+        await_commands()
+        self.members[leader].crash()
+        await_commands()
+        _, longest_us = numbers(caller, "join")
+        self.start(leader)
+        return longest_us / 1000
+
     def hold(self):
         """Makes `apply` wait in the next command "hold"."""
         (self.directory / "held").unlink(missing_ok=True)
