@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """scenes.py FOLDER [--long] [--old SERVICE] [CLASS...]: tests caller.h with real processes.
 
-FOLDER has the programs of this folder. --long runs 100,000 commands under 20 kills, and a crowd of 10,000. --old names a
-caller_service that was built against a release without callers.
+FOLDER has the programs of this folder. --long runs 100,000 commands under 20 kills, and a crowd of 10,000. --old names
+a caller_service that was built against a release without callers.
 """
 import argparse
 import os
@@ -49,7 +49,8 @@ class Scene(unittest.TestCase):
     def leave_unknown(self, service, caller, command):
         """Submits a command "hold" with a caller that has a short timeout. It is done after this has returned."""
         service.hold()
-        unknown = until("a command to be sent", lambda: (one := call(caller, "submit 0", command)).end != NOT_DONE and one)
+        unknown = until("a command to be sent",
+                        lambda: (one := call(caller, "submit 0", command)).end != NOT_DONE and one)
         self.expect(unknown, UNKNOWN)
         until("the command to arrive", lambda: (service.directory / "held").exists()
               or call(caller, "retry", unknown.ticket, 0, command) is None)
@@ -284,8 +285,9 @@ class Keys(Scene):
     def test_an_open_caller_follows_a_change_of_keys(self):
         service = self.with_keys(3)
         folder = service.directory
-        (folder / "both.cluster").touch(0o600)
-        (folder / "both.cluster").write_text((folder / "new.cluster").read_text() + (folder / "old.cluster").read_text())
+        both = folder / "both.cluster"
+        both.touch(0o600)
+        both.write_text("".join((folder / f"{key}.cluster").read_text() for key in ("new", "old")))
         service.start_all()
         caller = service.caller(key="old.callers")
         self.expect_calls_to_work(caller)

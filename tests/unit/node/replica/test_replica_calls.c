@@ -31,6 +31,7 @@ static struct dgraft_members no_list;
 static dgraft_node_id leader;
 static dgraft_node_id caller;
 static dgraft_node_id third;
+static dgraft_time_ns tick_ns; /* passes whenever a replica reads the clock: for calls that wait */
 static unsigned operation_ms = TIMEOUT_MS;
 
 static void overhear(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
@@ -48,13 +49,10 @@ static void overhear(void *context, const struct dgraft_address *from, const str
     }
 }
 
-static dgraft_time_ns tick_ns; /* passes whenever a replica reads the clock: for calls that wait */
-
 static dgraft_time_ns read_clock(void *node)
 {
     (void)node;
-    cluster.now_ns += tick_ns;
-    return cluster.now_ns;
+    return cluster.now_ns += tick_ns;
 }
 
 static void wake(void *node)
