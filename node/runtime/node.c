@@ -1,9 +1,9 @@
 /* Opens and closes a node: the directory, the transports, the driver and its threads (node_loop.h). */
 #include "admin_private.h"
-#include "machine_stream.h"
 #include "driver_private.h"
 #include "forks.h"
 #include "listen_default.h"
+#include "machine_stream.h"
 #include "marker_files.h"
 #include "moved_members.h"
 #include "node_keys.h"
