@@ -239,9 +239,10 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
             dgraft_client_finish(
                 client, ask, ask->sent ? KV_IN_DOUBT : KV_REFUSED,
                 "%s: another cluster has taken the place of the one that was asked, as after a restore; "
-                "%s, and try again",
+                "%s",
                 ask->sent ? "not known to be done" : "not done",
-                ask->kind == CALLER_SUBMIT ? "look at the state" : "read the key");
+                ask->kind == CALLER_SUBMIT ? "look at the state before you submit it again"
+                                           : "read the key, and try again");
         }
     }
     dgraft_client_resend(client, now_ns);

@@ -186,7 +186,8 @@ struct dgraft_replica_options {
      *
      * The verdict must depend only on the command and on `version`, which is that of the cluster's commands: not on the
      * state, and not on the version of your program. It is called on the leader, perhaps more than once for a command.
-     * The members' own commands do not pass through it. NULL: callers cannot submit. */
+     * During an upgrade `apply` may get the command at a later version, so it must cope with all that an earlier one
+     * allowed. The members' own commands do not pass through it. NULL: callers cannot submit. */
     const char *(*accept)(void *state, const void *command, size_t size, unsigned version);
 
     /* Answers a caller's question with dgraft_replica_reply, or calls dgraft_replica_refuse. It runs on the leader, like

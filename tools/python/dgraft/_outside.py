@@ -18,7 +18,8 @@ class Accepting(ABC):
         such as True. Refuse whatever could make `apply` raise an exception: that would end every member.
 
         The verdict must depend only on the command and on `version`, which is that of the cluster's commands: not on
-        the state. The leader calls this, perhaps more than once for a command, but not for Replica.submit."""
+        the state. The leader calls this, perhaps more than once for a command, but not for Replica.submit. During an
+        upgrade `apply` may get the command at a later version, so it must cope with all that an earlier one allowed."""
 
 
 class Queryable(ABC):

@@ -93,7 +93,7 @@ static int report_done(const char *title, const struct call_options *call, struc
         is_whole &= output_set_bytes(object, "result", result->bytes, result->size);
         is_whole &= output_set_bytes(object, "reply", result->reply != NULL ? result->reply : "", result->reply_size);
         output_print(stdout, object, OUTPUT_LINE);
-    } else if (is_whole) {
+    } else if (is_whole || result->size < sizeof result->bytes) { /* a full result may be the hash of the lost reply */
         call_print_bytes(result->bytes, result->size);
         call_print_bytes(result->reply, result->reply_size);
     }
