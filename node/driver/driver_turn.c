@@ -59,6 +59,7 @@ static void step_proposals(struct dgraft_driver *driver, size_t *budget)
 {
     if (driver->base.calls.caller.collect != NULL) {
         size_t outside = *budget; /* these come from other processes, which must not starve the member's own commands */
+        dgraft_proposals_refuse_stale(&driver->requests, driver->forwarder.term);
         step_next_proposals(driver, dgraft_proposals_take_in(&driver->requests), &outside);
         dgraft_driver_forward(driver, budget);
         return;

@@ -101,7 +101,8 @@ struct driver_command {
 };
 
 /* The layer above a node with the option `forward`, which keeps calls of its own. A driver that has one also forwards
- * to leaders of version 0.1.1. It forwards only what dgraft_driver_submit is given: proposals go to its own log. */
+ * to leaders of version 0.1.1. It forwards only what dgraft_driver_submit is given: proposals go to its own log, and a
+ * command only in the term of the `collect` before it. */
 struct driver_caller {
     /* Passes new calls to the driver, several times in a turn. Returns whether `deliver` has work. */
     bool (*collect)(void *context, struct dgraft_driver *driver);
@@ -258,6 +259,11 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 
 /* Call it before the program is given an answer that does not pass through the driver: see `publish_status`. */
 void dgraft_driver_before_answer(struct dgraft_driver *driver);
+
+/* As dgraft_driver_answer, for a client's address. Returns false if the answer needs fragments, and those that are under
+ * way leave no room for them. */
+bool dgraft_driver_try_answer(struct dgraft_driver *driver, const struct dgraft_address *to,
+                              const struct dgraft_client_answer *answer);
 
 /* Sends a client's request from this node's socket to another member. It may be lost. Only for `collect`. */
 void dgraft_driver_ask(struct dgraft_driver *driver, dgraft_node_id id, const struct dgraft_client_request *request);

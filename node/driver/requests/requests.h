@@ -65,6 +65,7 @@ struct pending_proposals {
     uint32_t group_count;
     uint32_t plain_count; /* plain proposals at the front of the group, which get their checksums when encoded */
     uint64_t total;
+    dgraft_term term;              /* at the last dgraft_proposals_refuse_stale */
     struct proposal_queue zombies; /* answered and overwritten, but their bytes are still being written */
 };
 
@@ -162,6 +163,8 @@ enum dgraft_status dgraft_proposals_submit(struct requests *requests, struct dgr
 uint32_t dgraft_proposals_take_in(struct requests *requests);
 /* Removes the commands from the waiting proposals, and returns them as a list. The caller answers them. */
 struct dgraft_proposal *dgraft_proposals_take_commands(struct requests *requests);
+/* Refuses the waiting commands if the term has changed since the last call: another leader may have decided about them. */
+void dgraft_proposals_refuse_stale(struct requests *requests, dgraft_term term);
 /* Returns how many of the waiting proposals should be sent before the others are encoded. */
 uint32_t dgraft_proposals_ahead(const struct requests *requests);
 /* Returns the next PROPOSE, as far as the round allows, and subtracts from it. */

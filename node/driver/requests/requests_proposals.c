@@ -172,6 +172,19 @@ struct dgraft_proposal *dgraft_proposals_take_commands(struct requests *requests
     return commands.first;
 }
 
+void dgraft_proposals_refuse_stale(struct requests *requests, dgraft_term term)
+{
+    if (requests->proposals.term == term) {
+        return;
+    }
+    requests->proposals.term = term;
+    for (struct dgraft_proposal *proposal = dgraft_proposals_take_commands(requests), *next; proposal != NULL;
+         proposal = next) {
+        next = proposal->next;
+        refuse(requests, proposal, DGRAFT_OUTCOME_NOT_LEADER, 0);
+    }
+}
+
 __attribute__((noinline)) static enum dgraft_status propose_in_session(struct requests *requests,
                                                                        struct dgraft_proposal *proposal)
 {

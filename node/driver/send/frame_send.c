@@ -17,7 +17,7 @@ struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct d
     if (frame->to == 0) {
         const enum dgraft_status status =
             dgraft_fragments_send(fragments, now_ns, &frame->address, key, frame->pieces, frame->piece_count);
-        (void)status;
+        sent.lacks_room = status == DGRAFT_STATUS_BUSY;
     }
     for (dgraft_node_set left = frame->to; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);

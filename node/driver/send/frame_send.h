@@ -8,6 +8,7 @@
 struct frame_sent {
     bool fragmented;
     dgraft_node_set taken; /* the receivers in `to`, except those for which fragments could not be queued */
+    bool lacks_room;       /* a frame to an address: its fragments could not be queued */
 };
 
 /* `key` identifies the frame, so that its fragments are not queued again while they are under way. A frame that cannot

@@ -88,8 +88,8 @@ void dgraft_sender_send_fetched(struct sender *sender, const struct dgraft_actio
 
 /* sender_answers.c */
 
-/* As dgraft_driver_answer. */
-void dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
+/* As dgraft_driver_try_answer. */
+bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
                           const struct dgraft_client_answer *answer);
 /* Sends the answers that the state machine gave while it applied. */
 void dgraft_sender_send_deferred(struct sender *sender);

@@ -38,7 +38,8 @@ static void defer_answer(struct sender *sender, const struct dgraft_address *to,
     (void)pthread_mutex_unlock(&sender->answers_lock);
 }
 
-static void send_answer(struct sender *sender, const struct dgraft_address *to,
+/* Returns false if there is no room for its fragments. */
+static bool send_answer(struct sender *sender, const struct dgraft_address *to,
                         const struct dgraft_client_answer *answer)
 {
     static const uint8_t zeros[8];
@@ -56,20 +57,24 @@ static void send_answer(struct sender *sender, const struct dgraft_address *to,
                                           .piece_count = answer->payload_bytes == 0 ? 1
                                                          : padding == 0             ? 2
                                                                                     : 3};
-    (void)dgraft_sender_send_frame(sender, &frame, answer_key(answer));
+    return !dgraft_sender_send_frame(sender, &frame, answer_key(answer)).lacks_room;
 }
 
-void dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
+bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
                           const struct dgraft_client_answer *answer)
 {
-    (sender->base->calls.machine_runs ? defer_answer : send_answer)(sender, to, answer);
+    if (sender->base->calls.machine_runs) {
+        defer_answer(sender, to, answer);
+        return true;
+    }
+    return send_answer(sender, to, answer);
 }
 
 void dgraft_sender_answer_now(struct sender *sender, const struct dgraft_request *request,
                               enum dgraft_client_result result, const char *text)
 {
     const struct dgraft_client_answer answer = answer_to(&request->request, result, text, strlen(text));
-    send_answer(sender, &request->source, &answer);
+    (void)send_answer(sender, &request->source, &answer);
 }
 
 void dgraft_sender_send_deferred(struct sender *sender)
@@ -80,7 +85,7 @@ void dgraft_sender_send_deferred(struct sender *sender)
     (void)pthread_mutex_unlock(&sender->answers_lock);
     while (deferred != NULL) {
         struct deferred_answer *next = deferred->next;
-        dgraft_sender_answer(sender, &deferred->to, &deferred->answer);
+        (void)dgraft_sender_answer(sender, &deferred->to, &deferred->answer);
         free(deferred);
         deferred = next;
     }

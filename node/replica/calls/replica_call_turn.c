@@ -192,7 +192,7 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
         }
     }
     dgraft_calls_wake(pool);
-    dgraft_outside_send_answers(&pool->outside);
+    dgraft_outside_collect(&pool->outside, driver);
     return dgraft_replica_note_leader(replica) || pool->ready.first != NULL || pool->outside.ready.first != NULL ||
            expiry_due_in_ns(replica) == 0;
 }

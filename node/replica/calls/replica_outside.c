@@ -19,20 +19,34 @@ static struct outside *outside_of(const struct outside_request *request)
     return &request->replica->pool->outside;
 }
 
-/* Answers. Each of these functions ends its request. */
+/* Answers. Each function whose name begins with "answer" is the last to use its request. */
 
-static void answer_bytes(struct outside_request *request, enum dgraft_client_result result, const void *bytes,
-                         size_t size)
+/* Returns false if the sender has no room for so large an answer now. */
+static bool try_answer(const struct outside_request *request, const void *bytes, size_t size)
 {
-    if (request->to.to.size != 0) {
-        reply_bytes(request->to, result, bytes, size);
+    struct dgraft_client_answer answer = request->to.answer;
+    answer.result = DGRAFT_CLIENT_OK;
+    answer.payload = bytes;
+    answer.payload_bytes = (uint32_t)size;
+    return dgraft_driver_try_answer(request->to.driver, &request->to.to, &answer);
+}
+
+/* Many large replies at once would leave the table before their requests are repeated, so a request keeps its own. */
+static void answer_with_reply(struct outside_request *request, const void *bytes, size_t size)
+{
+    if (try_answer(request, bytes, size)) {
+        dgraft_outside_release(request);
+    } else {
+        dgraft_outside_hold(request, bytes, size);
     }
-    dgraft_outside_release(request);
 }
 
 static void answer_plainly(struct outside_request *request, enum dgraft_client_result result)
 {
-    answer_bytes(request, result, NULL, 0);
+    if (request->to.to.size != 0) {
+        reply_bytes(request->to, result, NULL, 0);
+    }
+    dgraft_outside_release(request);
 }
 
 static void answer_refusal(struct outside_request *request, enum caller_refusal refusal, const void *bytes, size_t size)
@@ -76,7 +90,7 @@ static void answer_done(struct outside_request *request, dgraft_index index, con
         memcpy(payload + CALLER_RESULT_HEAD_BYTES + size, reply->bytes, reply->size);
     }
     request->to.answer.index = index;
-    answer_bytes(request, DGRAFT_CLIENT_OK, payload, CALLER_RESULT_HEAD_BYTES + size + reply->size);
+    answer_with_reply(request, payload, CALLER_RESULT_HEAD_BYTES + size + reply->size);
     free(payload);
 }
 
@@ -294,6 +308,16 @@ static bool declines(const struct dgraft_replica *replica, const struct dgraft_c
     return true;
 }
 
+static void take_repetition(struct outside_request *request, const struct dgraft_address *source, dgraft_time_ns now_ns)
+{
+    request->to.to = *source; /* the caller may have another socket by now, or be another process */
+    request->heard_at_ns = now_ns;
+    if (request->is_held && try_answer(request, request->bytes.iov_base, request->bytes.iov_len)) {
+        request->heard_at_ns = 0;
+        dgraft_outside_release_held(outside_of(request), 1);
+    }
+}
+
 void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request)
 {
@@ -309,10 +333,14 @@ void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *
         return;
     }
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
-    struct outside_request *own = dgraft_outside_find(&replica->pool->outside, &to.answer);
+    struct outside *outside = &replica->pool->outside;
+    if (outside->held.first != NULL && now_ns > ABANDONED_NS && now_ns - outside->swept_at_ns > NS_PER_S) {
+        outside->swept_at_ns = now_ns;
+        dgraft_outside_release_held(outside, now_ns - ABANDONED_NS);
+    }
+    struct outside_request *own = dgraft_outside_find(outside, &to.answer);
     if (own != NULL) {
-        own->to.to = to.to; /* the caller may have another socket by now, or be another process */
-        own->heard_at_ns = now_ns;
+        take_repetition(own, &to.to, now_ns);
         return;
     }
     const bool has_bytes = asked->kind == CALLER_SUBMIT || asked->kind == CALLER_QUERY;
@@ -379,15 +407,20 @@ void dgraft_outside_deliver(struct dgraft_replica *replica)
         } else if (request->to.answer.kind == CALLER_QUERY) {
             call_query(request);
             answered_bytes += request->reply.size;
+        } else if (request->term != replica->pool->outside.term) {
+            answer_plainly(request, DGRAFT_CLIENT_BUSY); /* another leader may have refused it meanwhile */
         } else {
             call_accept(request);
         }
     }
 }
 
-void dgraft_outside_send_answers(struct outside *outside)
+void dgraft_outside_collect(struct outside *outside, const struct dgraft_driver *driver)
 {
     static const char too_large[] = "the answer of `query` is too large: it may have 1048576 bytes (1 MiB)";
+    if (outside->ready.first != NULL) {
+        outside->term = dgraft_driver_leadership(driver).own_term;
+    }
     while (outside->answered.first != NULL) {
         struct outside_request *request = dgraft_outside_pop(&outside->answered);
         if (!request->reply.known) {
@@ -397,7 +430,7 @@ void dgraft_outside_send_answers(struct outside *outside)
         } else if (request->reply.size > DGRAFT_CALLER_BYTES_MAX) {
             answer_refusal(request, CALLER_REJECTED, too_large, sizeof too_large - 1);
         } else {
-            answer_bytes(request, DGRAFT_CLIENT_OK, request->reply.bytes, request->reply.size);
+            answer_with_reply(request, request->reply.bytes, request->reply.size);
         }
     }
 }

@@ -6,8 +6,8 @@
  *
  * What always holds:
  *
- *   - A command is proposed only after `accept` has allowed it, and only to this member's own log. If it were
- *     forwarded, it could take effect after the next leader has refused it.
+ *   - A command is proposed only after `accept` has allowed it, only to this member's own log, and only in the term
+ *     in which it was decided. Otherwise it could take effect after another leader has refused it.
  *   - A request keeps its struct until it is answered, and its repetitions get none. So a refusal never overtakes a try
  *     that this leader has stored. A read confirms that no earlier leader has stored one that can still commit.
  *   - At most OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX sessions belong to callers. The others are the members'.
@@ -34,8 +34,9 @@ struct outside_request {
     struct reply to;    /* names the request. Without an address, this member closes an idle session */
     struct iovec bytes; /* a copy of the command or question */
     uint32_t version;   /* that a command is meant for */
-    dgraft_term term;   /* of this member's leadership, when the read began; 0: no read has confirmed it */
+    dgraft_term term;   /* in which this member led when it last decided about the request */
     bool is_rejected;   /* by the program, and `reply` has the reason */
+    bool is_held;       /* it is done, and `bytes` has an answer for which the sender had no room */
     struct call_reply reply;
     dgraft_time_ns heard_at_ns; /* when it last arrived */
     struct dgraft_proposal proposal;
@@ -59,6 +60,9 @@ struct outside {
     unsigned evictions;           /* the same for idle sessions that are being closed */
     struct outside_list ready;    /* for `accept` or `query` */
     struct outside_list answered; /* by `query` */
+    struct outside_list held;
+    dgraft_time_ns swept_at_ns; /* when that list was last searched for requests that nobody repeats */
+    dgraft_term term; /* in which this member led at the last collection that found a request ready; 0: it did not */
     struct outside_replies replies;
 };
 
@@ -83,8 +87,8 @@ static inline bool dgraft_replica_takes_calls(const struct dgraft_replica_option
 /* Handles a request of one of the kinds CALLER_. */
 void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request);
-/* Sends the answers of `query`. Call it in a turn. */
-void dgraft_outside_send_answers(struct outside *outside);
+/* Sends the answers of `query`, and notes the term for dgraft_outside_deliver. Call it in a turn, before that. */
+void dgraft_outside_collect(struct outside *outside, const struct dgraft_driver *driver);
 /* Calls `accept` and `query` for some of the requests that are ready. Brief turns may run meanwhile. */
 void dgraft_outside_deliver(struct dgraft_replica *replica);
 /* Notes that the program refuses a request, and copies its reason. */
@@ -102,6 +106,10 @@ struct outside_request *dgraft_outside_find(struct outside *outside, const struc
 struct outside_request *dgraft_outside_take(struct dgraft_replica *replica, struct reply to, const uint8_t *bytes,
                                             size_t size);
 void dgraft_outside_release(struct outside_request *request);
+/* Keeps a request with a copy of its answer, or releases it if there is no room even for that. */
+void dgraft_outside_hold(struct outside_request *request, const void *answer, size_t size);
+/* Releases the held requests that have not arrived since then. */
+void dgraft_outside_release_held(struct outside *outside, dgraft_time_ns since_ns);
 void dgraft_outside_list_users(const struct outside *outside, struct outside_users *users);
 /* Returns the request that is a proposal's context; NULL if that is something else. */
 struct outside_request *dgraft_outside_request_of(const struct outside *outside, void *context);

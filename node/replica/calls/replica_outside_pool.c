@@ -37,7 +37,7 @@ struct outside_request *dgraft_outside_take(struct dgraft_replica *replica, stru
 {
     struct outside *outside = &replica->pool->outside;
     const bool is_full = outside->free == NULL && outside->used == OUTSIDE_REQUESTS_MAX;
-    if (is_full || size > OUTSIDE_BYTES_MAX - outside->bytes || !reserve_tables(outside)) {
+    if (is_full || outside->bytes + size > OUTSIDE_BYTES_MAX || !reserve_tables(outside)) {
         return NULL;
     }
     uint8_t *copy = malloc(size + 1);
@@ -66,6 +66,37 @@ void dgraft_outside_release(struct outside_request *request)
     dgraft_reply_free(&request->reply);
     request->next = outside->free;
     outside->free = request;
+}
+
+/* Held answers may exceed the limit, which then keeps new requests out until their callers have fetched them. */
+void dgraft_outside_hold(struct outside_request *request, const void *answer, size_t size)
+{
+    struct outside *outside = &request->replica->pool->outside;
+    void *copy = outside->bytes + size <= 2 * OUTSIDE_BYTES_MAX ? realloc(request->bytes.iov_base, size) : NULL;
+    if (copy == NULL) {
+        dgraft_outside_release(request);
+        return;
+    }
+    outside->bytes = outside->bytes - request->bytes.iov_len + size;
+    request->bytes.iov_base = memcpy(copy, answer, size);
+    request->bytes.iov_len = size;
+    request->is_held = true;
+    dgraft_reply_free(&request->reply);
+    dgraft_outside_push(&outside->held, request);
+}
+
+void dgraft_outside_release_held(struct outside *outside, dgraft_time_ns since_ns)
+{
+    struct outside_list held = outside->held;
+    outside->held = (struct outside_list){.first = NULL};
+    while (held.first != NULL) {
+        struct outside_request *request = dgraft_outside_pop(&held);
+        if (request->heard_at_ns < since_ns) {
+            dgraft_outside_release(request);
+        } else {
+            dgraft_outside_push(&outside->held, request);
+        }
+    }
 }
 
 void dgraft_outside_list_users(const struct outside *outside, struct outside_users *users)
