@@ -90,8 +90,9 @@ class Kills(Scene):
         service = self.started()
         caller = service.caller()
         waits = []
-        while min(waits, default=150) >= 150:  # the first repetition comes after this many ms
-            self.assertLess(len(waits), 20, waits)
+        # A request is repeated after 150 ms. One short wait proves nothing: the kill may fall between two requests.
+        while len(waits) < 3 or max(waits[-3:]) >= 150:
+            self.assertLess(len(waits), 30, waits)
             waits.append(service.time_failover(caller))
 
     def test_each_leader_has_a_higher_term(self):
