@@ -714,6 +714,8 @@ void sim_sessions_free(struct sim_run *run);
 /* sim_forward.c */
 /* Returns whether the nodes have the option `forward`. */
 bool sim_forwards(const struct sim_run *run);
+/* Returns whether they forward proposals. A driver that has a replica's calls forwards only those. */
+bool sim_forwards_proposals(const struct sim_run *run);
 /* Draws whether a client ignores which node leads. */
 bool sim_forward_at_any_node(struct sim_run *run);
 /* Returns the initial members that have applied their own removal. */

@@ -9,6 +9,11 @@ bool sim_forwards(const struct sim_run *run)
     return sim_does(run, SIM_ACT_FORWARD) || sim_does(run, SIM_ACT_CALLS);
 }
 
+bool sim_forwards_proposals(const struct sim_run *run)
+{
+    return sim_does(run, SIM_ACT_FORWARD) && !sim_does(run, SIM_ACT_CALLS);
+}
+
 bool sim_forward_at_any_node(struct sim_run *run)
 {
     return sim_does(run, SIM_ACT_FORWARD) && sim_random_chance(&run->act_random[SIM_ACT_FORWARD], AT_ANY_NODE);

@@ -95,7 +95,7 @@ static bool propose(struct transfer *transfer, uint32_t command_bytes)
 /* A forwarded command is in a session, whose head is part of its record. */
 static uint64_t log_bytes(const struct transfer *transfer, uint32_t command_bytes)
 {
-    const uint32_t head_bytes = sim_forwards(transfer->run) ? DGRAFT_SESSION_BYTES : 0;
+    const uint32_t head_bytes = sim_forwards_proposals(transfer->run) ? DGRAFT_SESSION_BYTES : 0;
     return TRANSFER_BYTES / command_bytes * dgraft_record_bytes(head_bytes + command_bytes);
 }
 
@@ -273,7 +273,7 @@ bool sim_transfers(struct sim_run *run)
     if (restart(&transfer) && send_commands(&transfer, sizes[sim_random_below(random, 4)]) &&
         send_backlog(&transfer, sizes[sim_random_below(random, 4)]) &&
         (run->plan.snapshots.every == 0 || send_snapshot(&transfer))) {
-        transfer.proposer = sim_forwards(run) ? transfer.follower : transfer.leader;
+        transfer.proposer = sim_forwards_proposals(run) ? transfer.follower : transfer.leader;
         send_reordered(&transfer, sizes[sim_random_below(random, 4)]);
     }
     sim_network_heal(&run->network);
