@@ -302,6 +302,37 @@ static void meet_cluster(struct kv_client *client, const struct kv_ask *ask, con
     }
 }
 
+static bool is_verdict(const struct kv_ask *ask, const struct dgraft_client_answer *answer)
+{
+    return answer->result == DGRAFT_CLIENT_REFUSED && caller_kind_is_known(ask->kind) &&
+           (answer->index == CALLER_REJECTED || answer->index == CALLER_OUTDATED);
+}
+
+/* Notes what an answer shows about the cluster, its leader and the session. */
+static void learn_from_answer(struct kv_client *client, struct kv_ask *ask, const struct dgraft_frame *frame,
+                              const struct dgraft_address *source, dgraft_time_ns now_ns)
+{
+    const struct dgraft_client_answer *answer = &frame->answer;
+    const bool is_from_leader = answer->result == DGRAFT_CLIENT_OK || is_verdict(ask, answer);
+    if (ask->server == KV_LEADER && (is_from_leader || answer->leader != 0)) {
+        meet_cluster(client, ask, frame, source, now_ns);
+    }
+    for (unsigned i = 0; i < client->server_count; i++) {
+        if (dgraft_client_server_address(&client->servers[i], source) >= 0) {
+            ask->silent &= ~(UINT64_C(1) << i);
+        }
+    }
+    if (ask->name == client->session && answer->result == DGRAFT_CLIENT_OK) { /* only an entry keeps it open */
+        client->used_at_ns = kv_client_session_now(client);
+    }
+    if (is_from_leader) {
+        note_done(client, ask, source, frame->header.from);
+    }
+    if (is_from_leader && ask->server == KV_LEADER) {
+        dgraft_client_status_poll_leader(client, frame->header.from, now_ns);
+    }
+}
+
 static void take_answer(struct kv_client *client, const struct dgraft_frame *frame,
                         const struct dgraft_datagram *message, dgraft_time_ns now_ns)
 {
@@ -312,28 +343,10 @@ static void take_answer(struct kv_client *client, const struct dgraft_frame *fra
     }
     const bool current = is_current(client, ask, &message->source, frame->header.from, now_ns);
     const bool refuses_call = answer->result == DGRAFT_CLIENT_REFUSED && caller_kind_is_known(ask->kind);
-    const bool is_verdict = refuses_call && (answer->index == CALLER_REJECTED || answer->index == CALLER_OUTDATED);
-    const bool is_from_leader = answer->result == DGRAFT_CLIENT_OK || is_verdict;
     ask->answered = true;
     client->trip_ns = current ? now_ns - ask->sent_at_ns : client->trip_ns;
-    if (ask->server == KV_LEADER && (is_from_leader || answer->leader != 0)) {
-        meet_cluster(client, ask, frame, &message->source, now_ns);
-    }
-    for (unsigned i = 0; i < client->server_count; i++) {
-        if (dgraft_client_server_address(&client->servers[i], &message->source) >= 0) {
-            ask->silent &= ~(UINT64_C(1) << i);
-        }
-    }
-    if (ask->name == client->session && answer->result == DGRAFT_CLIENT_OK) { /* only an entry keeps it open */
-        client->used_at_ns = kv_client_session_now(client);
-    }
-    if (is_from_leader) {
-        note_done(client, ask, &message->source, frame->header.from);
-    }
-    if (is_from_leader && ask->server == KV_LEADER) {
-        dgraft_client_status_poll_leader(client, frame->header.from, now_ns);
-    }
-    if (is_verdict) {
+    learn_from_answer(client, ask, frame, &message->source, now_ns);
+    if (is_verdict(ask, answer)) {
         take_verdict(client, ask, answer);
         return;
     }
