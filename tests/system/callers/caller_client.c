@@ -7,6 +7,8 @@
  *     submit SIZE TEXT, query SIZE TEXT, retry SESSION SEQUENCE TOKEN SIZE TEXT
  *                                END TOTAL REPLY_SIZE LOST SESSION SEQUENCE TOKEN WHY; LOST: 1 result, 2 reply
  *     begin LINE, then end       the same, with the call on another thread
+ *     many THREADS LINE          makes that call on several threads
+ *     gather                     how many of these are DONE and have lost nothing, when they have ended
  *     fork LINE                  the same in a child, which then closes the caller
  *     load WORKER THREADS COUNT  starts threads, each of which adds COUNT times; 0: until `join`
  *     done                       how many of these commands are done
@@ -21,7 +23,7 @@
 #include <stdatomic.h>
 #include <sys/wait.h>
 
-enum { LINE_BYTES = 700, CROWD_THREADS = 16, CROWD_MAX = 1000 };
+enum { LINE_BYTES = 700, CROWD_THREADS = 16, CROWD_MAX = 1000, MANY_MAX = 64 };
 
 static struct dgraft_caller_options options;
 static struct dgraft_caller *caller;
@@ -179,6 +181,36 @@ static void run_crowd(uint64_t count)
     }
 }
 
+static struct {
+    pthread_t thread;
+    char line[LINE_BYTES];
+} many[MANY_MAX];
+static unsigned many_count;
+
+static void start_many(const char *text)
+{
+    many_count = (unsigned)take_number(&text);
+    CHECK(many_count <= MANY_MAX, "too many threads");
+    for (unsigned i = 0; i < many_count; i++) {
+        (void)snprintf(many[i].line, LINE_BYTES, "%s", text + strspn(text, " "));
+        CHECK(pthread_create(&many[i].thread, NULL, make_call, many[i].line) == 0, "cannot start a thread");
+    }
+}
+
+static unsigned gather_many(void)
+{
+    unsigned whole = 0;
+    for (unsigned i = 0; i < many_count; i++) {
+        const char *outcome = many[i].line;
+        (void)pthread_join(many[i].thread, NULL);
+        const bool is_done = take_number(&outcome) == DGRAFT_REPLICA_DONE;
+        (void)take_number(&outcome);
+        (void)take_number(&outcome);
+        whole += is_done && take_number(&outcome) == 0;
+    }
+    return whole;
+}
+
 /* Returns false for a line that has an answer of its own. */
 static bool obey_line(const char *line, unsigned *threads)
 {
@@ -186,6 +218,8 @@ static bool obey_line(const char *line, unsigned *threads)
         *threads = start_workers(line + strlen("load "));
     } else if (begins_with(line, "crowd ")) {
         run_crowd(number_after(line, "crowd "));
+    } else if (begins_with(line, "many ")) {
+        start_many(line + strlen("many "));
     } else if (begins_with(line, "stop")) {
         dgraft_caller_stop(caller);
     } else if (begins_with(line, "close")) {
@@ -213,6 +247,8 @@ static void serve_line(char *line)
     } else if (begins_with(line, "fork ")) {
         (void)snprintf(begun, sizeof begun, "%s", line + strlen("fork "));
         call_in_child(begun);
+    } else if (begins_with(line, "gather")) {
+        (void)printf("%u\n", gather_many());
     } else if (begins_with(line, "done")) {
         (void)printf("%u\n", done);
     } else if (begins_with(line, "join")) {

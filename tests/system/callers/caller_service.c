@@ -1,13 +1,14 @@
 /* A member that counts callers' commands (messages.h). With BEFORE_CALLERS it builds against dgraft 0.4.0.
  *
  *     caller_service directory=D [id=N members=LIST key=FILE program=NAME election=MS admin=2 commit=FILE
- *                                 without=accept,query]
+ *                                 without=accept,query version=N nap=MS]
  *
  * It answers each line of its input with one line:
  *
  *     status      LEADER TERM
  *     tally       TOTAL FAULTS, by a linearizable read
  *     transfer N  the end of that call
+ *     upgrade     the same for an upgrade to version 2
  *     hold        END TOTAL REPLY_SIZE of its own command "hold 1000", which has half a second
  *     retry       the same for a retry of that */
 #include "messages.h"
@@ -22,6 +23,7 @@ static struct state {
 } state;
 
 static const char *state_path;
+static unsigned query_ms; /* how long the question "nap" takes */
 
 static bool is_whole(const void *message, size_t size)
 {
@@ -88,6 +90,12 @@ static void answer_question(void *unused, const void *question, size_t size)
     }
     if (begins_with(question, "slow")) {
         nap_ms(2000);
+    } else if (begins_with(question, "nap")) {
+        nap_ms(query_ms);
+        return;
+    } else if (!begins_with(question, "total")) {
+        dgraft_replica_reply("ignored", 7);
+        dgraft_replica_refuse("there is no such question");
     }
     dgraft_replica_reply(&state.tally, sizeof state.tally);
 }
@@ -146,6 +154,8 @@ static void serve_line(struct dgraft_replica *replica, const char *line)
         (void)printf("%" PRIu64 " %" PRIu64 "\n", tally.total, tally.faults);
     } else if (begins_with(line, "transfer ")) {
         (void)printf("%d\n", dgraft_replica_transfer(replica, (unsigned)number_after(line, "transfer "), NULL, 0));
+    } else if (begins_with(line, "upgrade")) {
+        (void)printf("%d\n", dgraft_replica_upgrade(replica, 2, NULL, 0));
     } else {
         const enum dgraft_replica_end end = begins_with(line, "hold")
                                                 ? dgraft_replica_submit(replica, own, sizeof own, &result, 500)
@@ -174,6 +184,8 @@ int main(int count, char **arguments)
     options.accept = without != NULL && strstr(without, "accept") != NULL ? NULL : check_command;
     options.query = without != NULL && strstr(without, "query") != NULL ? NULL : answer_question;
 #endif
+    options.version = number_option_of(arguments, "version");
+    query_ms = number_option_of(arguments, "nap");
     state_path = option_of(arguments, "commit");
     if (state_path != NULL) {
         read_state();

@@ -7,6 +7,7 @@ a caller_service that was built against a release without callers.
 import argparse
 import os
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -95,6 +96,27 @@ class Kills(Scene):
             self.assertLess(len(waits), 30, waits)
             waits.append(service.time_failover(caller))
 
+    def test_a_command_that_waits_through_another_leaders_term_is_applied_once(self):
+        """Member 2 refuses it for the upgrade, so the caller submits it anew. Member 1 still has the first copy."""
+        service = self.service(version=2)
+        for n in service.ids:
+            service.start(n, nap=60 if n == 1 else 0)
+        service.transfer(1)
+        asker, caller = service.caller(), service.caller()
+        self.expect_calls_to_work(asker)
+        self.expect_calls_to_work(caller)
+        asker.ask("many 64 query 0 nap")
+        time.sleep(0.3)  # if these pauses are too short, the test only passes more easily
+        caller.ask("begin submit 0 echo 0")
+        time.sleep(0.3)
+        until("the upgrade", lambda: numbers(service.members[1], "upgrade") == (DONE,))
+        service.transfer(2)
+        self.expect(call(caller, "end"), DONE)
+        service.transfer(1)
+        asker.ask("gather")
+        self.expect(call(caller, "query 0 total"), DONE, total=3)  # it waits behind all that member 1 has
+        self.assertEqual(service.tallies(), {(3, 0)})
+
     def test_each_leader_has_a_higher_term(self):
         service = self.started()
         terms = []
@@ -119,6 +141,20 @@ class Calls(Scene):
             member.crash()  # the caller refuses these by itself
         self.expect(call(caller, "submit", MIB + 1, "echo 0"), NOT_DONE, str(MIB))
         self.expect(call(caller, "query", MIB + 1, "echo 0"), NOT_DONE, str(MIB))
+
+    def test_many_large_replies_at_once_all_arrive(self):
+        service = self.started(1)
+        caller = service.caller()
+        self.expect_calls_to_work(caller)
+        for _ in range(3):  # a busy machine can lose the transfer of one, but without care a third of them are lost
+            caller.ask("many 64 submit 0 echo", MIB)
+            if caller.ask("gather") == "64":
+                return
+        self.fail("replies were lost in each round")
+
+    def test_a_query_can_refuse(self):
+        refused = self.expect(call(self.started(1).caller(), "query 0 riddle"), NOT_DONE, reply_size=0)
+        self.assertEqual(refused.why, "there is no such question")
 
     def test_a_refused_command_never_reaches_the_log(self):
         service = self.started(1)
@@ -155,6 +191,8 @@ class Calls(Scene):
         service.start_all(without="query")
         self.expect(call(caller, "submit 0 echo 0"), DONE, total=1)
         self.expect(call(caller, "query 0 total"), NOT_DONE, "`query`")
+        service.start_all(without="accept")  # a late copy could reach a later start that has the callback
+        self.expect(call(caller, "submit 0 echo 0"), UNKNOWN, "`accept`")
 
     def test_one_given_server_is_enough_without_admin(self):
         service = self.started(admin=2)
