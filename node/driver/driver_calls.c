@@ -76,7 +76,7 @@ void dgraft_driver_answer(struct dgraft_driver *driver, const struct dgraft_addr
 bool dgraft_driver_try_answer(struct dgraft_driver *driver, const struct dgraft_address *to,
                               const struct dgraft_client_answer *answer)
 {
-    return dgraft_sender_answer(&driver->sender, to, answer);
+    return dgraft_sender_is_answering(&driver->sender, to, answer) || dgraft_sender_answer(&driver->sender, to, answer);
 }
 
 bool dgraft_driver_write_ready(const struct dgraft_driver *driver)

@@ -331,6 +331,13 @@ static bool key_in_flight(const struct dgraft_lane *lane, uint64_t key, dgraft_t
     return false;
 }
 
+bool dgraft_fragments_has_key(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
+                              const struct dgraft_address *address, uint64_t key)
+{
+    const struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
+    return lane != NULL && key != 0 && key_in_flight(lane, key, now_ns);
+}
+
 static void append(struct dgraft_lane *lane, struct outgoing *message)
 {
     struct outgoing **at = &lane->first;

@@ -260,8 +260,8 @@ enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
 /* Call it before the program is given an answer that does not pass through the driver: see `publish_status`. */
 void dgraft_driver_before_answer(struct dgraft_driver *driver);
 
-/* As dgraft_driver_answer, for a client's address. Returns false if the answer needs fragments, and those that are under
- * way leave no room for them. */
+/* As dgraft_driver_answer, for a client's address, and only in a turn. Sends nothing while a large answer to the same
+ * request is under way, which a smaller one would overtake. Returns false if there is no room for its fragments. */
 bool dgraft_driver_try_answer(struct dgraft_driver *driver, const struct dgraft_address *to,
                               const struct dgraft_client_answer *answer);
 

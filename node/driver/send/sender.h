@@ -88,7 +88,10 @@ void dgraft_sender_send_fetched(struct sender *sender, const struct dgraft_actio
 
 /* sender_answers.c */
 
-/* As dgraft_driver_try_answer. */
+/* Returns whether the fragments of an answer to the same request are under way. */
+bool dgraft_sender_is_answering(struct sender *sender, const struct dgraft_address *to,
+                                const struct dgraft_client_answer *answer);
+/* As dgraft_driver_answer. Returns false if there is no room for its fragments. */
 bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
                           const struct dgraft_client_answer *answer);
 /* Sends the answers that the state machine gave while it applied. */

@@ -70,6 +70,14 @@ bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to
     return send_answer(sender, to, answer);
 }
 
+bool dgraft_sender_is_answering(struct sender *sender, const struct dgraft_address *to,
+                                const struct dgraft_client_answer *answer)
+{
+    struct dgraft_fragments *fragments =
+        sender->client_fragments != NULL ? sender->client_fragments : sender->fragments;
+    return dgraft_fragments_has_key(fragments, sender->base->now_ns, to, answer_key(answer));
+}
+
 void dgraft_sender_answer_now(struct sender *sender, const struct dgraft_request *request,
                               enum dgraft_client_result result, const char *text)
 {

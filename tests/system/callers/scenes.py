@@ -144,13 +144,11 @@ class Calls(Scene):
 
     def test_many_large_replies_at_once_all_arrive(self):
         service = self.started(1)
-        caller = service.caller()
-        self.expect_calls_to_work(caller)
-        for _ in range(3):  # a busy machine can lose the transfer of one, but without care a third of them are lost
-            caller.ask("many 64 submit 0 echo", MIB)
-            if caller.ask("gather") == "64":
-                return
-        self.fail("replies were lost in each round")
+        callers = [service.caller(), service.caller()]
+        for _ in range(2):
+            for caller in callers:
+                caller.ask("many 64 submit 0 echo", MIB)
+            self.assertEqual([caller.ask("gather") for caller in callers], ["64", "64"])
 
     def test_a_query_can_refuse(self):
         refused = self.expect(call(self.started(1).caller(), "query 0 riddle"), NOT_DONE, reply_size=0)

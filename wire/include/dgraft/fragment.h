@@ -83,6 +83,10 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_fragments_send(struct dgraft_fragments
  * overtake them. */
 bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 
+/* Returns whether dgraft_fragments_send would send nothing for this key, because such a message is under way. */
+bool dgraft_fragments_has_key(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
+                              const struct dgraft_address *address, uint64_t key);
+
 /* Returns whether another message to this address would have to wait until an earlier one has arrived. */
 bool dgraft_fragments_would_queue(struct dgraft_fragments *fragments, const struct dgraft_address *address);
 
