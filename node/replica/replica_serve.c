@@ -79,14 +79,12 @@ static void propose_forwarded(struct dgraft_driver *driver, const struct dgraft_
 }
 
 /* Callers learn the members from it, so they need it also if `admin` is off. */
-static void answer_brief_status(struct dgraft_replica *replica, struct reply reply)
+static void answer_brief_status(struct reply reply)
 {
     struct dgraft_driver_status status;
     dgraft_driver_status(reply.driver, &status);
-    char *text =
-        dgraft_admin_brief_json(&(struct admin_status){.driver = &status,
-                                                       .now_ns = dgraft_replica_clock_ns(replica),
-                                                       .fingerprint = dgraft_driver_fingerprint(reply.driver)});
+    char *text = dgraft_admin_brief_json(&(struct admin_status){
+        .driver = &status, .now_ns = status.at_ns, .fingerprint = dgraft_driver_fingerprint(reply.driver)});
     reply_text(reply, text != NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, text != NULL ? text : "");
     free(text);
 }
@@ -96,7 +94,7 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
     struct dgraft_replica *replica = context;
     if (request_is_brief_status(&request->request) && dgraft_replica_takes_calls(&replica->program) &&
         replica->driver != NULL) {
-        answer_brief_status(replica, reply_to(driver, request));
+        answer_brief_status(reply_to(driver, request));
         return;
     }
     switch (request->request.kind) {

@@ -165,7 +165,7 @@ static void driver_options(const struct dgraft_node_options *options, dgraft_nod
         .requests = node->loop.admin != NULL ? dgraft_admin_handler(node->loop.admin) : options->requests,
         .sink = options->sink,
         .listener = node->loop.admin != NULL ? dgraft_admin_listener(node->loop.admin) : options->listener,
-        .clock = system->now_ns,
+        .clock = system->driver_ns,
         .clock_context = system->context,
         .cache_bytes_max = options->cache_bytes_max,
         .fragmented_bytes_max = options->fragmented_bytes_max,
@@ -471,7 +471,7 @@ static enum dgraft_status open_admin(struct dgraft_node *node, const struct dgra
     node->loop.admin = dgraft_admin_new(&(struct dgraft_admin_options){.requests = options->requests,
                                                                        .listener = options->listener,
                                                                        .fields = options->status_fields,
-                                                                       .clock = node->system->now_ns,
+                                                                       .clock = node->system->driver_ns,
                                                                        .clock_context = node->system->context,
                                                                        .clients_apart = serves_apart(options)});
     if (node->loop.admin != NULL && options->program != NULL) {
@@ -533,7 +533,7 @@ static enum dgraft_status open_parts(struct dgraft_node *node, const struct dgra
     if (node->system->adjust_driver != NULL) {
         node->system->adjust_driver(node->system->context, &driver);
     }
-    status = dgraft_driver_open(&driver, dgraft_system_now_ns(node->system), &node->loop.driver, why);
+    status = dgraft_driver_open(&driver, node->system->driver_ns(node->system->context), &node->loop.driver, why);
     if (status != DGRAFT_OK) {
         return status;
     }

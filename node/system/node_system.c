@@ -19,6 +19,12 @@ static dgraft_time_ns read_clock(void *context)
     return clock_now_ns(CLOCK_MONOTONIC);
 }
 
+static dgraft_time_ns read_driver_clock(void *context)
+{
+    (void)context;
+    return clock_now_ns(CLOCK_BOOTTIME);
+}
+
 static uint64_t read_wall_clock(void *context)
 {
     (void)context;
@@ -73,6 +79,7 @@ static int lock_directory(void *context, const char *path)
 }
 
 static struct node_system posix = {.now_ns = read_clock,
+                                   .driver_ns = read_driver_clock,
                                    .wall_ns = read_wall_clock,
                                    .draw = draw_number,
                                    .open_udp = open_udp,

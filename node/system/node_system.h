@@ -8,8 +8,9 @@
 
 struct node_system {
     void *context;
-    struct dgraft_fs *fs; /* it has `describe` */
-    dgraft_time_ns (*now_ns)(void *context);
+    struct dgraft_fs *fs;                       /* it has `describe` */
+    dgraft_time_ns (*now_ns)(void *context);    /* for the deadlines of calls: it stands still during a suspend */
+    dgraft_time_ns (*driver_ns)(void *context); /* the clock of the loop's turns, which does not */
     uint64_t (*wall_ns)(void *context);
     /* Returns false if there are no random numbers. */
     bool (*draw)(void *context, uint64_t *number);

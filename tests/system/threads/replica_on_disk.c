@@ -650,6 +650,9 @@ static void a_removed_member_saves_or_refuses(void)
 int main(void)
 {
     temp_directory_make(room);
+    node_clock_stop(); /* as after a suspend, so that it shows if a node mixes its clock with CLOCK_MONOTONIC */
+    node_clock_skip_ms(3600000);
+    node_clock_run();
     commands_share_commits_and_go_on_during_a_save();
     a_restored_state_is_committed();
     a_retry_gets_its_reply_or_is_told();

@@ -171,6 +171,7 @@ bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk)
     member->system = (struct node_system){.context = member,
                                           .fs = &disk->fs,
                                           .now_ns = read_clock,
+                                          .driver_ns = read_clock,
                                           .wall_ns = read_clock,
                                           .draw = draw_number,
                                           .open_udp = open_socket,
