@@ -19,6 +19,11 @@
 /* Members know callers' sessions by this timeout: their own have a longer one. */
 #define CALLER_SESSION_NS (600 * NS_PER_S)
 
+/* A leader closes a session to make room only if it has been unused for the first of these times. So an answer NO_SESSION
+ * that comes within the second cannot be to a duplicate of a command that was applied. */
+#define CALLER_EVICT_AFTER_NS (250 * NS_PER_MS)
+#define CALLER_PROMPT_NS      (200 * NS_PER_MS)
+
 #define CALLER_HEAD_BYTES        8u /* of OPEN, SUBMIT and QUERY: program u32, version u32 */
 #define CALLER_RESULT_HEAD_BYTES 8u /* of the answer to SUBMIT: flags u32, size of the result u32 */
 

@@ -145,8 +145,10 @@ bool dgraft_sessions_has_other_token(const struct sessions *sessions, dgraft_ind
 /* Returns whether a session exists, and was opened with this timeout of whole seconds and any token. */
 bool dgraft_sessions_has_timeout(const struct sessions *sessions, dgraft_index id, uint64_t timeout_ns);
 
-/* Returns how many sessions have such a timeout, and writes the ids of up to `most`, the one unused longest first. */
-uint32_t dgraft_sessions_list(const struct sessions *sessions, uint64_t timeout_ns, dgraft_index *ids, uint32_t most);
+/* Returns how many sessions have such a timeout. Writes the ids of up to `most` that no entry after `unused_after` has
+ * used, the one unused longest first. */
+uint32_t dgraft_sessions_list(const struct sessions *sessions, uint64_t timeout_ns, dgraft_index unused_after,
+                              dgraft_index *ids, uint32_t most);
 
 /* Returns a hash of everything except the statistics. Equal tables have equal digests. */
 uint64_t dgraft_sessions_digest(const struct sessions *sessions);

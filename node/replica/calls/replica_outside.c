@@ -189,19 +189,20 @@ static bool has_room_for_session(const struct outside *outside, uint32_t callers
  * A session with a request under way is not idle, although the table does not show that yet. Otherwise:
  *   1. Its command is proposed, and then its end. Both are applied, and the answer is lost.
  *   2. A duplicate of the request gets NO_SESSION.
- *   3. The caller has sent the command only once, so it submits it again in a new session. */
+ *   3. The caller has sent the command only once, so it submits it again in a new session.
+ * A session that was just used is spared for the same reason: see CALLER_EVICT_AFTER_NS. */
 static bool evict_idle_sessions(struct dgraft_replica *replica, const struct sessions *sessions)
 {
     struct outside *outside = &replica->pool->outside;
     struct outside_users users;
-    dgraft_index idle[2 * OUTSIDE_OPENINGS_MAX];
+    dgraft_index idle[2 * OUTSIDE_OPENINGS_MAX] = {0};
     const uint32_t listed = sizeof idle / sizeof idle[0];
     if (sessions->count + outside->openings < OUTSIDE_SESSIONS_MAX) {
         return true;
     }
-    const uint32_t count = dgraft_sessions_list(sessions, CALLER_SESSION_NS, idle, listed);
+    const uint32_t count = dgraft_sessions_list(sessions, CALLER_SESSION_NS, outside->aged, idle, listed);
     dgraft_outside_list_users(outside, &users);
-    for (uint32_t i = 0; i < count && i < listed && !has_room_for_session(outside, count); i++) {
+    for (uint32_t i = 0; i < listed && idle[i] != 0 && !has_room_for_session(outside, count); i++) {
         const struct reply nobody = {.driver = replica->driver, .answer = {.client = idle[i], .kind = CALLER_CLOSE}};
         struct outside_request *eviction =
             dgraft_outside_may_use(&users, idle[i]) ? NULL : dgraft_outside_take(replica, nobody, NULL, 0);
@@ -210,11 +211,17 @@ static bool evict_idle_sessions(struct dgraft_replica *replica, const struct ses
     return has_room_for_session(outside, count);
 }
 
-static void open_session(struct outside_request *request, const struct sessions *sessions)
+static void open_session(struct outside_request *request, const struct sessions *sessions, dgraft_index applied)
 {
     struct outside *outside = outside_of(request);
+    const dgraft_time_ns now_ns = dgraft_replica_clock_ns(request->replica);
+    if (now_ns - outside->aging_since_ns >= CALLER_EVICT_AFTER_NS) {
+        outside->aged = outside->aging;
+        outside->aging = applied;
+        outside->aging_since_ns = now_ns;
+    }
     if (outside->openings == OUTSIDE_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
-        answer_plainly(request, DGRAFT_CLIENT_BUSY); /* until other requests have ended */
+        answer_plainly(request, DGRAFT_CLIENT_BUSY); /* until other requests have ended, or sessions have aged */
         return;
     }
     outside->openings += propose(request);
@@ -275,7 +282,7 @@ static void decide(struct outside_request *request, dgraft_term confirmed_term)
     } else if (kind == CALLER_SUBMIT) {
         decide_command(request, sessions, applied, is_confirmed);
     } else if (kind == CALLER_OPEN) {
-        open_session(request, sessions);
+        open_session(request, sessions, applied);
     } else if (owns_session(sessions, &request->to.answer)) {
         (void)propose(request);
     } else {

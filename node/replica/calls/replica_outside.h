@@ -11,7 +11,7 @@
  *   - A request keeps its struct until it is answered, and its repetitions get none. So a refusal never overtakes a try
  *     that this leader has stored. A read confirms that no earlier leader has stored one that can still commit.
  *   - At most OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX sessions belong to callers. The others are the members'.
- *   - A session is not closed to make room while it has a request under way.
+ *   - A session is not closed to make room while it has a request under way, or within CALLER_EVICT_AFTER_NS of a use.
  *
  * For the node's threads, one at a time. */
 #ifndef REPLICA_OUTSIDE_H
@@ -56,10 +56,13 @@ struct outside {
     unsigned used;                    /* of the requests: the others were never touched */
     struct outside_request *free;
     size_t bytes;
-    unsigned openings;            /* proposed, and not answered yet */
-    unsigned evictions;           /* the same for idle sessions that are being closed */
-    struct outside_list ready;    /* for `accept` or `query` */
-    struct outside_list answered; /* by `query` */
+    unsigned openings;             /* proposed, and not answered yet */
+    unsigned evictions;            /* the same for idle sessions that are being closed */
+    dgraft_index aged;             /* an entry that was applied at least CALLER_EVICT_AFTER_NS ago */
+    dgraft_index aging;            /* the next one, */
+    dgraft_time_ns aging_since_ns; /* which was applied by then */
+    struct outside_list ready;     /* for `accept` or `query` */
+    struct outside_list answered;  /* by `query` */
     struct outside_list held;
     dgraft_time_ns swept_at_ns; /* when that list was last searched for requests that nobody repeats */
     dgraft_term term; /* in which this member led at the last collection that found a request ready; 0: it did not */

@@ -282,10 +282,11 @@ class Crowd(Scene):
         size = 10000 if given.long else 4400  # more than all sessions
         service = self.started(1)
         member = service.members[1]
-        idle, hasty = service.caller(), service.caller(timeout=500)
-        self.expect(call(idle, "submit 0 echo 0"), DONE, total=1)
+        idle, hasty = [service.caller() for _ in range(3)], service.caller(timeout=500)
+        for caller in idle:
+            self.expect(call(caller, "submit 0 echo 0"), DONE)
         unknown = self.leave_unknown(service, hasty, "hold 0")
-        until("the command to be applied", lambda: service.tallies() == {(2, 0)})
+        until("the command to be applied", lambda: service.tallies() == {(4, 0)})
         service.hold()
         until("the member's own command to be sent", lambda: numbers(member, "hold")[0] == UNKNOWN)
         service.await_held()
@@ -293,9 +294,12 @@ class Crowd(Scene):
         for _ in range(size // 200):
             with service.caller() as crowd:
                 crowd.ask("crowd 200")
-        self.assertEqual(numbers(member, "retry"), (DONE, 3, 1000))
+        self.assertEqual(numbers(member, "retry"), (DONE, 5, 1000))
         self.expect(self.retry(hasty, unknown, "hold 0"), GIVEN_UP)
-        self.expect(call(idle, "submit 0 echo 0"), DONE, total=size + 4)
+        # On a busy machine one may learn too late that its session has ended, and its command is then UNKNOWN.
+        done = [call(caller, "submit 0 echo 0").end for caller in idle].count(DONE)
+        self.assertGreater(done, 0)
+        self.assertEqual(service.tallies(), {(size + 5 + done, 0)})
 
 
 class Keys(Scene):

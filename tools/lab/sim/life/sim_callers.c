@@ -138,7 +138,7 @@ static void wake_callers_at_risk(struct sim_life_world *world, const struct sess
     dgraft_index idlest[2 * CROWD_BURST];
     const uint32_t listed = sizeof idlest / sizeof idlest[0];
     const bool is_full =
-        dgraft_sessions_list(sessions, CALLER_SESSION_NS, idlest, listed) >= OUTSIDE_SESSIONS_MAX - listed;
+        dgraft_sessions_list(sessions, CALLER_SESSION_NS, UINT64_MAX, idlest, listed) >= OUTSIDE_SESSIONS_MAX - listed;
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         struct sim_callers_client *client = &world->callers->clients[i];
         bool is_at_risk = false;
@@ -159,7 +159,8 @@ static const struct sessions *sessions_of(const struct sim_life_member *member)
 static bool keeps_sessions(const struct sim_life_member *leader, const dgraft_index *own, uint32_t own_count)
 {
     const struct sessions *sessions = sessions_of(leader);
-    if (dgraft_sessions_list(sessions, CALLER_SESSION_NS, NULL, 0) > OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX) {
+    if (dgraft_sessions_list(sessions, CALLER_SESSION_NS, UINT64_MAX, NULL, 0) >
+        OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX) {
         return sim_life_fail(leader, "I-CALL-CROWD", "has too many sessions of callers");
     }
     for (uint32_t i = 0; i < own_count; i++) {
@@ -184,7 +185,7 @@ static bool survives_crowd(struct sim_life_world *world)
         const struct sim_life_member *leader = find_leader(world);
         if (leader != NULL && !dgraft_driver_leadership(leader->process.driver).is_behind) {
             if (own_count == 0) {
-                own_count = dgraft_sessions_list(sessions_of(leader), FORWARD_SESSION_NS, own, 64);
+                own_count = dgraft_sessions_list(sessions_of(leader), FORWARD_SESSION_NS, UINT64_MAX, own, 64);
                 own_count = own_count < 64 ? own_count : 64;
             }
             if (!keeps_sessions(leader, own, own_count)) {
