@@ -337,7 +337,9 @@ void dgraft_client_send(struct kv_client *client, struct kv_ask *ask, dgraft_tim
         return;
     }
     ask->silent |= ask->probed ? 0 : UINT64_C(1) << ask->sent_to;
-    ask->first_sent_at_ns = ask->sent ? ask->first_sent_at_ns : now_ns;
+    if (!ask->sent && ask->kind == CALLER_SUBMIT) {
+        ask->first_sent_at_ns = kv_client_session_now(client);
+    }
     ask->sent = ask->sent || !ask->opens;
     if (!needs_fragments(client, ask)) {
         struct dgraft_outgoing outgoing = {

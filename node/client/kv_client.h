@@ -75,7 +75,7 @@ struct kv_ask {
     size_t padding;
     dgraft_time_ns deadline_ns;
     dgraft_time_ns sent_at_ns;
-    dgraft_time_ns first_sent_at_ns; /* if `sent`, and it is no retry */
+    dgraft_time_ns first_sent_at_ns; /* of a caller's new command, on the host's session_clock */
     dgraft_time_ns retry_at_ns;
     dgraft_time_ns wait_ns; /* how long to wait for an answer before the next try */
     unsigned sent_to;       /* KV_DONE: the server that did it, unless it answered from an unknown address */

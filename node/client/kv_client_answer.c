@@ -152,7 +152,7 @@ static void end_session(struct kv_client *client, struct kv_ask *ask)
         ask->verdict = KV_VERDICT_NO_SESSION;
     }
     if (ask->kind == CALLER_SUBMIT && !ask->may_be_done &&
-        kv_client_now(client) - ask->first_sent_at_ns < CALLER_PROMPT_NS) { /* see caller_protocol.h */
+        kv_client_session_now(client) - ask->first_sent_at_ns < CALLER_PROMPT_NS) { /* see caller_protocol.h */
         dgraft_client_finish(client, ask, KV_REFUSED, "its session had ended: submit the command again");
         return;
     }

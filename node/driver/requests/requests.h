@@ -163,7 +163,8 @@ enum dgraft_status dgraft_proposals_submit(struct requests *requests, struct dgr
 uint32_t dgraft_proposals_take_in(struct requests *requests);
 /* Removes the commands from the waiting proposals, and returns them as a list. The caller answers them. */
 struct dgraft_proposal *dgraft_proposals_take_commands(struct requests *requests);
-/* Refuses the waiting commands if the term has changed since the last call: another leader may have decided about them. */
+/* Refuses the waiting commands and ends of sessions if the term has changed since the last call: another leader may have
+ * refused such a command, or used such a session. */
 void dgraft_proposals_refuse_stale(struct requests *requests, dgraft_term term);
 /* Returns how many of the waiting proposals should be sent before the others are encoded. */
 uint32_t dgraft_proposals_ahead(const struct requests *requests);

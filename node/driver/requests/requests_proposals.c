@@ -172,16 +172,27 @@ struct dgraft_proposal *dgraft_proposals_take_commands(struct requests *requests
     return commands.first;
 }
 
+static bool closes_session(const struct dgraft_proposal *proposal)
+{
+    struct dgraft_session_entry entry;
+    return proposal->kind == DGRAFT_ENTRY_SESSION &&
+           dgraft_session_entry_decode(proposal->made, proposal->made_bytes, &entry) == DGRAFT_ACCEPT &&
+           entry.act == DGRAFT_SESSION_CLOSE;
+}
+
 void dgraft_proposals_refuse_stale(struct requests *requests, dgraft_term term)
 {
     if (requests->proposals.term == term) {
         return;
     }
     requests->proposals.term = term;
-    for (struct dgraft_proposal *proposal = dgraft_proposals_take_commands(requests), *next; proposal != NULL;
-         proposal = next) {
-        next = proposal->next;
-        refuse(requests, proposal, DGRAFT_OUTCOME_NOT_LEADER, 0);
+    for (uint32_t left = dgraft_proposals_take_in(requests); left > 0; left--) {
+        struct dgraft_proposal *proposal = pop_proposal(&requests->proposals.queue);
+        if (proposal->kind == DGRAFT_ENTRY_COMMAND || closes_session(proposal)) {
+            refuse(requests, proposal, DGRAFT_OUTCOME_NOT_LEADER, 0);
+        } else {
+            push_proposal(&requests->proposals.queue, proposal);
+        }
     }
 }
 

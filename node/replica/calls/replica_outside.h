@@ -22,12 +22,13 @@
 #include "replica_state.h"
 #include "reply.h"
 
-#define OUTSIDE_REQUESTS_MAX 4096u
-#define OUTSIDE_BYTES_MAX    ((size_t)64 * 1024 * 1024) /* of their payloads together */
-#define OUTSIDE_SESSIONS_MAX 2048u
-#define OUTSIDE_OPENINGS_MAX 256u /* under way */
-#define OUTSIDE_BUCKETS      1024u
-#define OUTSIDE_USER_BITS    65536u
+#define OUTSIDE_REQUESTS_MAX   4096u
+#define OUTSIDE_BYTES_MAX      ((size_t)64 * 1024 * 1024)  /* of their payloads together */
+#define OUTSIDE_HELD_BYTES_MAX ((size_t)128 * 1024 * 1024) /* of the answers that wait for the sender */
+#define OUTSIDE_SESSIONS_MAX   2048u
+#define OUTSIDE_OPENINGS_MAX   256u /* under way */
+#define OUTSIDE_BUCKETS        1024u
+#define OUTSIDE_USER_BITS      65536u
 
 struct outside_request {
     struct dgraft_replica *replica;
@@ -64,6 +65,7 @@ struct outside {
     struct outside_list ready;     /* for `accept` or `query` */
     struct outside_list answered;  /* by `query` */
     struct outside_list held;
+    size_t held_bytes;
     dgraft_time_ns swept_at_ns; /* when that list was last searched for requests that nobody repeats */
     dgraft_term term; /* in which this member led at the last collection that found a request ready; 0: it did not */
     struct outside_replies replies;

@@ -60,7 +60,7 @@ void dgraft_outside_release(struct outside_request *request)
 {
     struct outside *outside = &request->replica->pool->outside;
     *find_link(outside, &request->to.answer) = request->next_in_bucket;
-    outside->bytes -= request->bytes.iov_len;
+    *(request->is_held ? &outside->held_bytes : &outside->bytes) -= request->bytes.iov_len;
     free(request->bytes.iov_base);
     request->bytes.iov_base = NULL;
     dgraft_reply_free(&request->reply);
@@ -68,16 +68,17 @@ void dgraft_outside_release(struct outside_request *request)
     outside->free = request;
 }
 
-/* Held answers may exceed the limit, which then keeps new requests out until their callers have fetched them. */
+/* Held answers have a limit of their own, or those of a caller that has died would keep all others out. */
 void dgraft_outside_hold(struct outside_request *request, const void *answer, size_t size)
 {
     struct outside *outside = &request->replica->pool->outside;
-    void *copy = outside->bytes + size <= 2 * OUTSIDE_BYTES_MAX ? realloc(request->bytes.iov_base, size) : NULL;
+    void *copy = outside->held_bytes + size <= OUTSIDE_HELD_BYTES_MAX ? realloc(request->bytes.iov_base, size) : NULL;
     if (copy == NULL) {
         dgraft_outside_release(request);
         return;
     }
-    outside->bytes = outside->bytes - request->bytes.iov_len + size;
+    outside->bytes -= request->bytes.iov_len;
+    outside->held_bytes += size;
     request->bytes.iov_base = memcpy(copy, answer, size);
     request->bytes.iov_len = size;
     request->is_held = true;
