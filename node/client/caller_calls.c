@@ -62,7 +62,7 @@ static const char *perform(struct dgraft_caller *caller, struct kv_call *call, c
 static enum dgraft_replica_end make_call(struct dgraft_caller *caller, struct kv_call *call, const void *bytes,
                                          size_t size, struct dgraft_replica_result *result)
 {
-    struct dgraft_replica_result unread;
+    struct dgraft_replica_result unread = {.reply = NULL};
     const char *fault = perform(caller, call, bytes, size);
     if (fault != NULL) {
         call->ask.fate = KV_REFUSED;

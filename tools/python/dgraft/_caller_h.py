@@ -8,7 +8,6 @@ from ._library import function
 PREFIX = 'dgraft_caller_'
 
 
-
 class Options(Structure):
     _fields_ = [('servers', c_char_p), ('key_file', c_char_p), ('program', c_char_p), ('timeout_ms', c_uint)]
 
