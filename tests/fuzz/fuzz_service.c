@@ -86,7 +86,7 @@ static bool collect(void *context, struct dgraft_driver *driver)
     if (replica->pool == NULL) {
         return false;
     }
-    dgraft_outside_send_answers(&replica->pool->outside);
+    dgraft_outside_collect(&replica->pool->outside, driver);
     return replica->pool->outside.ready.first != NULL;
 }
 
