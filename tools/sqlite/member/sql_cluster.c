@@ -70,7 +70,8 @@ static int fail_to_begin(struct sql_cluster *cluster, const char *what, const st
     }
     struct dgraft_replica_status status = {.lacks_room = false};
     dgraft_replica_get_status(cluster->replica, &status);
-    const bool is_full = status.lacks_room || sql_machine_check_room(&cluster->machine, 0, 0) != 0;
+    const int error = sql_machine_check_room(&cluster->machine, 0, 0);
+    const bool is_full = error != 0 ? sql_is_full(error) : status.lacks_room;
     return SQL_FAIL(why, is_full ? SQLITE_FULL : SQL_NOT_DONE, "%s: %s", what, result->why);
 }
 

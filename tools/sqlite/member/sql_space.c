@@ -21,6 +21,9 @@ static bool majority_lacks_room(struct sql_cluster *cluster, uint64_t change_byt
 int sql_space_check(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t file_bytes, struct sql_why *why)
 {
     const int error = sql_machine_check_room(&cluster->machine, change_bytes, file_bytes);
+    if (error != 0 && !sql_is_full(error)) {
+        return SQL_FAIL(why, SQL_NOT_DONE, "not committed: %s: %s", cluster->machine.directory, sql_error_text(error));
+    }
     if (error != 0) {
         return SQL_FAIL(why, SQLITE_FULL, "not committed: %s has no room for it and %u MiB more (%s): make room there",
                         cluster->machine.directory, (unsigned)(SQL_MARGIN_BYTES >> 20), sql_error_text(error));

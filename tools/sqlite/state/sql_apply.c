@@ -69,7 +69,7 @@ static bool apply_new(struct sql_machine *machine, const void *bytes, size_t siz
     if (sql_is_full(error) && sql_room_lend_to_commit(&machine->room, machine->state.ledger.file_bytes)) {
         error = store_command(machine, &command, &next);
     }
-    if (sql_is_full(error)) {
+    if (sql_may_pass(error)) {
         sql_machine_stall(machine, error);
     } else if (error != 0 || (error = publish_ledger(machine, &command, &next)) != 0) {
         sql_machine_lose(machine, NULL, error);

@@ -25,7 +25,7 @@ int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
             break;
         }
         if (got < 0 && errno != EINTR) {
-            return EIO;
+            return file_error_is_shortage(errno) ? errno : EIO;
         }
         done += got > 0 ? (size_t)got : 0;
     }
@@ -36,6 +36,11 @@ int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
 bool sql_is_full(int error)
 {
     return error != 0 && file_error_status(error) == DGRAFT_STATUS_FULL;
+}
+
+bool sql_may_pass(int error)
+{
+    return sql_is_full(error) || file_error_is_shortage(error);
 }
 
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size)

@@ -41,6 +41,9 @@ int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES]);
 /* Returns whether an error only means that a file cannot grow now. */
 bool sql_is_full(int error);
 
+/* Returns whether an error is that, or a shortage of open files or memory. The same call may succeed later. */
+bool sql_may_pass(int error);
+
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size);
 
 /* Replaces a descriptor below 3, which would receive the output of a program that has closed its own. -1 stays. */

@@ -158,8 +158,9 @@ static int begin_change(struct sql_image *image, uint32_t block, const uint8_t *
 {
     (void)pthread_mutex_lock(&image->lock);
     keep_for_views(image, block, old);
-    image->digest += hash_of(block, checksum) - hash_of(block, sql_map_get(&image->checksums, block));
+    const uint64_t difference = hash_of(block, checksum) - hash_of(block, sql_map_get(&image->checksums, block));
     const int error = sql_map_set(&image->checksums, block, checksum);
+    image->digest += error == 0 ? difference : 0;
     (void)pthread_mutex_unlock(&image->lock);
     return error;
 }

@@ -3,6 +3,7 @@
 
 #include "sql_spool.h"
 
+#include <dgraft/advice.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -20,6 +21,7 @@ const char *sql_error_text(int error)
 {
     return error == EBADMSG   ? "stored bytes are damaged"
            : error == ENOTSUP ? "the data is from a newer version of dgraft"
+           : error == EMFILE  ? "too many open files; " DGRAFT_ADVICE_FILES
            : error == ESTALE  ? "the file was replaced during the transaction"
                               : strerror(error);
 }
@@ -124,7 +126,7 @@ bool sql_machine_lend_room(void *context, uint64_t bytes)
 bool sql_machine_is_full(struct sql_machine *machine)
 {
     (void)pthread_mutex_lock(&machine->lock);
-    const bool is_full = machine->full != 0 || sql_is_full(machine->fault);
+    const bool is_full = sql_is_full(machine->full) || sql_is_full(machine->fault);
     (void)pthread_mutex_unlock(&machine->lock);
     return is_full;
 }
@@ -228,7 +230,7 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
     if (error != 0) {
         sql_state_clear(&loaded);
         (void)sql_directory_remove(machine->directory, SQL_NEW_DATA_NAME);
-        if (sql_is_full(error)) {
+        if (sql_may_pass(error)) {
             sql_machine_stall(machine, error);
         } else {
             sql_machine_lose(machine, NULL, error);

@@ -7,7 +7,7 @@
 /* sql_machine.c. In the replica's functions, `replica` may be NULL. */
 void sql_machine_lose(struct sql_machine *machine, struct dgraft_replica *replica, int error);
 
-/* Tells the replica that there is no room, and that the state is whole. Call it without the lock. */
+/* Tells the replica that there is a shortage, and that the state is whole. Call it without the lock. */
 void sql_machine_stall(struct sql_machine *machine, int error);
 
 /* sql_apply.c */
