@@ -2,6 +2,7 @@
  * consistent, writes again what may not be durable, and marks the log's end. docs/log-format.md, "What a start writes",
  * has the order. */
 #include "inspect_start.h"
+#include "shortage.h"
 #include "stateless.h"
 #include "storage_private.h"
 
@@ -721,10 +722,10 @@ enum dgraft_status dgraft_storage_reopen(const struct dgraft_storage_options *op
      * written. */
     enum dgraft_status status =
         open_directory(old->disk.fs, old->directory, old->disk.place, options, DGRAFT_RECORDS_SUMMED, &opened, why);
-    if (status == DGRAFT_STATUS_FULL) {
+    if (status != DGRAFT_OK && dgraft_why_is_shortage(why)) {
         struct dgraft_why locked = {.text = ""};
-        const enum dgraft_status held = lock_directory(old, &locked); /* keeps others out until there is free space */
-        if (held == DGRAFT_OK) {
+        const enum dgraft_status held = lock_directory(old, &locked); /* keeps others out meanwhile */
+        if (held == DGRAFT_OK || dgraft_why_is_shortage(&locked)) {
             dgraft_writer_lack(&old->writer);
         } else {
             status = held;

@@ -3,6 +3,7 @@
  * success are warnings, too: a log that has only warnings and errors would otherwise end with the fault. */
 #include "driver_top.h"
 #include "only_voter.h"
+#include "shortage.h"
 
 #include <stdio.h>
 
@@ -91,12 +92,14 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
     return started;
 }
 
-/* As restart_store. If data is missing from the directory, a new process would not find it either. */
+/* As restart_storage. If data is missing from the directory, a new process would not find it either. */
 static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft_why *why)
 {
     const enum dgraft_status status = restart_storage(driver, why);
     if (status == DGRAFT_STATUS_DAMAGED || status == DGRAFT_STATUS_NOT_FOUND) {
         dgraft_driver_lose_files(driver, why);
+    } else if (status != DGRAFT_OK && dgraft_why_is_shortage(why)) {
+        dgraft_storage_stall(driver->log.storage, why);
     }
     return status;
 }

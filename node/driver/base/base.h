@@ -208,7 +208,7 @@ void dgraft_health_notice_damage(struct base *base, const struct dgraft_why *why
 /* Reports a fault after which this node must stop taking part. */
 void dgraft_health_notice_fatal(struct base *base, const struct dgraft_why *why);
 /* Handles entries from `first` on that cannot be read at the moment, for another reason than damage. They are read
- * again later. If that fails for long, this node stops taking part. */
+ * again later. If that fails for long, and not for a shortage, this node stops taking part. */
 void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum dgraft_status status,
                                      const struct dgraft_why *why);
 /* Takes the report of damage. Returns false if nothing is left to do about it. */

@@ -1,8 +1,8 @@
 /* The node's health: whether it takes part, and which faults the modules have found (base.h). */
 #include "base.h"
+#include "shortage.h"
 
-/* How long entries may be unreadable before the disk counts as failed. The path to a disk may recover, or other parts
- * of the process may close some files. */
+/* How long entries may be unreadable before the disk counts as failed. The path to a disk may recover. */
 #define UNREAD_NS (30 * NS_PER_S)
 
 /* After a pause of this length without a failed read, the time begins again. Failed reads are repeated more often. */
@@ -30,7 +30,9 @@ void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum
                         (unsigned long long)first, why->text);
     }
     unread->newest_ns = base->now_ns;
-    if (status == DGRAFT_STATUS_IO && base->now_ns - unread->since_ns >= UNREAD_NS) {
+    if (dgraft_why_is_shortage(why)) {
+        unread->since_ns = base->now_ns;
+    } else if (status == DGRAFT_STATUS_IO && base->now_ns - unread->since_ns >= UNREAD_NS) {
         dgraft_health_notice_fatal(base, why);
     }
 }

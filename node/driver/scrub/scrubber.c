@@ -1,6 +1,8 @@
 /* Paces the steps of the scrub, and reports what they find (scrubber.h). */
 #include "scrubber.h"
 
+#include "shortage.h"
+
 /* How much a step reads, approximately: see storage.h. */
 #define STEP_BYTES UINT64_C(262144)
 
@@ -33,7 +35,8 @@ static bool finish_step(void *owner, const struct job_result *result, struct dgr
     struct scrubber *scrubber = owner;
     const bool snapshot = dgraft_storage_scrubs_snapshot(scrubber->log->storage);
     (void)event;
-    if (snapshot && (result->status == DGRAFT_STATUS_DAMAGED || result->status == DGRAFT_STATUS_IO)) {
+    const bool is_unreadable = result->status == DGRAFT_STATUS_IO && !dgraft_why_is_shortage(&result->why);
+    if (snapshot && (result->status == DGRAFT_STATUS_DAMAGED || is_unreadable)) {
         scrubber->found++;
         dgraft_snapshotter_replace(scrubber->snapshotter, &result->why);
     } else if (result->status == DGRAFT_STATUS_DAMAGED) {

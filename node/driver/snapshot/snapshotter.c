@@ -87,6 +87,7 @@ dgraft_time_ns dgraft_snapshotter_wake_at(const struct snapshotter *snapshotter)
     const dgraft_time_ns times[] = {making->room_until_ns,
                                     look_at_ns,
                                     snapshotter->verify_at_ns,
+                                    snapshotter->verify_again_ns,
                                     snapshotter->applier->rebuild.at_ns,
                                     dgraft_retry_wake_at(snapshotter),
                                     snapshotter->quarantine->marks.again_at_ns};

@@ -211,6 +211,7 @@ struct snapshotter {
     uint64_t marked;                     /* the last fingerprint that was stored without a snapshot */
     bool unverified;                     /* the newest snapshot must be checked */
     dgraft_time_ns verify_at_ns;         /* a start has not checked it, and that follows at this time; 0: it has */
+    dgraft_time_ns verify_again_ns;      /* a shortage has interrupted the check until then */
     bool rebuild_verified;    /* it was checked for the next attempt to rebuild the state, or is being checked */
     struct dgraft_why unread; /* why a loader could not read it */
     struct dgraft_snapshots_stats stats;

@@ -56,6 +56,19 @@ static void pause(struct sim_run *run, struct sim_node *node)
     sim_trace_line(&run->trace, node->id, "paused");
 }
 
+/* In a quarter of the cases the process lacks descriptors instead of space: for all opens, or for a few. */
+static void cause_shortage(struct sim_run *run, struct sim_node *node)
+{
+    const uint64_t drawn = sim_random_below(&run->random, 3 * run->plan.segment_bytes);
+    const bool lacks_space = drawn % 4 != 0;
+    node->disk->free_bytes = lacks_space ? drawn : UINT64_MAX / 2;
+    node->disk->refused_opens = 0;
+    if (!lacks_space) {
+        node->disk->refused_opens = drawn % 8 == 0 ? 1000000 : 200000;
+    }
+    sim_trace_line(&run->trace, node->id, lacks_space ? "disk fills up" : "runs out of descriptors");
+}
+
 static void part(struct sim_run *run)
 {
     if (run->plan.nodes < 2) {
@@ -101,8 +114,7 @@ static void strike(struct sim_run *run, struct sim_node *node, enum fault fault)
         sim_trace_line(&run->trace, node->id, "next sync fails");
         break;
     case FAULT_FULL:
-        node->disk->free_bytes = sim_random_below(&run->random, 3 * run->plan.segment_bytes);
-        sim_trace_line(&run->trace, node->id, "disk fills up");
+        cause_shortage(run, node);
         break;
     case FAULT_CLOSE:
         sim_node_close(node);

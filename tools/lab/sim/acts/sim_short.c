@@ -71,6 +71,7 @@ bool sim_low_on_space(struct sim_run *run)
     }
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         run->nodes[id].disk->free_bytes = 0;
+        run->nodes[id].disk->refused_opens = 0;
         run->nodes[id].disk->full_seen = 0;
     }
     if (!run_short(run)) {

@@ -213,6 +213,14 @@ static void change_name(struct sim_disk *disk, int path, int to, int inode)
     disk->changes[disk->change_count++] = (struct sim_name_change){.path = path, .to = to, .inode = inode};
 }
 
+static bool lacks_descriptor(struct sim_disk *disk)
+{
+    const bool lacks = disk->refused_opens > 0 && disk->free_bytes != UINT64_MAX &&
+                       sim_random_chance(&disk->random, disk->refused_opens);
+    disk->full_seen += lacks;
+    return lacks;
+}
+
 static int fs_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
 {
     struct sim_disk *disk = disk_of(fs);
@@ -225,7 +233,7 @@ static int fs_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open m
         handle++;
     }
     const int name = name_of(disk, path);
-    if (handle == SIM_DISK_OPEN_MAX || name < 0) {
+    if (handle == SIM_DISK_OPEN_MAX || name < 0 || lacks_descriptor(disk)) {
         return -EMFILE;
     }
     if (mode == DGRAFT_FS_CREATE) {
@@ -633,6 +641,9 @@ static int fs_sync_directory(struct dgraft_fs *fs, const char *path)
     uint32_t kept = 0;
     bool last = false;
 
+    if (!disk->crashed && lacks_descriptor(disk)) {
+        return -EMFILE;
+    }
     if (!powered(disk, &last)) {
         return -EIO;
     }
@@ -667,6 +678,9 @@ static int fs_list(struct dgraft_fs *fs, const char *path, int (*found)(void *co
 
     if (disk->crashed) {
         return -EIO;
+    }
+    if (lacks_descriptor(disk)) {
+        return -EMFILE;
     }
     for (int i = 0; i < SIM_DISK_FILES_MAX && inode < 0; i++) {
         inode = strcmp(disk->names[i].path, path) == 0 ? disk->names[i].now : -1;

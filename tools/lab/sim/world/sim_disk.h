@@ -86,6 +86,7 @@ struct sim_disk {
     uint64_t crash_in;           /* the power fails during this change from now on; 0: never */
     uint32_t failing_syncs;      /* how many of the next syncs fail, and lose what they should have written */
     uint32_t sync_failures_seen; /* how many did, since its owner set it to 0 */
+    uint32_t refused_opens;      /* of a million, for lack of descriptors; only while `free_bytes` has a bound */
     uint32_t full_seen;          /* writes and new files refused for lack of space, likewise */
     bool crashed;                /* every operation fails until sim_disk_power_on */
     uint64_t operations;

@@ -1,4 +1,5 @@
 /* A simulated node: opening, turns, writes, crashes, and what its callbacks report. */
+#include "shortage.h"
 #include "sim_run.h"
 
 #include <disk_format.h>
@@ -320,8 +321,7 @@ static void check_heard(struct sim_node *node)
 static void open_failed(struct sim_node *node, enum dgraft_status status, const struct dgraft_why *why)
 {
     struct sim_run *run = node->run;
-    const bool excused = node->disk->crashed ||
-                         ((status == DGRAFT_STATUS_FULL) && node->disk->free_bytes != UINT64_MAX) ||
+    const bool excused = node->disk->crashed || (dgraft_why_is_shortage(why) && node->disk->free_bytes != UINT64_MAX) ||
                          node->disk->sync_failures_seen > 0 || sim_durable_refused(node, status) ||
                          (status == DGRAFT_STATUS_TOO_NEW && sim_versions_too_old(node));
 
@@ -651,7 +651,9 @@ void sim_node_turn(struct sim_node *node)
     if (status.poisoned && !too_old && !waits_for_space(node, &status) && !sim_check_broken(node->check)) {
         run->counts.of[SIM_COUNT_POISONED]++;
         sim_trace_line(&run->trace, node->id, "poisoned: %s", status.poisoned_why.text);
-        if (node->disk->sync_failures_seen == 0 && node->disk->full_seen == 0) {
+        const bool has_no_cause =
+            node->disk->full_seen == 0 || (node->disk->refused_opens > 0 && !status.waits_for_room);
+        if (node->disk->sync_failures_seen == 0 && has_no_cause) {
             sim_check_fail(node->check, "node %u stops taking part, and its disk did nothing wrong: %s", node->id,
                            status.poisoned_why.text);
             return;
