@@ -41,6 +41,17 @@ class Import(Case):
         self.assertIn(run(TOOL, "import", "m1.plain", "other").split()[-1], said)
         self.assertIn("replicated already", run(*IMPORT, code=1))
 
+    def test_a_schema_of_a_later_release_is_accepted_unless_other_pages_are_damaged(self):
+        run("sqlite3", "m1", f"CREATE TABLE t AS {rows(50, 1000)}", f"CREATE TABLE later AS {rows(50, 1000)}",
+            "PRAGMA writable_schema = ON", "UPDATE sqlite_master SET sql = sql || ' NEWLY KNOWN' WHERE name = 'later'")
+        sound = Path("m1").read_bytes()
+        Path("m1").write_bytes(sound[:8192] + bytes(4096) + sound[12288:])
+        self.assertIn("malformed", run(*IMPORT, code=1))
+        Path("m1").write_bytes(sound)
+        self.assertIn("cannot read all of its schema", run(*IMPORT))
+        self.assertEqual(self.worker().open().sql("PRAGMA writable_schema = ON", COUNT), [50])
+        self.assertEqual(data("m1").read_bytes()[4096:len(sound)], sound[4096:])
+
     def test_a_wal_file_that_hides_commits_is_refused_and_a_torn_one_is_not(self):
         run("sqlite3", "m1", ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode = WAL", "CREATE TABLE t(x)",
             *[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 51)])

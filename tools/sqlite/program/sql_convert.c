@@ -114,12 +114,35 @@ static int note_check(void *verdict, int count, char **values, char **names)
     return 0;
 }
 
+/* A newer SQLite may have written the schema. This one then skips what it cannot parse, and finds those pages unused,
+ * which it reports last. Nor can it check a schema that needs the program's own functions. */
+static bool is_sound(const struct conversion *job, sqlite3 *database)
+{
+    struct sql_why unparsed = {""};
+    struct sql_why verdict = {""};
+    if (sqlite3_exec(database, "SELECT count(*) FROM sqlite_master", NULL, NULL, NULL) == SQLITE_CORRUPT) {
+        sql_explain(&unparsed, "SQLite %s cannot read all of its schema, so it is checked only in part: %.400s",
+                    sqlite3_libversion(), sqlite3_errmsg(database));
+        (void)sqlite3_exec(database, "PRAGMA writable_schema = ON", NULL, NULL, NULL);
+    }
+    if (sqlite3_exec(database, "PRAGMA quick_check(1)", note_check, &verdict, NULL) == SQLITE_CORRUPT) {
+        return false;
+    }
+    const bool is_excused = unparsed.text[0] != '\0' && strstr(verdict.text, "never used") != NULL;
+    if (strncmp(verdict.text, "***", 3) == 0 && !is_excused) {
+        return false;
+    }
+    if (unparsed.text[0] != '\0') {
+        sql_log(SQLITE_WARNING, job->from, unparsed.text);
+    }
+    return true;
+}
+
 /* SQLite makes the copy, because the source may be in use, or have a WAL file. */
 static bool copy_plain(struct conversion *job, const char *source, const char *path)
 {
     sqlite3 *from = NULL;
     sqlite3 *to = NULL;
-    struct sql_why verdict = {""};
     int code = sql_system_open(source, &from, SQLITE_OPEN_READWRITE);
     if (code == SQLITE_OK && (code = sqlite3_open(path, &to)) == SQLITE_OK) {
         (void)sqlite3_busy_timeout(from, BUSY_MS);
@@ -127,18 +150,12 @@ static bool copy_plain(struct conversion *job, const char *source, const char *p
         code = backup != NULL ? sqlite3_backup_step(backup, -1) : sqlite3_errcode(to);
         (void)sqlite3_backup_finish(backup);
     }
-    /* The check cannot run on a schema that needs the program's own functions, and then finds nothing. */
-    if (code == SQLITE_DONE &&
-        sqlite3_exec(to, "PRAGMA quick_check(1)", note_check, &verdict, NULL) == SQLITE_CORRUPT) {
+    if (code == SQLITE_DONE && !is_sound(job, to)) {
         code = SQLITE_CORRUPT;
     }
     (void)sqlite3_close(from);
     (void)sqlite3_close(to);
-    if (code != SQLITE_DONE || strncmp(verdict.text, "***", 3) == 0) {
-        return SQL_FAIL(job->why, false, "cannot import it: %s",
-                        sqlite3_errstr(code != SQLITE_DONE ? code : SQLITE_CORRUPT));
-    }
-    return true;
+    return code == SQLITE_DONE || SQL_FAIL(job->why, false, "cannot import it: %s", sqlite3_errstr(code));
 }
 
 /* Reads from `view` if that is set, which checks each block. The header must not depend on the version of SQLite that has
