@@ -70,7 +70,8 @@ bool sql_beside_check_new(const char *path, struct sql_why *why)
     return SQL_FAIL(why, false,
                     "%s" SQL_DIRECTORY_SUFFIX
                     " has a member's data, but this file is not its card: put the card back, or write `" SQL_PROGRAM
-                    " = 1` into a new one and give the settings again; or move the directory away",
+                    " = 1` into a new one and give the settings again. Then `.restore` in the sqlite3 shell brings a "
+                    "plain backup into the cluster. To use a plain file instead, move the directory away",
                     path);
 }
 

@@ -194,8 +194,7 @@ static bool is_plain(const struct opening *opening, bool has_directory, bool has
     if (opening->kind == KIND_CARD || (opening->makes_cards && asks_for_replication(opening->uri))) {
         return false;
     }
-    return opening->kind == KIND_OTHER ? !has_data || !opening->makes_cards || sql_beside_is_unfinished(opening->name)
-                                       : !has_directory;
+    return opening->kind == KIND_OTHER ? !has_data || sql_beside_is_unfinished(opening->name) : !has_directory;
 }
 
 /* It is not inlined, because a thread that opens only plain files may have a small stack. */
