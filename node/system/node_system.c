@@ -42,7 +42,8 @@ static enum dgraft_status open_udp(void *context, const struct dgraft_udp_option
 {
     (void)context;
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
-    return dgraft_udp_open(options, out, why->text, sizeof why->text);
+    why->code = dgraft_udp_open(options, out, why->text, sizeof why->text);
+    return why->code;
 }
 
 static struct pollfd poll_for_input(const struct dgraft_transport *transport)

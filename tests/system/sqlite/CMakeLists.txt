@@ -32,7 +32,7 @@ if(NOT DGRAFT_SANITIZE)
     target_include_directories(wrong_digest PRIVATE "${PROJECT_SOURCE_DIR}/tools/sqlite/state")
     find_program(DGRAFT_SYSTEM_PYTHON python3 HINTS /usr/bin)
     foreach(name bank members outcomes waits disks tool scripts processes pager codes lost stale cards readme
-                 getting_in import serve guide)
+                 getting_in import serve guide surroundings)
         add_test(NAME sqlite/${name} COMMAND ${DGRAFT_SYSTEM_PYTHON} -B -m unittest -v test_${name}
                  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
         set_tests_properties(sqlite/${name} PROPERTIES LABELS sqlite TIMEOUT ${DGRAFT_HANG_SECONDS}

@@ -40,13 +40,34 @@ static int open_card(struct sql_link *link)
     return open(link->path, O_RDONLY | O_CLOEXEC);
 }
 
+/* What a search has learned about this process. */
+struct search {
+    bool may_start;
+    uint64_t no_address_ns;   /* when a start has first failed for its address; 0: none has */
+    struct sql_why as_member; /* why it is not the member */
+};
+
+/* A process without the address soon stops trying, because its starts would look like progress to other guests. */
+static int try_start(const struct sql_start *start, struct sql_queue **queue, struct search *search)
+{
+    const int code = search->may_start ? sql_member_find(start, queue, &search->as_member) : SQLITE_PERM;
+    if (code != SQL_NO_ADDRESS) {
+        return code;
+    }
+    if (search->no_address_ns == 0) {
+        search->no_address_ns = sql_now_ns();
+    }
+    search->may_start = sql_now_ns() < search->no_address_ns + EARLY_NS;
+    sql_pause_ms(50);
+    return SQLITE_PERM;
+}
+
 /* Returns SQLITE_BUSY while another process starts, and SQL_MEMBER_GONE if this one cannot. */
-static int try_member(struct sql_link *link, const struct sql_start *start, int card)
+static int try_member(struct sql_link *link, const struct sql_start *start, int card, struct search *search)
 {
     struct sql_queue *queue = NULL;
-    struct sql_why as_member = {"start a program that opens the database, or `dgraft-sqlite serve`"};
     struct sql_why as_guest;
-    const int found = link->guest_only ? SQLITE_PERM : sql_member_find(start, &queue, &as_member);
+    const int found = try_start(start, &queue, search);
     if (found == SQLITE_OK) {
         if ((link->connection = malloc(sizeof *link->connection)) == NULL) {
             return SQL_FAIL(&link->why, SQLITE_NOMEM, "out of memory");
@@ -55,11 +76,12 @@ static int try_member(struct sql_link *link, const struct sql_start *start, int 
         return SQLITE_OK;
     }
     if (found != SQLITE_BUSY && found != SQLITE_PERM) {
-        return SQL_FAIL(&link->why, found, "%s", as_member.text);
+        return SQL_FAIL(&link->why, found, "%s", search->as_member.text);
     }
     const int code = sql_guest_open(link->directory, card, link->access, &link->guest, &as_guest);
     if (code == SQL_MEMBER_GONE) {
-        return SQL_FAIL(&link->why, found == SQLITE_BUSY ? found : code, "%s; %s", as_guest.text, as_member.text);
+        return SQL_FAIL(&link->why, found == SQLITE_BUSY ? found : code, "%s; %s", as_guest.text,
+                        search->as_member.text);
     }
     return code == SQLITE_OK ? code : SQL_FAIL(&link->why, code, "%s", as_guest.text);
 }
@@ -75,7 +97,9 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
     int code;
     uint64_t progress = 0;
     uint64_t renewed_ns = 0;
-    for (uint64_t waited_ns = sql_now_ns(); (code = try_member(link, start, card)) != SQLITE_OK;) {
+    struct search search = {.may_start = !link->guest_only,
+                            .as_member = {"start a program that opens the database, or `dgraft-sqlite serve`"}};
+    for (uint64_t waited_ns = sql_now_ns(); (code = try_member(link, start, card, &search)) != SQLITE_OK;) {
         const bool waits = code == SQLITE_BUSY || code == SQL_MEMBER_GONE;
         const uint64_t before = progress;
         progress = sql_startup_progress(link->directory);

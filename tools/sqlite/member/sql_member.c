@@ -11,6 +11,7 @@
 #include "sql_process.h"
 #include "sql_startup.h"
 
+#include <dgraft/sealing.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <semaphore.h>
@@ -42,7 +43,8 @@ struct sql_member {
     bool runs;           /* under the process's lock */
     bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
     bool serves;
-    unsigned wait_ms; /* from its card */
+    bool lacks_address; /* its start has failed for that reason */
+    unsigned wait_ms;   /* from its card */
     int lock;
     struct stat identity; /* of the directory */
     struct sql_last_commit last_commit;
@@ -363,6 +365,8 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
              sql_room_lend_to_start(&machine->room, attempt++));
     if (cluster->replica == NULL) {
         sql_explain(why, "%s", cause.text);
+        member->lacks_address = cause.code == DGRAFT_STATUS_ADDRESS || cause.code == DGRAFT_STATUS_ADDRESS_IN_USE ||
+                                cause.code == DGRAFT_STATUS_NETWORK;
     }
 }
 
@@ -494,12 +498,14 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
     (void)snprintf(member->path, sizeof member->path, "%s", start->path);
     (void)sql_member_directory(start->path, member->directory);
     close_unwanted();
-    struct sql_startup *startup = has_log(member->directory) ? sql_startup_begin(member->directory) : NULL;
+    const bool restarts = has_log(member->directory);
+    struct sql_startup *startup = restarts ? sql_startup_begin(member->directory) : NULL;
     const bool opened = open_with_card(member, start, why);
     sql_startup_end(startup);
     if (!opened) {
+        const int code = restarts && member->lacks_address ? SQL_NO_ADDRESS : SQLITE_CANTOPEN;
         free(member);
-        return SQLITE_CANTOPEN;
+        return code;
     }
     start_closer();
     sql_explain(why, "cannot start a thread");
@@ -549,6 +555,20 @@ static bool check_data(const struct sql_start *start, const char *directory, str
                           : "open the database once with directory_lost=1 (--directory-lost)");
 }
 
+static bool can_read_key(const struct sql_start *start, struct sql_why *why)
+{
+    struct sql_card stored = {{NULL}};
+    struct dgraft_key keys[2];
+    (void)sql_card_read(start->path, &stored, why);
+    const struct sql_card card = sql_card_corrected(&stored, start->corrections);
+    const char *key = sql_card_text(&card, SQL_SETTING_KEY);
+    const bool can_read =
+        key == NULL || dgraft_keys_read(key, &keys[0], &keys[1], why->text, sizeof why->text) == DGRAFT_OK;
+    explicit_bzero(keys, sizeof keys);
+    sql_card_clear(&stored);
+    return can_read;
+}
+
 /* Root does not make the directory for another user's card, because that user could then never be the member. */
 int sql_member_find(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why)
 {
@@ -572,6 +592,9 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
     }
     if (!check_data(start, directory, why)) {
         return SQLITE_CANTOPEN;
+    }
+    if (!start->serves && has_log(directory) && !can_read_key(start, why)) {
+        return SQLITE_PERM;
     }
     const int error = exists ? 0 : sql_member_make_directory(directory);
     const int lock = open_lock(directory);

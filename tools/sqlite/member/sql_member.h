@@ -14,8 +14,15 @@ struct sql_start {
     bool serves;                /* this process is `serve`: it ignores a claim, and hands nothing over */
 };
 
-/* Finds or starts this process's member, and sets *queue, which is never freed. SQLITE_BUSY: another process or thread
- * has the lock or a claim. SQLITE_PERM: the directory belongs to another user, who could not use this user's files. */
+#define SQL_NO_ADDRESS SQLITE_PROTOCOL
+
+/* Finds or starts this process's member, and sets *queue, which is never freed. After these failures, another process
+ * may be or become the member:
+ *
+ *   SQLITE_BUSY     another process or thread has the lock or a claim
+ *   SQLITE_PERM     the directory belongs to another user, who could not use this user's files; or a member has run
+ *                   there, and this process cannot read its key
+ *   SQL_NO_ADDRESS  a member has run there, and this process has tried in vain to use its address */
 int sql_member_find(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why);
 
 /* Returns whether a process runs or starts a member in this directory; true if this user cannot tell. */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define REFUSED_BLOCKS_MAX 16384u
@@ -31,11 +32,28 @@ static int open_temporary(const char *directory)
     return sql_above_stdio(descriptor);
 }
 
+/* Returns the first directory that SQLite itself would use for temporary files; NULL if this user can write to none. */
+static const char *find_temporary_directory(void)
+{
+    const char *const candidates[] = {
+        secure_getenv("SQLITE_TMPDIR"), secure_getenv("TMPDIR"), "/var/tmp", "/usr/tmp", "/tmp", "."};
+    struct stat found;
+    for (size_t i = 0; i < sizeof candidates / sizeof *candidates; i++) {
+        const char *path = candidates[i];
+        if (path != NULL && stat(path, &found) == 0 && S_ISDIR(found.st_mode) && eaccess(path, W_OK | X_OK) == 0) {
+            return path;
+        }
+    }
+    return NULL;
+}
+
 static struct spool_file *open_file(const char *directory)
 {
     int descriptor = open_temporary(directory);
     if (descriptor < 0 && (errno == EACCES || errno == EROFS)) {
-        descriptor = open_temporary(secure_getenv("TMPDIR"));
+        const char *other = find_temporary_directory();
+        errno = EROFS;
+        descriptor = other != NULL ? open_temporary(other) : -1;
     }
     struct spool_file *file = descriptor >= 0 ? calloc(1, sizeof *file) : NULL;
     if (file != NULL) {

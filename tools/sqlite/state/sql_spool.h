@@ -9,13 +9,14 @@
 #define SQL_SPOOL_MEMORY_BYTES ((size_t)2 << 20)
 
 struct sql_spool {
-    const char *directory; /* for the file, retained; $TMPDIR or /var/tmp if this user cannot write there */
+    const char *directory; /* for the file, retained; SQLite's temporary one if this user cannot write there */
     uint64_t size;
     uint8_t *memory;
     size_t memory_bytes;
     struct spool_file *file;
 };
 
+/* EROFS: this user can write to neither directory. */
 int sql_spool_write(struct sql_spool *spool, uint64_t offset, const uint8_t *bytes, size_t size);
 
 /* The bytes must be within the spool's size. */

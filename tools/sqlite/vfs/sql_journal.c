@@ -2,6 +2,7 @@
 
 #include "sql_directory.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +15,9 @@ static int report_error(const struct sql_spool *spool, int error)
 {
     struct sql_why why;
     const int code = sql_fail_io(&why, error, "cannot use the journal's temporary file");
+    if (error == EROFS) {
+        sql_explain(&why, "this process has no directory for temporary files: name one in SQLITE_TMPDIR");
+    }
     if (code != SQLITE_OK) {
         sql_log(code, spool->directory, why.text);
     }
