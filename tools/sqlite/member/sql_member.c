@@ -555,18 +555,18 @@ static bool check_data(const struct sql_start *start, const char *directory, str
                           : "open the database once with directory_lost=1 (--directory-lost)");
 }
 
-static bool can_read_key(const struct sql_start *start, struct sql_why *why)
+/* A key that the caller corrects is left to the start, which then fails at once. */
+static bool lacks_key(const struct sql_start *start, struct sql_why *why)
 {
-    struct sql_card stored = {{NULL}};
+    struct sql_card card = {{NULL}};
     struct dgraft_key keys[2];
-    (void)sql_card_read(start->path, &stored, why);
-    const struct sql_card card = sql_card_corrected(&stored, start->corrections);
+    (void)sql_card_read(start->path, &card, why);
     const char *key = sql_card_text(&card, SQL_SETTING_KEY);
-    const bool can_read =
-        key == NULL || dgraft_keys_read(key, &keys[0], &keys[1], why->text, sizeof why->text) == DGRAFT_OK;
+    const bool lacks = key != NULL && !sql_card_differs(&card, start->corrections, SQL_SETTING_KEY) &&
+                       dgraft_keys_read(key, &keys[0], &keys[1], why->text, sizeof why->text) != DGRAFT_OK;
     explicit_bzero(keys, sizeof keys);
-    sql_card_clear(&stored);
-    return can_read;
+    sql_card_clear(&card);
+    return lacks;
 }
 
 /* Root does not make the directory for another user's card, because that user could then never be the member. */
@@ -593,7 +593,7 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
     if (!check_data(start, directory, why)) {
         return SQLITE_CANTOPEN;
     }
-    if (!start->serves && has_log(directory) && !can_read_key(start, why)) {
+    if (!start->serves && has_log(directory) && lacks_key(start, why)) {
         return SQLITE_PERM;
     }
     const int error = exists ? 0 : sql_member_make_directory(directory);
