@@ -73,7 +73,7 @@ static bool stop_taking_part(struct assessor *assessor, const struct dgraft_why 
     dgraft_base_log(assessor->base, DGRAFT_LOG_ERROR,
                     "this node stops taking part, and acknowledges nothing more: %s%s%s%s", why->text,
                     has_remedy ? "" : "; ", has_remedy ? "" : dgraft_remedy_for(trouble, CLUSTER_UNKNOWN),
-                    full ? "; it tries again when there is room" : "");
+                    full ? "; it then resumes by itself" : "");
     return !again;
 }
 
@@ -124,7 +124,9 @@ bool dgraft_assessor_end_resume(struct assessor *assessor, enum dgraft_status st
 {
     if (status == DGRAFT_OK) {
         assessor->stop.came_back++;
-        dgraft_base_log(assessor->base, DGRAFT_LOG_WARNING, "there is room on the disk: this node takes part again");
+        dgraft_base_log(assessor->base, DGRAFT_LOG_WARNING, "%s: this node takes part again",
+                        assessor->stop.why.code == DGRAFT_STATUS_FULL ? "there is room on the disk"
+                                                                      : "the shortage has ended");
         return true;
     }
     if (assessor->stop.files_lost || !dgraft_storage_ran_full(assessor->log->storage)) {
