@@ -1,4 +1,4 @@
-add_executable(raftd raftd.c raftd_arguments.c raftd_cgroups.c raftd_figures.c raftd_http.c raftd_log.c
+add_executable(raftd raftd.c raftd_arguments.c raftd_cgroups.c raftd_figures.c raftd_log.c
     raftd_memory.c raftd_metrics.c raftd_notify.c raftd_output.c raftd_signals.c)
 dgraft_compile_options(raftd)
 target_compile_definitions(raftd PRIVATE _GNU_SOURCE)

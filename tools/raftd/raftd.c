@@ -4,8 +4,8 @@
  * dgraft_node_open. The main thread then waits for a signal. */
 #include "cli_standard.h"
 #include "raftd_arguments.h"
-#include "raftd_http.h"
 #include "raftd_memory.h"
+#include "raftd_metrics.h"
 #include "raftd_signals.h"
 #include "time_units.h"
 
@@ -14,6 +14,7 @@
 #include <dgraft/advice.h>
 #include <dgraft/node.h>
 #include <dgraft/program.h>
+#include <http_node.h>
 #include <kv_owner.h>
 #include <kv_service.h>
 #include <malloc.h>
@@ -22,7 +23,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 /* Size of the largest key and value with their heads. */
@@ -178,10 +178,7 @@ static void run_until_signal(const struct raftd_arguments *arguments, struct dgr
 static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct kv_service *service,
                  struct raftd_log *log)
 {
-    struct raftd_metrics metrics = {.service = service,
-                                    .log = log,
-                                    .store_bytes_max = arguments->store_mib * MIB,
-                                    .started_s = (uint64_t)time(NULL)};
+    struct raftd_metrics metrics = {.service = service, .log = log, .store_bytes_max = arguments->store_mib * MIB};
     struct dgraft_node_options node_options = {
         .directory = arguments->directory,
         .listen = arguments->listen,
@@ -221,22 +218,22 @@ static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct 
     own_log = log;
     kv_report_size_to(kv, &metrics.size);
     node_options.machine.apply = apply_own;
-    struct raftd_http http = {.metrics = &metrics};
-    if (arguments->http.host[0] != '\0' && !raftd_http_open(&http, &arguments->http, log)) {
+    struct http_node http = {.sink = node_options.sink};
+    if (arguments->http.host[0] != '\0' && !http_node_open(&http, &arguments->http)) {
         return EXIT_FAILURE;
     }
     enum dgraft_status status = open_node(arguments->key_file, &node_options, &node, &why);
     if (status != DGRAFT_OK) {
         raftd_log_line(log, DGRAFT_LOG_ERROR, why.text[0] != '\0' ? why.text : dgraft_status_text(status));
-        raftd_http_close(&http);
+        http_node_close(&http);
         return EXIT_FAILURE;
     }
     atomic_store(&log->node, node_number(node));
-    const bool started = http.server == NULL || raftd_http_attach(&http, node, arguments->key_file, log);
+    const bool started = http.server == NULL || http_node_attach(&http, node, arguments->key_file);
     if (started) {
         run_until_signal(arguments, node, log);
     }
-    raftd_http_close(&http);
+    http_node_close(&http);
     dgraft_node_close(node);
     return started ? EXIT_SUCCESS : EXIT_FAILURE;
 }

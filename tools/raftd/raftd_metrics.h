@@ -12,13 +12,9 @@ struct raftd_metrics {
     const struct kv_service *service;
     const struct raftd_log *log;
     uint64_t store_bytes_max; /* 0: no bound */
-    uint64_t started_s;       /* since 1970 */
 };
 
 /* Writes those of the store and the log, as `write` of struct dgraft_own_metrics. `context` is the struct above. */
 size_t raftd_metrics_write(void *context, dgraft_node_id node, char *text, size_t text_bytes);
-
-/* Writes the `process_` metrics, as Prometheus' client libraries name them. */
-void raftd_metrics_write_process(const struct raftd_metrics *metrics, FILE *stream);
 
 #endif
