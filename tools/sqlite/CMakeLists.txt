@@ -55,8 +55,8 @@ target_link_libraries(dgraft_sqlite_preload PRIVATE dgraft_sqlite SQLite::SQLite
 add_executable(dgraft-sqlite program/sql_convert.c program/sql_decode.c program/sql_original.c program/sql_program.c
     program/sql_replay.c program/sql_rescue.c program/sql_serve.c program/sql_target.c program/sql_wal.c
     program/sql_wal_check.c)
-dgraft_uses_private(dgraft-sqlite PRIVATE replica/base)
-target_link_libraries(dgraft-sqlite PRIVATE sql_member SQLite::SQLite3)
+dgraft_uses_private(dgraft-sqlite PRIVATE replica/base state system)
+target_link_libraries(dgraft-sqlite PRIVATE sql_member dgraft_http SQLite::SQLite3)
 target_include_directories(dgraft-sqlite PRIVATE vfs) # sql_preload.h
 target_link_options(dgraft-sqlite PRIVATE LINKER:--as-needed)
 

@@ -1,5 +1,7 @@
 """Processes and clusters for the tests of replicated SQLite. The environment's DGRAFT_BUILD is the build folder."""
 
+import contextlib
+import http.client
 import json
 import os
 import pickle
@@ -35,6 +37,14 @@ def rows(count, size):
 
 def data(name):
     return Path(f"{name}.dgraft/data")
+
+
+def http_get(server, path, seconds=PATIENCE):
+    """Returns the status and the body."""
+    with contextlib.closing(http.client.HTTPConnection(server, timeout=seconds)) as connection:
+        connection.request("GET", f"/{path}")
+        response = connection.getresponse()
+        return response.status, response.read().decode()
 
 
 class Failure(Exception):

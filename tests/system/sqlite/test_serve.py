@@ -1,20 +1,23 @@
 """`dgraft-sqlite serve` beside programs, and raftctl with a card."""
 
+import json
 import os
+import re
+import resource
 import socket
 import time
 from pathlib import Path
 
-from harness import PATIENCE, run, until
-from sql_rig import EXTENSION, MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case
+from harness import PATIENCE, address, member_list, run, until
+from sql_rig import BUILD, EXTENSION, MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, http_get
 
 INSERT = "INSERT INTO t VALUES (1)"
 COUNT = "SELECT count(*) FROM t"
 
 
 class Serve(Case):
-    def serve(self, **options):
-        return self.spawn(TOOL, "serve", "m1", log=Path("serve.log"), **options)
+    def serve(self, *arguments, **options):
+        return self.spawn(TOOL, "serve", "m1", *arguments, log=Path("serve.log"), **options)
 
     def await_member(self, worker, process):
         until("the handover", lambda: worker.status()["pid"] == process.pid)
@@ -110,6 +113,58 @@ class Serve(Case):
         self.assertTrue(status["writer_pid"] == writer.pid and status["writer_seconds"] >= 20, status)
         writer.sql("COMMIT")
         self.assertEqual(reader.status()["writer_seconds"], 0)
+
+    def test_http_answers_from_the_start(self):
+        run(RAFTCTL, "key", "new", "key")
+        self.alone(members=member_list(1), key="key").end()
+        self.preload("held_start")
+        serve = self.serve("--http", address(1), env=self.environment)
+        until("the start", Path("held").exists)
+        self.assertEqual([http_get(address(1), path)[0] for path in ("live", "health")], [200, 503])
+        self.assertIn("another address", run(TOOL, "serve", "m2", "--id", 1, "--http", address(1), code=1))
+        self.assertFalse(Path("m2").exists())
+        Path("held").unlink()
+        until("health", lambda: http_get(address(1), "health")[0] == 200)
+        self.assertEqual(http_get(address(1), "live")[0], 200)
+        metrics = dict(re.findall(r"^(\w+)\S* (.*)", http_get(address(1), "metrics")[1], re.M))
+        self.assertEqual(metrics["dgraft_healthy"], "1")
+        self.assertTrue(2**20 < float(metrics["process_resident_memory_bytes"]) < 2**28, metrics)
+        until("the page's verdict", lambda: json.loads(http_get(address(1), "state.json")[1])["healthy"],
+              despite=(ValueError, KeyError))
+        self.assertEqual(serve.stop(), 0)
+        self.assertNotRegex(run("ldd", EXTENSION), "microhttpd|jansson")
+
+    def test_it_exits_after_a_failed_sync_and_a_restart_helps(self):
+        self.alone(wait_ms=500).end()
+        serve = self.serve(env=os.environ | {"FAULTS": "host",
+                                             "LD_PRELOAD": str(BUILD / "tests/system/web/libfaulty_host.so")})
+        until("the start", lambda: "is ready" in serve.log())
+        guest = self.worker().open(guest=1)
+        guest.sql(INSERT)
+        Path("host.fail").touch()
+        guest.send("db.execute('INSERT INTO t VALUES (2)').rowcount")
+        self.assertEqual(serve.wait(PATIENCE), 1)
+        self.assertNotEqual(guest.received_outcome(), 1)
+        self.serve()
+        self.assertEqual(guest.sql("SELECT min(x) FROM t"), [1])
+
+    def test_it_stays_if_a_restart_would_destroy_the_data(self):
+        self.alone().end()
+        serve = self.serve("--http", address(1))
+        until("the start", lambda: "is ready" in serve.log())
+        run("rm", "-r", "m1.dgraft/raft")
+        until("the stop", lambda: "stops taking part" in serve.log())
+        time.sleep(1.5)
+        self.assertEqual([http_get(address(1), path)[0] for path in ("live", "health")], [200, 503])
+
+    def test_it_takes_the_descriptors_for_its_guests_or_warns(self):
+        self.alone().end()
+        for hard, warns in (4096, False), (1024, True):
+            serve = self.serve(preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (256, hard)))
+            until("the start", lambda: "is ready" in serve.log())
+            self.assertEqual("ulimit" in serve.log(), warns)
+            self.assertEqual(resource.prlimit(serve.pid, resource.RLIMIT_NOFILE), (hard, hard))
+            serve.stop()
 
     def test_raftctl_takes_a_card_and_names_the_right_tool(self):
         first, *others = self.cluster()

@@ -5,6 +5,7 @@
 #include "cli_standard.h"
 #include "cli_value.h"
 #include "cli_when.h"
+#include "http_address.h"
 
 #include <dgraft/status.h>
 #include <errno.h>
@@ -21,6 +22,7 @@ enum option_key {
     OPTION_LOCAL,
     OPTION_LOST,
     OPTION_OWNER,
+    OPTION_HTTP,
     OPTION_SETTING
 };
 
@@ -52,6 +54,8 @@ static const struct argp_option source_options[] = {
 static const struct argp_option serve_options[] = {
     {"directory-lost", OPTION_LOST, NULL, 0, "This member's data is lost for good: fetch it from the others", 0},
     {"as-owner", OPTION_OWNER, NULL, 0, "If started by root, run as the user who owns DATABASE", 0},
+    {"http", OPTION_HTTP, "[HOST:]PORT", 0,
+     "Serve this member's /metrics, /health, /live and a page here, read-only; HOST defaults to 127.0.0.1", 0},
     {0}};
 
 static const struct argp_option export_options[] = {
@@ -74,7 +78,8 @@ static const struct command {
      "keep a member running while programs come and go",
      "Runs the member of a replicated database until SIGINT or SIGTERM. Programs that open DATABASE are its guests; "
      "one that is the member hands that over. "
-     "With --id and --members, it makes a new, empty database. Settings are stored in DATABASE."},
+     "With --id and --members, it makes a new, empty database. Settings are stored in DATABASE. "
+     "It exits with 1 if the member has stopped and a restart helps, as after a failed sync."},
     {"import",
      sql_program_import,
      2,
@@ -114,6 +119,7 @@ static const struct command {
 
 static const struct command *command;
 static struct sql_arguments arguments;
+static struct http_address http;
 
 /* Resolves it as SQLite does. The file itself may be missing. */
 static void resolve_path(const struct argp_state *state, const char *given, char path[PATH_MAX])
@@ -152,6 +158,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         arguments.directory_lost = true;
     } else if (key == OPTION_OWNER) {
         arguments.as_owner = true;
+    } else if (key == OPTION_HTTP) {
+        http_address_option(value, &http, state);
+        arguments.http = &http;
     } else if (key < OPTION_SETTING || key >= OPTION_SETTING + SQL_SETTINGS) {
         return ARGP_ERR_UNKNOWN;
     } else if (!sql_card_set(&arguments.card, (unsigned)key - OPTION_SETTING, value != NULL ? value : "1", NULL,

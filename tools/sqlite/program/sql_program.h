@@ -4,6 +4,8 @@
 
 #include "sql_member.h"
 
+struct http_address;
+
 struct sql_arguments {
     char paths[2][PATH_MAX]; /* absolute, and without symbolic links */
     struct sql_card card;
@@ -11,6 +13,7 @@ struct sql_arguments {
     bool directory_lost;
     bool local;
     bool as_owner;
+    const struct http_address *http; /* NULL: --http was not given */
 };
 
 bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why);

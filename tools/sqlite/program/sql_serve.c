@@ -1,6 +1,8 @@
-/* `dgraft-sqlite serve`: is the member until a signal ends it. */
+/* `dgraft-sqlite serve`: is the member until a signal ends it, or until only a restart can help it. */
 #include "cli_escape.h"
 #include "cli_notify.h"
+#include "http_node.h"
+#include "replica_state.h"
 #include "sql_beside.h"
 #include "sql_claim.h"
 #include "sql_guest.h"
@@ -18,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -25,6 +28,20 @@
 #define POLL_MS      20u
 #define ASK_EVERY_MS 500u
 #define SILENCE_NS   (5 * NS_PER_S)
+#define HANG_NS      (30 * NS_PER_S)
+#define HANG_TEXT    "this member has been stuck for 30 s: restart it, and check its disk"
+
+/* A guest takes a socket, and another descriptor while it connects. The rest is for the member's files and HTTP. */
+#define DESCRIPTORS_NEEDED (2 * SQL_GUESTS_MAX + 1000)
+#define DESCRIPTORS_WANTED 65536u
+
+/* What the main thread shares with that of the HTTP server. */
+struct service {
+    const char *path;
+    struct sql_queue *queue;
+    _Atomic uint64_t alive_ns; /* when the member was last seen to work */
+    _Atomic uint64_t progress; /* of its machine, as last seen */
+};
 
 static volatile sig_atomic_t ending;
 
@@ -63,6 +80,22 @@ static bool become_owner(const char *path, struct sql_why *why)
         return SQL_FAIL(why, false, "cannot run as user %u: %s", (unsigned)found.st_uid, strerror(errno));
     }
     return true;
+}
+
+/* The usual soft limit of 1,024 exists for select(), which this program does not use. */
+static void raise_descriptor_limit(const char *path)
+{
+    struct rlimit limit;
+    struct sql_why why;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= DESCRIPTORS_WANTED) {
+        return;
+    }
+    limit.rlim_cur = limit.rlim_max < DESCRIPTORS_WANTED ? limit.rlim_max : DESCRIPTORS_WANTED;
+    if (setrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < DESCRIPTORS_NEEDED) {
+        sql_explain(&why, "this process may open too few files for %u guests: raise its hard limit (ulimit -Hn) to %u",
+                    SQL_GUESTS_MAX, DESCRIPTORS_NEEDED);
+        sql_log(SQLITE_WARNING, path, why.text);
+    }
 }
 
 static bool ensure_card(const char *path, const struct sql_card *card, struct sql_why *why)
@@ -176,6 +209,74 @@ static void notify_health(struct sql_queue *queue)
     notify_ready(why.text);
 }
 
+static void log_http(void *context, enum dgraft_log_level level, const char *line)
+{
+    const struct service *service = context;
+    sql_log(level == DGRAFT_LOG_ERROR ? SQLITE_ERROR : SQLITE_NOTICE, service->path, line);
+}
+
+/* A long load or commit is no hang while it makes progress. */
+static void note_progress(struct service *service)
+{
+    const uint64_t progress = service->queue->cluster->machine.progress;
+    if (atomic_exchange(&service->progress, progress) != progress) {
+        service->alive_ns = sql_now_ns();
+    }
+}
+
+/* It takes no lock, because a hang may hold any. */
+static const char *find_hang(void *context)
+{
+    struct service *service = context;
+    note_progress(service);
+    return sql_now_ns() > service->alive_ns + HANG_NS ? HANG_TEXT : NULL;
+}
+
+/* Returns true after a signal, and false if the member has stopped and a new process may take part again. */
+static bool watch_member(struct service *service, struct dgraft_node *node, struct sql_why *why)
+{
+    while (!ending) {
+        struct dgraft_driver_status status;
+        dgraft_node_status(node, &status);
+        if (status.restart_helps) {
+            return SQL_FAIL(why, false, "exiting, because only a restart helps: %s", status.unhealthy_why);
+        }
+        notify_health(service->queue); /* which waits for the lock that every transaction needs */
+        note_progress(service);
+        if (status.health != DGRAFT_HEALTH_STUCK) {
+            service->alive_ns = sql_now_ns();
+        }
+        sql_pause_ms(1000);
+    }
+    return true;
+}
+
+/* Starts the member and watches it. The caller closes the server, then the card that has its key, and the member. */
+static bool run_member(const struct sql_start *start, struct http_node *http, struct sql_card *card,
+                       struct sql_why *why)
+{
+    struct service *service = http->sink.context;
+    int code = sql_member_find(start, &service->queue, why);
+    code = code == SQLITE_BUSY && check_settings(start, why) ? take_over(start, &service->queue, why) : code;
+    if (code != SQLITE_OK) {
+        return ending != 0;
+    }
+    struct dgraft_node *node = service->queue->cluster->replica->node;
+    service->alive_ns = sql_now_ns();
+    if (http->server != NULL) {
+        if (!sql_card_read(start->path, card, why)) {
+            return false;
+        }
+        const struct sql_card corrected = sql_card_corrected(card, start->corrections);
+        if (!http_node_attach(http, node, sql_card_text(&corrected, SQL_SETTING_KEY))) {
+            return SQL_FAIL(why, false, "cannot serve HTTP");
+        }
+    }
+    sql_explain(why, "member %u is ready", service->queue->cluster->id);
+    sql_log(SQLITE_NOTICE, start->path, why->text);
+    return watch_member(service, node, why);
+}
+
 bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why)
 {
     const struct sql_start start = {.path = arguments->paths[0],
@@ -183,24 +284,25 @@ bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *wh
                                     .directory_lost = arguments->directory_lost,
                                     .cancel = &ending,
                                     .serves = true};
-    struct sql_queue *queue = NULL;
+    struct service service = {.path = start.path};
+    struct http_node http = {.sink = {&service, log_http},
+                             .find_hang = find_hang,
+                             .starting = "this member is starting, or another process still runs it: see its log"};
+    struct sql_card card = {{NULL}};
     (void)signal(SIGINT, note_signal);
     (void)signal(SIGTERM, note_signal);
     (void)signal(SIGHUP, SIG_IGN); /* as raftd, it outlives its terminal */
     (void)signal(SIGPIPE, SIG_IGN);
-    if ((arguments->as_owner && !become_owner(start.path, why)) || !ensure_card(start.path, start.corrections, why)) {
+    if (arguments->as_owner && !become_owner(start.path, why)) {
         return false;
     }
-    int code = sql_member_find(&start, &queue, why);
-    code = code == SQLITE_BUSY && check_settings(&start, why) ? take_over(&start, &queue, why) : code;
-    if (code == SQLITE_OK) {
-        sql_explain(why, "member %u is ready", queue->cluster->id);
-        sql_log(SQLITE_NOTICE, start.path, why->text);
+    raise_descriptor_limit(start.path);
+    if (arguments->http != NULL && !http_node_open(&http, arguments->http)) {
+        return SQL_FAIL(why, false, "the member was not started");
     }
-    while (code == SQLITE_OK && !ending) {
-        notify_health(queue);
-        sql_pause_ms(1000);
-    }
+    const bool ended_well = ensure_card(start.path, start.corrections, why) && run_member(&start, &http, &card, why);
+    http_node_close(&http);
+    sql_card_clear(&card);
     sql_member_close_all();
-    return ending != 0;
+    return ended_well;
 }
