@@ -31,6 +31,10 @@ DGRAFT_WEB_PACKAGES=(chromium prometheus)
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_SQLITE_PACKAGES=(python3-django gunicorn subversion php-cli php-sqlite3 pdns-server pdns-backend-sqlite3)
 
+# Only for `tests/run containers`.
+# shellcheck disable=SC2034 # used by tests/run
+DGRAFT_CONTAINER_PACKAGES=(runc)
+
 # Only for `tests/run sqlite-debug`, which builds SQLite.
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_SQLITE_SOURCE_PACKAGES=(tcl xz-utils)
