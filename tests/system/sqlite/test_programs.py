@@ -33,14 +33,14 @@ def add_zone(n, name):
 class Programs(Case):
     def start_site(self, n):
         site = self.spawn(sys.executable, "-m", "gunicorn", "--workers", 3, "--bind", address(n, 8000),
-                          "--log-level", "error", "--pythonpath", HERE, *["--preload"] * (n % 2), "django_site",
-                          env=PRELOADED | {"DATABASE": f"m{n}"}, process_group=0)
+                          "--log-level", "error", "--pythonpath", HERE / "sites", *["--preload"] * (n % 2),
+                          "django_site", env=PRELOADED | {"DATABASE": f"m{n}"}, process_group=0)
         self.addCleanup(lambda: site.returncode is None and os.killpg(site.pid, signal.SIGKILL))
         return site
 
     def test_django_answers_while_leaders_are_killed(self):
         members = self.cluster()
-        manage = sys.executable, HERE / "django_site.py"
+        manage = sys.executable, HERE / "sites/django_site.py"
         run(*manage, "migrate", "auth", env=PRELOADED | {"DATABASE": "m1"})
         for member in members:
             member.end()
@@ -120,14 +120,14 @@ class Programs(Case):
         print(f"{len(stored)} confirmed writes")
 
     def test_django_survives_killed_machines(self):
-        run(sys.executable, "-B", HERE / "django_site.py", "migrate", env=os.environ | {"DATABASE": "m1"})
+        run(sys.executable, "-B", HERE / "sites/django_site.py", "migrate", env=os.environ | {"DATABASE": "m1"})
         self.survives_killed_machines(
-            lambda n: (sys.executable, HERE / "django_site.py", "runserver", "--noreload", address(n, 8000)),
+            lambda n: (sys.executable, HERE / "sites/django_site.py", "runserver", "--noreload", address(n, 8000)),
             request, 200, "SELECT username FROM auth_user")
 
     def test_php_survives_killed_machines(self):
         run("sqlite3", "m1", "CREATE TABLE t(x)")
-        self.survives_killed_machines(lambda n: ("php", "-S", address(n, 8000), HERE / "php_site.php"),
+        self.survives_killed_machines(lambda n: ("php", "-S", address(n, 8000), HERE / "sites/php_site.php"),
                                       request, 200, "SELECT x FROM t")
 
     def test_powerdns_survives_killed_machines(self):

@@ -18,7 +18,8 @@ add_library(simulator STATIC
     stored/sim_stored.c stored/sim_stored_calls.c stored/sim_stored_check.c stored/sim_stored_faults.c
     stored/sim_stored_files.c stored/sim_stored_member.c stored/sim_stored_program.c stored/sim_stored_trust.c
     stored/sim_stored_world.c
-    world/sim_disk.c world/sim_disk_crash.c world/sim_machine.c world/sim_network.c world/sim_node.c world/sim_program.c
+    world/sim_disk.c world/sim_disk_crash.c world/sim_disk_inodes.c
+    world/sim_machine.c world/sim_network.c world/sim_node.c world/sim_program.c
     world/sim_queue.c world/sim_random.c world/sim_snapshots.c world/sim_task.c)
 dgraft_compile_options(simulator)
 target_compile_definitions(simulator PRIVATE _GNU_SOURCE)

@@ -1,4 +1,4 @@
-/* Types and functions that the disk's two files share: its operations, and the effects of a crash. */
+/* Types and functions that the disk's files share. */
 #ifndef SIM_DISK_INTERNAL_H
 #define SIM_DISK_INTERNAL_H
 
