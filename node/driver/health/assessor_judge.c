@@ -339,6 +339,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     status->commit_wait_ns = assessor->base->leads ? assessor->stalls.uncommitted_ns : 0;
     status->unfit = find_unfit(assessor, status);
     status->leader_commit = assessor->progress.leader_commit;
+    status->room_is_short = status->room_is_short || assessor->room.snapshot_lacks_room;
     if (status->removed) {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED, "member %u was removed from the cluster, and takes no part",
                  core->self);

@@ -1,11 +1,19 @@
-/* Tells the other members when this node's disk runs short, and judges whether a majority has room.
+/* Tells the other members when this node's disk runs short, and judges whether a majority has room. It also measures
+ * whether the next snapshot fits, because a log that goes on in reused segments does not notice a full disk.
  *
  * A log cannot refuse an entry and take the next. So a program that needs small commands even when all disks are full
  * must stop sending large ones in time. Only members with a state on a disk take part, because it competes with the log. */
 #include "assessor.h"
 
+#include "file_names.h"
+
+#include <limits.h>
+#include <stdio.h>
+
 #define LOOK_BUSY_NS (10 * NS_PER_MS)
 #define LOOK_IDLE_NS NS_PER_S /* a notice is repeated as often */
+
+#define SNAPSHOT_HEADER_BYTES 4096u
 
 static enum dgraft_consent_kind find_room(const struct assessor *assessor)
 {
@@ -54,10 +62,47 @@ static bool is_repeat_due(const struct assessor *assessor)
            now_ns - told_at_ns >= (now_ns - met_at_ns < LOOK_IDLE_NS ? LOOK_BUSY_NS : LOOK_IDLE_NS);
 }
 
+/* Returns the space that a file of the directory takes; 0: it is missing, or that is unknown. */
+static uint64_t allocated_bytes(const struct dgraft_driver_options *options, const char *name)
+{
+    struct dgraft_fs *fs = options->fs;
+    struct dgraft_fs_stat facts;
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/%s", options->directory, name);
+    return fs->ops->describe != NULL && fs->ops->describe(fs, path, &facts) == 0 ? facts.allocated_bytes : 0;
+}
+
+static bool snapshot_lacks_room(const struct assessor *assessor)
+{
+    const struct dgraft_driver_options *options = &assessor->base->options;
+    const struct dgraft_state_machine *machine = &options->machine;
+    struct dgraft_storage *storage = assessor->log->storage;
+    if (storage == NULL || options->fs->ops->free_bytes == NULL ||
+        (options->snapshot_log_bytes == 0 && options->snapshot_every == 0)) {
+        return false;
+    }
+    uint64_t needed = machine->state_bytes != NULL ? machine->state_bytes(machine->context) : 0;
+    if (needed == 0) {
+        needed = dgraft_storage_snapshot(storage).size; /* the program does not know */
+    }
+    needed += SNAPSHOT_HEADER_BYTES;
+    const uint64_t free_bytes = dgraft_storage_free_bytes(storage);
+    if (free_bytes > needed) {
+        return false;
+    }
+    /* A snapshot that is being made or received has taken a part of its room already. */
+    return allocated_bytes(options, DGRAFT_SNAPSHOT_DRAFT) + allocated_bytes(options, DGRAFT_SNAPSHOT_PART_FILE) <=
+           needed - free_bytes;
+}
+
 void dgraft_assessor_watch_room(struct assessor *assessor)
 {
     const struct base *base = assessor->base;
     const struct dgraft_members *members = &assessor->peers->members.now;
+    if (base->now_ns >= assessor->room.measure_at_ns) {
+        assessor->room.measure_at_ns = base->now_ns + LOOK_IDLE_NS;
+        assessor->room.snapshot_lacks_room = snapshot_lacks_room(assessor);
+    }
     if (base->options.machine.apply_durably == NULL || !(look_at_room(assessor) || is_repeat_due(assessor))) {
         return;
     }

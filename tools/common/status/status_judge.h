@@ -46,7 +46,7 @@ enum status_severity {
     X(LAST_COPY, "last_copy", STATUS_FAULT)     /* its files are lost, and no other node is known to have its data */   \
     X(REPLACEABLE, "replaceable", STATUS_FAULT) /* its files are lost, but leader `other` has its data */               \
     X(DISK_FULL, "disk_full", STATUS_FAULT)     /* it waits for space */                                                \
-    X(DISK_SHORT, "disk_short", STATUS_FAULT)   /* space for less than a segment */                                     \
+    X(DISK_SHORT, "disk_short", STATUS_FAULT)   /* no space for a segment, or for a snapshot */                         \
     X(DISK_SLOW, "disk_slow", STATUS_FAULT)                                                                             \
     X(SNAPSHOT_FAILED, "snapshot_failed", STATUS_FAULT) /* detail: its server */                                        \
     X(OTHER_KEY, "other_key", STATUS_CONFLICT)          /* it cannot open what `other` seals with the key `detail` */   \

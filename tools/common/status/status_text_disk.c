@@ -37,7 +37,7 @@ void status_text_disk(struct line *line, const struct status_judgement *judged, 
     }
     line_add(line, "; the disk of node %" PRIu64 " %s", cause->node,
              cause->kind == STATUS_CAUSE_DISK_FULL    ? "is full"
-             : cause->kind == STATUS_CAUSE_DISK_SHORT ? "is short of room"
+             : cause->kind == STATUS_CAUSE_DISK_SHORT ? "is short of room for its log or its next snapshot"
                                                       : "hangs in a write");
     line_add_since(line, cause->since_ms);
     status_text_remedy(line, judged, cause->node,

@@ -2,6 +2,8 @@
 #include "driver_rig.h"
 
 #include <criterion/criterion.h>
+#include <file_names.h>
+#include <string.h>
 
 #define STATE_BYTES UINT64_C(40000)
 #define TOOK_MS     UINT64_C(1000) /* by each snapshot */
@@ -107,6 +109,32 @@ Test(postponed_snapshots, begin_when_they_are_requested)
     cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[1].driver), DGRAFT_OK);
     rig_run(&cluster, 30);
     cr_assert_eq(made(), 2);
+}
+
+static uint64_t draft_bytes;
+
+static int describe_draft(struct dgraft_fs *fs, const char *path, struct dgraft_fs_stat *facts)
+{
+    (void)fs;
+    *facts = (struct dgraft_fs_stat){.allocated_bytes = strstr(path, DGRAFT_SNAPSHOT_DRAFT) != NULL ? draft_bytes : 0};
+    return 0;
+}
+
+static bool is_short_with(int64_t free_bytes)
+{
+    disk_free_bytes = free_bytes;
+    rig_run(&cluster, 1500);
+    rig_commit(&cluster, 1);
+    return rig_status(&cluster, 1).room_is_short;
+}
+
+Test(postponed_snapshots, are_reported_while_the_next_one_would_not_fit)
+{
+    disk_ops.describe = describe_draft;
+    cr_assert(is_short_with(STATE_BYTES / 2));
+    cr_assert_not(is_short_with(2 * STATE_BYTES));
+    draft_bytes = STATE_BYTES;
+    cr_assert_not(is_short_with(STATE_BYTES / 2));
 }
 
 Test(postponed_snapshots, do_not_occur_if_the_free_space_is_unknown)
