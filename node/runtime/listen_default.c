@@ -6,6 +6,7 @@
 
 #include <dgraft/transport.h>
 
+#include <ifaddrs.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -17,6 +18,9 @@
 
 enum where { UNKNOWN, HERE, ELSEWHERE };
 
+enum { FAMILY_FOUR = 1, FAMILY_SIX = 2, FAMILY_BOTH = 3 }; /* a set of address families */
+enum { ADDRESSES_MAX = 8 };
+
 /* Looks for the members on a thread of its own, because a lookup cannot be ended. The last user frees it. */
 struct search {
     pthread_mutex_t lock; /* never held during a lookup */
@@ -25,31 +29,79 @@ struct search {
     bool done;
     struct dgraft_members members; /* constant, as is `self` */
     dgraft_node_id self;
-    int family;        /* of this node's address */
+    unsigned own_families;
+    unsigned families; /* with which the members that are elsewhere can be reached */
     enum where own;    /* where this node's address leads */
     enum where others; /* the same for the other members: a single one elsewhere decides */
 };
 
-/* *family is that of the address, if there is one. */
-static enum where look_up(const char *text, int *family)
+static bool leads_elsewhere(const struct sockaddr *address)
 {
-    struct dgraft_address address;
-    struct sockaddr_in four = {0};
-    struct sockaddr_in6 six = {0};
+    struct sockaddr_in four;
+    struct sockaddr_in6 six;
+    if (address->sa_family == AF_INET) {
+        memcpy(&four, address, sizeof four);
+        return ntohl(four.sin_addr.s_addr) >> 24 != IN_LOOPBACKNET;
+    }
+    if (address->sa_family == AF_INET6) {
+        memcpy(&six, address, sizeof six);
+        return !IN6_IS_ADDR_LOOPBACK(&six.sin6_addr);
+    }
+    return false;
+}
+
+static unsigned family_of(const struct sockaddr *address)
+{
+    return address->sa_family == AF_INET ? FAMILY_FOUR : FAMILY_SIX;
+}
+
+/* Returns where the first address of a name leads. *families gets those of all its addresses that lead there. */
+static enum where look_up(const char *text, unsigned *families)
+{
+    struct dgraft_address addresses[ADDRESSES_MAX];
+    size_t count = ADDRESSES_MAX;
+    enum where first = UNKNOWN;
     char why[200];
     char plain[DGRAFT_LISTEN_BYTES];
     dgraft_address_normalize(text, plain, sizeof plain);
-    if (dgraft_udp_resolve(plain, &address, why, sizeof why) != DGRAFT_OK) {
+    *families = 0;
+    if (dgraft_udp_resolve_all(plain, addresses, &count, why, sizeof why) != DGRAFT_OK) {
         return UNKNOWN;
     }
-    if (address.size == sizeof four) {
-        memcpy(&four, address.bytes, sizeof four);
-        *family = AF_INET;
-        return ntohl(four.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET ? HERE : ELSEWHERE;
+    for (size_t i = 0; i < count; i++) {
+        struct sockaddr_storage address = {0};
+        memcpy(&address, addresses[i].bytes, addresses[i].size);
+        const enum where where = leads_elsewhere((struct sockaddr *)&address) ? ELSEWHERE : HERE;
+        first = i == 0 ? where : first;
+        *families |= where == first ? family_of((struct sockaddr *)&address) : 0;
     }
-    memcpy(&six, address.bytes, sizeof six);
-    *family = AF_INET6;
-    return IN6_IS_ADDR_LOOPBACK(&six.sin6_addr) ? HERE : ELSEWHERE;
+    return first;
+}
+
+/* Returns the families in which this machine has an address for others. Every IPv6 interface has a link-local one. */
+static unsigned host_families(void)
+{
+    struct ifaddrs *list;
+    unsigned families = 0;
+    if (getifaddrs(&list) != 0) {
+        return 0;
+    }
+    for (const struct ifaddrs *item = list; item != NULL; item = item->ifa_next) {
+        const struct sockaddr *address = item->ifa_addr;
+        if (address != NULL && leads_elsewhere(address) &&
+            (address->sa_family == AF_INET ||
+             !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)(const void *)address)->sin6_addr))) {
+            families |= family_of(address);
+        }
+    }
+    freeifaddrs(list);
+    return families;
+}
+
+/* Returns those of the families that are wanted, unless that leaves none. */
+static unsigned narrow_families(unsigned families, unsigned wanted)
+{
+    return (families & wanted) != 0 ? families & wanted : families;
 }
 
 /* Returns whether a text clearly means the machine itself: a number, or "localhost". */
@@ -75,19 +127,24 @@ static void release_search(struct search *search)
 static void *search_main(void *context)
 {
     struct search *search = context;
-    int family = AF_INET;
+    unsigned families;
     const struct dgraft_member *self = dgraft_members_find(&search->members, search->self);
-    const enum where own = look_up(self->address, &family);
+    const enum where own = look_up(self->address, &families);
     (void)pthread_mutex_lock(&search->lock);
-    search->family = family;
+    search->own_families = families;
     search->own = own;
-    for (uint32_t i = 0; i < search->members.count && own == HERE && search->others != ELSEWHERE; i++) {
+    for (uint32_t i = 0; i < search->members.count && own == HERE && search->families == FAMILY_BOTH; i++) {
         const struct dgraft_member *member = &search->members.items[i];
         if (member != self && search->users > 1) {
             (void)pthread_mutex_unlock(&search->lock);
-            const enum where where = look_up(member->address, &family);
+            const enum where where = look_up(member->address, &families);
             (void)pthread_mutex_lock(&search->lock);
-            search->others = where != UNKNOWN ? where : search->others;
+            if (where == ELSEWHERE) {
+                search->others = ELSEWHERE;
+                search->families = families;
+            } else if (search->others == UNKNOWN) {
+                search->others = where;
+            }
         }
     }
     search->done = true;
@@ -108,6 +165,7 @@ static struct search *begin_search(const struct dgraft_members *members, dgraft_
     search->users = 2;
     search->members = *members;
     search->self = self;
+    search->families = FAMILY_BOTH;
     (void)pthread_mutex_init(&search->lock, NULL);
     (void)pthread_condattr_init(&monotonic);
     (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -135,7 +193,10 @@ bool dgraft_listen_default(const struct dgraft_members *members, dgraft_node_id 
     }
     const bool apart = search->own == HERE && search->others != HERE;
     if (apart) {
-        (void)snprintf(text, DGRAFT_LISTEN_BYTES, "%s%s", search->family == AF_INET6 ? "[::]" : "0.0.0.0",
+        /* A socket has one family, and the loopback address says least about which one the network has. */
+        const unsigned families =
+            narrow_families(narrow_families(search->families, host_families()), search->own_families);
+        (void)snprintf(text, DGRAFT_LISTEN_BYTES, "%s%s", families == FAMILY_SIX ? "[::]" : "0.0.0.0",
                        strrchr(own->address, ':'));
     }
     release_search(search);

@@ -8,7 +8,7 @@
 
 /* Writes the node's own address in the membership. On this machine it may be a name for a loopback address, as in
  * Debian's /etc/hosts, where other machines could not reach the node. Then it writes "0.0.0.0:PORT" or "[::]:PORT"
- * instead, and returns true; but not if the other members are on this machine, too. Waits for the
+ * instead, whichever reaches the other members, and returns true; but not if they are on this machine, too. Waits for the
  * name service, but not longer than two seconds. */
 bool dgraft_listen_default(const struct dgraft_members *members, dgraft_node_id self, char text[DGRAFT_LISTEN_BYTES]);
 

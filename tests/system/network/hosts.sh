@@ -47,6 +47,22 @@ case_own_names_mean_loopback() {
     grep -q -e --listen n1.err
 }
 
+# The same on hosts that have only IPv6. A client on one of them reaches its node by that name, too.
+case_own_names_mean_loopback_without_ipv4() {
+    local n members=1=host1:7001,2=host2:7001
+    own_names
+    hosts 2
+    for n in 1 2; do
+        ip -n h$n address flush dev eth0 scope global
+        ip -n h$n address add fd09::$n/64 dev eth0 nodad
+        printf '%s\n' '127.0.0.1 localhost' "127.0.1.1 host$n" "fd09::$((3 - n)) host$((3 - n))" >hosts$n
+        raftctl format n$n --cluster hosts --node $n --members $members
+        launch_on $n unshare -m sh -c "mount --bind hosts$n /etc/hosts && exec '$raftd' n$n"
+    done
+    cat hosts1 >/etc/hosts # which own_names has replaced
+    patiently on 1 raftctl status --servers host1:7001
+}
+
 # A client is behind a tunnel, and nobody passes on fragments of IP. Values of all sizes arrive and come back.
 case_a_client_is_behind_a_tunnel() {
     local n size

@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HOST_BYTES_MAX 255u
+#define HOST_BYTES_MAX     255u
+#define DEBIAN_OWN_ADDRESS 0x7f000101u /* 127.0.1.1 */
 
 /* Splits a text into host and port. Returns false and a sentence if it has another form. */
 static bool split(const char *text, char host[HOST_BYTES_MAX + 1], const char **port, char *why, size_t why_bytes)
@@ -159,6 +160,22 @@ enum dgraft_status dgraft_udp_resolve(const char *text, struct dgraft_address *o
     return dgraft_udp_lookup(text, AF_UNSPEC, DGRAFT_UDP_PORT_GIVEN, out, why, why_bytes);
 }
 
+/* Debian maps a host's own name to 127.0.1.1 even if it has only IPv6. A node there listens at [::], which takes no IPv4,
+ * so a client on that host must try [::1], too. */
+static void add_own_ipv6(const char *text, struct dgraft_udp_answers *found)
+{
+    struct sockaddr_in four;
+    struct dgraft_address numbers;
+    memcpy(&four, found->of[0].bytes, sizeof four);
+    if (found->count == 1 && four.sin_family == AF_INET && ntohl(four.sin_addr.s_addr) == DEBIAN_OWN_ADDRESS &&
+        dgraft_udp_read_numbers(text, AF_UNSPEC, &numbers) != DGRAFT_OK) {
+        const struct sockaddr_in6 six = {
+            .sin6_family = AF_INET6, .sin6_port = four.sin_port, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+        found->of[1] = (struct dgraft_address){.size = sizeof six};
+        memcpy(found->of[found->count++].bytes, &six, sizeof six);
+    }
+}
+
 enum dgraft_status dgraft_udp_resolve_all(const char *text, struct dgraft_address *out, size_t *count, char *why,
                                           size_t why_bytes)
 {
@@ -167,6 +184,7 @@ enum dgraft_status dgraft_udp_resolve_all(const char *text, struct dgraft_addres
     if (status == DGRAFT_OK) {
         status = look_up(text, AF_UNSPEC, 0, DGRAFT_UDP_PORT_GIVEN, &found, why, why_bytes);
     }
+    add_own_ipv6(text, &found);
     *count = found.count < *count ? found.count : *count;
     memcpy(out, found.of, *count * sizeof *out);
     return status == DGRAFT_STATUS_UNSUPPORTED ? DGRAFT_STATUS_NOT_FOUND : status;

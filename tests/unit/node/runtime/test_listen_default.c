@@ -4,9 +4,11 @@
 
 #include "fake_names.h"
 
+#include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <dlfcn.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -35,6 +37,30 @@ int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *lock, con
     return silent_name != NULL && name_lookups(silent_name) > 0 ? ETIMEDOUT : 0;
 }
 
+static const char *host_addresses[3]; /* none: the system does not tell them */
+
+int getifaddrs(struct ifaddrs **list)
+{
+    static struct ifaddrs items[3];
+    static struct sockaddr_in fours[3];
+    static struct sockaddr_in6 sixes[3];
+    *list = NULL;
+    for (unsigned i = 0; i < 3 && host_addresses[i] != NULL; i++) {
+        fours[i].sin_family = AF_INET;
+        sixes[i].sin6_family = AF_INET6;
+        const bool is_six = inet_pton(AF_INET6, host_addresses[i], &sixes[i].sin6_addr) == 1;
+        cr_assert(is_six || inet_pton(AF_INET, host_addresses[i], &fours[i].sin_addr) == 1);
+        items[i] = (struct ifaddrs){.ifa_next = *list, .ifa_addr = is_six ? (void *)&sixes[i] : (void *)&fours[i]};
+        *list = &items[i];
+    }
+    return *list != NULL ? 0 : -1;
+}
+
+void freeifaddrs(struct ifaddrs *list)
+{
+    (void)list;
+}
+
 /* Members alpha, beta and gamma, of which this node is the first. */
 static bool chosen(char text[DGRAFT_LISTEN_BYTES])
 {
@@ -57,7 +83,11 @@ Test(listen_default, a_name_for_loopback_means_all_addresses_unless_all_are_here
         const char *text;
     } cases[] = {{{"192.0.2.1", "192.0.2.2", "192.0.2.3"}, "alpha:7001"},
                  {{"127.0.1.1", "192.0.2.2", "192.0.2.3"}, "0.0.0.0:7001"},
-                 {{"::1", "192.0.2.2", "192.0.2.3"}, "[::]:7001"},
+                 {{"::1", "192.0.2.2", "192.0.2.3"}, "0.0.0.0:7001"},
+                 {{"::1", "", ""}, "[::]:7001"},
+                 {{"127.0.1.1", "", "2001:db8::3"}, "[::]:7001"},
+                 {{"127.0.1.1", "192.0.2.2 2001:db8::2", "2001:db8::3"}, "[::]:7001"},
+                 {{"127.0.1.1", "192.0.2.2 2001:db8::2", ""}, "0.0.0.0:7001"},
                  {{"127.0.1.1", "127.0.0.2", "192.0.2.3"}, "0.0.0.0:7001"},
                  {{"127.0.1.1", "", ""}, "0.0.0.0:7001"},
                  {{"127.0.0.1", "127.0.0.2", "127.0.0.3"}, "alpha:7001"},
@@ -71,6 +101,24 @@ Test(listen_default, a_name_for_loopback_means_all_addresses_unless_all_are_here
         cr_assert_eq(chosen(text), strcmp(cases[i].text, "alpha:7001") != 0, "case %zu", i);
         cr_assert_str_eq(text, cases[i].text, "case %zu", i);
     }
+}
+
+Test(listen_default, the_hosts_addresses_decide_if_the_members_do_not)
+{
+    char text[DGRAFT_LISTEN_BYTES];
+    name_set("alpha", "127.0.1.1");
+    name_set("beta", "");
+    name_set("gamma", "");
+    host_addresses[0] = "127.0.0.1";
+    host_addresses[1] = "fe80::1";
+    cr_assert(chosen(text));
+    cr_assert_str_eq(text, "0.0.0.0:7001");
+    host_addresses[1] = "2001:db8::1";
+    cr_assert(chosen(text));
+    cr_assert_str_eq(text, "[::]:7001");
+    host_addresses[2] = "192.0.2.1";
+    cr_assert(chosen(text));
+    cr_assert_str_eq(text, "0.0.0.0:7001");
 }
 
 Test(listen_default, a_silent_name_server_delays_little)
