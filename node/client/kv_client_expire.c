@@ -4,8 +4,10 @@
 
 #include <dgraft/advice.h>
 #include <stdio.h>
+#include <string.h>
 
-#define RECENT_NS (2 * NS_PER_S) /* servers are asked again more often than this */
+#define RECENT_NS  (2 * NS_PER_S) /* servers are asked again more often than this */
+#define LIST_BYTES 150u           /* three such parts fit into a reason */
 
 /* Returns the first given server whose last answer was for another cluster; NULL: none. */
 static const struct kv_server *foreign_server(const struct kv_client *client)
@@ -127,9 +129,7 @@ static bool stuck_server(const struct kv_client *client, const struct kv_ask *as
     for (unsigned i = 0; i < client->server_count; i++) {
         const struct kv_server *server = &client->servers[i];
         if (ask->probed && (ask->silent >> i & 1) != 0 && server->heard_at_ns >= ask->probe_at_ns) {
-            (void)snprintf(text, bytes,
-                           "%s runs, but has not answered this request: it may lack a majority, or be slow",
-                           server->text);
+            (void)snprintf(text, bytes, "%s runs, but has not answered this request", server->text);
             return true;
         }
     }
@@ -156,6 +156,50 @@ static bool declining_server(const struct kv_ask *ask, char *text, size_t bytes)
     return ask->declined_since_ns != 0;
 }
 
+/* Returns the servers that have answered in the time of a request, without doing it. */
+static uint64_t servers_that_answered(const struct kv_client *client, const struct kv_ask *ask)
+{
+    uint64_t servers = 0;
+    for (unsigned i = 0; i < client->server_count; i++) {
+        const dgraft_time_ns served_at_ns = client->servers[i].served_at_ns;
+        if (served_at_ns != 0 && served_at_ns + client->timeout_ns >= ask->deadline_ns) {
+            servers |= UINT64_C(1) << i;
+        }
+    }
+    return servers & ask->tried;
+}
+
+/* Describes which servers have answered a request, what they have said, and which have not. */
+static void describe_answers(const struct kv_client *client, const struct kv_ask *ask, char *text, size_t bytes)
+{
+    const struct kv_leader *leader = &client->leader;
+    const uint64_t answered = servers_that_answered(client, ask);
+    const uint64_t silent = ask->tried & ~answered;
+    const bool is_named = leader->at_ns != 0 && leader->at_ns + RECENT_NS >= ask->deadline_ns;
+    char servers[LIST_BYTES];
+    char named[LIST_BYTES] = "";
+    int used = 0;
+    if (is_named) {
+        (void)snprintf(named, sizeof named, ", and the last leader named was %.100s", leader->text);
+    } else if (ask->server == KV_LEADER) {
+        (void)snprintf(named, sizeof named, ", and no leader was named lately");
+    }
+    /* Only an answer that does not send the request on to the leader counts as a rebuff. */
+    const char *answer = "\"not the leader\"";
+    if (ask->rebuffs > 0) {
+        answer = ask->server == KV_LEADER && (answered & (answered - 1)) != 0 ? "\"try again\" or \"not the leader\""
+                                                                              : "\"try again\"";
+    }
+    if (answered != 0) {
+        list_servers(client, answered, servers, sizeof servers);
+        used = snprintf(text, bytes, "%s answered %s%s%s", servers, answer, named, silent != 0 ? "; " : "");
+    }
+    if (silent != 0) {
+        list_servers(client, silent, servers, sizeof servers);
+        (void)snprintf(text + used, bytes - (size_t)used, "%s did not answer it", servers);
+    }
+}
+
 static const char *silence_for(const struct kv_client *client, const struct kv_ask *ask)
 {
     const bool has_own_text = foreign_server(client) != NULL || client->key.kind == DGRAFT_KEY_CALLERS;
@@ -177,6 +221,12 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
     const bool stuck = stuck_server(client, ask, reason, sizeof reason);
     const bool known = stuck || hidden_leader(client, ask, reason, sizeof reason) ||
                        other_cluster(client, reason, sizeof reason) || declining_server(ask, reason, sizeof reason);
+    if (known) {
+        const size_t used = strlen(reason);
+        (void)snprintf(reason + used, sizeof reason - used, "; asked %s", asked);
+    } else {
+        describe_answers(client, ask, reason, sizeof reason);
+    }
     const uint64_t unfound = servers_without_address(client, ask);
     double seconds = (double)client->timeout_ns / 1e9;
     const bool may_be_done = ask->sent && request_traits_of(ask->kind).effect == REQUEST_WRITES;
@@ -196,16 +246,13 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
                              changes, silence_for(client, ask));
     } else if (may_be_done && ask->kind == CALLER_SUBMIT) {
         dgraft_client_finish(client, ask, KV_IN_DOUBT,
-                             "not known to be done within %g s: %s%sasked %s; retry the command to find out", seconds,
-                             known ? reason : "", known ? "; " : "", asked);
+                             "not known to be done within %g s: %s; retry the command to find out", seconds, reason);
     } else if (may_be_done) {
         dgraft_client_finish(
             client, ask, KV_IN_DOUBT,
-            "not known to be done within %g s%s: %s%sasked %s; find out whether it was before you repeat it, and %s",
-            seconds, changes, known ? reason : "", known ? "; " : "", asked, look);
+            "not known to be done within %g s%s: %s; find out whether it was before you repeat it, and %s", seconds,
+            changes, reason, look);
     } else {
-        dgraft_client_finish(client, ask, KV_REFUSED, "not done within %g s: %s; asked %s; %s", seconds,
-                             known ? reason : "there may be no leader, or it may be full, slow or out of reach", asked,
-                             look);
+        dgraft_client_finish(client, ask, KV_REFUSED, "not done within %g s: %s; %s", seconds, reason, look);
     }
 }

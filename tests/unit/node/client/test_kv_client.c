@@ -351,6 +351,7 @@ Test(kv_client, tells_unreachable_in_doubt_and_not_done_apart)
         run(client, 1, &ask);
         cr_assert_eq(ask.fate, cases[i].fate, "case %zu: %d, %s", i, (int)ask.fate, ask.why);
         cr_assert_not_null(strstr(ask.why, fakes[0].address), "%s", ask.why);
+        cr_assert_eq(strstr(ask.why, "\"try again\"") != NULL, cases[i].later == IS_BUSY, "%s", ask.why);
         cr_assert(dgraft_client_ask_timed_out(&ask));
         cr_assert_geq(fake_now_ns - begun, 700 * MS);
         close_all(client, 1);

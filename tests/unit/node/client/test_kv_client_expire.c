@@ -66,3 +66,13 @@ Test(expire, names_all_servers_that_were_asked)
     cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
     SAYS("10.0.0.1:7001, 10.0.0.2:7001, 10.0.0.3:7001");
 }
+
+Test(expire, says_who_answered_what_and_who_did_not)
+{
+    world.servers[2].is_down = true;
+    elect(0);
+    open_client(ALL, 2 * SECOND, KV_BRIEF);
+    cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
+    SAYS("10.0.0.1:7001, 10.0.0.3:7001 answered \"not the leader\", and no leader was named");
+    SAYS("; 10.0.0.2:7001 did not answer");
+}
