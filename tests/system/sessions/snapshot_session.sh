@@ -49,7 +49,7 @@ expect 0 "$raftctl" put before away
 stop KILL 3
 put 300
 for node in 1 2; do
-    until_says 'holds a snapshot of all up to entry [2-9][0-9][0-9] ' "$raftctl" status --node $node
+    until_says 'snapshot holds all up to entry [2-9][0-9][0-9] ' "$raftctl" status --node $node
     # A leader keeps the log for a node that has answered within the last election timeout.
     until_says '"compacted": *[1-9][0-9][0-9]' "$raftctl" status --json --node $node
     await test ! -e n$node/log-0000000000000001

@@ -78,7 +78,7 @@ restored 1 n1 --to "$before"
 head -c 1000000 /dev/zero >large
 for _ in {1..9}; do expect 0 "$raftctl" put large @large; done # the first segment can be dropped
 expect 0 "$raftctl" snapshot
-until_says 'and the log from entry [1-9][0-9]' "$raftctl" status
+until_says '"compacted": *\(9\|[1-9][0-9]\)' "$raftctl" status --json
 stays_learner 4 # by a snapshot
 stop KILL 4
 start 4 --listen "$(at 4)"

@@ -183,6 +183,20 @@ Test(status_health, finds_a_fault_in_a_state_that_was_loaded_wrongly)
     expect(0, false, "node 2 loaded differs from the one that was saved at entry 7");
 }
 
+Test(status_health, says_once_that_several_nodes_loaded_another_state)
+{
+    char text[1000];
+    report(1, "comparison", "{\"load_differs\": 7}");
+    report(3, "comparison", "{\"load_differs\": 7}");
+    expect(0, false, "loaded differs");
+    expect(0, false, "nodes 1 and 3 loaded differs from the one that was saved at entry 7,");
+    report(2, "comparison", "{\"load_differs\": 5}");
+    expect(0, false, "loaded differs");
+    expect(0, false, "nodes 1, 2 and 3 loaded differs from the one that was saved (at entries 5 to 7)");
+    status_cause_text(&judged, &judged.causes[1], text, sizeof text); /* the JSON has a cause for each */
+    cr_assert_not_null(strstr(text, "node 2 loaded differs from the one that was saved at entry 5"), "%s", text);
+}
+
 Test(status_health, takes_a_node_of_0_1_for_too_old_only_after_an_upgrade)
 {
     report(1, "versions", "{\"cluster\": 1, \"understands\": 2}");

@@ -130,7 +130,8 @@ Test(status_verdict, names_what_a_disk_lacks)
         const char *said, *words;
     } rows[] = {
         {"\"disk\":{\"lacks_room\":true},\"since\":{\"disk_ms\":240000}",
-         "the disk of node 3 is short of room (for 4 min): free some space, but delete nothing in its directory"},
+         "the disk of node 3 is short of room for its log or its next snapshot (for 4 min): "
+         "free some space, but delete nothing in its directory"},
         {"\"snapshots\":{\"failed\":3,\"last_failed\":true}",
          "node 3 could not store its last snapshot: read its log, and free some space if its disk is full; it tries "
          "again by itself, or at once after `raftctl snapshot --servers h:3`"},
@@ -511,6 +512,22 @@ Test(status_verdict, takes_any_json_without_harm)
     fclose(stream);
     cr_assert_null(memchr(printed, '\033', printed_bytes), "no control sequence reaches the terminal");
     free(printed);
+}
+
+#define HISTORY(id, index, first, more)                                                                                \
+    "{\"node\":" #id ",\"snapshots\":{\"index\":" #index ",\"bytes\":7,\"history_first\":" #first more "}}"
+
+Test(status_table, folds_the_history_of_all_nodes_into_one_line)
+{
+    row("h:1", HISTORY(1, 80, 50, ",\"keep_log_ms\":9,\"earlier_history\":[{\"first\":1,\"last\":20}]"));
+    row("h:2", HISTORY(2, 90, 1, ",\"kept_segments\":4"));
+    row("h:3", HISTORY(3, 70, 1, ""));
+    row("h:4", HISTORY(4, 70, 60, ""));
+    expect_line(
+        "0\nthe newest snapshot holds all up to entry 90 (7 bytes); the history of node 2 reaches back to entry 1; "
+        "kept segments: 4; it is as long on node 3; there is more before a gap on node 1: see `raftctl inspect DIR`\n");
+    expect_print("DIR`\nthe", false);
+    reset();
 }
 
 Test(status_table, shows_each_server_and_what_it_dropped)

@@ -30,15 +30,31 @@ static void add_too_old(struct line *line, const struct status_cause *cause)
     }
 }
 
+/* `nodes` is set if the cause stands for several members, whose snapshots are at the entries `amount` to `other`. */
+static void add_load_differs(struct line *line, const struct status_cause *cause)
+{
+    line_add(line, "; the state that ");
+    if (cause->nodes != 0) {
+        line_add_nodes(line, cause->nodes);
+    } else {
+        line_add(line, "node %" PRIu64, cause->node);
+    }
+    line_add(line, " loaded differs from the one that was saved ");
+    if (cause->other > cause->amount) {
+        line_add(line, "(at entries %" PRIu64 " to %" PRIu64 ")", cause->amount, cause->other);
+    } else {
+        line_add(line, "at entry %" PRIu64, cause->amount);
+    }
+    line_add(line, ", and the fault may lie with the member that saved it");
+}
+
 void status_text_program(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     if (cause->kind == STATUS_CAUSE_TOO_OLD) {
         add_too_old(line, cause);
         status_text_remedy(line, judged, cause->node, TROUBLE_TOO_OLD);
     } else if (cause->kind == STATUS_CAUSE_LOAD_DIFFERS) {
-        line_add(line, "; the state that node %" PRIu64 " loaded differs from the one that was saved at entry %" PRIu64,
-                 cause->node, cause->amount);
-        line_add(line, ", and the fault may lie with the member that saved it");
+        add_load_differs(line, cause);
         status_text_remedy(line, judged, cause->node, TROUBLE_STATE_DIFFERS);
     } else if (cause->kind == STATUS_CAUSE_TIME_AHEAD) {
         line_add(line, "; the log's time is ");

@@ -118,12 +118,13 @@ static bool is_overruled(const struct status_judgement *judged, const struct sta
     return false;
 }
 
+/* `cause` is one of the judgement's, and `shown` is the one whose text is written. */
 static void describe_cause(const struct status_judgement *judged, const struct status_cause *cause,
-                           struct described *out)
+                           const struct status_cause *shown, struct described *out)
 {
     struct line line = {.text = out->text, .capacity = sizeof(out->text)};
     out->text[0] = '\0';
-    status_text_cause(&line, judged, cause);
+    status_text_cause(&line, judged, shown);
     const char *end = line.advice != NULL ? line.advice : line.text;
     out->fault = end > out->text ? out->text + SEPARATOR_BYTES : end;
     out->fault_bytes = (int)(end - out->fault);
@@ -134,8 +135,30 @@ void status_cause_text(const struct status_judgement *judged, const struct statu
                        size_t text_bytes)
 {
     struct described own;
-    describe_cause(judged, cause, &own);
+    describe_cause(judged, cause, cause, &own);
     (void)snprintf(text, text_bytes, "%.*s%s", own.fault_bytes, own.fault, own.advice);
+}
+
+/* Describes a cause for the verdict. The first member whose loaded state differs stands for all that share its advice.
+ * Returns false for the others. */
+static bool describe_folded(const struct status_judgement *judged, unsigned index, struct described *out)
+{
+    struct status_cause folded = judged->causes[index];
+    for (unsigned i = 0; i < judged->count && folded.kind == STATUS_CAUSE_LOAD_DIFFERS; i++) {
+        const struct status_cause *other = &judged->causes[i];
+        if (other->kind != folded.kind || other->node < 1 || other->node > DGRAFT_NODE_ID_MAX ||
+            is_overruled(judged, other) != is_overruled(judged, &judged->causes[index])) {
+            continue;
+        }
+        if (i < index) {
+            return false;
+        }
+        folded.nodes |= dgraft_node_set_of((dgraft_node_id)other->node);
+        folded.amount = other->amount < folded.amount ? other->amount : folded.amount;
+        folded.other = other->amount > folded.other ? other->amount : folded.other;
+    }
+    describe_cause(judged, &judged->causes[index], &folded, out);
+    return true;
 }
 
 bool status_paragraph(const struct status_judgement *judged, unsigned index, char *text, size_t text_bytes)
@@ -144,11 +167,12 @@ bool status_paragraph(const struct status_judgement *judged, unsigned index, cha
     struct described own;
     struct described other;
     bool shared = false;
-    describe_cause(judged, &judged->causes[index], &own);
+    if (!describe_folded(judged, index, &own)) {
+        return false;
+    }
     line_add(&line, "%.*s", own.fault_bytes, own.fault);
     for (unsigned i = 0; i < judged->count && own.advice[0] != '\0'; i++) {
-        describe_cause(judged, &judged->causes[i], &other);
-        if (i == index || strcmp(own.advice, other.advice) != 0) {
+        if (i == index || !describe_folded(judged, i, &other) || strcmp(own.advice, other.advice) != 0) {
             continue;
         }
         if (i < index) {

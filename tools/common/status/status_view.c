@@ -4,7 +4,6 @@
 #include "status_line.h"
 
 #include <cli_escape.h>
-#include <cli_rfc3339.h>
 #include <ctype.h>
 #include <dgraft/membership.h>
 #include <dgraft/refusal.h>
@@ -176,58 +175,9 @@ static void print_dropped(const struct status_row *row, FILE *stream)
     }
 }
 
-void status_print_history(FILE *stream, const struct dgraft_history *history)
-{
-    char time[CLI_RFC3339_BYTES];
-    (void)fprintf(stream, "reaches back to entry %" PRIu64, history->first);
-    if (history->wall_ns != 0) {
-        (void)fprintf(stream, " (%.19sZ)", cli_rfc3339(history->wall_ns, time));
-    }
-    (void)fputs(history->first > 1 ? ", if you have a backup from then on" : "", stream);
-    if (history->kept_segments != 0) {
-        (void)fprintf(stream, "; kept segments: %" PRIu64, history->kept_segments);
-    }
-    (void)fputs("\n", stream);
-}
-
-void status_print_span(FILE *stream, const struct dgraft_history_span *span)
-{
-    char first[CLI_RFC3339_BYTES];
-    char last[CLI_RFC3339_BYTES];
-    (void)fprintf(stream, "  before a gap, it has entries %" PRIu64 " to %" PRIu64, span->first, span->last);
-    if (span->first_wall_ns != 0) {
-        (void)fprintf(stream, "\n    (%.19sZ to %.19sZ)", cli_rfc3339(span->first_wall_ns, first),
-                      cli_rfc3339(span->last_wall_ns, last));
-    } else if (span->last_wall_ns != 0) {
-        (void)fprintf(stream, "\n    (until %.19sZ)", cli_rfc3339(span->last_wall_ns, last));
-    }
-    (void)fputs("\n    later points need a backup from after the gap\n", stream);
-}
-
-static void print_snapshot(const struct status_row *row, FILE *stream)
+static void print_receiving(const struct status_row *row, FILE *stream)
 {
     const json_t *snapshots = json_object_get(row->json, "snapshots");
-    if (status_number(snapshots, "index") != 0) {
-        (void)fprintf(stream,
-                      "node %" PRIu64 " holds a snapshot of all up to entry %" PRIu64 " (%" PRIu64
-                      " bytes), and the log from entry %" PRIu64 " on\n",
-                      row->node, status_number(snapshots, "index"), status_number(snapshots, "bytes"),
-                      status_number(snapshots, "compacted") + 1);
-    }
-    if (status_number(snapshots, "history_first") != 0) {
-        (void)fprintf(stream, "the history of node %" PRIu64 " ", row->node);
-        status_print_history(stream, &(struct dgraft_history){status_number(snapshots, "history_first"),
-                                                              status_number(snapshots, "history_time_ms") * 1000000,
-                                                              status_number(snapshots, "kept_segments")});
-    }
-    const json_t *spans = json_object_get(snapshots, "earlier_history");
-    for (size_t i = json_array_size(spans); status_number(snapshots, "keep_log_ms") != 0 && i-- > 0;) {
-        const json_t *span = json_array_get(spans, i);
-        status_print_span(stream,
-                          &(struct dgraft_history_span){status_number(span, "first"), status_number(span, "last"),
-                                                        status_number(span, "first_time_ms") * 1000000,
-                                                        status_number(span, "last_time_ms") * 1000000});
-    }
     if (status_number(snapshots, "receiving") != 0) {
         (void)fprintf(stream,
                       "node %" PRIu64 " is being sent a snapshot of all up to entry %" PRIu64 ": %" PRIu64
@@ -346,9 +296,10 @@ void status_view_print(const struct status_view *view, FILE *stream)
     }
     for (unsigned i = 0; i < view->count; i++) {
         status_repair_print(view, &view->rows[i], stream);
-        print_snapshot(&view->rows[i], stream);
+        print_receiving(&view->rows[i], stream);
         print_dropped(&view->rows[i], stream);
     }
+    status_history_print(view, stream);
     print_versions(view, stream);
     print_leaders(view, stream);
     print_unsealed(view, stream);

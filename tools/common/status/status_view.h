@@ -80,6 +80,9 @@ const struct status_row *status_view_find(const struct status_view *view, uint64
 /* Returns the member, as `row` lists them, at whose address a server answers; 0: none. */
 uint64_t status_member_at(const struct status_row *row, const struct status_row *server);
 
+/* Prints one line about the servers' snapshots and history; nothing if they have no snapshot. */
+void status_history_print(const struct status_view *view, FILE *stream);
+
 /* Prints the rest of a line that says how far back a log reaches. */
 void status_print_history(FILE *stream, const struct dgraft_history *history);
 
