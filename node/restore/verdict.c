@@ -124,6 +124,8 @@ static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAF
     const struct dgraft_inspect_summary *summary = &verdict->summary;
     const bool is_refused = verdict->start == DGRAFT_START_IS_REFUSED;
     const bool lacks_data = summary->missing_count > 0 || summary->recovering || summary->damages == 0;
+    /* A stored state may have entries that the log has lost. SQLite always has one, which is not read here. */
+    const bool is_outrun = summary->end_lost && dgraft_words()->replace != NULL;
     if (verdict->is_file) {
         append(remedy, "if this is a backup, copy it again or use another one; if it is a file of a node's directory, "
                        "inspect the directory");
@@ -135,9 +137,11 @@ static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAF
     } else if (is_refused && dgraft_votes_alone(summary, &verdict->members)) {
         append(remedy, "a start is refused, because no other voter has what is missing: ");
         advise_rescue(remedy);
-    } else if (is_refused) {
+    } else if (is_refused || is_outrun) {
+        append(remedy, "%s",
+               is_refused ? "a start is refused. " : "a start is refused if the database is ahead of this log. ");
         append(remedy,
-               "a start is refused. Keep this directory as it is until the other members have a leader and a majority; "
+               "Keep this directory as it is until the other members have a leader and a majority; "
                "then move it aside, and make a new one with %s",
                DGRAFT_REMEDY_REPLACE("", ""));
         append(remedy, "%s", dgraft_words()->replace == NULL ? dgraft_remedy("", ", and an empty state", "") : "");
@@ -147,6 +151,13 @@ static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAF
                    ? dgraft_remedy(" with `listen` set to its address", "", " with --listen and its address")
                    : "",
                lacks_data ? "the other members send what it lacks" : "it goes on by itself");
+        append(remedy, "%s",
+               summary->end_lost
+                   ? dgraft_remedy(
+                         "",
+                         ". If it refuses because its stored state is ahead, move both aside, and set `directory_lost`",
+                         "")
+                   : "");
     }
     if (!verdict->is_file && verdict->members.count == 0) {
         append(remedy, ". If it is the only member and does not become healthy, ");

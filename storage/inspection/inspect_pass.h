@@ -55,6 +55,9 @@ struct dgraft_inspect_pass {
 #define DGRAFT_REMEDY_KEPT     "check the disk and start the node: it writes again what can still be read"
 #define DGRAFT_REMEDY_WATCH    "nothing for the log; check the disk when there are more of these"
 
+/* Returns the remedy if a start would find that the node has forgotten its promises. */
+const char *dgraft_inspect_forget_remedy(const struct dgraft_inspect_pass *pass);
+
 /* Reports that a single file was cut short. `whole_bytes` is its size before that; 0: unknown. */
 void dgraft_inspect_tell_incomplete(struct dgraft_inspect_pass *pass, const char *path, uint64_t file_bytes,
                                     uint64_t whole_bytes);

@@ -23,6 +23,13 @@ void dgraft_inspect_tell(struct dgraft_inspect_pass *pass, const char *path, uin
     }
 }
 
+/* SQLite, which has words of its own, refuses a log that ends before its database. */
+const char *dgraft_inspect_forget_remedy(const struct dgraft_inspect_pass *pass)
+{
+    return pass->start.recovery.end_damaged && dgraft_words()->replace != NULL ? DGRAFT_REMEDY_DAMAGE
+                                                                               : DGRAFT_REMEDY_FORGET;
+}
+
 void dgraft_inspect_tell_lost(struct dgraft_inspect_pass *pass, const char *path, const char *text)
 {
     const struct dgraft_inspect_start *start = &pass->start;
@@ -36,7 +43,7 @@ void dgraft_inspect_tell_lost(struct dgraft_inspect_pass *pass, const char *path
     }
     const char *remedy = DGRAFT_REMEDY_DAMAGE;
     if (forgot) {
-        remedy = DGRAFT_REMEDY_FORGET;
+        remedy = dgraft_inspect_forget_remedy(pass);
     } else if (start->status == DGRAFT_OK && start->missing.count == 0) {
         remedy = DGRAFT_REMEDY_KEPT;
     } else if (start->status == DGRAFT_OK) {
@@ -305,7 +312,7 @@ static void tell_damaged(struct dgraft_inspect_pass *pass, const char *path, con
         case DGRAFT_FATE_REFUSED:
             break;
         case DGRAFT_FATE_FORGOTTEN:
-            remedy = DGRAFT_REMEDY_FORGET;
+            remedy = dgraft_inspect_forget_remedy(pass);
             break;
         case DGRAFT_FATE_MISSING:
             remedy = pass->summary->running ? DGRAFT_REMEDY_FETCHING : DGRAFT_REMEDY_FETCH;

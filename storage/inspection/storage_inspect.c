@@ -382,7 +382,7 @@ static void tell_rest(struct dgraft_inspect_pass *pass, const char *path)
                             "the next start refuses it: %.300s", start->why.text);
     }
     if (start->status == DGRAFT_OK && start->recovery.forgot) {
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_FORGET, "%.300s",
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, dgraft_inspect_forget_remedy(pass), "%.300s",
                             start->recovery.damage.text);
     }
     for (uint32_t i = 0; start->status == DGRAFT_OK && i < start->lost.count; i++) {

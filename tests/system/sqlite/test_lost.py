@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import os
 import shutil
 import sqlite3
 import subprocess
@@ -90,6 +91,19 @@ class Lost(Case):
         for member in members:
             member.receive()
         self.assertEqual(members[2].sql("INSERT INTO t VALUES (8)", "SELECT x FROM t"), [7, 8])
+
+    def test_a_member_whose_log_is_cut_short_is_replaced_as_inspect_says(self):
+        segments = [path for path in Path("m3.dgraft/raft").glob("log-*") if any(path.read_bytes()[4096:4100])]
+        os.truncate(max(segments), 4200)
+        advice = run(RAFTCTL, "inspect", "m3", code=1)
+        self.assertNotIn("start the node", advice)
+        self.assertIn("--directory-lost", advice.splitlines()[-1])
+        self.assertIn("has lost its end", run(TOOL, "serve", "m3", code=1))
+        Path("m3.dgraft/raft").rename("aside")
+        members = [self.begin_open(1), self.begin_open(2), self.begin_open(3, directory_lost=1)]
+        for member in members:
+            member.receive()
+        self.assertEqual(members[2].sql("SELECT x FROM t"), [7])
 
     def test_a_member_without_state_and_database_file_starts_as_inspect_says(self):
         Path("m3.dgraft/data").unlink()
