@@ -127,6 +127,7 @@ until_says '3 of 3 reachable' "$raftctl" status
 # The leader removes itself; the others go on, and what it stored is there.
 expect 0 "$raftctl" transfer 1
 expect 0 "$raftctl" member remove 1
+says err 'only two voters remain'
 until_says 'healthy: node [23] leads' "$raftctl" status
 DGRAFT_SERVERS=$(at 2),$(at 9)
 expect 0 "$raftctl" get key

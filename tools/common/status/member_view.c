@@ -57,6 +57,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
         view->understood_max = understands > view->understood_max ? understands : view->understood_max;
         if (id >= 1 && id <= DGRAFT_NODE_ID_MAX) {
             view->members |= UINT64_C(1) << (id - 1);
+            view->voters |= strcmp(status_string(member, "role", ""), "voter") == 0 ? UINT64_C(1) << (id - 1) : 0;
             view->stores[id - 1] = strtoull(status_string(member, "store", ""), NULL, 16);
         }
     }

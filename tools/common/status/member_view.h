@@ -28,6 +28,7 @@ struct member_view {
     uint64_t membership; /* index of the members in force; 0: an older server, which does not report it */
     uint32_t membership_checksum;
     uint64_t members;                    /* a set: bit id - 1 for each member */
+    uint64_t voters;                     /* the same for those that vote, and are not leaving */
     uint64_t stores[DGRAFT_NODE_ID_MAX]; /* the recorded disk of member id at id - 1; 0: unknown */
     uint64_t generation;                 /* how often its disk forgot its promises; not 0 if it is a replacement */
     bool clients_apart;                  /* members reach it at another address than clients, maybe not by UDP */

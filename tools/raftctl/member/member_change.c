@@ -167,6 +167,18 @@ static bool is_in_force(struct kv_client *client, const struct member_change *ch
     return ask.fate == KV_DONE;
 }
 
+/* `leader` has the members from before the change, which was valid only for these. */
+static void warn_of_few_voters(const struct member_change *change, const struct member_view *leader)
+{
+    const uint32_t left = dgraft_node_set_count(leader->voters & ~dgraft_node_set_of((dgraft_node_id)change->node));
+    if ((change->kind == DGRAFT_CHANGE_REMOVE || change->kind == DGRAFT_CHANGE_DEMOTE) && left < 3) {
+        (void)fprintf(stderr,
+                      "warning: only %s, so the cluster stops if one node fails; add voters with `raftctl member add` "
+                      "or `promote`\n",
+                      left == 1 ? "one voter remains" : "two voters remain");
+    }
+}
+
 int member_change_request(const char *program, struct kv_client *client, double timeout_seconds,
                           const struct member_change *change, bool *already)
 {
@@ -199,6 +211,9 @@ int member_change_request(const char *program, struct kv_client *client, double 
             const size_t used = strlen(ask.why);
             (void)snprintf(ask.why + used, sizeof(ask.why) - used, " (an earlier try may have made the change)");
             ask.fate = KV_IN_DOUBT;
+        }
+        if (ask.fate == KV_DONE) {
+            warn_of_few_voters(change, &leader);
         }
         const int exit_code = ask.fate == KV_DONE || *already ? EXIT_SUCCESS : client_failed(program, &ask);
         dgraft_client_ask_clear(&ask);
