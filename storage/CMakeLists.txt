@@ -10,7 +10,7 @@ dgraft_component(storage INCLUDE include
     names/file_names.c names/node_files.c shortage/shortage.c
     history/history_reach.c history/history_spans.c history/history_survey.c history/history_view.c history/kept_segments.c
     inspection/inspect_map.c inspection/inspect_segment.c inspection/inspect_start.c inspection/log_walk.c
-    inspection/storage_inspect.c
+    inspection/rebuilt_headers.c inspection/storage_inspect.c
     SEES core record LINKS PkgConfig::DGRAFT_XXHASH Threads::Threads)
 dgraft_optimize(storage)
 target_include_directories(dgraft_storage_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # crc32c_short.h, remedies.h

@@ -107,6 +107,18 @@ grep -q late1 out && die "late1 was damaged"
 expect 0 "$raftctl" list --files good
 says out late1
 
+# A damaged header costs no key, whichever segment has it.
+for from in good running; do
+    for segment in "$from"/log-*; do
+        rm -rf x
+        cp -r $from x
+        zeros "x/${segment#*/}" 0 100
+        format_from x 0 --accept-loss
+        says out '^9 keys'
+        grep -q 'cannot be read' out && die "$segment has lost entries"
+    done
+done
+
 # Damage in the snapshot: all its other keys are saved, of the directory and of a backup.
 fresh
 snapshot=$(ls x/snapshot-*)

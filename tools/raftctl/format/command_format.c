@@ -14,6 +14,7 @@
 #include <dgraft/advice.h>
 #include <dgraft/inspect.h>
 #include <dgraft/node.h>
+#include <input_files.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -84,6 +85,9 @@ static enum dgraft_status format_initial_member(struct format_arguments *argumen
     arguments->other_program = finding_note_owner(arguments->from.path);
     dgraft_advise_commands(); /* a refusal is about this command's options */
     point_warn_of_findings(&arguments->from, FINDINGS_AS_TEXT);
+    if (arguments->accept_loss) {
+        input_rebuild_headers(arguments->from.path);
+    }
     return arguments->other_program ? format_other(&what, why) : format_from(&what, why);
 }
 

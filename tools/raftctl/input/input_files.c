@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <file_names.h>
 #include <limits.h>
+#include <rebuilt_headers.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +26,7 @@ struct listed {
 };
 
 static struct listed *all_listed;
+static struct rebuilt_headers rebuilt; /* all zero: not in use */
 
 const char *input_name(const char *path)
 {
@@ -33,11 +35,24 @@ const char *input_name(const char *path)
 
 struct dgraft_fs *input_fs(void)
 {
-    return input_store_fs();
+    return rebuilt.below != NULL ? &rebuilt.fs : input_store_fs();
+}
+
+void input_rebuild_headers(const char *directory)
+{
+    char path[PATH_MAX];
+    struct dgraft_inspect_summary summary;
+    (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, directory);
+    if (dgraft_inspect(input_fs(), path, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, NULL) ==
+            DGRAFT_OK &&
+        summary.has_identity) {
+        (void)dgraft_rebuilt_headers_fs(&rebuilt, input_store_fs(), &summary.identity);
+    }
 }
 
 void input_close(void)
 {
+    rebuilt.below = NULL;
     input_store_keep(0);
     while (all_listed != NULL) {
         struct listed *next = all_listed->next;

@@ -43,6 +43,9 @@ FILE *input_open_stream(const char *program, const char *path);
 /* Returns the file system in which the listed paths can be read. Call it after input_open. */
 struct dgraft_fs *input_fs(void);
 
+/* Until input_close, makes input_fs read past the damaged headers of this node's segments, and refuse all writes. */
+void input_rebuild_headers(const char *directory);
+
 /* Frees all that was unpacked. The end of the process does so too, however it ends. */
 void input_close(void);
 
