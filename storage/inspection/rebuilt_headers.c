@@ -94,6 +94,7 @@ static int view_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open
     header->file = file;
     header->next = view->open;
     view->open = header;
+    view->has_rebuilt = true;
     return file;
 }
 

@@ -13,6 +13,7 @@ struct rebuilt_headers {
     struct dgraft_fs *below;
     struct dgraft_identity identity;
     struct rebuilt_header *open; /* a list of the open files that have one */
+    bool has_rebuilt;            /* any header so far */
 };
 
 /* Fills in a view of the files of the node with this identity, and returns its file system. */

@@ -70,6 +70,7 @@ for node in 2 3; do
 done
 expect 0 "$raftctl" member add "2=$(at 2)"
 says out 'node 2 is a voter'
+grep -q remain err && die "an addition warns of too few voters"
 expect 0 "$raftctl" member add "3=$(at 3)" --learner
 says out 'learner'
 

@@ -181,6 +181,9 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
 void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state)
 {
     *what->restored = state->applied.index;
+    if (input_has_rebuilt_header()) {
+        (void)puts("  a segment's header is damaged, and the batches after it were read all the same");
+    }
     if (what->continues || point_given(&what->source)) {
         point_print(stdout, &what->source, state);
     }

@@ -38,6 +38,11 @@ struct dgraft_fs *input_fs(void)
     return rebuilt.below != NULL ? &rebuilt.fs : input_store_fs();
 }
 
+bool input_has_rebuilt_header(void)
+{
+    return rebuilt.has_rebuilt;
+}
+
 void input_rebuild_headers(const char *directory)
 {
     char path[PATH_MAX];
@@ -52,7 +57,7 @@ void input_rebuild_headers(const char *directory)
 
 void input_close(void)
 {
-    rebuilt.below = NULL;
+    rebuilt = (struct rebuilt_headers){.below = NULL};
     input_store_keep(0);
     while (all_listed != NULL) {
         struct listed *next = all_listed->next;

@@ -45,6 +45,7 @@ struct dgraft_fs *input_fs(void);
 
 /* Until input_close, makes input_fs read past the damaged headers of this node's segments, and refuse all writes. */
 void input_rebuild_headers(const char *directory);
+bool input_has_rebuilt_header(void);
 
 /* Frees all that was unpacked. The end of the process does so too, however it ends. */
 void input_close(void);
