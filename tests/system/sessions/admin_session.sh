@@ -78,7 +78,7 @@ for command in 'status' 'transfer --timeout 0.5' "format m3 --node 3 --join $(at
     # shellcheck disable=SC2086 # the command has several words
     until_fails 'replica.h' "$raftctl" $command
     cat err >>out
-    grep -q 'nobody answers\|there is no leader\|may be no leader' out && die "$command calls a running member absent"
+    grep -q 'nobody answers\|there is no leader\|no leader was named' out && die "$command calls a running member absent"
 done
 stop KILL 1
 
