@@ -242,6 +242,9 @@ static void add_disk(struct dgraft_json *json, const struct admin_status *status
     dgraft_json_boolean(json, "slow", driver->core.disk_alarm && !driver->lacks_room);
     dgraft_json_boolean(json, "files_lost", driver->files_lost);
     dgraft_json_boolean(json, "majority_lacks_room", driver->majority_lacks_room);
+    if (driver->waits_for_room && driver->poisoned_why.code != DGRAFT_STATUS_FULL) {
+        dgraft_json_boolean(json, "other_shortage", true);
+    }
     dgraft_json_end_object(json);
     dgraft_json_begin_object(json, "since");
     add_age(json, "leader_ms", status, status->since.leader_ns);

@@ -138,6 +138,8 @@ Test(status_verdict, names_what_a_disk_lacks)
         {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check the disk and the path to it" FRAGILE},
         {"\"disk\":{\"waits_for_room\":true},\"poisoned\":\"no space\"",
          "the disk of node 3 is full: free some space, but delete nothing in its directory" FRAGILE},
+        {"\"disk\":{\"waits_for_room\":true,\"other_shortage\":true},\"poisoned\":\"too many open files\"",
+         "node 3 takes no part: too many open files" FRAGILE},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char said[1000];

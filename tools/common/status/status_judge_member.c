@@ -54,7 +54,8 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
     struct status_cause cause = {
         .node = row->node, .since_ms = status_since(since_ms, "disk_ms"), .detail = row->poisoned};
     if (row->poisoned != NULL) {
-        cause.kind = status_flag(disk, "waits_for_room") ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
+        const bool is_full = status_flag(disk, "waits_for_room") && !status_flag(disk, "other_shortage");
+        cause.kind = is_full ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
         cause.since_ms = status_since(since_ms, "poisoned_ms");
         cause.other_detail = status_string(health, "fault", NULL);
         status_check_add(check, cause);

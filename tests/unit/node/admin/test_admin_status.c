@@ -105,6 +105,11 @@ Test(admin_status, says_what_its_disk_lacks_and_since_when)
     json_decref(json);
     driver.lacks_room = false;
     driver.waits_for_room = true;
+    driver.poisoned_why.code = DGRAFT_STATUS_IO;
+    json = asked();
+    cr_assert(json_is_true(json_object_get(json_object_get(json, "disk"), "other_shortage")));
+    json_decref(json);
+    driver.poisoned_why.code = DGRAFT_STATUS_FULL;
     driver.poisoned_at_ns = UINT64_C(8500000000);
     json = asked();
     cr_assert(is(json_object_get(json, "disk"), "{\"lacks_room\":false,\"waits_for_room\":true,\"slow\":true,\"files_"
