@@ -9,6 +9,12 @@
  * time, and the next page begins at the last key with a byte of 0 added. Each page is as true as an answer to GET, and keys
  * that are there all the while come once. Servers of before it refuse it as unknown.
  *
+ * A GET or LIST with KV_READ_LOCAL after the key's length is answered at once from the store of the server that was
+ * asked, however old that is. Servers before 0.5.0 refuse it with 0 as `index`; later ones refuse reads with KV_VERSION.
+ *
+ * A server that knows its state to be wrong answers no read and no condition: it names the leader, or refuses if it
+ * leads or the read is local.
+ *
  * Changes and CLOSE belong to a session: `client` is its number, and a sequence takes effect at most once, as long
  * as it is less than KV_SESSION_WINDOW behind the newest, and never beyond. All other requests have as `client` a
  * number that the client drew, 2^63 or more, so that none of them is taken for a session's. NO_SESSION answers what
@@ -69,6 +75,8 @@ struct kv_pair {
 /* The newest version of the commands that the store understands. */
 #define KV_VERSION            2u
 #define KV_VERSION_CONDITIONS 2u /* the first one with conditions */
+
+#define KV_READ_LOCAL 1u
 
 #define KV_KEY_BYTES_MAX    DGRAFT_KV_KEY_BYTES_MAX /* at least 1 */
 #define KV_VALUE_BYTES_MAX  DGRAFT_KV_VALUE_BYTES_MAX

@@ -30,7 +30,7 @@ struct request_traits {
 /* clang-format off */
 #define REQUEST_KINDS(OWN, PUBLIC) \
     OWN(KV_, PUT, 1, CLIENT, WRITES, "0.1.0", "key length u32, 0 u32, key, value", "-") \
-    OWN(KV_, GET, 2, CLIENT, READS, "0.1.0", "key length u32, 0 u32, key", "found u64 (0 or 1), value") \
+    OWN(KV_, GET, 2, CLIENT, READS, "0.1.0", "key length u32, local u32, key", "found u64 (0 or 1), value") \
     OWN(KV_, DELETE, 3, CLIENT, WRITES, "0.1.0", "key length u32, 0 u32, key", "-") \
     PUBLIC(DGRAFT_ADMIN_, STATUS, 4, MONITOR, READS, "0.1.0", "-, or 1 u32 for a brief one", "JSON text") \
     PUBLIC(DGRAFT_ADMIN_, TRANSFER, 5, CLIENT, WRITES, "0.1.0", "node id u32, transfers u32, term u64", \
@@ -40,7 +40,7 @@ struct request_traits {
     PUBLIC(DGRAFT_ADMIN_, SNAPSHOT, 7, CLIENT, WRITES, "0.1.0", "disk id u64, index u64", "-") \
     OWN(KV_, OPEN, 8, CLIENT, WRITES, "0.1.0", "-", "`index`: the session") \
     OWN(KV_, CLOSE, 9, CLIENT, WRITES, "0.1.0", "-", "-") \
-    OWN(KV_, LIST, 10, CLIENT, READS, "0.1.1", "prefix length u32, 0 u32, prefix, first key", \
+    OWN(KV_, LIST, 10, CLIENT, READS, "0.1.1", "prefix length u32, local u32, prefix, first key", \
         "more u64 (0 or 1); for each: key length u32, value length u32, key") \
     OWN(KV_, LIST_VALUES, 11, CLIENT, READS, "0.1.1", "as LIST", "as LIST, with the value after each key") \
     PUBLIC(DGRAFT_ADMIN_, BACKUP, 12, CLIENT, READS, "0.1.1", \

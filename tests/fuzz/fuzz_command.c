@@ -32,7 +32,8 @@ static void check_request(uint32_t kind, const uint8_t *payload, size_t size)
     }
     uint8_t head[KV_KEY_HEAD_BYTES];
     dgraft_put_u32(head, command.key_bytes);
-    dgraft_put_u32(head + 4, command.expected_bytes);
+    dgraft_put_u32(head + 4, command.local ? KV_READ_LOCAL : command.expected_bytes);
+    require(!command.local || kv_kind_reads(kind));
     require(memcmp(head, payload, sizeof head) == 0 && command.key == payload + sizeof head);
     const bool lists = kv_kind_lists(kind); /* its key is a prefix, and its value says where to begin */
     require((lists || command.key_bytes >= 1) && command.key_bytes <= KV_KEY_BYTES_MAX);

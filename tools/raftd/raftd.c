@@ -30,6 +30,9 @@
 
 #define MIB (UINT64_C(1024) * 1024)
 
+/* The most log that is kept before a snapshot, unless --snapshot-tail is given. */
+#define TAIL_BYTES (32 * MIB)
+
 /* With a lower bound than this, the node's buffers shrink in proportion. */
 #define FULL_BUFFERS_MIB 2048u
 
@@ -199,9 +202,11 @@ static int serve(const struct raftd_arguments *arguments, struct kv *kv, struct 
         .leaders = arguments->leaders,
         .no_early_election = arguments->no_early_election,
         .spares = arguments->spares,
+        .segment_bytes = KV_SEGMENT_BYTES,
         .snapshot_every = arguments->snapshot_every,
         .snapshot_log_bytes = arguments->snapshot_log_bytes,
         .snapshot_tail = arguments->snapshot_tail,
+        .snapshot_tail_bytes = arguments->snapshot_tail_bytes,
         .scrub_bytes_per_s = arguments->scrub_mib * 1024u * 1024u / 3600u,
         .flight_path = arguments->record,
         .flight_bytes = arguments->record_mib * 1024u * 1024u,
@@ -248,11 +253,21 @@ static void warn_of_ignored(const struct raftd_arguments *arguments, struct raft
     }
 }
 
+/* Measures the directory's volume, and adapts the options to a small one. */
+static void fit_to_volume(struct kv_room *room, struct raftd_arguments *arguments)
+{
+    const uint64_t tail_bytes = arguments->snapshot_tail != 0 ? arguments->snapshot_tail * 2 * MIB : TAIL_BYTES;
+    kv_room_begin(room, arguments->directory, (struct kv_log_extras){arguments->spares, tail_bytes});
+    arguments->spares = room->volume.extras.spares;
+    arguments->snapshot_tail_bytes = room->volume.extras.tail_bytes;
+}
+
 int main(int argc, char **argv)
 {
     struct raftd_arguments arguments;
     struct kv *kv = NULL;
     struct kv_service *service = NULL;
+    struct kv_room room;
     static struct raftd_log log;
     int code = EXIT_FAILURE;
     cli_standard_files();
@@ -275,11 +290,14 @@ int main(int argc, char **argv)
     raftd_signals_block();
     raftd_log_begin(&log, arguments.directory, arguments.verbose);
     warn_of_ignored(&arguments, &log);
+    fit_to_volume(&room, &arguments);
     kv = kv_new();
     if (kv != NULL) {
         kv_limit(kv, arguments.memory_mib * MIB);
-        service = kv_service_new(&(struct kv_service_options){
-            .kv = kv, .bytes_max = buffer_bytes(&arguments, 64), .store_bytes_max = arguments.store_mib << 20});
+        service = kv_service_new(&(struct kv_service_options){.kv = kv,
+                                                              .bytes_max = buffer_bytes(&arguments, 64),
+                                                              .store_bytes_max = arguments.store_mib << 20,
+                                                              .room = &room});
     }
     if (service != NULL) {
         code = serve(&arguments, kv, service, &log);

@@ -93,13 +93,17 @@ static const struct argp_option options[] = {
      "since a backup (0 to 3650d; 0)",
      0},
     {"spares", OPTION_SPARES, "N", 0,
-     "Segments of 8 MiB to prepare while the node is idle, for bursts of writes (0 to 4096; 4)", 0},
+     "Segments of 8 MiB to prepare while the node is idle, for bursts of writes; at most a sixteenth of the disk space "
+     "(0 to 4096; 4)",
+     0},
     {"snapshot-every", OPTION_SNAPSHOT_EVERY, "N", 0,
      "Write all keys to a snapshot after every N entries, and drop the log before it (0 to 1000000000, where 0 waits "
      "for `raftctl snapshot`; default: when the log has grown by both 64 MiB and the size of the last snapshot)",
      0},
     {"snapshot-tail", OPTION_SNAPSHOT_TAIL, "N", 0,
-     "Entries to keep in the log before a snapshot, for followers that lag (1 to 1000000000; 1024)", 0},
+     "Entries to keep in the log before a snapshot, for followers that lag; at most a 32nd of the disk space (1 to "
+     "1000000000; 1024)",
+     0},
     {"check-invariants", OPTION_CHECK, NULL, 0, "Check the protocol's rules after every step (slow)", 0},
     {"scrub", OPTION_SCRUB, "MIB", 0,
      "Read this much stored data per hour, to find damage while other nodes still have the data (0 to 1T; 1G)", 0},

@@ -33,6 +33,7 @@ struct raftd_arguments {
     uint64_t snapshot_every;
     uint64_t snapshot_log_bytes; /* 0 with --snapshot-every */
     uint64_t snapshot_tail;
+    uint64_t snapshot_tail_bytes; /* not an option: it follows from the size of the volume */
     const char *key_file;
     const char *record;
     uint64_t record_mib;

@@ -512,3 +512,56 @@ Test(service, refuses_a_put_with_a_condition_when_the_store_is_full)
     expect_answer(1, 1, DGRAFT_CLIENT_REFUSED);
     cr_assert_eq(last_answer()->answer.index, 2, "or the client blames the server's version");
 }
+
+static void ask_locally(uint64_t sequence, uint32_t kind)
+{
+    uint8_t bytes[32];
+    const size_t size = kv_bytes_request(bytes, "key", 3, NULL, 0);
+    bytes[4] = KV_READ_LOCAL;
+    arrive(1, sequence, kind, bytes, size);
+}
+
+Test(service, answers_only_reads_locally)
+{
+    ask_locally(1, KV_GET);
+    expect_answer(1, 1, DGRAFT_CLIENT_OK);
+    ask_locally(2, KV_LIST);
+    expect_answer(2, 2, DGRAFT_CLIENT_OK);
+    ask_locally(3, KV_DELETE);
+    expect_answer(3, 3, DGRAFT_CLIENT_REFUSED);
+    cr_assert_eq(driver->read_count + driver->proposal_count, 0);
+}
+
+Test(service, answers_no_read_or_condition_from_a_wrong_state)
+{
+    static const uint32_t kinds[] = {KV_GET, KV_LIST, KV_LIST_VALUES, KV_PUT_IF_ABSENT, KV_DELETE_IF_VALUE};
+    uint64_t count = 0;
+    driver->status.version = 2;
+    driver->status.wrong_from = 5;
+    driver->status.core.leader = 2;
+    for (size_t i = 0; i < 2 * sizeof kinds / sizeof kinds[0]; i++) {
+        const bool leads = i % 2 == 1;
+        const size_t reads = driver->read_count;
+        driver->status.core.role = leads ? DGRAFT_ROLE_LEADER : DGRAFT_ROLE_FOLLOWER;
+        ask(++count, kinds[i / 2], "key", NULL);
+        if (driver->read_count > reads) {
+            driver->reads[reads]->ready(driver->reads[reads]->context, DGRAFT_OK, 2);
+        }
+        expect_answer(count, count, leads ? DGRAFT_CLIENT_REFUSED : DGRAFT_CLIENT_NOT_LEADER);
+        cr_assert_eq(leads ? last_answer()->answer.index : last_answer()->answer.leader, 2);
+        ask_locally(++count, KV_GET);
+        expect_answer(count, count, DGRAFT_CLIENT_REFUSED);
+    }
+    cr_assert_eq(driver->proposal_count, 0);
+}
+
+Test(service, gives_no_outcome_if_the_state_was_found_wrong_meanwhile)
+{
+    struct dgraft_remembered remembered = {.size = 1, .bytes = {KV_CONDITION_HELD}};
+    const struct dgraft_proposal_answer fate = {.fate = DGRAFT_PROPOSAL_COMMITTED, .remembered = &remembered};
+    driver->status.version = 2;
+    ask(1, KV_PUT_IF_ABSENT, "key", "value");
+    driver->status.wrong_from = 5;
+    driver->proposals[0]->answered(driver->proposals[0]->context, &fate);
+    expect_answer(1, 1, DGRAFT_CLIENT_UNKNOWN);
+}

@@ -8,6 +8,11 @@ bool kv_kind_lists(uint32_t kind)
     return kind == KV_LIST || kind == KV_LIST_VALUES;
 }
 
+bool kv_kind_reads(uint32_t kind)
+{
+    return kind == KV_GET || kv_kind_lists(kind);
+}
+
 static const char *parse_list(struct kv_command *out, size_t rest)
 {
     if (rest > KV_KEY_BYTES_MAX + 1) {
@@ -40,10 +45,11 @@ const char *kv_request_parse(uint32_t kind, const uint8_t *payload, size_t size,
 {
     const bool lists = kv_kind_lists(kind);
     const bool expects = kind == KV_PUT_IF_VALUE || kind == KV_DELETE_IF_VALUE;
-    if (!kv_kind_changes(kind) && kind != KV_GET && !lists) {
+    if (!kv_kind_changes(kind) && !kv_kind_reads(kind)) {
         return "a request of a kind that this server does not know: is the client newer?";
     }
-    if (size < KV_KEY_HEAD_BYTES || (dgraft_get_u32(payload + 4) != 0 && !expects)) {
+    out->local = size >= KV_KEY_HEAD_BYTES && kv_kind_reads(kind) && dgraft_get_u32(payload + 4) == KV_READ_LOCAL;
+    if (size < KV_KEY_HEAD_BYTES || (dgraft_get_u32(payload + 4) != 0 && !expects && !out->local)) {
         return "a request that does not begin with the length of its key";
     }
     uint32_t key_bytes = dgraft_get_u32(payload);
@@ -61,7 +67,7 @@ const char *kv_request_parse(uint32_t kind, const uint8_t *payload, size_t size,
     out->key = payload + KV_KEY_HEAD_BYTES;
     out->key_bytes = key_bytes;
     out->expected = expects ? out->key + key_bytes : NULL;
-    out->expected_bytes = dgraft_get_u32(payload + 4);
+    out->expected_bytes = expects ? dgraft_get_u32(payload + 4) : 0;
     return lists ? parse_list(out, rest) : parse_values(kind, out, rest);
 }
 

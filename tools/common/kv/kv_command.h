@@ -20,10 +20,14 @@ struct kv_command {
     uint32_t key_bytes;
     uint32_t value_bytes;
     uint32_t expected_bytes;
+    bool local; /* of a read: it needs no majority */
 };
 
 /* Returns whether a request of this kind asks for a page of keys: LIST, LIST_VALUES. */
 bool kv_kind_lists(uint32_t kind);
+
+/* The same, or for a value. */
+bool kv_kind_reads(uint32_t kind);
 
 /* Parses the payload of a request of this kind (a change, GET, LIST or LIST_VALUES; the prefix of a list is its
  * key). `out` has views of it. Returns NULL; or a sentence that says what is wrong, and `out` is then undefined. */

@@ -22,6 +22,12 @@
 #define BYTES_DEFAULT    ((size_t)64 * 1024 * 1024)
 #define LISTS_MAX        16u /* under way; all may be answered in one turn, each as slow as some hundred GETs */
 
+#define HAND_OVER_EVERY_NS (60 * NS_PER_S) /* all members may lack room */
+
+#define WRONG_TEXT                                                                                                     \
+    "this member's state is wrong, so it answers no get, list or condition: see \"When members differ\" in "           \
+    "docs/operations.md"
+
 /* Identifies a request: a retry has the same name. */
 struct name {
     uint64_t client;
@@ -54,9 +60,12 @@ struct kv_service {
     struct context *waiting;
     struct kv_service_stats stats; /* without the refusals */
     struct kv_service_counts counts;
-    uint64_t put_bytes;               /* of all requests under way */
-    uint32_t version;                 /* of the cluster's commands, when it was last looked up; it never falls */
-    uint32_t lists;                   /* under way */
+    uint64_t put_bytes;              /* of all requests that wait for their answer */
+    uint32_t version;                /* of the cluster's commands, when it was last looked up; it never falls */
+    uint32_t lists;                  /* under way */
+    struct dgraft_transfer transfer; /* retained by the driver while `transferring` */
+    bool transferring;
+    dgraft_time_ns transfer_at_ns;    /* the earliest time for the next one */
     uint8_t found[KV_LIST_BYTES_MAX]; /* buffer for the answer to a GET or LIST */
 };
 
@@ -108,7 +117,7 @@ static struct context *context_take(struct kv_service *service, struct dgraft_dr
     bool fits = service->stats.bytes == 0 ||
                 (bytes <= service->options.bytes_max && service->stats.bytes <= service->options.bytes_max - bytes);
     const uint32_t lists = kv_kind_lists(request->request.kind) ? 1 : 0;
-    /* store_is_full cannot see PUTs that are not applied yet, so they are limited until they are answered. */
+    /* memory_is_full cannot see PUTs that are not applied yet, so they are limited until they are answered. */
     const uint64_t put_bytes =
         kv_kind_puts(request->request.kind) ? kv_items_memory(1, request->request.payload_bytes) : 0;
     fits = fits &&
@@ -151,6 +160,7 @@ static void buffer_give(struct context *context)
 static void context_answered(struct context *context)
 {
     HASH_DEL(context->service->waiting, context);
+    context->service->put_bytes -= context->put_bytes;
     context->answered = true;
 }
 
@@ -161,14 +171,33 @@ static void context_give(struct context *context)
     context->next = service->free;
     service->free = context;
     service->lists -= kv_kind_lists(context->kind) ? 1 : 0;
-    service->put_bytes -= context->put_bytes;
     service->stats.under_way--;
 }
 
 static void refuse_request(struct reply reply, const char *text)
 {
-    reply.answer.index = kv_kind_has_condition(reply.answer.kind) ? KV_VERSION : 0; /* this server knows the kind */
+    const bool needs_version = kv_kind_has_condition(reply.answer.kind) || kv_kind_reads(reply.answer.kind);
+    reply.answer.index = needs_version ? KV_VERSION : 0; /* the cause is not that this server is too old */
     reply_text(reply, DGRAFT_CLIENT_REFUSED, text);
+}
+
+static bool state_is_wrong(const struct dgraft_driver *driver)
+{
+    struct dgraft_driver_status status;
+    dgraft_driver_status(driver, &status);
+    return status.wrong_from != 0;
+}
+
+/* Answers a read or a condition in place of a wrong state. */
+static void turn_away(struct reply reply)
+{
+    struct dgraft_driver_status status;
+    dgraft_driver_status(reply.driver, &status);
+    if (status.core.role == DGRAFT_ROLE_LEADER) {
+        refuse_request(reply, WRONG_TEXT);
+    } else {
+        reply_not_leader(reply, status.core.leader);
+    }
 }
 
 static void answer_refused_proposal(const struct context *context, const struct dgraft_proposal_answer *fate)
@@ -201,7 +230,9 @@ static void answer_refused_proposal(const struct context *context, const struct 
 /* The payload is what the store has remembered: the outcome of a condition, or nothing. */
 static void answer_committed(const struct context *context, const struct dgraft_proposal_answer *fate)
 {
-    if (fate->remembered != NULL && fate->remembered->size > 0) {
+    if (kv_kind_has_condition(context->kind) && state_is_wrong(context->reply.driver)) {
+        reply_text(context->reply, DGRAFT_CLIENT_UNKNOWN, ""); /* the others may have decided otherwise */
+    } else if (fate->remembered != NULL && fate->remembered->size > 0) {
         reply_bytes(context->reply, DGRAFT_CLIENT_OK, fate->remembered->bytes, fate->remembered->size);
     } else { /* with a condition, the store was partial: the client asks again */
         reply_text(context->reply, kv_kind_has_condition(context->kind) ? DGRAFT_CLIENT_UNKNOWN : DGRAFT_CLIENT_OK, "");
@@ -262,17 +293,34 @@ static size_t write_found(struct kv_service *service, const struct kv_command *a
     return KV_FOUND_HEAD_BYTES + value_bytes;
 }
 
+static void answer_from_store(struct kv_service *service, struct reply reply, const struct kv_command *asked)
+{
+    const uint32_t kind = reply.answer.kind;
+    const size_t size =
+        kind == KV_GET ? write_found(service, asked) : kv_list_write(service->options.kv, kind, asked, service->found);
+    reply_bytes(reply, DGRAFT_CLIENT_OK, service->found, size);
+}
+
 static void answer_read(const struct context *context)
 {
-    struct kv_service *service = context->service;
-    if (!kv_whole(service->options.kv)) {
+    if (state_is_wrong(context->reply.driver)) {
+        turn_away(context->reply);
+    } else if (!kv_whole(context->service->options.kv)) {
         reply_not_leader(context->reply, 0); /* another node can answer it */
-        return;
+    } else {
+        answer_from_store(context->service, context->reply, &context->command);
     }
-    const size_t size = context->kind == KV_GET
-                            ? write_found(service, &context->command)
-                            : kv_list_write(service->options.kv, context->kind, &context->command, service->found);
-    reply_bytes(context->reply, DGRAFT_CLIENT_OK, service->found, size);
+}
+
+static void answer_local_read(struct kv_service *service, struct reply reply, const struct kv_command *asked)
+{
+    if (state_is_wrong(reply.driver)) {
+        refuse_request(reply, WRONG_TEXT);
+    } else if (!kv_whole(service->options.kv)) {
+        refuse_request(reply, "this member lacks keys while it loads a snapshot: try again, or ask another member");
+    } else {
+        answer_from_store(service, reply, asked);
+    }
 }
 
 /* Answers a request that the driver did not accept, and forgets it. */
@@ -375,11 +423,8 @@ static const char *wrong_with(const struct dgraft_client_request *asked, struct 
                : kv_request_parse(asked->kind, asked->payload, asked->payload_bytes, command);
 }
 
-/* Returns whether the store has no room for a PUT. Only a leader may refuse it, because the other nodes' stores are
- * older. */
-static bool store_is_full(const struct kv_service *service, struct dgraft_driver *driver, const struct kv_command *put)
+static bool memory_is_full(const struct kv_service *service, const struct kv_command *put)
 {
-    struct dgraft_driver_status status;
     struct kv_stats stats;
     const uint8_t *value = NULL;
     uint32_t value_bytes = 0;
@@ -389,11 +434,89 @@ static bool store_is_full(const struct kv_service *service, struct dgraft_driver
     const bool found = kv_find(service->options.kv, put->key, put->key_bytes, &value, &value_bytes);
     const uint64_t more = found ? put->value_bytes : kv_items_memory(1, (uint64_t)put->key_bytes + put->value_bytes);
     kv_stats(service->options.kv, &stats);
-    if (more <= value_bytes || stats.memory + more - value_bytes <= service->options.store_bytes_max) {
+    return more > value_bytes && stats.memory + more - value_bytes > service->options.store_bytes_max;
+}
+
+static enum kv_room_verdict judge_volume(const struct kv_service *service, const struct kv_command *put)
+{
+    const uint8_t *value = NULL;
+    uint32_t value_bytes = 0;
+    if (service->options.room == NULL) {
+        return KV_ROOM_FITS;
+    }
+    const uint64_t pair_bytes = (uint64_t)KV_KEY_HEAD_BYTES + put->key_bytes + put->value_bytes;
+    const uint64_t saved_bytes = kv_saved_bytes(service->options.kv);
+    struct kv_demand demand = {.state_bytes = saved_bytes + saved_bytes / 64, /* with its checksums */
+                               .pending_bytes = service->put_bytes,
+                               .put_bytes = pair_bytes + put->expected_bytes,
+                               .added_bytes = pair_bytes};
+    if (kv_find(service->options.kv, put->key, put->key_bytes, &value, &value_bytes)) {
+        demand.added_bytes = put->value_bytes > value_bytes ? put->value_bytes - value_bytes : 0;
+    }
+    return kv_room_ask(service->options.room, &demand);
+}
+
+static void transfer_ended(void *context, enum dgraft_outcome how, dgraft_node_id leader)
+{
+    struct kv_service *service = context;
+    (void)how, (void)leader;
+    service->transferring = false; /* if this node still leads, it refuses the client's next try */
+}
+
+/* Begins to hand leadership to another voter, so that one full disk does not stop a cluster's PUTs. Returns false if
+ * there is none, or that was tried lately. */
+static bool hand_over(struct kv_service *service, struct dgraft_driver *driver,
+                      const struct dgraft_driver_status *status)
+{
+    if (status->at_ns < service->transfer_at_ns || dgraft_node_set_count(status->core.membership.voters) < 2) {
         return false;
     }
-    dgraft_driver_status(driver, &status);
-    return status.core.role == DGRAFT_ROLE_LEADER;
+    service->transfer_at_ns = status->at_ns + HAND_OVER_EVERY_NS;
+    service->transfer = (struct dgraft_transfer){.context = service, .ended = transfer_ended};
+    service->transferring = dgraft_driver_transfer(driver, &service->transfer) == DGRAFT_OK;
+    return service->transferring;
+}
+
+/* Returns whether a PUT that does not fit may do so soon, and begins what that takes. */
+static bool awaits_room(struct kv_service *service, struct dgraft_driver *driver,
+                        const struct dgraft_driver_status *status, enum kv_room_verdict room)
+{
+    if (room == KV_ROOM_SAVE) {
+        const enum dgraft_status asked = dgraft_driver_snapshot(driver);
+        return asked == DGRAFT_OK || asked == DGRAFT_STATUS_BUSY;
+    }
+    return room == KV_ROOM_WAIT || service->transferring ||
+           (room == KV_ROOM_FULL_HERE && hand_over(service, driver, status));
+}
+
+/* Answers a PUT for which there is no room, and returns whether it has. Only a leader may refuse it, because the other
+ * nodes' stores are older. */
+static bool decline_put(struct kv_service *service, struct reply reply, const struct kv_command *put)
+{
+    struct dgraft_driver_status status;
+    const bool lacks_memory = memory_is_full(service, put);
+    const enum kv_room_verdict room = judge_volume(service, put);
+    if (!lacks_memory && room == KV_ROOM_FITS) {
+        return false;
+    }
+    dgraft_driver_status(reply.driver, &status);
+    if (status.core.role != DGRAFT_ROLE_LEADER) {
+        return false;
+    }
+    if (lacks_memory) {
+        service->counts.refusals[KV_CLASS_FULL]++;
+        refuse_request(
+            reply,
+            "the store is full: give all nodes more memory (raftd --store-mib), or delete keys you no longer need");
+    } else if (awaits_room(service, reply.driver, &status, room)) {
+        service->counts.refusals[KV_CLASS_BUSY]++;
+        reply_text(reply, DGRAFT_CLIENT_BUSY, "");
+    } else {
+        service->counts.refusals[KV_CLASS_FULL]++;
+        refuse_request(reply, "the leader's disk is too full: it must keep room for a snapshot and two log segments; "
+                              "give all nodes more disk space, or delete keys you no longer need");
+    }
+    return true;
 }
 
 static enum kv_request_class class_of(uint32_t kind)
@@ -424,11 +547,16 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
         return;
     }
     service->counts.requests[class_of(asked->kind)]++;
-    if (kv_kind_puts(asked->kind) && store_is_full(service, driver, &command)) { /* not for a copy of one under way */
-        service->counts.refusals[KV_CLASS_FULL]++;
-        refuse_request(
-            reply_to(driver, request),
-            "the store is full: give all nodes more memory (raftd --store-mib), or delete keys you no longer need");
+    if (command.local) {
+        answer_local_read(service, reply_to(driver, request), &command);
+        return;
+    }
+    if (kv_kind_has_condition(asked->kind) && state_is_wrong(driver)) {
+        turn_away(reply_to(driver, request));
+        return;
+    }
+    if (kv_kind_puts(asked->kind) &&
+        decline_put(service, reply_to(driver, request), &command)) { /* not a copy of one under way */
         return;
     }
     context = context_take(service, driver, request);
@@ -440,7 +568,7 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
     context->command = command;
     /* A node that lags, even a new leader, may not have applied an upgrade yet. Only after a read can it be sure. */
     const bool checks_version = kv_kind_has_condition(asked->kind) && !allows_conditions(service, driver);
-    if (asked->kind == KV_GET || kv_kind_lists(asked->kind) || checks_version) {
+    if (kv_kind_reads(asked->kind) || checks_version) {
         read_begin(context);
     } else {
         propose(context);

@@ -1,11 +1,12 @@
 /* Answers clients of the key-value store: passes their requests to the driver as proposals and reads, and sends the
  * answers.
  *
- * It has no threads, clock or global variables, and runs on the driver's thread. Its
+ * It has no threads, clock or global variables of its own, and runs on the driver's thread. Its
  * memory is limited by the two options below; further requests are answered BUSY. */
 #ifndef KV_SERVICE_H
 #define KV_SERVICE_H
 
+#include "kv_room.h"
 #include "kv_store.h"
 
 #include <dgraft/admin.h>
@@ -17,6 +18,7 @@ struct kv_service_options {
     uint32_t requests_max;    /* the most under way; 0: 1,024 */
     size_t bytes_max;         /* total size of their payloads; one request is always allowed; 0: 64 MiB */
     uint64_t store_bytes_max; /* a leader refuses a PUT that would need more memory; 0: no limit */
+    struct kv_room *room;     /* and one for which this volume lacks room; borrowed like `kv`; NULL: no limit */
 };
 
 /* Returns NULL if there is no memory. */

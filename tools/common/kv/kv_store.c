@@ -82,10 +82,14 @@ static uint64_t digest(void *context, uint32_t version)
 }
 
 /* A snapshot has the sizes of each key and value, too. */
+uint64_t kv_saved_bytes(const struct kv *kv)
+{
+    return 1 + kv_items_bytes(kv->items) + 8 * kv_items_count(kv->items);
+}
+
 static uint64_t state_bytes(void *context)
 {
-    const struct kv *kv = context;
-    return 1 + kv_items_bytes(kv->items) + 8 * kv_items_count(kv->items);
+    return kv_saved_bytes(context);
 }
 
 struct dgraft_state_machine kv_machine(struct kv *kv)

@@ -35,6 +35,9 @@ void kv_apply(void *context, const struct dgraft_applied *entries, size_t count)
 /* Looks up a key. Returns false if it does not exist; otherwise *value is a view that is valid until the next apply. */
 bool kv_find(const struct kv *kv, const uint8_t *key, uint32_t key_bytes, const uint8_t **value, uint32_t *value_bytes);
 
+/* Returns the approximate size of a snapshot. */
+uint64_t kv_saved_bytes(const struct kv *kv);
+
 /* A store's size, for any thread. */
 struct kv_size {
     _Atomic uint64_t keys;
