@@ -47,6 +47,14 @@ until_says '^dgraft_fault{node="1",fault="state_differs"} 1' metrics
 says out '^dgraft_in_minority{node="1",of="state"} 0'
 says out '^dgraft_difference_last_index{node="1",of="state"} [1-9]'
 
+# The member sends readers on, and refuses those that want its own copy.
+until_says "^a$" "$raftctl" list --servers "$(at 3)"
+[ "$(xargs <out)" = a ] || die "the wrong member has answered"
+for command in get list; do
+    expect 1 "$raftctl" $command b --local --servers "$(at 3)"
+    says err 'refused: .*state is wrong'
+done
+
 # The member neither saves its wrong state nor backs it up, unless it is forced to.
 expect 1 "$raftctl" snapshot --servers "$(at 3),$(at 1),$(at 2)"
 says err "$(at 3).*state is wrong"

@@ -1,5 +1,5 @@
 # Verdicts on directories, and remedies for members, against real nodes.
-foreach(name findings remedies)
+foreach(name findings remedies volume)
     add_test(NAME unit/${name}_session COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py" $<TARGET_FILE:raftctl>
         $<TARGET_FILE:raftd> $<TARGET_FILE:faulty_host>)
     set_tests_properties(unit/${name}_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77

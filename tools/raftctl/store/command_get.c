@@ -2,6 +2,7 @@
 #include "client_options.h"
 #include "commands.h"
 #include "json_output.h"
+#include "store_read.h"
 
 #include <cli_escape.h>
 #include <cli_file.h>
@@ -15,18 +16,20 @@
 struct arguments {
     struct client_options client;
     bool json;
+    enum read_scope scope;
     const char *key;
     const char *output;   /* NULL: standard output */
     const char *fallback; /* the value of a key that does not exist; NULL: that is an error */
 };
 
-enum { OPTION_DEFAULT = 256 };
+enum { OPTION_DEFAULT = 256, OPTION_LOCAL };
 
 static const struct argp_option options[] = {
     {"output", 'o', "FILE", 0,
      "Write to FILE instead of standard output (-). FILE is left alone if the key cannot be read", 0},
     {"default", OPTION_DEFAULT, "TEXT", 0, "Use TEXT as the value if the key does not exist", 0},
     {"json", 'j', NULL, 0, "Write the key and its value as JSON, as `list --json` does", 0},
+    {"local", OPTION_LOCAL, NULL, 0, READ_LOCAL_HELP, 0},
     {0},
 };
 
@@ -39,6 +42,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         return 0;
     case OPTION_DEFAULT:
         arguments->fallback = argument;
+        return 0;
+    case OPTION_LOCAL:
+        arguments->scope = READ_LOCAL;
         return 0;
     case 'j':
         arguments->json = true;
@@ -114,7 +120,7 @@ static int take_answer(const char *program, const struct arguments *arguments, c
 {
     char escaped[256];
     if (ask->fate != KV_DONE) {
-        return client_failed(program, ask);
+        return store_read_failed(program, arguments->scope, ask);
     }
     if (ask->answer_bytes < KV_FOUND_HEAD_BYTES || ask->answer[0] > 1) {
         (void)fprintf(stderr, "%s: a server's answer makes no sense: is it of another version?\n", program);
@@ -137,7 +143,7 @@ const struct argp command_get_argp = {
     options,
     parse,
     "KEY",
-    "Writes the value of a key exactly as it was stored. The value is never stale."
+    "Writes the value of a key exactly as it was stored. Without --local, the value is never stale."
     "\vExit code 1 means that there is no such key, or that the value could not be read, for instance because there is "
     "no leader. To use another value only if there is no such key, give --default.\n\n"
     "Examples:\n"
@@ -161,7 +167,7 @@ int command_get(int argc, char **argv)
         return exit_code;
     }
     size_t bytes = dgraft_client_payload_begin(payload, arguments.key, (uint32_t)strlen(arguments.key));
-    struct kv_ask ask = {.kind = KV_GET, .payload = payload, .payload_bytes = (uint32_t)bytes, .server = KV_LEADER};
+    struct kv_ask ask = store_read_request(KV_GET, arguments.scope, payload, bytes);
     dgraft_client_call(client, &ask);
     exit_code = take_answer(argv[0], &arguments, &ask);
     dgraft_client_ask_clear(&ask);

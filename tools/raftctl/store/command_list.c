@@ -4,6 +4,7 @@
 #include "list_print.h"
 #include "point_options.h"
 #include "point_report.h"
+#include "store_read.h"
 
 #include <cli_escape.h>
 #include <cli_parse.h>
@@ -22,6 +23,7 @@ struct arguments {
     const char *prefix;
     struct dgraft_stored_source files; /* path NULL: ask servers */
     enum list_form form;
+    enum read_scope scope;
     bool sizes;
 };
 
@@ -34,11 +36,14 @@ struct listing {
     uint8_t payload[8 + KV_KEY_BYTES_MAX + KV_KEY_BYTES_MAX + 1];
 };
 
+enum { OPTION_LOCAL = 256 };
+
 static const struct argp_option options[] = {
     {"json", 'j', NULL, 0, "Print one JSON object per line, with the key and its value", 0},
     {"null", '0', NULL, 0, "Write keys as they are, each followed by a zero byte, for xargs -0", 0},
     {"files", 'f', "PATH", 0, "Read a stopped node's directory, or a snapshot's file, instead of asking servers", 0},
     {"sizes", 'l', NULL, 0, "Also print each value's size; with --json it replaces the value", 0},
+    {"local", OPTION_LOCAL, NULL, 0, READ_LOCAL_HELP, 0},
     {0},
 };
 
@@ -67,11 +72,17 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case 'l':
         arguments->sizes = true;
         return 0;
+    case OPTION_LOCAL:
+        arguments->scope = READ_LOCAL;
+        return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
         state->child_inputs[1] = &arguments->files;
         return 0;
     case ARGP_KEY_END:
+        if (arguments->files.path != NULL && arguments->scope == READ_LOCAL) {
+            argp_error(state, "--local and --files exclude each other");
+        }
         if (arguments->files.path == NULL && point_given(&arguments->files)) {
             argp_error(state, "--to and --backup need --files: servers have only the present state");
         }
@@ -129,18 +140,11 @@ static bool take_page(const char *program, struct listing *listing, const uint8_
 /* Requests one page. */
 static bool ask_page(const char *program, struct kv_client *client, struct listing *listing, bool *more)
 {
-    struct kv_ask ask = {.kind = listing->kind,
-                         .payload = listing->payload,
-                         .payload_bytes = (uint32_t)listing->payload_end,
-                         .server = KV_LEADER};
+    const enum read_scope scope = listing->arguments->scope;
+    struct kv_ask ask = store_read_request(listing->kind, scope, listing->payload, listing->payload_end);
     dgraft_client_call(client, &ask);
-    if (ask.fate == KV_REFUSED && !dgraft_client_ask_timed_out(&ask)) { /* older servers refuse unknown requests */
-        char escaped[2 * KV_WHY_BYTES];
-        (void)fprintf(stderr,
-                      "%s: the server cannot list keys, because it is an older raftd or another program. It says: %s\n",
-                      program, cli_escape_text(ask.why, escaped, sizeof(escaped)));
-    } else if (ask.fate != KV_DONE) {
-        (void)client_failed(program, &ask);
+    if (ask.fate != KV_DONE) {
+        (void)store_read_failed(program, scope, &ask);
     }
     const bool taken = ask.fate == KV_DONE && take_page(program, listing, ask.answer, ask.answer_bytes, more);
     dgraft_client_ask_clear(&ask);
