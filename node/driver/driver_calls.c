@@ -258,6 +258,11 @@ bool dgraft_driver_compacts(const struct dgraft_driver *driver)
     return !driver->base.health.poisoned && (driver->log.forget != 0 || driver->compactor.drop_due);
 }
 
+bool dgraft_driver_is_wrong(const struct dgraft_driver *driver)
+{
+    return driver->applier.checkpoints.wrong_from != 0;
+}
+
 bool dgraft_driver_rebuilds(const struct dgraft_driver *driver)
 {
     return dgraft_applier_rebuilds(&driver->applier);

@@ -191,6 +191,9 @@ bool dgraft_driver_misses_leader(const struct dgraft_driver *driver);
 /* Returns whether the program has reported its state as lost, and that is not rebuilt yet. */
 bool dgraft_driver_rebuilds(const struct dgraft_driver *driver);
 
+/* Returns whether the status has a `wrong_from`, without its cost. */
+bool dgraft_driver_is_wrong(const struct dgraft_driver *driver);
+
 /* After a start, a stored state is ahead of the entries that the node has applied. Returns the index that a snapshot
  * must reach to have all of it; 0: the state is not ahead. */
 dgraft_index dgraft_driver_state_index(const struct dgraft_driver *driver);

@@ -624,7 +624,7 @@ struct dgraft_driver_status {
     struct dgraft_history_spans earlier_history; /* before the gaps that precede `history` */
     uint64_t keep_log_ns;                        /* from the options */
     uint64_t history_missing_ns;                 /* how much of that time lies in a gap, or before the history */
-    bool room_is_short; /* a member with a state on a disk has less free space than one segment takes */
+    bool room_is_short; /* the next snapshot would not fit, or a state on a disk has less free space than a segment */
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

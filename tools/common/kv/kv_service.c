@@ -1,6 +1,7 @@
 /* Answers clients of the key-value store (kv_service.h). */
 #include "kv_service.h"
 
+#include "driver_private.h"
 #include "kv_command.h"
 #include "kv_items.h"
 #include "kv_list.h"
@@ -181,13 +182,6 @@ static void refuse_request(struct reply reply, const char *text)
     reply_text(reply, DGRAFT_CLIENT_REFUSED, text);
 }
 
-static bool state_is_wrong(const struct dgraft_driver *driver)
-{
-    struct dgraft_driver_status status;
-    dgraft_driver_status(driver, &status);
-    return status.wrong_from != 0;
-}
-
 /* Answers a read or a condition in place of a wrong state. */
 static void turn_away(struct reply reply)
 {
@@ -230,7 +224,7 @@ static void answer_refused_proposal(const struct context *context, const struct 
 /* The payload is what the store has remembered: the outcome of a condition, or nothing. */
 static void answer_committed(const struct context *context, const struct dgraft_proposal_answer *fate)
 {
-    if (kv_kind_has_condition(context->kind) && state_is_wrong(context->reply.driver)) {
+    if (kv_kind_has_condition(context->kind) && dgraft_driver_is_wrong(context->reply.driver)) {
         reply_text(context->reply, DGRAFT_CLIENT_UNKNOWN, ""); /* the others may have decided otherwise */
     } else if (fate->remembered != NULL && fate->remembered->size > 0) {
         reply_bytes(context->reply, DGRAFT_CLIENT_OK, fate->remembered->bytes, fate->remembered->size);
@@ -303,7 +297,7 @@ static void answer_from_store(struct kv_service *service, struct reply reply, co
 
 static void answer_read(const struct context *context)
 {
-    if (state_is_wrong(context->reply.driver)) {
+    if (dgraft_driver_is_wrong(context->reply.driver)) {
         turn_away(context->reply);
     } else if (!kv_whole(context->service->options.kv)) {
         reply_not_leader(context->reply, 0); /* another node can answer it */
@@ -314,7 +308,7 @@ static void answer_read(const struct context *context)
 
 static void answer_local_read(struct kv_service *service, struct reply reply, const struct kv_command *asked)
 {
-    if (state_is_wrong(reply.driver)) {
+    if (dgraft_driver_is_wrong(reply.driver)) {
         refuse_request(reply, WRONG_TEXT);
     } else if (!kv_whole(service->options.kv)) {
         refuse_request(reply, "this member lacks keys while it loads a snapshot: try again, or ask another member");
@@ -551,7 +545,7 @@ static void request_arrived(void *argument, struct dgraft_driver *driver, const 
         answer_local_read(service, reply_to(driver, request), &command);
         return;
     }
-    if (kv_kind_has_condition(asked->kind) && state_is_wrong(driver)) {
+    if (kv_kind_has_condition(asked->kind) && dgraft_driver_is_wrong(driver)) {
         turn_away(reply_to(driver, request));
         return;
     }
