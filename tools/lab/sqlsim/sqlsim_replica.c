@@ -6,6 +6,7 @@
 #include "snapshot_state.h"
 
 #include <dgraft/log_walk.h>
+#include <dgraft/sealing.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -386,6 +387,15 @@ FAKE(struct dgraft_replica *, dgraft_open_replica, const struct dgraft_replica_o
     sqlsim_spawn(world.process, "applier", run_applier, replica);
     sqlsim_sleep(draw(0, 20 * NS_PER_MS));
     return replica;
+}
+
+/* Simulated machines have no key files. */
+FAKE(enum dgraft_status, dgraft_keys_read, const char *path, struct dgraft_key *out, struct dgraft_key *other,
+     char *why, size_t why_bytes)
+{
+    (void)out, (void)other;
+    (void)snprintf(why, why_bytes, "there is no key file %s", path);
+    return DGRAFT_STATUS_NOT_FOUND;
 }
 
 FAKE(void, dgraft_replica_get_status_sized, const struct dgraft_replica_sizes *sizes, struct dgraft_replica *replica,

@@ -142,6 +142,11 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     *status = driver->status;
 }
 
+bool dgraft_driver_is_wrong(const struct dgraft_driver *driver)
+{
+    return driver->status.wrong_from != 0;
+}
+
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
 {
     return driver->status.identity.cluster + 1;
