@@ -56,6 +56,16 @@ class Members(Case):
         for _ in range(3):
             until("a program that sleeps by itself", try_once)
 
+    def test_nobody_waits_for_a_holder_that_has_long_been_silent(self):
+        """With the log's time stopped, the two seconds never end."""
+        self.stop_log_time()
+        first, second, third = self.cluster(leaders="1")
+        third.sql("INSERT INTO t VALUES (3)")
+        third.crash()
+        self.assertEqual(second.status()["turn"], 3)
+        self.assertEqual(second.sql("INSERT INTO t VALUES (2)", "SELECT x FROM t"), [3, 2])
+        self.assertEqual(first.sql("INSERT INTO t VALUES (1)", "SELECT x FROM t"), [3, 2, 1])
+
     def test_a_paused_writer_loses_the_write_token_and_its_commit(self):
         members = first, second, _ = self.cluster()
         first.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)")

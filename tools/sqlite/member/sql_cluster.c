@@ -94,13 +94,26 @@ int sql_cluster_tell(struct sql_cluster *cluster, struct sql_command command, un
     const struct dgraft_replica_call call = patient_call(cluster, wait_ms);
     struct dgraft_replica_result result;
     const int code = check_usable(cluster, why);
-    command.member = cluster->id;
     const size_t size = sql_command_encode(&command, bytes);
     if (code == SQLITE_OK &&
         dgraft_replica_submit_with(cluster->replica, bytes, size, &call, &result) != DGRAFT_REPLICA_DONE) {
         return fail_to_begin(cluster, "the transaction cannot begin", &result, why);
     }
     return code;
+}
+
+bool sql_cluster_is_silent(struct sql_cluster *cluster, unsigned id)
+{
+    struct dgraft_replica_status status = {.members = 0};
+    if (!cluster->closed) {
+        dgraft_replica_get_status(cluster->replica, &status);
+    }
+    for (unsigned i = 0; i < status.members; i++) {
+        if (status.member[i].id == id) {
+            return status.member[i].silent;
+        }
+    }
+    return false;
 }
 
 void sql_cluster_give_back(struct sql_cluster *cluster, unsigned timeout_ms)
@@ -164,7 +177,8 @@ int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql
         const bool settled = epoch_of(cluster) >= wanted;
         (void)pthread_mutex_unlock(&cluster->machine.lock);
         if (wanted != 0) {
-            const struct sql_command fence = {.kind = SQL_COMMAND_FENCE, .epoch = (uint32_t)(wanted - 1)};
+            const struct sql_command fence = {
+                .kind = SQL_COMMAND_FENCE, .member = cluster->id, .epoch = (uint32_t)(wanted - 1)};
             return settled ? SQLITE_OK : sql_cluster_tell(cluster, fence, wait_ms, why);
         }
         const int code = sql_cluster_catch_up(cluster, wait_ms, why);

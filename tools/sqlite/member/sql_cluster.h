@@ -61,6 +61,9 @@ int sql_cluster_fail_read(struct sql_cluster *cluster, const struct sql_view *vi
 /* Submits a command that has no changes, and waits until it is applied. */
 int sql_cluster_tell(struct sql_cluster *cluster, struct sql_command command, unsigned wait_ms, struct sql_why *why);
 
+/* Returns whether the status calls a member silent. */
+bool sql_cluster_is_silent(struct sql_cluster *cluster, unsigned id);
+
 /* Gives up the write token, if this member holds it. It waits for `timeout_ms` at most, whatever the progress. */
 void sql_cluster_give_back(struct sql_cluster *cluster, unsigned timeout_ms);
 

@@ -226,14 +226,31 @@ bool sql_queue_start(struct sql_queue *queue, struct sql_cluster *cluster)
     return sql_thread_start(run_timer, queue);
 }
 
+/* The others would wait two seconds for such a holder. If it does write, its commit is refused, or the next one's is. */
+static void give_for_silent_holder(struct sql_queue *queue, unsigned wait_ms)
+{
+    (void)pthread_mutex_lock(lock_of(queue));
+    const unsigned holder = ledger_of(queue)->holder;
+    const bool is_awaited = !holds_write_token(queue) && ledger_of(queue)->answer_by_ns != 0;
+    (void)pthread_mutex_unlock(lock_of(queue));
+    if (is_awaited && sql_cluster_is_silent(queue->cluster, holder)) {
+        const struct sql_command give = {.kind = SQL_COMMAND_GIVE, .member = holder};
+        (void)sql_cluster_tell(queue->cluster, give, wait_ms, &(struct sql_why){""});
+    }
+}
+
 static int ask_for_write_token(struct sql_queue *queue, unsigned wait_ms, struct sql_why *why)
 {
     queue->taking = true;
     (void)pthread_mutex_unlock(lock_of(queue));
     int code = sql_space_check(queue->cluster, 0, 0, why);
-    code = code != SQLITE_OK
-               ? code
-               : sql_cluster_tell(queue->cluster, (struct sql_command){.kind = SQL_COMMAND_TAKE}, wait_ms, why);
+    if (code == SQLITE_OK) {
+        const struct sql_command take = {.kind = SQL_COMMAND_TAKE, .member = queue->cluster->id};
+        code = sql_cluster_tell(queue->cluster, take, wait_ms, why);
+    }
+    if (code == SQLITE_OK) {
+        give_for_silent_holder(queue, wait_ms);
+    }
     (void)pthread_mutex_lock(lock_of(queue));
     queue->taking = false;
     queue->asked_ns = code == SQLITE_OK ? sql_now_ns() : 0;
