@@ -1,14 +1,15 @@
 /* Opens and closes a driver; driver_top.h lists the other files. */
 #include "driver_top.h"
 #include "options_check.h"
+#include "sparse_memory.h"
 
 #include <stdlib.h>
 
 static enum dgraft_status make_core(struct dgraft_driver *driver)
 {
     const struct dgraft_config *config = &driver->base.options.core;
-    driver->core = calloc(1, dgraft_core_size(config));
-    driver->actions = calloc(1, dgraft_actions_size(config));
+    driver->core = sparse_calloc(1, dgraft_core_size(config));
+    driver->actions = sparse_calloc(1, dgraft_actions_size(config));
     driver->scratch.named = calloc(1, sizeof *driver->scratch.named);
     if (driver->base.options.check_invariants) {
         driver->events.before = calloc(1, dgraft_core_size(config));
@@ -60,7 +61,7 @@ enum dgraft_status dgraft_driver_open(const struct dgraft_driver_options *option
         dgraft_storage_abandon(options->opened);
         return status;
     }
-    struct dgraft_driver *driver = calloc(1, sizeof *driver);
+    struct dgraft_driver *driver = sparse_calloc(1, sizeof *driver);
     if (driver == NULL) {
         dgraft_storage_abandon(options->opened);
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");

@@ -5,6 +5,7 @@
 #include "replays.h"
 #include "seal_ciphers.h"
 #include "seal_peers.h"
+#include "sparse_memory.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>
@@ -475,7 +476,7 @@ enum dgraft_status dgraft_sealed_open(struct dgraft_transport *inner, const stru
         return DGRAFT_STATUS_CONFIG;
     }
     struct sealed *sealed = calloc(1, sizeof *sealed);
-    uint8_t *arena = malloc(largest > ARENA_BYTES ? largest : ARENA_BYTES);
+    uint8_t *arena = sparse_malloc(largest > ARENA_BYTES ? largest : ARENA_BYTES);
     enum dgraft_status status = DGRAFT_STATUS_NO_MEMORY;
     if (sealed != NULL && arena != NULL) {
         sealed->inner = inner;

@@ -1,5 +1,6 @@
 /* Keeps the commands from their submission to their end (forwarder.h). */
 #include "forwarder_parts.h"
+#include "sparse_memory.h"
 
 #include <stdlib.h>
 
@@ -13,7 +14,7 @@ bool dgraft_forwarder_open(struct forwarder *forwarder, struct requests *request
     forwarder->requests = requests;
     forwarder->table = table;
     forwarder->applied = applied;
-    forwarder->buckets = calloc(FORWARD_BUCKETS, sizeof(struct driver_command *));
+    forwarder->buckets = sparse_calloc(FORWARD_BUCKETS, sizeof(struct driver_command *));
     if (!forwarder->base->options.forward) { /* it still appends the commands of other members, and makes room */
         return forwarder->buckets != NULL;
     }

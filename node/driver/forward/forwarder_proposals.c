@@ -1,5 +1,6 @@
 /* Turns the proposals of a node with the option `forward` into commands. */
 #include "forwarder_parts.h"
+#include "sparse_memory.h"
 
 #include <stdlib.h>
 
@@ -12,7 +13,7 @@ struct forwarded_proposal {
 
 bool dgraft_forwarder_open_proposals(struct forwarder *forwarder)
 {
-    forwarder->proposals.all = calloc(forwarder->base->options.proposals_max, sizeof *forwarder->proposals.all);
+    forwarder->proposals.all = sparse_calloc(forwarder->base->options.proposals_max, sizeof *forwarder->proposals.all);
     return forwarder->proposals.all != NULL;
 }
 

@@ -1,5 +1,6 @@
 /* The structs of calls and the copies of their commands, which are used again and again (replica_call.h). */
 #include "replica_call.h"
+#include "sparse_memory.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +12,7 @@ _Static_assert(DGRAFT_REPLICA_CALLS_MAX <= FORWARD_COMMANDS_MAX, "the driver can
 
 bool dgraft_calls_open(struct dgraft_replica *replica)
 {
-    replica->pool = calloc(1, sizeof *replica->pool); /* calls that are never used take no memory */
+    replica->pool = sparse_calloc(1, sizeof *replica->pool); /* calls that are never used take no memory */
     for (int place = 0; replica->pool != NULL && place < PLACE_KINDS; place++) {
         dgraft_replica_condition(&replica->pool->room[place]);
     }

@@ -1,4 +1,5 @@
 /* The udp transport: opening, peers, closing. udp_send.c sends and udp_receive.c receives. */
+#include "sparse_memory.h"
 #include "udp_parts.h"
 
 #include <dgraft/advice.h>
@@ -313,8 +314,8 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
         snprintf(why, why_bytes, "a datagram of %zu bytes is too large: at most %u", datagram, UDP_DATAGRAM_BYTES_MAX);
         return DGRAFT_STATUS_CONFIG;
     }
-    struct dgraft_udp *udp = calloc(1, sizeof *udp);
-    uint8_t *arena = malloc(UDP_SEND_ARENA_BYTES);
+    struct dgraft_udp *udp = sparse_calloc(1, sizeof *udp);
+    uint8_t *arena = sparse_malloc(UDP_SEND_ARENA_BYTES);
     if (udp == NULL || arena == NULL || !dgraft_udp_inbox_open(&udp->in)) {
         free(udp);
         free(arena);

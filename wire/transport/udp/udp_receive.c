@@ -1,6 +1,7 @@
 /* Receives datagrams. One recvmmsg fills places of a pool, and coalesced messages are split into views that share a
  * buffer. If references to all places are held, datagrams are copied to buffers of their own size, up to a limit.
  * Beyond that they stay in the socket, whose buffer overflows, and the kernel counts the losses. */
+#include "sparse_memory.h"
 #include "udp_parts.h"
 
 #include <errno.h>
@@ -50,7 +51,7 @@ bool dgraft_udp_inbox_open(struct dgraft_udp_inbox *inbox)
         return false;
     }
     struct dgraft_udp_pool *pool = inbox->pool;
-    pool->memory = malloc((size_t)UDP_POOL_PLACES * UDP_PLACE_BYTES);
+    pool->memory = sparse_malloc((size_t)UDP_POOL_PLACES * UDP_PLACE_BYTES);
     if (pool->memory == NULL) {
         free(pool);
         return false;
