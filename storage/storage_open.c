@@ -449,6 +449,7 @@ static enum dgraft_status take_over(struct dgraft_storage *storage, struct dgraf
     const bool fresh = storage->writer.fresh;
     storage->log = recovery->log;
     memset(&recovery->log, 0, sizeof recovery->log);
+    dgraft_writer_plan(&storage->writer, dgraft_storage_bytes_after(storage, 0));
     status = rewrite_headers(storage, recovery, why);
     if (status == DGRAFT_OK) {
         status = rewrite_mark(storage, recovery, why);
@@ -508,10 +509,15 @@ static enum dgraft_status check_complete(struct dgraft_storage *storage, const s
     return DGRAFT_STATUS_DAMAGED;
 }
 
-/* `path` leads to the directory, which messages call `directory`. */
-static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *directory, const char *path,
-                                         const struct dgraft_storage_options *options, enum dgraft_scan_records records,
-                                         struct dgraft_storage **out, struct dgraft_why *why)
+struct opening {
+    const char *path; /* leads to the directory, whatever messages call it */
+    enum dgraft_scan_records records;
+    enum segment_sizing sizing;
+};
+
+static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *directory, struct opening opening,
+                                         const struct dgraft_storage_options *options, struct dgraft_storage **out,
+                                         struct dgraft_why *why)
 {
     struct dgraft_recovery recovery;
     *out = NULL;
@@ -527,7 +533,7 @@ static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *direc
     }
     storage->directory = name;
     dgraft_disk_init(&storage->disk, fs, name);
-    dgraft_disk_hold(&storage->disk, path);
+    dgraft_disk_hold(&storage->disk, opening.path);
     dgraft_reader_init(&storage->reader, &storage->disk);
     dgraft_scrub_init(&storage->scrub, &storage->disk);
     storage->lock_file = -1;
@@ -537,6 +543,7 @@ static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *direc
     storage->drafts[DGRAFT_SNAPSHOT_RECEIVED] = (struct dgraft_draft){.name = DGRAFT_SNAPSHOT_PART_FILE, .file = -1};
     storage->writer = (struct dgraft_writer){.disk = &storage->disk,
                                              .segment_bytes = options != NULL ? options->segment_bytes : 0,
+                                             .sizing = opening.sizing,
                                              .state_file = -1,
                                              .file = -1,
                                              .spare_file = -1,
@@ -554,7 +561,7 @@ static enum dgraft_status open_directory(struct dgraft_fs *fs, const char *direc
     given.runs_max = given.runs_max != 0 ? given.runs_max : RUNS_MAX_DEFAULT;
     enum dgraft_status status = lock_directory(storage, why);
     if (status == DGRAFT_OK) {
-        status = dgraft_recover(&storage->disk, &given, records, &recovery, why);
+        status = dgraft_recover(&storage->disk, &given, opening.records, &recovery, why);
         if (status == DGRAFT_OK && options != NULL && options->complete) {
             status = check_complete(storage, &recovery, why);
         }
@@ -575,7 +582,15 @@ enum dgraft_status dgraft_storage_open(struct dgraft_fs *fs, const char *directo
                                        const struct dgraft_storage_options *options, struct dgraft_storage **out,
                                        struct dgraft_why *why)
 {
-    return open_directory(fs, directory, directory, options, DGRAFT_RECORDS_COVERED, out, why);
+    return dgraft_storage_open_sized(fs, directory, options, SEGMENTS_FIXED, out, why);
+}
+
+enum dgraft_status dgraft_storage_open_sized(struct dgraft_fs *fs, const char *directory,
+                                             const struct dgraft_storage_options *options, enum segment_sizing sizing,
+                                             struct dgraft_storage **out, struct dgraft_why *why)
+{
+    return open_directory(fs, directory, (struct opening){directory, DGRAFT_RECORDS_COVERED, sizing}, options, out,
+                          why);
 }
 
 /* Returns the newest readable MEMBERSHIP entry before an index; 0: none. A hole may include intact entries, because the
@@ -720,8 +735,8 @@ enum dgraft_status dgraft_storage_reopen(const struct dgraft_storage_options *op
     }
     /* A read may have found an error that a batch's checksum does not show: a payload that was wrong before it was
      * written. */
-    enum dgraft_status status =
-        open_directory(old->disk.fs, old->directory, old->disk.place, options, DGRAFT_RECORDS_SUMMED, &opened, why);
+    const struct opening opening = {old->disk.place, DGRAFT_RECORDS_SUMMED, old->writer.sizing};
+    enum dgraft_status status = open_directory(old->disk.fs, old->directory, opening, options, &opened, why);
     if (status != DGRAFT_OK && dgraft_why_is_shortage(why)) {
         struct dgraft_why locked = {.text = ""};
         const enum dgraft_status held = lock_directory(old, &locked); /* keeps others out meanwhile */

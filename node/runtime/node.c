@@ -3,6 +3,7 @@
 #include "driver_private.h"
 #include "forks.h"
 #include "listen_default.h"
+#include "machine_sizing.h"
 #include "machine_stream.h"
 #include "marker_files.h"
 #include "moved_members.h"
@@ -78,13 +79,15 @@ static enum dgraft_status open_directory(const struct node_system *system, const
 {
     struct dgraft_storage_options defaults = storage_options(system, options);
     struct dgraft_why unread = {.text = ""};
+    const enum segment_sizing sizing = dgraft_machine_sizing(&options->machine);
     enum start_repair repair;
     defaults.complete = true;
     *storage = dgraft_quick_start(fs_of(options), options->directory, defaults, &options->machine);
     if (*storage != NULL) {
         return DGRAFT_OK;
     }
-    enum dgraft_status status = dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
+    enum dgraft_status status =
+        dgraft_storage_open_sized(fs_of(options), options->directory, &defaults, sizing, storage, why);
     if (status != DGRAFT_STATUS_DAMAGED) {
         return status;
     }
@@ -95,7 +98,7 @@ static enum dgraft_status open_directory(const struct node_system *system, const
     }
     defaults.complete = false;
     if (repair == START_REPAIRS_ENTRIES) {
-        status = dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
+        status = dgraft_storage_open_sized(fs_of(options), options->directory, &defaults, sizing, storage, why);
         if (status != DGRAFT_STATUS_DAMAGED) {
             return status;
         }
@@ -108,7 +111,7 @@ static enum dgraft_status open_directory(const struct node_system *system, const
     }
     /* Without random numbers there is no new disk id, and such a directory is refused. */
     (void)system->draw(system->context, &defaults.successor);
-    return dgraft_storage_open(fs_of(options), options->directory, &defaults, storage, why);
+    return dgraft_storage_open_sized(fs_of(options), options->directory, &defaults, sizing, storage, why);
 }
 
 /* Reads from the directory which node it belongs to, and the members. The caller must close *opened. */

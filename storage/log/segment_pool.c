@@ -278,7 +278,7 @@ int dgraft_pool_reuse(struct dgraft_pool *pool, const char *name, size_t most)
     return result < 0 ? result : taken;
 }
 
-int dgraft_pool_probe(struct dgraft_pool *pool)
+int dgraft_pool_probe(struct dgraft_pool *pool, uint64_t bytes)
 {
     struct dgraft_disk *disk = pool->disk;
     char name[DGRAFT_SPARE_NAME_BYTES];
@@ -292,7 +292,7 @@ int dgraft_pool_probe(struct dgraft_pool *pool)
     const int file = dgraft_disk_open(disk, DGRAFT_SPARE_DRAFT, DGRAFT_FS_CREATE);
     int result = file;
     if (result >= 0) {
-        result = dgraft_disk_zero(disk, file, 0, pool->segment_bytes);
+        result = dgraft_disk_zero(disk, file, 0, bytes);
     }
     if (result >= 0) { /* a file system may accept a write, and fail its sync */
         result = dgraft_disk_sync(disk, file);

@@ -62,10 +62,10 @@ bool dgraft_pool_lacks(const struct dgraft_pool *pool);
 /* Returns how many segments are ready. */
 size_t dgraft_pool_count(const struct dgraft_pool *pool);
 
-/* Checks whether the disk has space for a segment, by writing and removing a file of that size. Removes all prepared
+/* Checks whether the disk has space for a segment of `bytes`, by writing and removing such a file. Removes all prepared
  * segments first, because the log may need their space for a batch that is larger than a segment. No thread may fill
  * the pool meanwhile or afterwards. Returns 0 or a negative errno. */
-DGRAFT_MUST_USE int dgraft_pool_probe(struct dgraft_pool *pool);
+DGRAFT_MUST_USE int dgraft_pool_probe(struct dgraft_pool *pool, uint64_t bytes);
 
 /* Writes this placeholder to a prepared segment, and gives it the name of the placeholder's sequence, which is not
  * durable yet. Returns the file, open for writing; -ENOENT if none is ready, or another negative errno. */

@@ -132,15 +132,44 @@ static int take_from_pool(struct dgraft_writer *writer, const char *name)
  * make_segment does. */
 static int next_segment(struct dgraft_writer *writer, const char *name, uint64_t bytes, bool *syncing)
 {
-    const int file = bytes > writer->segment_bytes ? -ENOENT : take_from_pool(writer, name);
+    const int file = bytes != writer->segment_bytes ? -ENOENT : take_from_pool(writer, name);
     if (file >= 0) {
         return file;
     }
     return make_segment(writer, name, bytes, syncing);
 }
 
+static bool is_growing(const struct dgraft_writer *writer)
+{
+    return writer->sizing == SEGMENTS_GROWING && writer->file_bytes < writer->segment_bytes;
+}
+
+/* Asks for the next segment when it is due: at once, unless the current one is small, and fills slowly. */
+static void watch_spare(struct dgraft_writer *writer)
+{
+    const bool is_due =
+        !is_growing(writer) || atomic_load(&writer->is_heavy) || writer->offset >= writer->file_bytes / 8 * 7;
+    if (is_due && !atomic_load(&writer->needs_spare)) {
+        atomic_store(&writer->draft_bytes, 0);
+        atomic_store(&writer->needs_spare, true);
+        atomic_store(&writer->spare_wanted, true);
+    }
+}
+
+void dgraft_writer_plan(struct dgraft_writer *writer, uint64_t log_bytes)
+{
+    const uint64_t left =
+        writer->fresh || writer->offset > writer->file_bytes ? 0 : writer->file_bytes - writer->offset;
+    writer->log_bytes = log_bytes;
+    atomic_store(&writer->next_bytes, is_growing(writer)
+                                          ? dgraft_growing_segment_bytes(writer->segment_bytes, log_bytes + left)
+                                          : writer->segment_bytes);
+    atomic_store(&writer->needs_spare, !is_growing(writer));
+}
+
 /* Asks for the next step of zeros as the log grows: from one eighth of its segment to seven. A whole segment of them
- * would hold up the log's next sync for many milliseconds. */
+ * would hold up the log's next sync for many milliseconds. They are for the segment after the prepared one, or for the
+ * first whole one of a growing log. */
 static void pace_draft(struct dgraft_writer *writer, const struct dgraft_batch *batch)
 {
     const bool large = batch->length >= DRAFT_STEP_BYTES / 8;
@@ -148,9 +177,15 @@ static void pace_draft(struct dgraft_writer *writer, const struct dgraft_batch *
         batch->wall_clock_ns - writer->drafted_at_ns < DRAFT_PAUSE_NS) {
         return;
     }
+    if (is_growing(writer) &&
+        (atomic_load(&writer->needs_spare) || atomic_load(&writer->next_bytes) < writer->segment_bytes)) {
+        return;
+    }
     writer->drafted_at_ns = batch->wall_clock_ns;
+    const uint64_t scale = is_growing(writer) ? writer->segment_bytes / writer->file_bytes : 1;
+    const uint64_t done = scale * writer->offset;
     const uint64_t begin = writer->segment_bytes / 8;
-    const uint64_t share = writer->offset > begin ? (writer->offset - begin) / 3 * 4 : 0;
+    const uint64_t share = done > begin ? (done - begin) / 3 * 4 : 0;
     const uint64_t bytes =
         (share < writer->segment_bytes ? share : writer->segment_bytes) / DRAFT_STEP_BYTES * DRAFT_STEP_BYTES;
     if (atomic_exchange(&writer->draft_bytes, bytes) < bytes && dgraft_pool_needs_draft(&writer->pool)) {
@@ -171,19 +206,21 @@ void dgraft_writer_spare(struct dgraft_writer *writer)
     bool syncing;
     (void)pthread_mutex_lock(&writer->spare_lock);
     atomic_store(&writer->spare_wanted, false);
+    const uint64_t bytes = atomic_load(&writer->next_bytes);
+    const bool is_due = atomic_load(&writer->needs_spare) || atomic_load(&writer->lacks_room);
     if (atomic_load(&writer->ran_full)) {
-        atomic_store(&writer->space_freed, dgraft_pool_probe(&writer->pool) == 0);
-    } else if (writer->spare_file < 0 && !atomic_load(&writer->failed)) {
+        atomic_store(&writer->space_freed, dgraft_pool_probe(&writer->pool, bytes) == 0);
+    } else if (is_due && writer->spare_file < 0 && !atomic_load(&writer->failed)) {
         dgraft_segment_name(writer->sequence + 1, name);
-        const int file = next_segment(writer, name, writer->segment_bytes, &syncing);
+        const int file = next_segment(writer, name, bytes, &syncing);
         if (file >= 0) {
             writer->spare_file = file;
-            writer->spare_bytes = writer->segment_bytes;
+            writer->spare_bytes = bytes;
             writer->spare_named = true;
         }
         atomic_store(&writer->lacks_room, file == -ENOSPC || file == -EDQUOT);
     }
-    const uint64_t draft_bytes = writer->spare_file >= 0 ? atomic_load(&writer->draft_bytes) : 0;
+    const uint64_t draft_bytes = writer->spare_file >= 0 || !is_due ? atomic_load(&writer->draft_bytes) : 0;
     (void)pthread_mutex_unlock(&writer->spare_lock);
     if (draft_bytes > 0 && !atomic_load(&writer->failed) && has_space_for_draft(writer)) {
         dgraft_pool_draft(&writer->pool, draft_bytes);
@@ -249,12 +286,15 @@ static bool take_spare(struct dgraft_writer *writer, const struct dgraft_batch *
 {
     const uint64_t own = DGRAFT_BLOCK_BYTES + dgraft_block_end(batch->length);
     int file = writer->spare_file;
+    if (own > atomic_load(&writer->next_bytes)) { /* if it does not fit, the check for space must know its size */
+        atomic_store(&writer->next_bytes, own < writer->segment_bytes ? own : writer->segment_bytes);
+    }
     if (file >= 0 && own > writer->spare_bytes && !extend_spare(writer, own, name)) {
         return false;
     }
     uint64_t bytes = writer->spare_bytes;
     if (file < 0) {
-        bytes = own > writer->segment_bytes ? own : writer->segment_bytes;
+        bytes = own > writer->segment_bytes ? own : atomic_load(&writer->next_bytes);
         atomic_fetch_add_explicit(&writer->spares_late, 1, memory_order_relaxed);
         bool syncing = false;
         file = next_segment(writer, name, bytes, &syncing);
@@ -339,6 +379,9 @@ static bool roll(struct dgraft_writer *writer, const struct dgraft_batch *batch)
     next_name(writer, name);
     (void)pthread_mutex_lock(&writer->spare_lock);
     const bool begun = take_spare(writer, batch, name) && begin_segment(writer, batch, name);
+    if (begun) {
+        dgraft_writer_plan(writer, writer->log_bytes);
+    }
     (void)pthread_mutex_unlock(&writer->spare_lock);
     if (begun) {
         choose_access(writer, batch);
@@ -458,6 +501,8 @@ bool dgraft_writer_append(struct dgraft_writer *writer, struct dgraft_batch *bat
     writer->next_number = batch->number + 1;
     writer->chain = batch->checksum;
     writer->offset += batch->length;
+    writer->log_bytes += batch->length;
+    watch_spare(writer);
     if (!dgraft_direct_active(&writer->direct)) {
         pace_draft(writer, batch);
     }
@@ -469,7 +514,11 @@ void dgraft_writer_return(struct dgraft_writer *writer)
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     if (writer->spare_file >= 0 && !atomic_load(&writer->failed)) {
         next_name(writer, name);
-        dgraft_pool_return(&writer->pool, name);
+        if (writer->sizing == SEGMENTS_GROWING && writer->spare_bytes < writer->segment_bytes) {
+            (void)dgraft_disk_unlink(writer->disk, name);
+        } else {
+            dgraft_pool_return(&writer->pool, name);
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "direct_io.h"
 #include "disk_format.h"
+#include "segment_growth.h"
 #include "segment_pool.h"
 
 /* The first failure, from which a message is made. */
@@ -18,6 +19,10 @@ struct dgraft_writer {
     struct dgraft_disk *disk;
     struct dgraft_identity identity;
     uint64_t segment_bytes;
+    enum segment_sizing sizing;
+    uint64_t log_bytes;          /* what the log had at the open, and has got since */
+    _Atomic uint64_t next_bytes; /* of the next segment */
+    atomic_bool needs_spare;     /* it is time to prepare that. A small segment is nearly full by then */
     int state_file;
     int file;          /* the current segment; -1 if `fresh` */
     uint64_t sequence; /* of the newest segment in use */
@@ -51,6 +56,9 @@ struct dgraft_writer {
     atomic_bool space_freed; /* the last check found enough space */
 };
 
+/* Sets the size of the next segment, after the current one was opened. */
+void dgraft_writer_plan(struct dgraft_writer *writer, uint64_t log_bytes);
+
 /* Writes both copies of a save and syncs them. Returns false and sets failure. */
 DGRAFT_MUST_USE bool dgraft_writer_save(struct dgraft_writer *writer, const struct dgraft_state_slot *slot);
 
@@ -79,7 +87,7 @@ void dgraft_writer_spare(struct dgraft_writer *writer);
  * it has prepared another. Any thread may call it. */
 bool dgraft_writer_drop_spare(struct dgraft_writer *writer);
 
-/* Returns the next segment to the pool, where its contents do not count. If version 0.1.1 prepared it, it may
+/* Returns the next segment to the pool, where its contents do not count, or removes a small one. If version 0.1.1 prepared it, it may
  * hold old batches without a placeholder (segment_pool.h). */
 void dgraft_writer_return(struct dgraft_writer *writer);
 
