@@ -1,6 +1,7 @@
 /* Starts the core with the contents of the storage, when the node starts and each time the storage was opened again. */
 #include "driver_top.h"
 #include "only_voter.h"
+#include "sparse_memory.h"
 
 #include <remedies.h>
 
@@ -228,6 +229,7 @@ enum dgraft_status dgraft_driver_start(struct dgraft_driver *driver, struct dgra
     }
     dgraft_snapshotter_mark_beginning(&driver->snapshotter, &found);
     (void)dgraft_core_init(driver->core, &driver->base.options.core); /* it may have continued from an earlier start */
+    sparse_trim(driver->core, dgraft_core_size(&driver->base.options.core));
     dgraft_forwarder_start(&driver->forwarder, start->term);
     step_start(driver, &found, &event);
     return DGRAFT_OK;

@@ -7,6 +7,7 @@
 
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -29,6 +30,20 @@ static inline void *sparse_malloc(size_t bytes)
 static inline void *sparse_calloc(size_t count, size_t each)
 {
     return sparse_release(calloc(count, each), count * each);
+}
+
+/* The same for the pages of a block that were cleared since, and hold only zeros. No other thread may use it. */
+static inline void sparse_trim(void *block, size_t bytes)
+{
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    char *const end = (char *)block + bytes;
+    char *begin = (char *)block + (page - (uintptr_t)block % page) % page;
+    for (char *at = begin; at < end; at += page) {
+        if ((size_t)(end - at) < page || at[0] != 0 || memcmp(at, at + 1, page - 1) != 0) {
+            (void)sparse_release(begin, (size_t)(at - begin));
+            begin = at + page;
+        }
+    }
 }
 
 #endif

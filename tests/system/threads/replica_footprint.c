@@ -1,0 +1,65 @@
+/* What a replica takes that has had one command. */
+#include "harness.h"
+#include "harness_replicas.h"
+#include "temp_directory.h"
+
+#include <dirent.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+
+static long disk_kib(const char *path)
+{
+    DIR *directory = opendir(path);
+    long kib = 0;
+    struct stat facts;
+    CHECK(directory != NULL, "cannot list %s", path);
+    for (const struct dirent *entry = readdir(directory); entry != NULL; entry = readdir(directory)) {
+        if (fstatat(dirfd(directory), entry->d_name, &facts, 0) == 0 && S_ISREG(facts.st_mode)) {
+            kib += (facts.st_size + 4095) / 4096 * 4;
+        }
+    }
+    (void)closedir(directory);
+    return kib;
+}
+
+static long resident_kib(void)
+{
+    char line[200] = "";
+    FILE *file = fopen("/proc/self/status", "r");
+    CHECK(file != NULL, "no status");
+    while (fgets(line, sizeof line, file) != NULL && strncmp(line, "RssAnon:", 8) != 0) {
+    }
+    (void)fclose(file);
+    return strtol(line + 8, NULL, 10);
+}
+
+static void run_cluster(const char *directory)
+{
+    three_replicas_prepare(directory, &(struct dgraft_replica_options){.admin = 0});
+    three_replicas_open();
+    member_must_submit(&members[1], 1);
+    for (unsigned id = 1; id <= MEMBERS; id++) {
+        CHECK(member_applied(&members[id], 1) > 0, "member %u", id);
+        CHECK(disk_kib(members[id].directory) <= 128, "%ld KiB", disk_kib(members[id].directory));
+    }
+}
+
+int main(void)
+{
+    char base[] = "/tmp/dgraft-footprint-XXXXXX";
+    char directory[48];
+    (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+    temp_directory_make(base);
+    (void)snprintf(directory, sizeof directory, "%s/m", base);
+    const long before_kib = resident_kib();
+    run_cluster(directory);
+    const long each_kib = (resident_kib() - before_kib) / MEMBERS;
+    printf("%ld KiB resident\n", each_kib);
+    CHECK(SANITIZED || each_kib <= 1000, "%ld KiB", each_kib);
+    three_replicas_close();
+    run_cluster(directory);
+    three_replicas_close();
+    temp_directory_remove(base);
+    return 0;
+}
