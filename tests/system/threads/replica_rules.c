@@ -632,6 +632,10 @@ static void run_full(struct dgraft_replica_options *options)
     atomic_store(&disk_full, false);
     AWAIT(has_recovered(replica));
     AWAIT(atomic_load(&ends) >= 1);
+    for (int i = 0; i < 6; i++) { /* only a log that has grown has a reserve, and warns before it is full */
+        CHECK(dgraft_replica_submit(replica, large, sizeof large, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE,
+              "not done");
+    }
     atomic_store(&troubles, 0);
     atomic_store(&disk_nearly_full, true);
     long before;
