@@ -1,6 +1,9 @@
 /* The load of `raftctl bench` on cowsql/raft: three processes on loopback replicate durably, and the leader proposes
  * each command again when it is answered. With RATE it proposes that many commands a second instead. Prints commands a
- * second, p50 and p99 in microseconds, and the processors that all three use. tools/compare/run builds and runs it. */
+ * second, p50 and p99 in microseconds, and the processors used by all three and by the kernel's threads. A latency
+ * counts from the call. tools/compare/run builds and runs it. */
+#include "bench_cpu.h"
+
 #include <arpa/inet.h>
 #include <raft.h>
 #include <raft/uv.h>
@@ -16,7 +19,13 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { NODES = 3, LATENCIES_MAX = 1 << 24, WARM_MS = 1000, LOOK_MS = 10 };
+enum {
+    NODES = 3,
+    LATENCIES_MAX = 1 << 24,
+    WARM_MS = 1500, /* at one command a second, the measured time begins and ends between two commands */
+    LOOK_MS = 10,
+    HEARTBEAT_MS = 50 /* dgraft's default; that of cowsql/raft is 100 */
+};
 
 struct command {
     struct raft_apply request; /* first: the callback is handed its address */
@@ -65,7 +74,7 @@ static int by_size(const void *a, const void *b)
 }
 
 /* Tells the first process commands a second, and the latencies of half and of 99 % of them, in microseconds. */
-static void tell(uint64_t elapsed_ns)
+static void tell(void)
 {
     char line[128];
     must(load.count > 0, "a command");
@@ -73,7 +82,7 @@ static void tell(uint64_t elapsed_ns)
     qsort(load.latencies_ns, kept, sizeof *load.latencies_ns, by_size);
     const uint32_t half_ns = load.latencies_ns[kept / 2];
     const uint32_t most_ns = load.latencies_ns[kept * 99 / 100];
-    const int size = snprintf(line, sizeof line, "%.0f %.1f %.1f", (double)load.count * 1e9 / (double)elapsed_ns,
+    const int size = snprintf(line, sizeof line, "%.0f %.1f %.1f", (double)load.count / (double)load.seconds,
                               half_ns / 1e3, most_ns / 1e3);
     must(write(load.result, line, (size_t)size) == size, "telling the result");
     load.count = 0;
@@ -88,12 +97,11 @@ static void answered(struct raft_apply *request, int status, void *result)
     const uint64_t now = now_ns();
     (void)result;
     must(status == 0, "a command");
-    if (now >= load.measured_from_ns) {
+    if (now >= load.measured_from_ns + load.seconds * 1000000000u) {
+        tell();
+    } else if (now >= load.measured_from_ns) {
         load.latencies_ns[load.count % LATENCIES_MAX] = (uint32_t)(now - command->begun_ns);
         load.count++;
-    }
-    if (now >= load.measured_from_ns + load.seconds * 1000000000u) {
-        tell(now - load.measured_from_ns);
     }
     load.answers++;
     if (load.rate == 0) {
@@ -195,25 +203,13 @@ static void serve(unsigned node, const char *directory, unsigned port)
     must(raft_uv_init(&io, &loop, path, &transport) == 0, "raft_uv_init");
     must(raft_init(&load.raft, &io, &machine, node, address) == 0, "raft_init");
     must(raft_bootstrap(&load.raft, &members) == 0, "raft_bootstrap");
+    raft_set_heartbeat_timeout(&load.raft, HEARTBEAT_MS);
     raft_set_snapshot_threshold(&load.raft, 100000);
     raft_set_snapshot_trailing(&load.raft, 10000);
     raft_uv_set_connect_retry_delay(&io, 100);
     must(raft_start(&load.raft) == 0, "raft_start");
     must(uv_timer_init(&loop, &load.timer) == 0 && uv_timer_start(&load.timer, look, LOOK_MS, LOOK_MS) == 0, "a timer");
     (void)uv_run(&loop, UV_RUN_DEFAULT);
-}
-
-static uint64_t cpu_ns(const pid_t nodes[NODES])
-{
-    uint64_t sum = 0;
-    for (unsigned i = 0; i < NODES; i++) {
-        clockid_t clock;
-        struct timespec used;
-        if (clock_getcpuclockid(nodes[i], &clock) == 0 && clock_gettime(clock, &used) == 0) {
-            sum += (uint64_t)used.tv_sec * 1000000000u + (uint64_t)used.tv_nsec;
-        }
-    }
-    return sum;
 }
 
 int main(int count, char **arguments)
@@ -243,16 +239,17 @@ int main(int count, char **arguments)
         }
     }
     (void)close(ends[1]);
-    const bool begun = read(ends[0], line, 1) == 1;
-    const uint64_t begun_ns = now_ns();
-    const uint64_t cpu_before_ns = cpu_ns(nodes);
-    const ssize_t size = begun ? read(ends[0], line, sizeof line - 1) : 0;
-    const double processors = (double)(cpu_ns(nodes) - cpu_before_ns) / (double)(now_ns() - begun_ns);
+    struct bench_cpu cpu = {0};
+    ssize_t size = 0;
+    if (read(ends[0], line, 1) == 1) {
+        cpu = bench_cpu_measure(nodes, NODES, (uint64_t)WARM_MS * 1000000u, load.seconds * 1000000000u);
+        size = read(ends[0], line, sizeof line - 1);
+    }
     for (unsigned i = 0; i < NODES; i++) {
         (void)kill(nodes[i], SIGKILL);
         (void)waitpid(nodes[i], NULL, 0);
     }
     must(size > 0, "the cluster");
-    (void)printf("%s %.4f\n", line, processors);
+    (void)printf("%s %.5f %.5f\n", line, cpu.processes, cpu.kernel);
     return 0;
 }

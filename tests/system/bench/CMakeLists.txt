@@ -9,6 +9,8 @@ add_test(NAME bench/sustained COMMAND bench_smoke $<TARGET_FILE:raftctl> --susta
     --dir ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME bench/replica COMMAND bench_smoke $<TARGET_FILE:raftctl> --replica --quick --seconds 0.2 --outstanding 16 --sealed
     --dir ${CMAKE_CURRENT_BINARY_DIR})
+add_test(NAME bench/overload COMMAND bench_smoke $<TARGET_FILE:raftctl> --replica --load steady --rate 2000 --outstanding 1
+    --rounds 1 --seconds 0.5 --dir ${CMAKE_CURRENT_BINARY_DIR})
 add_test(NAME bench/failover COMMAND bench_smoke $<TARGET_FILE:raftctl> --failover --quick --dir ${CMAKE_CURRENT_BINARY_DIR})
 # Each second has its line, also in a pipe.
 add_test(NAME bench/seconds COMMAND raftctl bench --sustained --quick --seconds 1 --state-mib 1 --dir ${CMAKE_CURRENT_BINARY_DIR})
@@ -19,7 +21,7 @@ if(DGRAFT_BUS)
     set_tests_properties(bench/transports PROPERTIES LABELS bench TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endif()
-set_tests_properties(bench/cluster bench/core bench/storage bench/sustained bench/replica bench/failover
+set_tests_properties(bench/cluster bench/core bench/storage bench/sustained bench/replica bench/overload bench/failover
                      PROPERTIES LABELS bench TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 

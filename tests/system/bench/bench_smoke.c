@@ -186,6 +186,26 @@ static int check_loads(json_t *loads)
     return failures;
 }
 
+static int sees_kernel_threads(void)
+{
+    char name[16] = "";
+    FILE *file = fopen("/proc/2/comm", "re");
+    if (file == NULL) {
+        return 0;
+    }
+    const int sees = fgets(name, sizeof name, file) != NULL && strcmp(name, "kthreadd\n") == 0;
+    (void)fclose(file);
+    return sees;
+}
+
+/* One call at a time, at a rate that it cannot keep. If latencies count from the call, they add up to the measured time
+ * at most, and the median is at most twice the mean. The first call may begin earlier, and does not move the median. */
+static int check_overload(const json_t *load)
+{
+    return check(number(load, "p50_us") * number(load, "calls_per_s") < 2.2e6, "a latency counts from the call") +
+           check(!sees_kernel_threads() || number(load, "kernel_processors") > 0, "the kernel's threads are counted");
+}
+
 /* Nobody can replace a silent leader much before the election timeout of 300 ms. */
 static int check_faults(const json_t *faults)
 {
@@ -204,6 +224,7 @@ int main(int argc, char **argv)
     int core = 0;
     int storage = 0;
     int sustained = 0;
+    int overload = 0;
     if (argc < 2 || argc > 28) {
         return EXIT_FAILURE;
     }
@@ -215,6 +236,7 @@ int main(int argc, char **argv)
         floor = floor || strcmp(argv[i], "--floor") == 0;
         core = core || strcmp(argv[i], "--core") == 0;
         sustained = sustained || strcmp(argv[i], "--sustained") == 0;
+        overload = overload || strcmp(argv[i], "--rate") == 0;
         storage = storage || strcmp(argv[i], "--storage") == 0;
     }
     const char *text = measure(arguments);
@@ -227,6 +249,8 @@ int main(int argc, char **argv)
     int failures = 0;
     if (json_object_get(root, "carriers") != NULL) {
         failures += check_transports(json_object_get(root, "carriers"));
+    } else if (overload) {
+        failures += check_overload(json_object_get(json_object_get(root, "loads"), "steady"));
     } else if (json_object_get(root, "loads") != NULL) {
         failures += check_loads(json_object_get(root, "loads"));
     } else if (json_object_get(root, "faults") != NULL) {

@@ -12,7 +12,8 @@ add_library(dgraft_bench STATIC
     cluster/bench_hold.c cluster/bench_machine.c cluster/bench_node.c cluster/bench_report.c cluster/bench_sustained.c
     cluster/bench_sustained_report.c
     core/bench_core.c
-    processes/bench_child.c processes/bench_histogram.c processes/bench_meter.c processes/bench_process.c
+    processes/bench_child.c processes/bench_cpu.c processes/bench_histogram.c processes/bench_meter.c
+    processes/bench_process.c
     replica/bench_failover.c replica/bench_member.c replica/bench_replica.c replica/bench_replica_report.c
     storage/bench_append.c storage/bench_open.c storage/bench_records.c storage/bench_storage_report.c
     transports/bench_end.c transports/bench_transports.c transports/bench_transports_report.c ${DGRAFT_BENCH_NNG})

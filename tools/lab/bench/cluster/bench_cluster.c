@@ -147,14 +147,35 @@ static bool await_result(const struct bench_cluster *cluster, uint64_t load_ns, 
     return false;
 }
 
-bool bench_cluster_ask(const struct bench_cluster *cluster, int process, const struct bench_order *order,
-                       struct bench_sample *sample, struct dgraft_why *why)
+static bool send_order(const struct bench_cluster *cluster, int process, const struct bench_order *order,
+                       struct dgraft_why *why)
 {
     if (!bench_process_order(&cluster->processes[process], order)) {
         (void)snprintf(why->text, sizeof why->text, "process %d of the bench has ended", process + 1);
         return false;
     }
-    return await_result(cluster, order->warm_ns + order->measure_ns, sample, why);
+    return true;
+}
+
+bool bench_cluster_ask(const struct bench_cluster *cluster, int process, const struct bench_order *order,
+                       struct bench_sample *sample, struct dgraft_why *why)
+{
+    return send_order(cluster, process, order, why) &&
+           await_result(cluster, order->warm_ns + order->measure_ns, sample, why);
+}
+
+bool bench_cluster_ask_with_cpu(const struct bench_cluster *cluster, int process, const struct bench_order *order,
+                                struct bench_sample *sample, struct bench_cpu *cpu, struct dgraft_why *why)
+{
+    pid_t pids[BENCH_NODES_MAX] = {0};
+    for (uint32_t i = 0; i < cluster->settings->nodes; i++) {
+        pids[i] = cluster->processes[i].pid;
+    }
+    if (!send_order(cluster, process, order, why)) {
+        return false;
+    }
+    *cpu = bench_cpu_measure(pids, cluster->settings->nodes, order->warm_ns, order->measure_ns);
+    return await_result(cluster, 0, sample, why);
 }
 
 bool bench_cluster_load(struct bench_cluster *cluster, uint64_t measure_ns, struct bench_sample *sample,

@@ -2,6 +2,7 @@
 #ifndef BENCH_CLUSTER_H
 #define BENCH_CLUSTER_H
 
+#include "bench_cpu.h"
 #include "bench_process.h"
 
 #include <signal.h>
@@ -40,6 +41,10 @@ bool bench_cluster_load(struct bench_cluster *cluster, uint64_t measure_ns, stru
 /* Gives one process an order, and waits for its result. Returns false and a sentence in `why` on failure. */
 bool bench_cluster_ask(const struct bench_cluster *cluster, int process, const struct bench_order *order,
                        struct bench_sample *sample, struct dgraft_why *why);
+
+/* The same for a load, whose CPU time after the warm-up is stored in *cpu. */
+bool bench_cluster_ask_with_cpu(const struct bench_cluster *cluster, int process, const struct bench_order *order,
+                                struct bench_sample *sample, struct bench_cpu *cpu, struct dgraft_why *why);
 
 /* Sends an order without values to all processes. */
 void bench_cluster_tell(const struct bench_cluster *cluster, enum bench_order_kind kind);

@@ -3,10 +3,8 @@
 #include "bench_replica.h"
 
 #include "bench_cluster.h"
-#include "clock.h"
 
 #include <stdio.h>
-#include <time.h>
 
 const struct bench_load bench_loads[BENCH_LOADS] = {{"node", BENCH_NODE, BENCH_CALLS_ASYNC, false},
                                                     {"async-leader", BENCH_REPLICA, BENCH_CALLS_ASYNC, false},
@@ -22,19 +20,6 @@ struct side {
     bool started;
 };
 
-/* Returns the CPU time of all processes so far. */
-static uint64_t cpu_ns(const struct bench_cluster *cluster)
-{
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < cluster->settings->nodes; i++) {
-        clockid_t clock;
-        if (clock_getcpuclockid(cluster->processes[i].pid, &clock) == 0) {
-            sum += clock_now_ns(clock);
-        }
-    }
-    return sum;
-}
-
 static bool run_load(const struct bench_cluster *cluster, const struct bench_load *load,
                      struct bench_load_result *result, struct dgraft_why *why)
 {
@@ -47,12 +32,9 @@ static bool run_load(const struct bench_cluster *cluster, const struct bench_loa
                                       .steady_per_s = cluster->settings->steady_per_s,
                                       .leader = (uint32_t)cluster->leader + 1};
     const int process = (cluster->leader + (load->at_follower ? 1 : 0)) % (int)cluster->settings->nodes;
-    const uint64_t begun_ns = bench_now_ns();
-    const uint64_t cpu_before_ns = cpu_ns(cluster);
-    if (!bench_cluster_ask(cluster, process, &order, &result->sample, why)) {
+    if (!bench_cluster_ask_with_cpu(cluster, process, &order, &result->sample, &result->cpu, why)) {
         return false;
     }
-    result->processors = (double)(cpu_ns(cluster) - cpu_before_ns) / (double)(bench_now_ns() - begun_ns);
     (void)snprintf(why->text, sizeof why->text, "no call of the load %s was done in time", load->name);
     return result->sample.counts.commits > 0;
 }

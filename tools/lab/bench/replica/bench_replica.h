@@ -2,6 +2,7 @@
 #ifndef BENCH_REPLICA_H
 #define BENCH_REPLICA_H
 
+#include "bench_cpu.h"
 #include "bench_report.h"
 
 #include <signal.h>
@@ -22,7 +23,7 @@ extern const struct bench_load bench_loads[BENCH_LOADS];
 
 struct bench_load_result {
     struct bench_sample sample;
-    double processors; /* CPU time of all members, divided by the time that passed */
+    struct bench_cpu cpu;
 };
 
 enum bench_fault { BENCH_FAULT_KILL = 0, BENCH_FAULT_SILENCE = 1, BENCH_FAULTS = 2 };

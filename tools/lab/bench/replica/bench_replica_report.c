@@ -12,6 +12,7 @@ struct load_summary {
     double p50_us;
     double p99_us;
     double processors;
+    double kernel_processors;
 };
 
 struct fault_summary {
@@ -23,18 +24,20 @@ struct fault_summary {
 
 static struct load_summary sum_up_load(const struct bench_replica *bench, int load)
 {
-    double values[4][BENCH_ROUNDS_MAX] = {{0}};
+    double values[5][BENCH_ROUNDS_MAX] = {{0}};
     for (uint32_t i = 0; i < bench->rounds; i++) {
         const struct bench_load_result *result = &bench->results[load][i];
         values[0][i] = result->sample.commits_per_s;
         values[1][i] = (double)result->sample.p50_ns / 1e3;
         values[2][i] = (double)result->sample.p99_ns / 1e3;
-        values[3][i] = result->processors;
+        values[3][i] = result->cpu.processes;
+        values[4][i] = result->cpu.kernel;
     }
     return (struct load_summary){.per_s = bench_median(values[0], bench->rounds),
                                  .p50_us = bench_median(values[1], bench->rounds),
                                  .p99_us = bench_median(values[2], bench->rounds),
-                                 .processors = bench_median(values[3], bench->rounds)};
+                                 .processors = bench_median(values[3], bench->rounds),
+                                 .kernel_processors = bench_median(values[4], bench->rounds)};
 }
 
 static struct fault_summary sum_up_fault(const struct bench_replica *bench, int fault)
@@ -107,14 +110,15 @@ void bench_replica_text(const struct bench_replica *bench)
 static json_t *json_load(const struct bench_replica *bench, int load)
 {
     const struct load_summary row = sum_up_load(bench, load);
+    json_t *kernel = bench->results[load][0].cpu.kernel_visible ? json_real(row.kernel_processors) : NULL;
     json_t *rounds = json_array();
     for (uint32_t i = 0; i < bench->rounds; i++) {
         (void)json_array_append_new(rounds, json_real(bench->results[load][i].sample.commits_per_s));
     }
-    return json_pack("{s:f,s:f,s:f,s:f,s:o*,s:o}", "calls_per_s", row.per_s, "p50_us", row.p50_us, "p99_us", row.p99_us,
-                     "processors", row.processors, "ratio",
+    return json_pack("{s:f,s:f,s:f,s:f,s:o*,s:o,s:o*}", "calls_per_s", row.per_s, "p50_us", row.p50_us, "p99_us",
+                     row.p99_us, "processors", row.processors, "ratio",
                      has_ratio(bench, load) ? json_real(row.per_s / sum_up_load(bench, 0).per_s) : NULL,
-                     "rounds_calls_per_s", rounds);
+                     "rounds_calls_per_s", rounds, "kernel_processors", kernel);
 }
 
 static json_t *json_fault(const struct bench_replica *bench, int fault)
