@@ -624,6 +624,10 @@ static void run_full(struct dgraft_replica_options *options)
     static const char large[DGRAFT_REPLICA_COMMAND_BYTES_MAX];
     options->log = hear_end;
     struct dgraft_replica *replica = must_open(options);
+    for (int i = 0; i < 6; i++) { /* only a log that has grown has a reserve, and warns before it is full */
+        CHECK(dgraft_replica_submit(replica, large, sizeof large, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE,
+              "not done");
+    }
     atomic_store(&disk_full, true);
     const struct dgraft_replica_call call = {.done = end_on_full_disk, .timeout_ms = PATIENCE_MS};
     CHECK(dgraft_replica_submit_async(replica, "", 0, &call) == DGRAFT_REPLICA_STARTED, "not started");
@@ -632,10 +636,6 @@ static void run_full(struct dgraft_replica_options *options)
     atomic_store(&disk_full, false);
     AWAIT(has_recovered(replica));
     AWAIT(atomic_load(&ends) >= 1);
-    for (int i = 0; i < 6; i++) { /* only a log that has grown has a reserve, and warns before it is full */
-        CHECK(dgraft_replica_submit(replica, large, sizeof large, NULL, PATIENCE_MS) == DGRAFT_REPLICA_DONE,
-              "not done");
-    }
     atomic_store(&troubles, 0);
     atomic_store(&disk_nearly_full, true);
     long before;
