@@ -22,7 +22,6 @@ Test(kv_room, judges_a_put_by_the_room_for_the_next_snapshot)
         {"the log is long", 100, 132, 0, 0, 100, 0, 0, KV_ROOM_SAVE},
         {"the log is too long", 50, 182, 0, 0, 100, 0, 0, KV_ROOM_BLOCKED},
         {"the store is far too large", 8, 124, 0, 0, 100, 0, 0, KV_ROOM_FULL_HERE},
-        {"a large store leaves room for followers", 600, 416, 0, 0, 450, 0, 1, KV_ROOM_FULL},
         {"a small store on a small volume", 8, 16, 0, 0, 1, 0, 1, KV_ROOM_FITS},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -33,4 +32,11 @@ Test(kv_room, judges_a_put_by_the_room_for_the_next_snapshot)
         const struct kv_demand demand = {rows[i].state << 20, rows[i].pending << 20, 1 << 20, rows[i].added << 20};
         cr_expect_eq(kv_room_judge(&volume, &demand), rows[i].verdict, "%s", rows[i].name);
     }
+}
+
+Test(kv_room, lets_small_puts_overlap_on_a_small_volume)
+{
+    const struct kv_volume volume = {.free_bytes = 7 << 20, .own_bytes = 17 << 20};
+    const struct kv_demand demand = {.state_bytes = 1 << 20, .pending_bytes = 60000, .put_bytes = 1000};
+    cr_expect_eq(kv_room_judge(&volume, &demand), KV_ROOM_FITS);
 }

@@ -13,8 +13,7 @@
 
 #define MEASURE_EVERY_NS    (100 * NS_PER_MS)
 #define MEASURE_EVERY_BYTES (KV_SEGMENT_BYTES / 8)
-#define STUCK_NS            (2 * NS_PER_S)
-#define LARGE_STATE_BYTES   (16 * KV_SEGMENT_BYTES)
+#define STUCK_NS            (30 * NS_PER_S) /* a slow disk may take seconds to begin or end a snapshot */
 
 /* The spares and the tail take at most one part in so many of the capacity. Other files matter if they take more. */
 #define SPARES_SHARE 16u
@@ -33,17 +32,10 @@ static uint64_t least_bytes(const struct kv_volume *volume, uint64_t state_bytes
     return 2 * state_bytes + short_log_bytes(volume);
 }
 
-/* Returns room that the leader leaves unused, because followers cannot hold PUTs back while they save a large store. */
-static uint64_t follower_bytes(uint64_t state_bytes)
-{
-    return state_bytes > LARGE_STATE_BYTES ? (state_bytes - LARGE_STATE_BYTES) / 2 : 0;
-}
-
-/* Adds that room, and two segments for the log to grow meanwhile. A small store is saved quickly, and needs less. */
+/* Adds two segments for the log to grow meanwhile. A small store is saved quickly, and needs less. */
 static uint64_t wanted_bytes(const struct kv_volume *volume, uint64_t state_bytes)
 {
-    return least_bytes(volume, state_bytes) + follower_bytes(state_bytes) +
-           2 * (state_bytes < KV_SEGMENT_BYTES ? state_bytes : KV_SEGMENT_BYTES);
+    return least_bytes(volume, state_bytes) + 2 * (state_bytes < KV_SEGMENT_BYTES ? state_bytes : KV_SEGMENT_BYTES);
 }
 
 enum kv_room_verdict kv_room_judge(const struct kv_volume *volume, const struct kv_demand *demand)
@@ -63,14 +55,15 @@ enum kv_room_verdict kv_room_judge(const struct kv_volume *volume, const struct 
     }
     /* Even a PUT that adds nothing lengthens the log, which must not take the room of the next snapshot. */
     const uint64_t log_bytes = demand->pending_bytes + demand->put_bytes + KV_SEGMENT_BYTES + volume->extras.tail_bytes;
-    if (volume->free_bytes + volume->draft_bytes >= after + log_bytes + follower_bytes(after)) {
+    if (volume->free_bytes + volume->draft_bytes >= after + log_bytes) {
         return KV_ROOM_FITS;
+    }
+    const bool is_log_short = volume->own_bytes <= demand->state_bytes + short_log_bytes(volume) + KV_SEGMENT_BYTES;
+    if (is_log_short && volume->draft_bytes == 0 && demand->pending_bytes < KV_SEGMENT_BYTES / 8) {
+        return KV_ROOM_FITS; /* a snapshot would free nothing */
     }
     if (demand->pending_bytes > 0 || volume->draft_bytes > 0) {
         return KV_ROOM_WAIT;
-    }
-    if (volume->own_bytes <= demand->state_bytes + short_log_bytes(volume) + KV_SEGMENT_BYTES) {
-        return KV_ROOM_FITS; /* a snapshot would free nothing */
     }
     /* A snapshot may take the space of the log's next segment. */
     return volume->free_bytes + KV_SEGMENT_BYTES > demand->state_bytes ? KV_ROOM_SAVE : KV_ROOM_BLOCKED;

@@ -54,7 +54,7 @@ struct kv_room {
 /* `directory` is retained. volume.extras becomes `wanted`, or less on a small volume. */
 void kv_room_begin(struct kv_room *room, const char *directory, struct kv_log_extras wanted);
 
-/* Judges a PUT. BLOCKED becomes WAIT; that and SAVE become FULL_HERE if no file changes for 2 s. A volume of
+/* Judges a PUT. BLOCKED becomes WAIT; that and SAVE become FULL_HERE if no file changes for 30 s. A volume of
  * unknown size has room. Cost: after each MiB of PUTs or tenth of a second one statvfs, and if
  * the volume is short, one stat for each file. */
 enum kv_room_verdict kv_room_ask(struct kv_room *room, const struct kv_demand *demand);
