@@ -135,7 +135,7 @@ static bool is_disk_short(struct dgraft_storage *storage, uint64_t reserve_bytes
     struct dgraft_fs *fs = storage->disk.fs;
     const uint64_t segment_bytes = storage->writer.segment_bytes;
     const int64_t left = fs->ops->free_bytes != NULL ? fs->ops->free_bytes(fs, storage->lock_file) : -1;
-    return dgraft_storage_lacks_room(storage) ||
+    return atomic_load(&storage->writer.lacks_room) || /* not `ran_full`, which other shortages set, too */
            (left >= 0 && ((uint64_t)left < reserve_bytes + RESERVED_SEGMENTS * segment_bytes ||
                           (uint64_t)left < storage->kept.count * segment_bytes / FREE_TIMES));
 }

@@ -278,7 +278,7 @@ int dgraft_pool_reuse(struct dgraft_pool *pool, const char *name, size_t most)
     return result < 0 ? result : taken;
 }
 
-int dgraft_pool_probe(struct dgraft_pool *pool, uint64_t bytes)
+void dgraft_pool_empty(struct dgraft_pool *pool)
 {
     struct dgraft_disk *disk = pool->disk;
     char name[DGRAFT_SPARE_NAME_BYTES];
@@ -289,6 +289,11 @@ int dgraft_pool_probe(struct dgraft_pool *pool, uint64_t bytes)
     (void)pthread_mutex_lock(&pool->drafting);
     (void)give_up(pool);
     (void)pthread_mutex_unlock(&pool->drafting);
+}
+
+int dgraft_pool_probe(struct dgraft_pool *pool, uint64_t bytes)
+{
+    struct dgraft_disk *disk = pool->disk;
     const int file = dgraft_disk_open(disk, DGRAFT_SPARE_DRAFT, DGRAFT_FS_CREATE);
     int result = file;
     if (result >= 0) {

@@ -62,9 +62,12 @@ bool dgraft_pool_lacks(const struct dgraft_pool *pool);
 /* Returns how many segments are ready. */
 size_t dgraft_pool_count(const struct dgraft_pool *pool);
 
-/* Checks whether the disk has space for a segment of `bytes`, by writing and removing such a file. Removes all prepared
- * segments first, because the log may need their space for a batch that is larger than a segment. No thread may fill
- * the pool meanwhile or afterwards. Returns 0 or a negative errno. */
+/* Removes all prepared segments, because a snapshot or a batch that is larger than a segment may need their space. No
+ * thread may fill the pool meanwhile or afterwards. */
+void dgraft_pool_empty(struct dgraft_pool *pool);
+
+/* Checks, after that, whether the disk has space for a segment of `bytes`, by writing and removing such a file. Returns 0
+ * or a negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_probe(struct dgraft_pool *pool, uint64_t bytes);
 
 /* Writes this placeholder to a prepared segment, and gives it the name of the placeholder's sequence, which is not

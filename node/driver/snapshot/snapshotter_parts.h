@@ -138,6 +138,8 @@ bool dgraft_retry_is_due(struct snapshotter *snapshotter);
 bool dgraft_retry_frees_space(struct snapshotter *snapshotter);
 /* Before a snapshot is begun: tells the storage whether it may take the space of the log's prepared segment. */
 void dgraft_retry_offer_spare(struct snapshotter *snapshotter);
+/* Tells the storage how much space the log must leave for the next snapshot. */
+void dgraft_retry_keep_room(struct snapshotter *snapshotter);
 /* Returns how much of the log may stay before the snapshot; 0: no limit. */
 uint64_t dgraft_retry_tail_bytes(const struct snapshotter *snapshotter);
 dgraft_time_ns dgraft_retry_wake_at(const struct snapshotter *snapshotter);

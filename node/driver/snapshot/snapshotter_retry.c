@@ -1,5 +1,6 @@
 /* Decides when a snapshot is due although the log has not grown by its usual length: the last one has failed or was put
  * off, the state has shrunk, or the log is about to fill its disk. */
+#include "shortage.h"
 #include "snapshotter_parts.h"
 
 /* The pause after a failure doubles from the first to the second. */
@@ -18,6 +19,8 @@
 
 /* On a disk that is short, the log before a snapshot takes at most one part in so many of a segment. */
 #define SHORT_TAIL_SHARE 8u
+
+#define SNAPSHOT_OVERHEAD_PART 64u /* of the state, for checksums and sessions */
 
 /* A state has shrunk much if it is so many times smaller, and its snapshot has at least so many bytes. */
 #define SHRUNK_TIMES     4u
@@ -152,6 +155,53 @@ bool dgraft_retry_is_due(struct snapshotter *snapshotter)
                            (retry->room_bytes != 0 && look_at_space(snapshotter) >= retry->room_bytes));
 }
 
+/* Returns the size of the entries that were applied since the newest snapshot was begun. */
+static uint64_t unsaved_bytes(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_storage *storage = snapshotter->log->storage;
+    return dgraft_storage_bytes_after(storage, snapshotter->making.tried) -
+           dgraft_storage_bytes_after(storage, snapshotter->applier->applied);
+}
+
+/* Returns the least space that the snapshot under way will free: the last one, and whole segments before its tail. */
+static uint64_t freed_bytes(const struct snapshotter *snapshotter)
+{
+    const struct dgraft_storage *storage = snapshotter->log->storage;
+    const uint64_t segment = dgraft_base_segment_bytes(snapshotter->base);
+    const uint64_t stays =
+        dgraft_storage_bytes_after(storage, snapshotter->making.tried) + segment + segment / SHORT_TAIL_SHARE;
+    const uint64_t log_bytes = dgraft_storage_bytes_after(storage, 0);
+    return dgraft_storage_snapshot(storage).size + (log_bytes > stays ? log_bytes - stays : 0);
+}
+
+/* Returns the space that the log must leave free. Only the snapshot after the one under way can drop what the log gains
+ * meanwhile, so that must fit, too. A stopped node applies nothing, and must not wait for a snapshot that is not due. */
+static uint64_t kept_bytes(const struct snapshotter *snapshotter)
+{
+    const uint64_t now = state_bytes(snapshotter);
+    const uint64_t each = now != 0 ? now + now / SNAPSHOT_OVERHEAD_PART : expected_bytes(snapshotter);
+    if (each == 0 || snapshotter->retry.pause_ns != 0) {
+        return 0; /* after a failure the log may go on, because commands may shrink the state */
+    }
+    if (snapshotter->retry.owed) {
+        const uint64_t freed = freed_bytes(snapshotter);
+        return freed < each ? 2 * each - freed : each;
+    }
+    const uint64_t log_bytes = snapshotter->base->health.poisoned
+                                   ? unsaved_bytes(snapshotter)
+                                   : dgraft_storage_bytes_after(snapshotter->log->storage, snapshotter->making.tried);
+    return log_bytes >= dgraft_base_segment_bytes(snapshotter->base) / 2 ? each : 0;
+}
+
+/* A state on a disk has rules of its own (assessor_room.c). */
+void dgraft_retry_keep_room(struct snapshotter *snapshotter)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    if (options->machine.apply_durably == NULL && (options->snapshot_log_bytes != 0 || options->snapshot_every != 0)) {
+        dgraft_storage_keep_room(snapshotter->log->storage, kept_bytes(snapshotter));
+    }
+}
+
 /* Returns whether the log must be dropped now, while a snapshot of `expected` bytes still fits. The state may grow on the
  * same disk, so there is a margin. The free space is looked at each time the log has grown by half a segment. */
 static bool log_nears_disk_end(struct snapshotter *snapshotter, uint64_t expected)
@@ -159,8 +209,7 @@ static bool log_nears_disk_end(struct snapshotter *snapshotter, uint64_t expecte
     const struct base *base = snapshotter->base;
     struct dgraft_storage *storage = snapshotter->log->storage;
     const uint64_t segment = dgraft_base_segment_bytes(base);
-    const uint64_t bytes = dgraft_storage_bytes_after(storage, snapshotter->making.tried) -
-                           dgraft_storage_bytes_after(storage, snapshotter->applier->applied);
+    const uint64_t bytes = unsaved_bytes(snapshotter);
     if (bytes < segment / 2 || base->health.reported_full) {
         return bytes >= segment / 2;
     }
