@@ -1,5 +1,6 @@
-/* Under a light, steady load, a leader sends each command at once only to the voters that committed the last one. The
- * others get several commands in one append, and so wake and sync less often. Only the time of appends changes.
+/* Under a light, steady load, a leader sends each command at once only to the voters that committed the last one, and
+ * to those that send commands. The others get several commands in one append, and so wake and sync less often. Only the
+ * time of appends changes.
  *
  * Entries are held back until the next round of heartbeats at most. That round goes to all peers, so the fastest are
  * found again. */
@@ -10,6 +11,46 @@
 
 /* With rarer heartbeats, a follower would lag for so long that it looks stalled. */
 #define HEARTBEAT_MAX_NS UINT64_C(200000000)
+
+/* A follower counts as a sender of commands until this many entries follow its last one. */
+#define SENDER_ENTRIES 1024u
+
+/* Returns the followers that have sent commands lately. They wait for their own entries, and may wait for those of
+ * others, as for the release of a lock. */
+static dgraft_node_set recent_senders(const struct dgraft_core *core)
+{
+    dgraft_node_set senders = 0;
+    if (core->now_ns >= core->forwarded_until_ns) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        const struct peer *peer = &core->peers[i];
+        if (peer->awaited != 0 && peer->awaited + SENDER_ENTRIES > core->last.index) {
+            senders |= dgraft_node_set_of(peer->id);
+        }
+    }
+    return senders;
+}
+
+/* Returns the voters that need not get a command of `origin` at once. If that follower was too slow for the last commit,
+ * it takes the place of a faster one: it stores the command anyway, and its call waits for that. */
+static dgraft_node_set unneeded_for(const struct dgraft_core *core, dgraft_node_id origin)
+{
+    const dgraft_node_set senders = recent_senders(core);
+    dgraft_node_set unneeded = core->thrift.unneeded;
+    if (dgraft_node_id_valid(origin) && dgraft_node_set_has(unneeded, origin)) {
+        dgraft_node_set complete = 0;
+        for (uint32_t i = 0; i < core->peer_count; i++) {
+            if (core->peers[i].match == core->last.index && !core->peers[i].rolled_back) {
+                complete |= dgraft_node_set_of(core->peers[i].id) & core->membership.voters;
+            }
+        }
+        if (dgraft_core_decides(core, (complete & senders) | dgraft_node_set_of(core->config.self))) {
+            unneeded |= complete;
+        }
+    }
+    return unneeded & ~senders;
+}
 
 static void pause_for(struct dgraft_core *core, dgraft_time_ns pause_ns)
 {
@@ -34,10 +75,11 @@ void dgraft_core_thrift_note_proposal(struct step *step, uint32_t count, uint64_
 {
     struct dgraft_core *core = step->core;
     struct thrift *thrift = &core->thrift;
-    if (!step->event->u.propose.is_thrifty || !dgraft_core_load_is_steady(core) ||
+    if (!step->event->u.propose.is_thrifty || core->now_ns >= core->steady_until_ns ||
         core->config.heartbeat_interval_ns > HEARTBEAT_MAX_NS) {
         pause_for(core, core->config.heartbeat_interval_ns);
     }
+    thrift->unneeded = unneeded_for(core, step->event->u.propose.origin);
     if (thrift->unneeded == 0 || thrift->last != core->last.index || core->now_ns < thrift->paused_until_ns ||
         thrift->held_bytes + bytes > HELD_BYTES_MAX || dgraft_core_heartbeat_is_near(core)) {
         dgraft_core_thrift_release(core);

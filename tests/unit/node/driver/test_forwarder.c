@@ -194,6 +194,36 @@ Test(forwarder, learns_of_the_commit_at_once)
     rig_close(&cluster);
 }
 
+/* Commits commands one at a time. Returns how often `other` wrote meanwhile. */
+static uint64_t writes_during(dgraft_node_id other, dgraft_node_id sender, uint32_t count)
+{
+    const uint64_t before = cluster.nodes[other].steps;
+    for (uint32_t i = 0; i < count; i++) {
+        (void)propose(sender, 0);
+        check_all();
+    }
+    return cluster.nodes[other].steps - before;
+}
+
+Test(forwarder, a_light_load_spares_only_the_follower_that_sends_no_commands)
+{
+    prepare(0);
+    const dgraft_node_id first = start();
+    const dgraft_node_id second = first % 3 + 1;
+    for (unsigned round = 0; round < 2; round++) {
+        const dgraft_node_id sender = round == 0 ? first : second;
+        const dgraft_node_id other = round == 0 ? second : first;
+        for (unsigned i = 0; i < 1024; i++) { /* the other one's last command is then long ago */
+            (void)propose(sender, 0);
+        }
+        (void)writes_during(other, sender, 20);
+        cr_assert_lt(writes_during(other, sender, 100), 75, "round %u", round);
+        (void)writes_during(sender, other, 1);
+        cr_assert_geq(writes_during(other, sender, 20), 20, "round %u", round);
+    }
+    rig_close(&cluster);
+}
+
 Test(forwarder, sends_its_commands_to_a_new_leader_at_once)
 {
     prepare(0);
