@@ -189,12 +189,18 @@ static bool has_system_files(const struct dgraft_fs_ops *ops)
     return ops->pread == system->pread && ops->pwritev == system->pwritev && ops->open == system->open;
 }
 
-int dgraft_disk_allocate(struct dgraft_disk *disk, int file, uint64_t size)
+bool dgraft_disk_can_allocate(const struct dgraft_disk *disk)
 {
     const struct dgraft_fs_ops *ops = disk->fs->ops;
-    const bool can =
-        ops->allocate != NULL && (ops->allocate != dgraft_fs_posix()->ops->allocate || has_system_files(ops));
-    return can && ops->allocate(disk->fs, file, size) == 0 ? 0 : dgraft_disk_zero(disk, file, 0, size);
+    return ops->allocate != NULL && (ops->allocate != dgraft_fs_posix()->ops->allocate || has_system_files(ops));
+}
+
+int dgraft_disk_allocate(struct dgraft_disk *disk, int file, uint64_t size)
+{
+    if (dgraft_disk_can_allocate(disk) && disk->fs->ops->allocate(disk->fs, file, size) == 0) {
+        return 0;
+    }
+    return dgraft_disk_zero(disk, file, 0, size);
 }
 
 int dgraft_disk_set_access(struct dgraft_disk *disk, int file, enum dgraft_fs_access access)

@@ -69,5 +69,6 @@ int dgraft_disk_write(struct dgraft_disk *disk, int file, struct iovec *pieces, 
 int dgraft_disk_zero(struct dgraft_disk *disk, int file, uint64_t begin, uint64_t end);
 /* The same for an empty file, without writing them if that is possible. */
 int dgraft_disk_allocate(struct dgraft_disk *disk, int file, uint64_t size);
+bool dgraft_disk_can_allocate(const struct dgraft_disk *disk);
 
 #endif

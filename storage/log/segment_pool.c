@@ -231,6 +231,18 @@ void dgraft_pool_draft(struct dgraft_pool *pool, uint64_t bytes)
     (void)pthread_mutex_unlock(&pool->drafting);
 }
 
+void dgraft_pool_abandon_draft(struct dgraft_pool *pool)
+{
+    if (dgraft_pool_count(pool) > 0) {
+        return;
+    }
+    (void)pthread_mutex_lock(&pool->drafting);
+    if (pool->draft >= 0 && pool->filled + SLICE_BYTES < pool->segment_bytes) {
+        (void)give_up(pool);
+    }
+    (void)pthread_mutex_unlock(&pool->drafting);
+}
+
 /* Adds the segment that is being filled, if any, to the pool. */
 static void complete_draft(struct dgraft_pool *pool)
 {

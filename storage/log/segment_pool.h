@@ -52,6 +52,9 @@ bool dgraft_pool_fill(struct dgraft_pool *pool, uint64_t reserve);
 void dgraft_pool_draft(struct dgraft_pool *pool, uint64_t bytes);
 bool dgraft_pool_needs_draft(const struct dgraft_pool *pool);
 
+/* Removes that segment if dgraft_pool_take would have to write more than 1 MiB of it. */
+void dgraft_pool_abandon_draft(struct dgraft_pool *pool);
+
 /* Takes the segment `name` from the log, durably, unless somebody else reads the file or `most` segments are ready.
  * Returns 1 if it is done, 0 if nothing changed, or a negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_reuse(struct dgraft_pool *pool, const char *name, size_t most);

@@ -16,6 +16,9 @@ enum { LARGE_BATCH_PART = 1024 };
 /* The zeros for a new segment are written in multiples of this size, if the disk has space for so many segments. */
 enum { DRAFT_STEP_BYTES = 64 * 1024, DRAFT_FREE_SEGMENTS = 8 };
 
+/* After large batches, small ones make up for the missing zeros in steps of this size. */
+enum { DRAFT_STEP_BYTES_MAX = 1024 * 1024 };
+
 /* Each step has a sync, which the log's syncs compete with. So there is one for so many small or large batches, or
  * after a pause if batches are rare. */
 enum { DRAFT_SMALL_BATCHES = 16, DRAFT_LARGE_BATCHES = 128, DRAFT_PAUSE_NS = 100000000 };
@@ -137,6 +140,9 @@ static int take_from_pool(struct dgraft_writer *writer, const char *name)
                                                       .sequence = dgraft_segment_sequence(name),
                                                       .first_batch = writer->next_number + PLACEHOLDER_LEAD,
                                                       .made_bytes = DGRAFT_PLACEHOLDER_BYTES};
+    if (atomic_load(&writer->is_heavy)) {
+        dgraft_pool_abandon_draft(&writer->pool);
+    }
     const int file = dgraft_pool_take(&writer->pool, &placeholder);
     const int result = file < 0 ? file : dgraft_disk_sync_directory(writer->disk);
     if (result < 0 && file >= 0) {
@@ -191,6 +197,9 @@ void dgraft_writer_plan(struct dgraft_writer *writer, uint64_t log_bytes)
 static void pace_draft(struct dgraft_writer *writer, const struct dgraft_batch *batch)
 {
     const bool large = batch->length >= DRAFT_STEP_BYTES / 8;
+    if (large && dgraft_disk_can_allocate(writer->disk)) {
+        return; /* if this load lasts, that segment needs no zeros */
+    }
     if (batch->number % (large ? DRAFT_LARGE_BATCHES : DRAFT_SMALL_BATCHES) != 0 &&
         batch->wall_clock_ns - writer->drafted_at_ns < DRAFT_PAUSE_NS) {
         return;
@@ -204,8 +213,9 @@ static void pace_draft(struct dgraft_writer *writer, const struct dgraft_batch *
     const uint64_t done = scale * writer->offset;
     const uint64_t begin = writer->segment_bytes / 8;
     const uint64_t share = done > begin ? (done - begin) / 3 * 4 : 0;
-    const uint64_t bytes =
-        (share < writer->segment_bytes ? share : writer->segment_bytes) / DRAFT_STEP_BYTES * DRAFT_STEP_BYTES;
+    const uint64_t due = share < writer->segment_bytes ? share : writer->segment_bytes;
+    const uint64_t most = atomic_load(&writer->draft_bytes) + DRAFT_STEP_BYTES_MAX;
+    const uint64_t bytes = (due < most ? due : most) / DRAFT_STEP_BYTES * DRAFT_STEP_BYTES;
     if (atomic_exchange(&writer->draft_bytes, bytes) < bytes && dgraft_pool_needs_draft(&writer->pool)) {
         atomic_store(&writer->spare_wanted, true);
     }
@@ -382,13 +392,14 @@ static void next_name(const struct dgraft_writer *writer, char name[DGRAFT_SEGME
 static void choose_access(struct dgraft_writer *writer, const struct dgraft_batch *batch)
 {
     const bool was_read = atomic_exchange(&writer->log_was_read, false);
-    if (batch->length >= writer->segment_bytes / LARGE_BATCH_PART && batch->count > 0 && !was_read &&
-        writer->file_bytes % DGRAFT_BLOCK_BYTES == 0) {
+    const bool large = batch->length >= writer->segment_bytes / LARGE_BATCH_PART && batch->count > 0;
+    if (large && !was_read && writer->file_bytes % DGRAFT_BLOCK_BYTES == 0) {
         dgraft_direct_begin(&writer->direct, writer->disk, writer->file, writer->segment_bytes);
     } else {
         dgraft_direct_end(&writer->direct, writer->disk);
     }
-    atomic_store(&writer->is_heavy, dgraft_direct_active(&writer->direct));
+    atomic_store(&writer->is_heavy,
+                 dgraft_direct_active(&writer->direct) || (large && dgraft_disk_can_allocate(writer->disk)));
 }
 
 /* Begins the next segment. Its header becomes durable before the first batch is written. So if a header cannot be read

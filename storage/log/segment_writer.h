@@ -34,7 +34,7 @@ struct dgraft_writer {
     uint64_t number;                     /* number of the newest batch in force */
     uint32_t chain;                      /* its checksum */
     _Atomic uint64_t next_number;        /* number of the next batch: higher than any that was ever begun */
-    atomic_bool is_heavy;                /* the current segment began with direct writes */
+    atomic_bool is_heavy;                /* the current segment began under heavy load */
     struct dgraft_direct direct;         /* active while `file` is written past the page cache */
     atomic_bool log_was_read;            /* since the current segment began */
     pthread_mutex_t spare_lock; /* held while a segment is prepared or taken; protects the next three fields and
