@@ -109,7 +109,11 @@ const char *dgraft_snapshotter_check(const struct snapshotter *snapshotter, cons
     if (!dgraft_jobs_idle(snapshotter->jobs)) {
         return NULL; /* the job may replace the snapshot, or use the save */
     }
-    if (!core->repairing && core->snapshot.position.index != dgraft_quarantine_newest(snapshotter->quarantine)) {
+    /* If the log has caught up with a snapshot that arrived, the core names it once its entries are applied. */
+    const dgraft_index newest = dgraft_quarantine_newest(snapshotter->quarantine);
+    const bool is_ahead =
+        newest > applier->applied && newest > core->snapshot.position.index && newest <= core->last.index;
+    if (!core->repairing && !is_ahead && core->snapshot.position.index != newest) {
         return "core and storage name the same snapshot";
     }
     if (making->saving != NULL && applier->state_lost && !snapshotter->base->more_waits) {
