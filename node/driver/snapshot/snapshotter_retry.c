@@ -20,7 +20,9 @@
 /* On a disk that is short, the log before a snapshot takes at most one part in so many of a segment. */
 #define SHORT_TAIL_SHARE 8u
 
-#define SNAPSHOT_OVERHEAD_PART 64u /* of the state, for checksums and sessions */
+/* A snapshot takes this much more than its state: for sessions, its header, and the rest of its last block. */
+#define OVERHEAD_PART  64u
+#define OVERHEAD_BYTES 8192u
 
 /* A state has shrunk much if it is so many times smaller, and its snapshot has at least so many bytes. */
 #define SHRUNK_TIMES     4u
@@ -179,8 +181,9 @@ static uint64_t freed_bytes(const struct snapshotter *snapshotter)
 static uint64_t kept_bytes(const struct snapshotter *snapshotter)
 {
     const uint64_t now = state_bytes(snapshotter);
-    const uint64_t each = now != 0 ? now + now / SNAPSHOT_OVERHEAD_PART : expected_bytes(snapshotter);
-    if (each == 0 || snapshotter->retry.pause_ns != 0) {
+    const uint64_t contents = now != 0 ? now : expected_bytes(snapshotter);
+    const uint64_t each = contents + contents / OVERHEAD_PART + OVERHEAD_BYTES;
+    if (contents == 0 || snapshotter->retry.pause_ns != 0) {
         return 0; /* after a failure the log may go on, because commands may shrink the state */
     }
     if (snapshotter->retry.owed) {

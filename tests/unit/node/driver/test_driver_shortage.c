@@ -1,8 +1,9 @@
-/* A node that lacks descriptors takes nothing for damaged, and continues when it has them again. */
+/* A node that lacks descriptors or space takes nothing for damaged, and continues when the shortage has ended. */
 #include "driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <limits.h>
 
 static struct rig_cluster cluster;
 
@@ -21,6 +22,11 @@ static int open_within_limit(struct dgraft_fs *fs, const char *path, enum dgraft
     }
     limit.left--;
     return limit.right->open(fs, path, mode);
+}
+
+static int create_nothing(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open mode)
+{
+    return mode == DGRAFT_FS_CREATE ? -EMFILE : limit.right->open(fs, path, mode);
 }
 
 static void limit_opens(dgraft_node_id id, unsigned count)
@@ -98,5 +104,60 @@ Test(shortages, put_off_the_check_of_a_snapshot)
     lift_limit(id);
     rig_run(&cluster, 1500);
     cr_assert_not(snapshotter->unverified || snapshotter->making.replace);
+    rig_close(&cluster);
+}
+
+Test(shortages, of_descriptors_cost_no_kept_history)
+{
+    rig_open(&cluster, 3, 10, 0, 1000);
+    cluster.payload_bytes = 1000;
+    for (dgraft_node_id each = 1; each <= 3; each++) {
+        cluster.nodes[each].options.storage.keep_log_ns = 1000000 * RIG_MS;
+    }
+    rig_start_all(&cluster);
+    rig_commit(&cluster, 60);
+    const dgraft_node_id id = rig_lead(&cluster) % 3 + 1;
+    uint64_t size;
+    limit_opens(id, UINT_MAX);
+    limit.ops.open = create_nothing;
+    rig_commit(&cluster, 30);
+    rig_run(&cluster, 3000);
+    cr_assert(rig_status(&cluster, id).waits_for_room);
+    lift_limit(id);
+    cr_assert(rig_settled(&cluster, 5000));
+    cr_assert_not_null(memory_fs_bytes(cluster.nodes[id].disk, "node/kept/log-0000000000000002", &size));
+    rig_close(&cluster);
+}
+
+#define VOLUME_BYTES 170000u
+
+static struct memory_fs *volume;
+
+static int64_t tell_free_bytes(struct dgraft_fs *fs, int file)
+{
+    (void)fs, (void)file;
+    return (int64_t)(VOLUME_BYTES - memory_fs_used(volume));
+}
+
+Test(shortages, never_leave_a_follower_with_a_log_that_no_snapshot_can_shorten)
+{
+    rig_open(&cluster, 3, 10, 0, 4000);
+    cluster.payload_bytes = 1000;
+    for (dgraft_node_id each = 1; each <= 3; each++) {
+        cluster.nodes[each].machine.padding = 40000;
+    }
+    rig_start_all(&cluster);
+    rig_commit(&cluster, 12);
+    rig_run(&cluster, 500);
+    const dgraft_node_id id = rig_lead(&cluster) % 3 + 1;
+    limit_opens(id, UINT_MAX);
+    limit.ops.free_bytes = tell_free_bytes;
+    volume = cluster.nodes[id].disk;
+    memory_fs_free_space(volume, VOLUME_BYTES);
+    cluster.nodes[id].files_stall = true;
+    rig_commit(&cluster, 150);
+    cr_assert(rig_status(&cluster, id).waits_for_room);
+    cluster.nodes[id].files_stall = false;
+    cr_assert(rig_settled(&cluster, 20000));
     rig_close(&cluster);
 }
