@@ -108,8 +108,14 @@ unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)
  * need a majority, and a leader of version 0.2.0 or later.
  *
  * DONE means that the result was in force during the call, and that this member's status has shown it. NOT_DONE means
- * that neither this call nor the one that it continues takes effect from now on. docs/embedding.md lists the
- * exceptions. */
+ * that neither this call nor the one that it continues takes effect from now on. A replica remembers 16 calls that
+ * ended as UNKNOWN. The exceptions are rare:
+ *
+ *   - A removed member that is asked to remove itself answers DONE, even if it has been added again without knowing it.
+ *   - A repeated addition ends as GIVEN_UP if the leader has changed and the member is listed with another address.
+ *   - If the target of a transfer answers and then stalls, it may become the leader after NOT_DONE.
+ *   - A leader remembers its last 64 answers. If the network delays a copy of a refused request for longer, that copy
+ *     can take effect. */
 
 /* Adds a member with a number from 1 to 64, which the others reach at `address`, "HOST:PORT". Start it before or after
  * this call, with a list that has its address and those of the others. It votes once it has caught up, unless

@@ -3,7 +3,7 @@
 import re
 import sys
 
-from harness import DIALOGUE, TOP, Process, member_list
+from harness import DIALOGUE, TOP, Process, member_list, run
 from support import Case
 
 
@@ -19,3 +19,10 @@ class Guide(Case):
         self.assertEqual(third.ask('three'), 'refused 7')
         first.kill()
         self.assertEqual(third.ask(1), 'added 8')
+
+    def test_the_example_with_asyncio(self) -> None:
+        blocks = re.findall(r'^```python\n(.*?)^```', (TOP / 'docs/python.md').read_text(), re.M | re.S)
+        source = '\n'.join([blocks[0].partition('\nmembers = ')[0], f'members, member = {member_list(1)!r}, 1',
+                            next(block for block in blocks if 'async with' in block),
+                            'import asyncio', 'asyncio.run(main())'])
+        self.assertEqual(run(sys.executable, '-B', '-c', source).splitlines()[-1], '100')

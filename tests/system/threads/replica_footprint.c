@@ -23,15 +23,15 @@ static long disk_kib(const char *path)
     return kib;
 }
 
-static long resident_kib(void)
+static long process_figure(const char *name)
 {
     char line[200] = "";
     FILE *file = fopen("/proc/self/status", "r");
     CHECK(file != NULL, "no status");
-    while (fgets(line, sizeof line, file) != NULL && strncmp(line, "RssAnon:", 8) != 0) {
+    while (fgets(line, sizeof line, file) != NULL && strncmp(line, name, strlen(name)) != 0) {
     }
     (void)fclose(file);
-    return strtol(line + 8, NULL, 10);
+    return strtol(line + strlen(name), NULL, 10);
 }
 
 static void run_cluster(const char *directory)
@@ -52,10 +52,11 @@ int main(void)
     (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
     temp_directory_make(base);
     (void)snprintf(directory, sizeof directory, "%s/m", base);
-    const long before_kib = resident_kib();
+    const long before_kib = process_figure("RssAnon:");
     run_cluster(directory);
-    const long each_kib = (resident_kib() - before_kib) / MEMBERS;
-    printf("%ld KiB resident\n", each_kib);
+    const long each_kib = (process_figure("RssAnon:") - before_kib) / MEMBERS;
+    printf("each of three: %ld threads, %ld KiB resident, %ld KiB of disk\n", process_figure("Threads:") / MEMBERS,
+           each_kib, disk_kib(members[1].directory));
     CHECK(SANITIZED || each_kib <= 1000, "%ld KiB", each_kib);
     three_replicas_close();
     run_cluster(directory);
