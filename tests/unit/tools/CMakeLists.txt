@@ -6,9 +6,9 @@ dgraft_test_program(cli_file FILES cli_file LINKS dgraft_cli)
 dgraft_test_program(load_end FILES load_end LINKS raftctl_store)
 
 if(TARGET sql_member)
-    dgraft_test_program(sql_pace FILES sql_filter sql_guest sql_pace sql_rules LINKS sql_member temp_directory)
+    dgraft_test_program(sql_pace FILES sql_filter sql_guest sql_image sql_pace sql_rules LINKS sql_member temp_directory)
 else()
-    dgraft_omit_tests(sql_filter sql_guest sql_pace sql_rules)
+    dgraft_omit_tests(sql_filter sql_guest sql_image sql_pace sql_rules)
 endif()
 
 set(raftd "${PROJECT_SOURCE_DIR}/tools/raftd")
