@@ -129,6 +129,12 @@ expect refuse 'a script that cannot be executed' $here/tree.sh "$work/mode"
 expect refuse 'an unknown folder at the top' $here/tree.sh "$work/stray"
 expect refuse 'a message of the library with a command' $here/tree.sh "$work/command"
 
+mkdir "$work/cited"
+cp --parents docs/*.md "$work/cited"
+expect pass 'the manual as it is' $here/cited.sh "$work/cited"
+sed -i 's/^## When members differ$/## Divergence/' "$work/cited/docs/operations.md"
+expect refuse 'a manual without a heading that messages cite' $here/cited.sh "$work/cited"
+
 mkdir "$work/layout"
 cp --parents $here/{layout,folders}.sh {core,wire,wire/record,storage,node}/include/dgraft/*.h "$work/layout"
 expect pass 'the public structs as they are' "$work/layout/$here/layout.sh"
