@@ -181,7 +181,7 @@ step_manual() {
     printf '[Unit]\nStartLimitIntervalSec=0\n' >/run/systemd/system/raftd@.service.d/manual.conf
     systemctl daemon-reload
     # shellcheck disable=SC2016 # the backquotes are Markdown's
-    eval "$(sed -n '/^```sh$/,/^```$/{/^```/!p}' /usr/share/doc/dgraft-tools/docs/operations.md)"
+    eval "$(sed -n '/^```sh$/,/^```$/{/^```/!p}' /usr/share/doc/dgraft-tools/docs/{operations,members,replace,backup,failures}.md)"
     [ "$(raftctl get greeting)" = hello ]
 
     systemctl stop raftd@n3

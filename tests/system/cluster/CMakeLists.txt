@@ -85,7 +85,7 @@ if(NOT CMAKE_CROSSCOMPILING)
                          FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 endif()
 
-# A short program gets all of docs/operations.md.
+# A short program gets all operations of the manual.
 add_executable(drill_counter ${PROJECT_SOURCE_DIR}/docs/examples/counter.c)
 target_link_libraries(drill_counter PRIVATE dgraft::node)
 add_test(NAME cluster/drill COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/drill $<TARGET_FILE:drill_counter> $<TARGET_FILE:raftctl>)

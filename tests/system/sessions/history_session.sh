@@ -1,5 +1,5 @@
 #!/bin/bash
-# "Undo a mistake" of docs/operations.md: a cluster under load with snapshots, a backup, a mistake, a second backup, and a
+# "Undo a mistake" of docs/backup.md: a cluster under load with snapshots, a backup, a mistake, a second backup, and a
 # restore to the second before the mistake.
 #
 #   history_session.sh RAFTCTL RAFTD

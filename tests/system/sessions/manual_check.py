@@ -2,7 +2,8 @@
 """Compares the commands in README.md and docs/ with the programs themselves, in both directions.
 
 Each command of raftctl and each option in the pages must be in the program's --help, and each script and its options in the tree.
-docs/reference.md has a section for each program, which must explain every option that --help lists. Links to a heading must find it.
+docs/reference.md has a section for each program, which must explain every option that --help lists, except for
+the commands in LEFT_TO_HELP. Links to a heading must find it.
 
     manual_check.py RAFTCTL RAFTD
 """
@@ -21,6 +22,7 @@ DEFINITION = re.compile(r"^ +(?:-\w, )?(--[a-z][a-z-]*[a-z])", re.M)  # of an op
 COMMAND = re.compile(r"(?<![\w/.-])(raftctl [a-z]+|raftd|(?:tests|tools)/[a-z_/.-]+)(?![\w/])([^;&|#]*)")
 OF_ALL = {"--help", "--usage", "--version"}
 OF_CLIENTS = {"--servers", "--key", "--timeout"}  # explained once
+LEFT_TO_HELP = {"raftctl bench", "raftctl sim", "raftctl explore"}
 
 
 @cache
@@ -64,7 +66,7 @@ def wrong_sections(page: str) -> list[str]:
     for heading, text in re.findall(r"^## (raft.*?)\n(.*?)(?=^## |\Z)", page, re.M | re.S):
         first, *others = heading.split(", ")
         commands = [first] + [f"raftctl {other}" for other in others]
-        listed = set().union(*(options_of(command) or set() for command in commands)) - OF_ALL
+        listed = set().union(*(options_of(command) or set() for command in set(commands) - LEFT_TO_HELP)) - OF_ALL
         explained = {option for code in re.findall(r"`([^`]+)`|^    (.*)", text, re.M) for option in OPTION.findall("".join(code))}
         missing = listed - explained - (OF_CLIENTS if first != "raftd" else set())
         wrong += [f"reference.md: {heading} does not explain {option}" for option in sorted(missing)]

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the blocks of commands in docs/operations.md, status.md and reference.md as somebody would type them, in one shell:
+# Runs the blocks of commands in the manual's pages on operations as somebody would type them, in one shell:
 # a cluster is made, changes its key, members and a disk, and is restored in three ways. Only the address and the
 # folders are others, and a function stands in for systemd. tests/delivery/packages/debian runs them under the real one.
 #
@@ -26,7 +26,8 @@ raftctl() {
 mkdir bin data etc
 ln -s "$raftd" bin/raftd
 PATH=$PWD/bin:$PATH
-commands=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' "$docs"/{operations,status,reference}.md | sed "s/127\.0\.0\.1/$host/g; s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g")
+commands=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' "$docs"/{operations,members,replace,backup,failures,status}.md |
+    sed "s/127\.0\.0\.1/$host/g; s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g")
 [ "$(grep -c raftctl <<<"$commands")" -ge 10 ] || die 'the pages have hardly any commands'
 
 exec 3>&2

@@ -7,7 +7,7 @@
  * The only thread that cleans up connections waits for it for ever. All later closes in the process then hang, and a
  * lost peer is not dialed again. So a dialer is closed only if its connection has accepted no message for a moment
  * (dgraft_nng_peer_clear), and a close that takes too long is abandoned (dgraft_nng_close_in_time). One case cannot be
- * avoided here: a peer that dies during heavy traffic in both directions. docs/operations.md says what to do. */
+ * avoided here: a peer that dies during heavy traffic in both directions. docs/failures.md says what to do. */
 #include "nng_endpoints.h"
 
 #include "clock.h"
