@@ -2,8 +2,8 @@
 
 import time
 
-from harness import until
-from sql_rig import DAY_MS, NOT_DONE, UNKNOWN, Case, Failure
+from harness import run, until
+from sql_rig import DAY_MS, NOT_DONE, RAFTCTL, TOOL, UNKNOWN, Case, Failure
 
 
 class Members(Case):
@@ -56,15 +56,30 @@ class Members(Case):
         for _ in range(3):
             until("a program that sleeps by itself", try_once)
 
-    def test_nobody_waits_for_a_holder_that_has_long_been_silent(self):
-        """With the log's time stopped, the two seconds never end."""
-        self.stop_log_time()
-        first, second, third = self.cluster(leaders="1")
-        third.sql("INSERT INTO t VALUES (3)")
+    def test_the_write_token_is_given_for_a_silent_holder_unless_the_log_shows_that_it_runs(self):
+        self.start_relay()
+        _, second, third = self.cluster(leaders="1")
+        until("member 1 to lead", lambda: second.status()["leader"] == 1)
+        second.open(db="hasty", timeout=0)
+        self.network("2 3 cut=1", "3 2 cut=1")
+        time.sleep(6)
+
+        def commits_beside_a_waiter():
+            """A busy machine may cost the holder its token."""
+            third.sql("BEGIN IMMEDIATE", "INSERT INTO t VALUES (3)")
+            refused = second.outcome("INSERT INTO t VALUES (2)", db="hasty") == "SQLITE_BUSY"
+            return third.outcome("COMMIT") == [] and refused
+
+        def gifts():
+            return run(RAFTCTL, "log", "m2", "--decoder", f"{TOOL} decode").count("GIVE member=3")
+
+        until("a commit of member 3", commits_beside_a_waiter)
+        until("an idle holder", lambda: third.sql("INSERT INTO t VALUES (3)") == [] and second.status()["turn"] == 3)
         third.crash()
-        self.assertEqual(second.status()["turn"], 3)
-        self.assertEqual(second.sql("INSERT INTO t VALUES (2)", "SELECT x FROM t"), [3, 2])
-        self.assertEqual(first.sql("INSERT INTO t VALUES (1)", "SELECT x FROM t"), [3, 2, 1])
+        time.sleep(2.1)
+        before = gifts()
+        second.sql("INSERT INTO t VALUES (2)")
+        self.assertEqual(gifts(), before + 1)
 
     def test_a_paused_writer_loses_the_write_token_and_its_commit(self):
         members = first, second, _ = self.cluster()

@@ -13,6 +13,7 @@
 #define REMIND_NS    (500 * NS_PER_MS)
 #define PART_NS      (5 * NS_PER_S)    /* how long another member's large commit may stand still */
 #define ALIVE_NS     (2 * NS_PER_S)    /* how long after a part it certainly counts as under way */
+#define QUIET_NS     (2 * NS_PER_S)    /* a holder that is asked has a command in the log more often */
 #define PLACE_NS     (5 * NS_PER_MS)   /* how long a place is kept for a program that sleeps elsewhere */
 #define STARVED_NS   (250 * NS_PER_MS) /* after so long, it is kept for twice that program's pause */
 #define PLACE_MAX_NS NS_PER_S
@@ -226,12 +227,14 @@ bool sql_queue_start(struct sql_queue *queue, struct sql_cluster *cluster)
     return sql_thread_start(run_timer, queue);
 }
 
-/* The others would wait two seconds for such a holder. If it does write, its commit is refused, or the next one's is. */
+/* Spares the waiters the two seconds. A holder that only this member cannot hear shows in the log that it runs. */
 static void give_for_silent_holder(struct sql_queue *queue, unsigned wait_ms)
 {
+    const uint64_t *active_ns = queue->cluster->machine.active_ns;
     (void)pthread_mutex_lock(lock_of(queue));
     const unsigned holder = ledger_of(queue)->holder;
-    const bool is_awaited = !holds_write_token(queue) && ledger_of(queue)->answer_by_ns != 0;
+    const bool is_awaited = holder != 0 && ledger_of(queue)->answer_by_ns != 0 &&
+                            active_ns[holder - 1] + QUIET_NS < active_ns[queue->cluster->id - 1];
     (void)pthread_mutex_unlock(lock_of(queue));
     if (is_awaited && sql_cluster_is_silent(queue->cluster, holder)) {
         const struct sql_command give = {.kind = SQL_COMMAND_GIVE, .member = holder};

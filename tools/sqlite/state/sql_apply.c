@@ -40,7 +40,8 @@ static int store_command(struct sql_machine *machine, const struct sql_command *
     return error != 0 ? error : sql_state_store(state, command, &machine->progress);
 }
 
-static int publish_ledger(struct sql_machine *machine, const struct sql_command *command, const struct sql_ledger *next)
+static int publish_ledger(struct sql_machine *machine, const struct sql_command *command, const struct sql_ledger *next,
+                          uint64_t time_ns)
 {
     struct sql_state *state = &machine->state;
     const uint64_t old_bytes = state->ledger.file_bytes;
@@ -49,6 +50,9 @@ static int publish_ledger(struct sql_machine *machine, const struct sql_command 
     const bool commits = next->version != state->ledger.version;
     state->ledger = *next;
     machine->full = 0;
+    if (command->member - 1 < SQL_MEMBERS_MAX && command->kind != SQL_COMMAND_GIVE) { /* that may come from another */
+        machine->active_ns[command->member - 1] = time_ns;
+    }
     note_version(machine);
     sql_view_close(&machine->before);
     if (commits && awaited != NULL && awaited->committed && awaited->transaction == command->transaction) {
@@ -71,7 +75,7 @@ static bool apply_new(struct sql_machine *machine, const void *bytes, size_t siz
     }
     if (sql_may_pass(error)) {
         sql_machine_stall(machine, error);
-    } else if (error != 0 || (error = publish_ledger(machine, &command, &next)) != 0) {
+    } else if (error != 0 || (error = publish_ledger(machine, &command, &next, time_ns)) != 0) {
         sql_machine_lose(machine, NULL, error);
     }
     return error == 0;

@@ -76,6 +76,7 @@ struct sql_machine {
     int fault;               /* why the state is lost; 0: it is not */
     uint64_t newest_version; /* above the state's while that is rebuilt */
     struct sql_awaited *awaited;
+    uint64_t active_ns[SQL_MEMBERS_MAX]; /* log time of each member's last command; 0: none since this start */
 };
 
 /* Opens the stored state, or an empty one if there is no usable checkpoint. `protect` may be NULL. It is called after
