@@ -1,7 +1,6 @@
 /* Writes the term and the snapshot that a restored member begins with (restore_state.h). */
 #include "restore_state.h"
 
-#include "machine_sizing.h"
 #include "whole_snapshot.h"
 
 struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *what)
@@ -71,8 +70,7 @@ enum dgraft_status dgraft_restore_write_state(const struct node_system *system, 
         dgraft_system_storage(system, (struct dgraft_storage_options){.segment_bytes = 0});
     const struct dgraft_position end = dgraft_restore_beginning(what).position;
     struct dgraft_storage *storage = NULL;
-    enum dgraft_status status =
-        dgraft_storage_open_sized(system->fs, directory, &options, dgraft_machine_sizing(what->machine), &storage, why);
+    enum dgraft_status status = dgraft_storage_open(system->fs, directory, &options, &storage, why);
     if (status != DGRAFT_OK) {
         return status;
     }

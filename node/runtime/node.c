@@ -3,7 +3,6 @@
 #include "driver_private.h"
 #include "forks.h"
 #include "listen_default.h"
-#include "machine_sizing.h"
 #include "machine_stream.h"
 #include "marker_files.h"
 #include "moved_members.h"
@@ -13,6 +12,7 @@
 #include "only_voter.h"
 #include "options_check.h"
 #include "quick_start.h"
+#include "segment_growth.h"
 #include "time_units.h"
 
 #include <assert.h>
@@ -72,6 +72,12 @@ static struct dgraft_storage_options storage_options(const struct node_system *s
     return dgraft_system_storage(system, storage);
 }
 
+/* Only a program on replica.h has an extension. One with a state on a disk needs whole segments as its reserve. */
+static enum segment_sizing sizing_for(const struct dgraft_state_machine *machine)
+{
+    return machine->extension != NULL && machine->apply_durably == NULL ? SEGMENTS_GROWING : SEGMENTS_FIXED;
+}
+
 /* Opens the directory. If the node's promises were lost, it continues with a new disk id. If this is the only voter, no
  * other node knows what is missing: then the directory is refused, and nothing is changed. */
 static enum dgraft_status open_directory(const struct node_system *system, const struct dgraft_node_options *options,
@@ -79,7 +85,7 @@ static enum dgraft_status open_directory(const struct node_system *system, const
 {
     struct dgraft_storage_options defaults = storage_options(system, options);
     struct dgraft_why unread = {.text = ""};
-    const enum segment_sizing sizing = dgraft_machine_sizing(&options->machine);
+    const enum segment_sizing sizing = sizing_for(&options->machine);
     enum start_repair repair;
     defaults.complete = true;
     *storage = dgraft_quick_start(fs_of(options), options->directory, defaults, &options->machine);
