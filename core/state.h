@@ -374,11 +374,6 @@ static inline struct waiting_read *dgraft_core_reads(struct dgraft_core *core)
     return (struct waiting_read *)(void *)((unsigned char *)core + core->reads_offset);
 }
 
-static inline const struct waiting_read *dgraft_core_reads_const(const struct dgraft_core *core)
-{
-    return (const struct waiting_read *)(const void *)((const unsigned char *)core + core->reads_offset);
-}
-
 /* Returns the ring of a peer, which has config.inflight_max elements. */
 static inline struct sent_append *dgraft_core_ring(struct dgraft_core *core, const struct peer *peer)
 {

@@ -134,7 +134,7 @@ static const char *check_role(const struct dgraft_core *core)
 }
 
 /* The rules for the membership, as far as a single core can check them. */
-static const char *check_members(const struct dgraft_core *core)
+static const char *check_membership_state(const struct dgraft_core *core)
 {
     const dgraft_node_set all = dgraft_membership_all(&core->membership);
     const dgraft_node_set others = (all | core->departing) & ~dgraft_node_set_of(core->config.self);
@@ -239,7 +239,7 @@ const char *dgraft_core_check(const struct dgraft_core *core)
     broken = broken != NULL ? broken : check_repair(core);
     broken = broken != NULL ? broken : check_writes(core);
     broken = broken != NULL ? broken : check_role(core);
-    broken = broken != NULL ? broken : check_members(core);
+    broken = broken != NULL ? broken : check_membership_state(core);
     if (broken == NULL && core->role == DGRAFT_ROLE_LEADER) {
         broken = check_leader(core);
     }

@@ -20,7 +20,7 @@ static void read_pop(struct dgraft_core *core)
     core->reads_count--;
 }
 
-static void refuse(struct step *step, uint64_t id, enum dgraft_outcome why)
+static void refuse_read(struct step *step, uint64_t id, enum dgraft_outcome why)
 {
     dgraft_core_emit(step, DGRAFT_ACTION_OUTCOME)->u.outcome = (struct dgraft_action_outcome){
         .outcome = why, .of = DGRAFT_OUTCOME_OF_READ, .leader = step->core->leader, .id = id};
@@ -54,11 +54,11 @@ void dgraft_core_read(struct step *step)
     struct dgraft_core *core = step->core;
     const uint64_t id = step->event->u.read.id;
     if (core->poisoned || core->repairing) {
-        refuse(step, id, DGRAFT_OUTCOME_DISK);
+        refuse_read(step, id, DGRAFT_OUTCOME_DISK);
     } else if (core->leader == 0) {
-        refuse(step, id, DGRAFT_OUTCOME_NOT_LEADER);
+        refuse_read(step, id, DGRAFT_OUTCOME_NOT_LEADER);
     } else if (core->reads_count == core->config.reads_max) {
-        refuse(step, id, DGRAFT_OUTCOME_BUSY);
+        refuse_read(step, id, DGRAFT_OUTCOME_BUSY);
     } else if (core->role == DGRAFT_ROLE_LEADER) {
         take_as_leader(step, id);
     } else {
@@ -172,7 +172,7 @@ void dgraft_core_reads_drop(struct step *step)
 {
     struct dgraft_core *core = step->core;
     while (core->reads_count > 0) {
-        refuse(step, read_at(core, 0)->id, core->poisoned ? DGRAFT_OUTCOME_DISK : DGRAFT_OUTCOME_NOT_LEADER);
+        refuse_read(step, read_at(core, 0)->id, core->poisoned ? DGRAFT_OUTCOME_DISK : DGRAFT_OUTCOME_NOT_LEADER);
         read_pop(core);
     }
 }

@@ -3,7 +3,7 @@
  * supply, so that operators learn which disk would help. */
 #include "parts.h"
 
-static bool request_valid(const struct dgraft_core *core, const struct dgraft_message *message)
+static bool fetch_valid(const struct dgraft_core *core, const struct dgraft_message *message)
 {
     const struct dgraft_fetch *fetch = &message->u.fetch;
     return fetch->first != 0 && fetch->first <= fetch->last && fetch->last <= fetch->anchor.index &&
@@ -57,7 +57,7 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_fetch *fetch = &message->u.fetch;
-    if (!request_valid(core, message) || core->reopen_due) {
+    if (!fetch_valid(core, message) || core->reopen_due) {
         core->ignored++;
         return;
     }

@@ -123,8 +123,8 @@ void dgraft_core_repair_snapshot(struct dgraft_core *core)
     reopen(core, core->write_seq);
 }
 
-static void refuse(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index hint,
-                   enum dgraft_refuse_reason reason)
+static void refuse_in_repair(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index hint,
+                             enum dgraft_refuse_reason reason)
 {
     dgraft_term term = dgraft_core_term_at(core, hint);
     if (hint != 0 && (term == 0 || term > append->prev.term)) {
@@ -304,7 +304,8 @@ bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *ap
         reopen(core, core->write_seq); /* the entry was repaired: the next START reports its term */
     }
     if (core->reopen_due || (prev > intact && intact < core->commit)) {
-        refuse(core, append, dgraft_core_min(intact, prev), DGRAFT_REFUSE_FULL); /* it has the entry, or a peer has */
+        refuse_in_repair(core, append, dgraft_core_min(intact, prev),
+                         DGRAFT_REFUSE_FULL); /* it has the entry, or a peer has */
         core->ack_due = true;
         return false;
     }
@@ -313,7 +314,7 @@ bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *ap
     }
     look_for_conflict(core, append, intact);
     if (prev > intact) {
-        refuse(core, append, intact, DGRAFT_REFUSE_MISMATCH); /* shows whether the logs differ there */
+        refuse_in_repair(core, append, intact, DGRAFT_REFUSE_MISMATCH); /* shows whether the logs differ there */
         return false;
     }
     bool parts = false;
@@ -324,7 +325,7 @@ bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *ap
     core->ack_due = true;
     core->refuse_due = false;
     if (same < end) {
-        refuse(core, append, prev, DGRAFT_REFUSE_FULL);
+        refuse_in_repair(core, append, prev, DGRAFT_REFUSE_FULL);
     }
     return false;
 }

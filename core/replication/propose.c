@@ -1,7 +1,7 @@
 /* PROPOSE: appends as many of the first entries as the limits allow, and refuses the others with the reason. */
 #include "parts.h"
 
-static void refuse(struct step *step, enum dgraft_outcome why, uint32_t skip, uint32_t count)
+static void refuse_proposals(struct step *step, enum dgraft_outcome why, uint32_t skip, uint32_t count)
 {
     dgraft_core_emit(step, DGRAFT_ACTION_OUTCOME)->u.outcome = (struct dgraft_action_outcome){
         .outcome = why,
@@ -60,11 +60,11 @@ enum dgraft_status dgraft_core_propose(struct step *step)
         return DGRAFT_STATUS_MISUSE;
     }
     if (core->role == DGRAFT_ROLE_LEADER && core->transfer.target != 0) {
-        refuse(step, DGRAFT_OUTCOME_TRANSFERRING, 0, propose->count);
+        refuse_proposals(step, DGRAFT_OUTCOME_TRANSFERRING, 0, propose->count);
         return DGRAFT_OK;
     }
     if (core->poisoned || core->role != DGRAFT_ROLE_LEADER) {
-        refuse(step, core->poisoned ? DGRAFT_OUTCOME_DISK : DGRAFT_OUTCOME_NOT_LEADER, 0, propose->count);
+        refuse_proposals(step, core->poisoned ? DGRAFT_OUTCOME_DISK : DGRAFT_OUTCOME_NOT_LEADER, 0, propose->count);
         return DGRAFT_OK;
     }
     const uint64_t used = core->bytes_proposed - core->bytes_committed;
@@ -86,11 +86,11 @@ enum dgraft_status dgraft_core_propose(struct step *step)
     if (count < propose->count) {
         uint32_t skip = count;
         if (too_large) {
-            refuse(step, DGRAFT_OUTCOME_TOO_LARGE, skip, 1);
+            refuse_proposals(step, DGRAFT_OUTCOME_TOO_LARGE, skip, 1);
             skip++;
         }
         if (skip < propose->count) {
-            refuse(step, DGRAFT_OUTCOME_BUSY, skip, propose->count - skip);
+            refuse_proposals(step, DGRAFT_OUTCOME_BUSY, skip, propose->count - skip);
         }
     }
     return DGRAFT_OK;

@@ -65,8 +65,8 @@ static struct dgraft_position contradiction(const struct dgraft_core *core, cons
     return none;
 }
 
-static void refuse(struct dgraft_core *core, const struct dgraft_append *append, struct dgraft_position hint,
-                   enum dgraft_refuse_reason reason)
+static void refuse_append(struct dgraft_core *core, const struct dgraft_append *append, struct dgraft_position hint,
+                          enum dgraft_refuse_reason reason)
 {
     core->refuse_due = true;
     core->refusal = (struct dgraft_append_refuse){
@@ -183,7 +183,7 @@ static void append_take(struct step *step, const struct dgraft_append *append)
         return;
     }
     if (prev > core->commit && dgraft_core_agreement(core, append->prev) != AGREEMENT_SAME) {
-        refuse(core, append, hint_for(core, append->prev), DGRAFT_REFUSE_MISMATCH);
+        refuse_append(core, append, hint_for(core, append->prev), DGRAFT_REFUSE_MISMATCH);
         return;
     }
     dgraft_index taken = prev;
@@ -195,7 +195,7 @@ static void append_take(struct step *step, const struct dgraft_append *append)
     core->commit = dgraft_core_max(core->commit, dgraft_core_min(append->commit, taken));
     core->refuse_due = false;
     if (taken < end) {
-        refuse(core, append, append->prev, DGRAFT_REFUSE_FULL);
+        refuse_append(core, append, append->prev, DGRAFT_REFUSE_FULL);
     }
     if (append->count == 0 || core->verified <= core->durable) {
         core->ack_due = true; /* nothing new must be written first */

@@ -89,7 +89,7 @@ static void chunk_take(struct step *step, const struct dgraft_message *message)
     dgraft_core_chunk_write(step, chunk);
 }
 
-static void refuse_old_leader(struct step *step, const struct dgraft_message *message)
+static void refuse_old_chunk(struct step *step, const struct dgraft_message *message)
 {
     if (!dgraft_core_state_durable(step->core)) {
         return;
@@ -105,7 +105,7 @@ void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_mess
     struct dgraft_core *core = step->core;
     const struct dgraft_position position = message->u.snapshot_chunk.snapshot.position;
     if (message->term < core->term) {
-        refuse_old_leader(step, message);
+        refuse_old_chunk(step, message);
         return;
     }
     const bool second_leader = message->term == core->term && core->leader != 0 && core->leader != message->from;
