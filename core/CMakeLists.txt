@@ -13,3 +13,14 @@ dgraft_component(core INCLUDE include SOURCES
     repair/disk_alarm.c repair/recv_fetch.c repair/recv_fetch_answer.c repair/repair.c
     checks/adopt.c checks/broken.c checks/core_check.c checks/core_check_snapshot.c checks/core_check_step.c)
 dgraft_optimize(core)
+
+# The same as dgraft_core.c and dgraft_core.h, to be installed with the archive.
+if(DGRAFT_INSTALL)
+    set(script "${PROJECT_SOURCE_DIR}/tools/cmake/CoreFiles.cmake")
+    get_target_property(sources dgraft_core_objects SOURCES)
+    file(GLOB_RECURSE headers *.h)
+    add_custom_command(OUTPUT dgraft_core.c dgraft_core.h COMMAND "${CMAKE_COMMAND}" -P "${script}" VERBATIM
+                       DEPENDS "${script}" "${PROJECT_SOURCE_DIR}/LICENSE" CMakeLists.txt ${sources} ${headers})
+    add_custom_target(dgraft_core_files DEPENDS dgraft_core.c dgraft_core.h)
+    add_dependencies(dgraft_core dgraft_core_files)
+endif()

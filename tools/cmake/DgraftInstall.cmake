@@ -25,6 +25,8 @@ endforeach()
 set_target_properties(dgraft_core PROPERTIES EXPORT_NAME core)
 install(TARGETS dgraft_core EXPORT dgraftCoreTargets ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT dev
         INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
+install(FILES "${PROJECT_BINARY_DIR}/core/dgraft_core.c" "${PROJECT_BINARY_DIR}/core/dgraft_core.h"
+        DESTINATION "${CMAKE_INSTALL_DATADIR}/dgraft/core" COMPONENT dev)
 if(TARGET dgraft)
     install(TARGETS dgraft EXPORT dgraftTargets ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT dev
             INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")

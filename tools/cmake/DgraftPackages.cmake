@@ -44,7 +44,8 @@ set(CPACK_DEBIAN_DEV_PACKAGE_NAME libdgraft-dev)
 set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEV_DESCRIPTION "Raft consensus library - development files
 ${about}
-This package has the headers, the static libraries and the manual pages.")
+This package has the headers, the static libraries, the manual pages, and the
+protocol core as one C file.")
 
 set(CPACK_DEBIAN_TOOLS_PACKAGE_NAME dgraft-tools)
 set(CPACK_DEBIAN_TOOLS_PACKAGE_SECTION database)
