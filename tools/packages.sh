@@ -43,6 +43,11 @@ DGRAFT_SQLITE_SOURCE_PACKAGES=(tcl xz-utils)
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_LINTIAN_PACKAGES=("${DGRAFT_PACKAGING_PACKAGES[@]}" lintian man-db systemd) DGRAFT_DEBIAN_PACKAGES=(debootstrap)
 
+# Only for tests/delivery/core_files/elsewhere: WebAssembly, Cortex-M and Windows. Any Node.js from 18 on will do.
+DGRAFT_CORE_FILES_PACKAGES=(gcc libc6-dev cmake python3 clang lld llvm wasi-libc libclang-rt-dev-wasm32 gcc-arm-none-eabi
+    libnewlib-arm-none-eabi qemu-system-arm gcc-mingw-w64-x86-64-win32 wine wine64)
+command -v node >/dev/null || DGRAFT_CORE_FILES_PACKAGES+=(nodejs)
+
 # Reads the output of apt-get, and prints its current step at most every ten seconds.
 apt_progress() {
     local line next=$SECONDS step='^(Need to get .* of archives|Unpacking [^ ]+|Setting up [^ ]+)'
