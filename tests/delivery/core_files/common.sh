@@ -27,7 +27,8 @@ compile() {
     "${@:2}" -std=c11 "${WARNINGS[@]}" -c dgraft_core.c -o "$object" || die "${*:2}: the core does not compile cleanly"
     "${NM:-nm}" -u "$object" >"$object.needs" || die "${*:2}: cannot list the symbols"
     grep -qw abort "$object.needs" || die "${*:2}: the assertions are missing"
-    if awk '{ print $NF }' "$object.needs" | grep -Evx "memcpy|memmove|memset|memcmp|abort|$runtime"; then
+    # On Windows, nm also lists the weak dgraft_core_broken, which the core defines.
+    if awk '$1 == "U" { print $2 }' "$object.needs" | grep -Evx "memcpy|memmove|memset|memcmp|abort|$runtime"; then
         die "${*:2}: the core needs the symbols above"
     fi
 }
