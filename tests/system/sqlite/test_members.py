@@ -76,7 +76,7 @@ class Members(Case):
         until("a commit of member 3", commits_beside_a_waiter)
         until("an idle holder", lambda: third.sql("INSERT INTO t VALUES (3)") == [] and second.status()["turn"] == 3)
         third.crash()
-        time.sleep(2.1)
+        time.sleep(5.1)
         before = gifts()
         second.sql("INSERT INTO t VALUES (2)")
         self.assertEqual(gifts(), before + 1)

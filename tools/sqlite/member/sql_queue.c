@@ -13,7 +13,7 @@
 #define REMIND_NS    (500 * NS_PER_MS)
 #define PART_NS      (5 * NS_PER_S)    /* how long another member's large commit may stand still */
 #define ALIVE_NS     (2 * NS_PER_S)    /* how long after a part it certainly counts as under way */
-#define QUIET_NS     (2 * NS_PER_S)    /* a holder that is asked has a command in the log more often */
+#define QUIET_NS     (5 * NS_PER_S)    /* without a command; the status takes as long to call a member silent */
 #define PLACE_NS     (5 * NS_PER_MS)   /* how long a place is kept for a program that sleeps elsewhere */
 #define STARVED_NS   (250 * NS_PER_MS) /* after so long, it is kept for twice that program's pause */
 #define PLACE_MAX_NS NS_PER_S
