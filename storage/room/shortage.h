@@ -4,7 +4,7 @@
 
 #include <dgraft/storage.h>
 
-/* Returns whether `why` reports a call on a file that has failed for such a shortage. A failed malloc is none. */
+/* Returns whether `why` reports a call on a file that has failed for such a shortage. A failed malloc does not count. */
 bool dgraft_why_is_shortage(const struct dgraft_why *why);
 
 /* Puts a storage into the state of dgraft_storage_ran_full, so that it can be opened again when the shortage has ended.

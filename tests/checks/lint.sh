@@ -66,6 +66,8 @@ includes=(--extra-arg=-D_GNU_SOURCE)
 for folder in "${public[@]}" "${folders[@]}" -Itests/unit/{storage,node/admin,tools} -Itests/support -Inode/driver/private; do
     includes+=("--extra-arg=-I$PWD/${folder#-I}")
 done
+(cd "$work" && cmake -P "$OLDPWD/tools/cmake/CoreFiles.cmake") # for the programs that include dgraft_core.h
+includes+=("--extra-arg=-isystem$work")
 
 case ${1:-} in
 --all) cat "$work/names" >"$work/chosen" ;;

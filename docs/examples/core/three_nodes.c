@@ -51,11 +51,16 @@ static struct packet packets[PACKETS_MAX]; /* the network: a ring */
 static unsigned packets_sent, packets_delivered;
 static unsigned now_ms;
 
+static _Noreturn void fail(const char *what)
+{
+    (void)fprintf(stderr, "%s\n", what);
+    abort();
+}
+
 static void demand(bool good, const char *what)
 {
     if (!good) {
-        (void)fprintf(stderr, "%s\n", what);
-        abort();
+        fail(what);
     }
 }
 
@@ -88,7 +93,9 @@ static void save(struct disk *disk, const struct dgraft_action_write *write, con
     for (uint32_t i = 0; i < write->count; i++) {
         struct slot slot = {.entry = {.kind = write->made}}; /* a new leader's first entry */
         if (write->made == 0) {
-            demand(slots != NULL, "the event brought no entries");
+            if (slots == NULL) {
+                fail("the event brought no entries");
+            }
             slot = slots[write->skip + i];
         }
         if (write->entry_term != 0) {
