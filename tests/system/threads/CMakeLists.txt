@@ -26,7 +26,8 @@ dgraft_threads_test(replicas)
 target_include_directories(replicas PRIVATE ${DGRAFT_NODE_FOLDERS})
 dgraft_threads_test(replica_rules)
 target_include_directories(replica_rules PRIVATE ${DGRAFT_NODE_FOLDERS})
-target_link_options(replica_rules PRIVATE -Wl,--wrap=pthread_create,--wrap=pwritev,--wrap=dgraft_calls_wait)
+target_link_options(replica_rules PRIVATE -Wl,--wrap=pthread_create,--wrap=pwritev,--wrap=fallocate
+    -Wl,--wrap=dgraft_calls_wait)
 # AddressSanitizer takes the end of a cancelled thread for an overflow if it gives threads a stack for signals.
 set_tests_properties(threads/replica_rules PROPERTIES ENVIRONMENT "ASAN_OPTIONS=use_sigaltstack=0:quarantine_size_mb=8")
 dgraft_threads_test(replica_answers)

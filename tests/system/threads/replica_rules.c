@@ -594,6 +594,18 @@ ssize_t __wrap_pwritev(int file, const struct iovec *pieces, int count, off_t of
     return __real_pwritev(file, pieces, count, offset);
 }
 
+int __real_fallocate(int file, int mode, off_t offset, off_t bytes);
+int __wrap_fallocate(int file, int mode, off_t offset, off_t bytes);
+
+int __wrap_fallocate(int file, int mode, off_t offset, off_t bytes)
+{
+    if (atomic_load(&disk_full) || atomic_load(&disk_nearly_full)) {
+        errno = ENOSPC;
+        return -1;
+    }
+    return __real_fallocate(file, mode, offset, bytes);
+}
+
 static void hear_end(void *state, const char *line)
 {
     (void)state;
@@ -621,7 +633,8 @@ static bool has_recovered(struct dgraft_replica *replica)
  * that hears of the trouble hears of its end, too. */
 static void run_full(struct dgraft_replica_options *options)
 {
-    static const char large[DGRAFT_REPLICA_COMMAND_BYTES_MAX];
+    static char large[DGRAFT_REPLICA_COMMAND_BYTES_MAX];
+    memset(large, 'x', sizeof large); /* zeros would look like a segment that is being filled */
     options->log = hear_end;
     struct dgraft_replica *replica = must_open(options);
     for (int i = 0; i < 6; i++) { /* only a log that has grown has a reserve, and warns before it is full */
@@ -637,6 +650,7 @@ static void run_full(struct dgraft_replica_options *options)
     AWAIT(has_recovered(replica));
     AWAIT(atomic_load(&ends) >= 1);
     atomic_store(&troubles, 0);
+    atomic_store(&large_write_at, 0);
     atomic_store(&disk_nearly_full, true);
     long before;
     do { /* until the log has begun the last segment that there was room for */
