@@ -7,7 +7,7 @@ tracked() {
             [ ! -f "$file" ] || printf '%s\n' "$file"
         done
     else
-        find . -path ./build -prune -o -type f -print | sed 's|^\./||' | sort | while IFS= read -r file; do
+        find . \( -path ./build -o -path ./.git \) -prune -o -type f -printf '%P\n' | sort | while IFS= read -r file; do
             local pattern
             for pattern in "${@:-*}"; do
                 # shellcheck disable=SC2254 # the pattern is meant as one
