@@ -161,6 +161,7 @@ until_says 'deleted while.*has the data of node 4.*--node 4 --replace 127' "$raf
 stop KILL 4
 until_says 'made n4' "$raftctl" format n4 --node 4 --replace "$(at 2)"
 says out "--listen $(at 4)"
+says out 'address is new.*member move'
 start 4 --listen "$(at 4)"
 until_says '^   4 .* learner .*becomes a voter\|^   4 .* voter *$' "$raftctl" member list
 until_says '^healthy: node [234] leads.*3 of 3 reachable$' "$raftctl" status

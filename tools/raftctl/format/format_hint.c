@@ -87,7 +87,9 @@ void format_print_hint(const struct format_arguments *arguments, const struct fo
                 : arguments->join != NULL ? "HOST:PORT"
                                           : NULL);
     if (arguments->replace) {
-        (void)fputs("; the leader adds it again by itself: `raftctl member list`", stdout);
+        (void)fputs("; the leader adds it again by itself: `raftctl member list`\n"
+                    "if its address is new, start it with that one, then run `raftctl member move`",
+                    stdout);
     } else if (arguments->join != NULL) {
         (void)printf(", then `raftctl member add %" PRIu64 "=HOST:PORT`", arguments->node);
     } else if (arguments->members.count == 1 && !arguments->other_program) {
