@@ -19,7 +19,7 @@ number() {
 # frame TYPE BODY: a line for text2pcap.
 frame() {
     local body=$2
-    while ((${#body} % 16)); do body+=00; done
+    while ((${#body} % 16)); do body+="00"; done
     printf '64677266%s%s0100%s%088d%s\n' "$(number 4 $((64 + ${#body} / 2)))" "$(number 8 0)" "$(number 2 "$1")" 0 "$body" |
         sed 's/../ &/g; s/^/0000/'
 }
