@@ -91,9 +91,10 @@ class Kills(Scene):
         service = self.started()
         caller = service.caller()
         waits = []
-        # A request is repeated after 150 ms. One short wait proves nothing: the kill may fall between two requests.
-        while len(waits) < 3 or max(waits[-3:]) >= 150:
-            self.assertLess(len(waits), 30, waits)
+        # A request is repeated after 150 ms. On a busy machine two waits in three are shorter than that. If the caller
+        # did not notice, one in ten would be: the kill may fall between two requests.
+        while len(waits) < 12 or 3 * sum(wait < 150 for wait in waits) <= len(waits):
+            self.assertLess(len(waits), 60, waits)
             waits.append(service.time_failover(caller))
 
     def test_a_command_that_waits_through_another_leaders_term_is_applied_once(self):
