@@ -1,5 +1,6 @@
 #include <criterion/criterion.h>
 #include <kv_room.h>
+#include <time_units.h>
 
 /* Sizes are in MiB. */
 Test(kv_room, judges_a_put_by_the_room_for_the_next_snapshot)
@@ -39,4 +40,18 @@ Test(kv_room, lets_small_puts_overlap_on_a_small_volume)
     const struct kv_volume volume = {.free_bytes = 7 << 20, .own_bytes = 17 << 20};
     const struct kv_demand demand = {.state_bytes = 1 << 20, .pending_bytes = 60000, .put_bytes = 1000};
     cr_expect_eq(kv_room_judge(&volume, &demand), KV_ROOM_FITS);
+}
+
+Test(kv_room, refuses_for_a_fall_of_the_capacity_only_if_it_lasts)
+{
+    const struct kv_volume whole = {.free_bytes = 116 << 20, .own_bytes = 116 << 20};
+    const struct kv_volume fallen = {.free_bytes = 8 << 20, .own_bytes = 124 << 20};
+    const struct kv_demand overwrite = {.state_bytes = 100 << 20, .put_bytes = 1 << 20};
+    const struct kv_demand addition = {.state_bytes = 100 << 20, .put_bytes = 1 << 20, .added_bytes = 1 << 20};
+    struct kv_peak peak = {0};
+    cr_expect_eq(kv_room_judge_patiently(&peak, &whole, &addition, 10 * NS_PER_S), KV_ROOM_FULL);
+    cr_expect_eq(kv_room_judge_patiently(&peak, &fallen, &overwrite, 60 * NS_PER_S), KV_ROOM_WAIT);
+    cr_expect_eq(kv_room_judge_patiently(&peak, &whole, &overwrite, 60 * NS_PER_S + 1), KV_ROOM_FITS);
+    cr_expect_eq(kv_room_judge_patiently(&peak, &fallen, &overwrite, 61 * NS_PER_S), KV_ROOM_WAIT);
+    cr_expect_eq(kv_room_judge_patiently(&peak, &fallen, &overwrite, 62 * NS_PER_S), KV_ROOM_FULL_HERE);
 }

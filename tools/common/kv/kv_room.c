@@ -13,6 +13,7 @@
 
 #define MEASURE_EVERY_NS    (100 * NS_PER_MS)
 #define MEASURE_EVERY_BYTES (KV_SEGMENT_BYTES / 8)
+#define PERIOD_NS           NS_PER_S
 #define STUCK_NS            (30 * NS_PER_S) /* a slow disk may take seconds to begin or end a snapshot */
 
 /* The spares and the tail take at most one part in so many of the capacity. Other files matter if they take more. */
@@ -67,6 +68,25 @@ enum kv_room_verdict kv_room_judge(const struct kv_volume *volume, const struct 
     }
     /* A snapshot may take the space of the log's next segment. */
     return volume->free_bytes + KV_SEGMENT_BYTES > demand->state_bytes ? KV_ROOM_SAVE : KV_ROOM_BLOCKED;
+}
+
+static bool is_refusal(enum kv_room_verdict verdict)
+{
+    return verdict == KV_ROOM_FULL || verdict == KV_ROOM_FULL_HERE;
+}
+
+enum kv_room_verdict kv_room_judge_patiently(struct kv_peak *peak, const struct kv_volume *volume,
+                                             const struct kv_demand *demand, dgraft_time_ns now_ns)
+{
+    const uint64_t capacity = volume->free_bytes + volume->own_bytes;
+    if (now_ns - peak->since_ns >= PERIOD_NS) {
+        *peak = (struct kv_peak){.since_ns = now_ns, .earlier_bytes = peak->bytes};
+    }
+    peak->bytes = capacity > peak->bytes ? capacity : peak->bytes;
+    struct kv_volume lately = *volume;
+    lately.own_bytes += (peak->bytes > peak->earlier_bytes ? peak->bytes : peak->earlier_bytes) - capacity;
+    const enum kv_room_verdict verdict = kv_room_judge(volume, demand);
+    return is_refusal(verdict) && !is_refusal(kv_room_judge(&lately, demand)) ? KV_ROOM_WAIT : verdict;
 }
 
 static void add_file(struct kv_volume *volume, int directory, const char *name)
@@ -129,7 +149,7 @@ enum kv_room_verdict kv_room_ask(struct kv_room *room, const struct kv_demand *d
         room->measured_at_ns = now_ns;
         room->asked_bytes = 0;
     }
-    const enum kv_room_verdict verdict = kv_room_judge(&room->volume, demand);
+    const enum kv_room_verdict verdict = kv_room_judge_patiently(&room->peak, &room->volume, demand, now_ns);
     if (room->volume.own_bytes != own_bytes || (verdict != KV_ROOM_SAVE && verdict != KV_ROOM_BLOCKED)) {
         room->changed_at_ns = now_ns;
     }

@@ -42,10 +42,23 @@ enum kv_room_verdict {
 
 enum kv_room_verdict kv_room_judge(const struct kv_volume *volume, const struct kv_demand *demand);
 
+/* A volume's greatest capacity in the current period, of a second or more, and in the one before. */
+struct kv_peak {
+    dgraft_time_ns since_ns;
+    uint64_t bytes;
+    uint64_t earlier_bytes;
+};
+
+/* The same, but a PUT waits if it would be refused only because the capacity has just fallen. A snapshot that is being
+ * removed is neither in the directory nor free. */
+enum kv_room_verdict kv_room_judge_patiently(struct kv_peak *peak, const struct kv_volume *volume,
+                                             const struct kv_demand *demand, dgraft_time_ns now_ns);
+
 /* Measures a volume, and remembers the result for a moment. */
 struct kv_room {
     const char *directory;
     struct kv_volume volume;
+    struct kv_peak peak;
     dgraft_time_ns measured_at_ns;
     uint64_t asked_bytes;         /* of PUTs since then */
     dgraft_time_ns changed_at_ns; /* when the node's files were last seen to change, or did not have to */
