@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../.."
 source tests/checks/tracked.sh
 # shellcheck source=tests/checks/draw.sh
 source tests/checks/draw.sh
-RELEASE=2c64794 # 0.4.0
+RELEASE=9d319c6 # 0.5.0
 DRAWN=8
 build=$1
 shift
