@@ -1,6 +1,11 @@
 /* START: the core begins with the state that storage found. Everything is checked before anything is changed. */
 #include "parts.h"
 
+/* Read tokens count up from seed * TOKEN_SPREAD + now_ns, so that no answer to an earlier start matches a new request.
+ * The clock alone is not enough, because it may restart with the node. The factor is odd, so different seeds have
+ * different products, and large, so even neighbouring seeds have products that are far apart. */
+#define TOKEN_SPREAD UINT64_C(0x9e3779b97f4a7c15)
+
 static bool position_valid(struct dgraft_position position)
 {
     return (position.index == 0) == (position.term == 0);
@@ -91,7 +96,7 @@ enum dgraft_status dgraft_core_start(struct step *step)
     core->before = start->before;
     dgraft_core_peers_build(core, 0);
     core->started_ns = core->now_ns;
-    core->read_token = core->config.seed ^ core->now_ns; /* an earlier start's answers must not match */
+    core->read_token = core->config.seed * TOKEN_SPREAD + core->now_ns;
     dgraft_core_election_reset(core);
 
     step->term_before = core->term; /* START causes no notices, except for the entries applied */

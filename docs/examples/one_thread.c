@@ -57,6 +57,9 @@ static bool open_node(dgraft_node_id id, const char *directory)
     node->counter = 0; /* all commands are applied again */
     (void)snprintf(node->directory, sizeof node->directory, "%s/%u", directory, id);
     dgraft_config_defaults(&options.core, id);
+    /* The seed must differ between nodes, and be new at every start: see dgraft_config. This one is enough only because
+     * no message outlives the process, whose clock never restarts. With a real network, use a random number. */
+    options.core.seed = now_ns << 8 | id;
     if (dgraft_memory_open(hub, names[id - 1], DATAGRAM_BYTES, INBOX, &node->transport) != DGRAFT_OK) {
         return false;
     }

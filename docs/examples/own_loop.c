@@ -23,6 +23,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -308,7 +309,9 @@ static void start(dgraft_node_id id)
     struct dgraft_event event = {.kind = DGRAFT_EVENT_START};
     uint32_t count = 0;
     dgraft_config_defaults(&config, id);
-    config.seed = now_ns();
+    /* The seed must differ between nodes, or their elections collide. It must be new at every start, or a late answer
+     * from before the restart could make a read stale. */
+    check(getrandom(&config.seed, sizeof config.seed, 0) == (ssize_t)sizeof config.seed, "getrandom");
     core = dgraft_core_init(malloc(dgraft_core_size(&config)), &config);
     actions = dgraft_actions_init(malloc(dgraft_actions_size(&config)), &config);
     for (uint64_t i = 1; i <= last; i++) { /* the newest changes of term */

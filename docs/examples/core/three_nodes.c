@@ -21,6 +21,7 @@ struct slot { /* an entry, and its command, which the core never sees */
 struct disk { /* what must survive a crash */
     dgraft_term term;
     dgraft_node_id vote;
+    uint32_t starts; /* how often the node has started */
     dgraft_index last;
     struct slot log[LOG_MAX + 1]; /* by index, from 1 on */
 };
@@ -208,10 +209,13 @@ static void format(struct disk *disk)
 /* Makes a new core from what the disk holds. The core will have all committed commands applied again. */
 static void start(struct node *node)
 {
-    const struct disk *disk = &node->disk;
+    struct disk *disk = &node->disk;
     struct dgraft_config config;
     dgraft_config_defaults(&config, node->id);
-    config.seed = node->id; /* PLATFORM: a number that differs between nodes, and between starts */
+    /* The seed must differ between nodes, or their elections collide. It must be new at every start, or a late answer
+     * from before the restart could make a read stale. A random number will do, too. */
+    disk->starts++; /* PLATFORM: make this count durable before START */
+    config.seed = (uint64_t)disk->starts << 8 | node->id;
     config.members_max = MEMBERS;
     config.runs_max = RUNS;
     config.inflight_max = 4;

@@ -321,7 +321,7 @@ struct dgraft_own_metrics {
 };
 
 struct dgraft_driver_options {
-    struct dgraft_config core; /* its `self` must be the id of the directory's node */
+    struct dgraft_config core; /* `self` must be the id of the directory's node, and `seed` new at every start */
     struct dgraft_fs *fs;
     const char *directory;
     struct dgraft_storage_options storage;

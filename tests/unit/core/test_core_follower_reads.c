@@ -130,6 +130,47 @@ Test(follower_reads, use_other_tokens_after_a_restart)
     rig_close(&first);
 }
 
+/* As open_follower. The clock shows the same time at every start, as one does that counts from power-on. */
+static void boot_follower(struct rig *rig, uint64_t seed)
+{
+    struct dgraft_config config;
+    dgraft_config_defaults(&config, 1);
+    config.seed = seed;
+    rig_open_config(rig, &(struct rig_start){.self = 1, .voters = 3, .term = 2}, &config);
+    rig_receive(rig, rig_append(3, 2, AT(0, 0), NULL, 0, 0));
+}
+
+static void expect_old_answers_ignored(uint64_t old_seed, uint64_t new_seed)
+{
+    enum { READS = 1000 };
+    struct rig earlier;
+    struct rig later;
+    boot_follower(&earlier, old_seed);
+    boot_follower(&later, new_seed);
+    read_id(&later, 1);
+    const uint64_t token = asked(&later);
+    for (uint64_t id = 1; id <= READS; id++) {
+        read_id(&earlier, id);
+        const struct dgraft_message late = answer(3, 2, asked(&earlier), 8);
+        rig_receive(&earlier, late);
+        cr_assert_eq(rig_count(&earlier, DGRAFT_ACTION_READ_READY), 1u);
+        rig_receive(&later, late);
+        cr_assert_eq(rig_count(&later, DGRAFT_ACTION_READ_READY), 0u, "the answer to old read %u", (unsigned)id);
+    }
+    rig_receive(&later, answer(3, 2, token, 9));
+    cr_assert_eq(rig_count(&later, DGRAFT_ACTION_READ_READY), 1u);
+    rig_close(&later);
+    rig_close(&earlier);
+}
+
+Test(follower_reads, ignore_answers_from_before_a_reboot)
+{
+    for (uint64_t starts = 0; starts < 4; starts++) {
+        expect_old_answers_ignored(starts << 8 | 1, (starts + 1) << 8 | 1);
+        expect_old_answers_ignored(1000 + starts, 1000 + starts + 1);
+    }
+}
+
 /* Node 1 of four leads in term 3, entry 1 is committed. */
 static void open_leader(struct rig *rig)
 {

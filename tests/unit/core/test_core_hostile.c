@@ -163,7 +163,9 @@ static struct dgraft_message message_any(const struct rig *rig, struct dgraft_en
         message.u.read_request.token = below(4);
         break;
     case DGRAFT_MESSAGE_READ_ANSWER:
-        message.u.read_answer.token = below(2) == 0 ? below(4) : (rig->config.seed ^ (1000 * MS)) + below(4);
+        /* Half of the tokens are near the core's own, by the formula of start.c. */
+        message.u.read_answer.token = below(2) == 0 ? 0 : rig->config.seed * UINT64_C(0x9e3779b97f4a7c15) + 1000 * MS;
+        message.u.read_answer.token += below(4);
         message.u.read_answer.index = number_near(status.commit);
         break;
     case DGRAFT_MESSAGE_SNAPSHOT_CHUNK:
