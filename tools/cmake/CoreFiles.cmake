@@ -17,12 +17,15 @@ function(append_files variable)
 endfunction()
 
 file(READ "${top}/LICENSE" license)
-set(notice "Generated from dgraft's core/ folder: do not edit. The guide is docs/core.md.\n\n${license}*/\n")
+set(notice "Generated from dgraft's core/ folder: do not edit.\n\n${license}*/\n")
 
 set(public version.h link_names.h types.h status.h message.h event.h action.h core.h)
 list(TRANSFORM public PREPEND include/dgraft/)
 set(header "/* dgraft_core.h: the Raft protocol as one pure function. Start reading at core.h, the last part.\n${notice}")
 append_files(header ${public})
+
+# The reader of the two files has none of the project's scripts.
+string(REGEX REPLACE " `tests/checks/layout.sh[^.]*\\." "" header "${header}")
 
 # link_names.h lists the functions of all of dgraft. Only the core's stay.
 string(REGEX MATCHALL "\nDGRAFT_LINK\\([a-z0-9_]+\\)" links "${header}")

@@ -1,5 +1,5 @@
-/* What a core asks its host to do, in this order. Each action is safe as soon as it appears (rule C4): a vote, for
- * example, is sent only after it is durable. */
+/* What a core asks its host to do, in this order. Each action is safe as soon as it appears: a vote, for example,
+ * is sent only after it is durable. */
 #ifndef DGRAFT_ACTION_H
 #define DGRAFT_ACTION_H
 
@@ -26,7 +26,11 @@ enum dgraft_action_kind {
     DGRAFT_ACTION_REOPEN = 14          /* close the storage, open it again, and start a new core */
 };
 
-/* One write stream (rule C5). The host performs writes in the order of seq. */
+/* WRITE, INSTALL and MEND form one write stream. The host performs them in the order of seq.
+ *
+ * The payload of a MEMBERSHIP entry is a whole struct dgraft_membership, `stores` included, in an encoding that the
+ * host chooses. The host stores and sends it like any other payload, and decodes it for START and for the
+ * `memberships` of a received APPEND. */
 struct dgraft_action_write {
     uint64_t seq;
     bool state;          /* term and vote differ from the last WRITE: save them */
@@ -47,7 +51,9 @@ struct dgraft_action_write {
  * says, it drops the SEND and answers SENT{last = prev}.
  *
  * A FETCH_ANSWER with entries carries those from its `first` to last.index, as many as fit into one frame. It needs no
- * SENT. The host drops it if an entry cannot be read, or if the anchor has another term in its log. */
+ * SENT. The host drops it if an entry cannot be read, or if the anchor has another term in its log.
+ *
+ * For a SNAPSHOT_CHUNK the host adds the bytes that the message names. It needs no SENT either. */
 struct dgraft_action_send {
     dgraft_node_set receivers;
     struct dgraft_position last; /* the newest entry that may be sent. APPEND without entries: equals prev.
@@ -57,16 +63,18 @@ struct dgraft_action_send {
 };
 
 /* Write the bytes of the SNAPSHOT_CHUNK being stepped. Offset 0 begins a snapshot and discards any other unfinished
- * one. When all bytes are stored, the host checks the digest of the whole, makes the snapshot durable and reports
- * SNAPSHOT_RECEIVED; if that fails, it reports SNAPSHOT_STORED with offset 0. */
+ * one. The host answers every chunk with SNAPSHOT_STORED, including the last. After that one it checks the digest of
+ * the whole, makes the snapshot durable and reports SNAPSHOT_RECEIVED; if that fails, it reports SNAPSHOT_STORED with
+ * offset 0. */
 struct dgraft_action_snapshot_store {
     struct dgraft_snapshot snapshot;
     uint64_t offset;
     uint32_t bytes;
 };
 
-/* Part of the write stream (rule C5). The snapshot of the last SNAPSHOT_RECEIVED replaces the whole log, which restarts
- * after `position`. The host restores the state machine from it. Earlier APPLY actions are void. */
+/* Part of the write stream. The snapshot of the last SNAPSHOT_RECEIVED replaces the whole log, which restarts after
+ * `position`. The host restores the state machine from it. Earlier APPLY actions are void. The only answer is DURABLE:
+ * the core counts the snapshot as applied without an APPLIED. */
 struct dgraft_action_install {
     uint64_t seq;
     struct dgraft_position position;
@@ -77,8 +85,8 @@ struct dgraft_action_compact {
     struct dgraft_position position;
 };
 
-/* Part of the write stream (rule C5). All entries of the FETCH_ANSWER being stepped replace damaged ones. The log's
- * last position does not change. */
+/* Part of the write stream. All entries of the FETCH_ANSWER being stepped replace damaged ones. The log's last
+ * position does not change. */
 struct dgraft_action_mend {
     uint64_t seq;
     dgraft_index first;
@@ -95,7 +103,10 @@ struct dgraft_action_apply {
 };
 
 /* The first `count` proposed entries were appended from first.index on, in first.term. An APPLY follows when they are
- * committed, or an OUTCOME when they are lost or their fate is unknown. An OUTCOME refuses the others. */
+ * committed, or an OUTCOME of UNKNOWN if leadership is lost before that. An OUTCOME refuses the others.
+ *
+ * An accepted entry gets neither if it is committed but not yet durable here, and an INSTALL then replaces the log. So
+ * at an INSTALL the host must end the wait of its proposals up to that position: their results are unknown. */
 struct dgraft_action_accepted {
     uint64_t id;
     struct dgraft_position first;
@@ -108,7 +119,7 @@ enum dgraft_outcome {
     DGRAFT_OUTCOME_TOO_LARGE = 3,    /* never appended: above entry_bytes_max */
     DGRAFT_OUTCOME_DISK = 4,         /* never appended: this node's disk failed */
     DGRAFT_OUTCOME_UNKNOWN = 5,      /* appended, then leadership was lost: may be committed later, or not */
-    DGRAFT_OUTCOME_LOST = 6,         /* appended, then overwritten: will never be committed */
+    DGRAFT_OUTCOME_LOST = 6,         /* appended, then overwritten: never committed. Only a host reports this */
     DGRAFT_OUTCOME_DONE = 7,         /* a change or a transfer is complete */
     DGRAFT_OUTCOME_TRANSFERRING = 8, /* refused while leadership is being transferred: try again shortly */
     DGRAFT_OUTCOME_CHANGING = 9,     /* refused: an earlier change, or this term's first entry, is uncommitted */
@@ -137,7 +148,10 @@ struct dgraft_action_outcome {
 };
 
 /* If lease_until_ns is not 0, the read relies on a lease. The host checks its clock just before it answers, because it
- * may have been suspended. From lease_until_ns on it must not answer, and requests the read again. */
+ * may have been suspended. From lease_until_ns on it must not answer, and requests the read again.
+ *
+ * A node that is removed from the cluster, or cut off from it, may never apply `index`. The core says no more about
+ * this read, so the host needs a timeout for it. */
 struct dgraft_action_read_ready {
     uint64_t id;
     dgraft_index index;
@@ -195,7 +209,7 @@ struct dgraft_action {
 
 /* The caller's memory, dgraft_actions_size() bytes. */
 struct dgraft_actions {
-    dgraft_time_ns wake_at_ns; /* step again at this time at the latest; later is safe, only slower (rule C7) */
+    dgraft_time_ns wake_at_ns; /* step again at this time at the latest; later is safe, only slower */
     uint32_t count;
     uint32_t capacity;             /* set by dgraft_actions_init */
     struct dgraft_action items[1]; /* `capacity` of them */

@@ -6,8 +6,9 @@
  *     for (;;) { wait for an event or actions->wake_at_ns; dgraft_step(core, &event, actions); carry actions out; }
  *
  * A core uses no allocation, clock, randomness, I/O, callback or global state: the same events give the same actions.
- * Its state is one block without pointers, so a copy made with memcpy is an independent core. Sections in brackets are
- * those of Ongaro's dissertation. */
+ * Its state is one block without pointers, so a copy made with memcpy is an independent core. The program around it,
+ * the host, supplies the disk, the network, the clock and the state machine. Sections in brackets are those of Ongaro's
+ * dissertation, "Consensus: Bridging Theory and Practice". */
 #ifndef DGRAFT_CORE_H
 #define DGRAFT_CORE_H
 
@@ -25,8 +26,12 @@ extern "C" {
 
 struct dgraft_config {
     dgraft_node_id self;
-    uint32_t members_max;                 /* voters and learners together, 1 to DGRAFT_MEMBERS_MAX */
-    uint64_t seed;                        /* for random election timeouts; should differ between nodes */
+    uint32_t members_max; /* voters and learners together, 1 to DGRAFT_MEMBERS_MAX */
+    /* Must differ between nodes, and be new at every start. Nodes with equal seeds draw equal election timeouts, and
+     * may never elect a leader. If a node repeats its seed and its clock has restarted, too, it may accept the answer
+     * to a read from before the restart, and return stale data. Use a random number, or `starts << 8 | self` with a
+     * count of starts that is durable before START. */
+    uint64_t seed;
     dgraft_time_ns election_timeout_ns;   /* a node campaigns after 1 to 2 times this long without a leader [§3.4] */
     dgraft_time_ns heartbeat_interval_ns; /* less than half of election_timeout_ns */
     uint32_t runs_max;                    /* how many of the newest runs (entries of one term) to remember, 8 to 65536;
@@ -74,7 +79,7 @@ struct dgraft_core; /* opaque */
 /* Fills in the defaults for node `self`: 5 members, election timeout 150 ms, heartbeats every 30 ms, 256 runs, 64
  * appends of together 8 MiB in flight, 64 MiB uncommitted, entries of up to 1 MiB + 4 KiB, 64 reads, no leases, no
  * notices of lag, no limit for a write's time, chunks of 64 KiB, 1024 entries kept before a snapshot and 65536 for slow
- * followers. The seed is `self`. */
+ * followers. The seed is `self`, which is not new at every start: replace it. */
 void dgraft_config_defaults(struct dgraft_config *config, dgraft_node_id self);
 
 /* Returns OK; or CONFIG, and one sentence in *why (unless NULL) that names the field and its bounds. */
@@ -179,7 +184,8 @@ struct dgraft_core_status {
 /* Fills in a status that shows the core's state between two steps. */
 void dgraft_core_status(const struct dgraft_core *core, struct dgraft_core_status *status);
 
-/* Returns the membership in force, a view until the next step. A WRITE whose `made` is MEMBERSHIP appends this one. */
+/* Returns the membership in force, a view until the next step. A WRITE whose `made` is MEMBERSHIP appends this one. It
+ * may be uncommitted, so it is not the one to save in a snapshot. */
 const struct dgraft_membership *dgraft_core_membership(const struct dgraft_core *core);
 
 /* Returns the previous membership, which is in force again if the newest MEMBERSHIP entry is truncated. Its `voters` is
@@ -192,8 +198,8 @@ dgraft_term dgraft_core_term_at(const struct dgraft_core *core, dgraft_index ind
 /* Returns the role's name in lower case, as "leader". */
 const char *dgraft_role_name(enum dgraft_role role);
 
-/* Checks the invariants that must hold between steps (rule C11). Returns NULL, or a sentence that says which is
- * broken. */
+/* Checks the invariants that must hold between steps. Returns NULL, or a sentence that says which is broken. This
+ * function and the next check the core, not the host: they cannot see what a disk or a message has lost. */
 const char *dgraft_core_check(const struct dgraft_core *core);
 
 /* Checks what one step changed: term never falls, one vote per term, commit and applied never fall, roles change only
@@ -203,8 +209,9 @@ const char *dgraft_core_check_step(const struct dgraft_core *before, const struc
                                    const struct dgraft_event *event, const struct dgraft_actions *actions);
 
 /* Called before the process aborts because the core has broken one of its own rules, which is a bug in dgraft. This
- * default does nothing. A program that uses the core alone may define its own, which the linker prefers; dgraft's
- * driver has one that logs the rule and saves the flight record. */
+ * default does nothing. A program that uses the core alone may define its own. With gcc, clang, tcc and compilers that
+ * define __GNUC__, the default is a weak symbol, so the linker prefers the program's. With any other compiler, define
+ * the macro DGRAFT_CORE_OWN_BROKEN when you compile the core, which leaves the default out. */
 void dgraft_core_broken(const char *function, const char *rule);
 
 #ifdef __cplusplus

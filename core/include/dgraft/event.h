@@ -32,17 +32,30 @@ enum dgraft_event_kind {
     DGRAFT_EVENT_PEER_STARTED = 20       /* a peer's process may have just started */
 };
 
-/* All pointers are borrowed for the call. If the runs do not reach back to the first entry after `commit`, or if there
- * are more than the core can hold, the core asks for older terms with LOOKUP. Term 0: damaged, term unknown. */
+/* START describes the disk. Everything that it reports must be durable, and all pointers are borrowed for the call.
+ *
+ * The founders of a cluster begin with equal logs: one MEMBERSHIP entry with index 1 and term 1, which names them.
+ * Their `term` is 1. A node that joins later begins with an empty log: its first START is all zero, except for `joined`
+ * and `store`. It receives the log after a CHANGE at the leader has added it.
+ *
+ * At a restart the host restores the state machine from its snapshot, and may give the snapshot's index (0 without one)
+ * as `commit` and `applied`. It scans its log for the rest:
+ *   - `runs` has the first index of each term after `compacted`. If the runs do not reach back to the first entry after
+ *     `commit`, or if there are more than the core can hold, the core asks for older terms with LOOKUP. Term 0:
+ *     damaged, term unknown.
+ *   - Take the snapshot's membership, and then each MEMBERSHIP entry after the snapshot, committed or not. The last of
+ *     these is `membership`, and the one before it is `before`. Without `before`, the node stalls when a leader
+ *     overwrites the last one.
+ * A received snapshot that has not replaced the log yet is no part of START: see dgraft_event_snapshot_received. */
 struct dgraft_event_start {
-    dgraft_term term;    /* durable */
-    dgraft_node_id vote; /* durable; 0: no vote in this term */
-    uint32_t generation; /* not 0: this disk forgot its promises, and `store` is its new identity */
-    uint64_t store;
-    struct dgraft_snapshot snapshot;  /* the newest durable snapshot; all zero: none */
+    dgraft_term term;                 /* durable */
+    dgraft_node_id vote;              /* durable; 0: no vote in this term */
+    uint32_t generation;              /* not 0: this disk forgot its promises, and `store` is its new identity */
+    uint64_t store;                   /* this disk's id, as dgraft_membership explains; 0: the host uses no disk ids */
+    struct dgraft_snapshot snapshot;  /* the newest durable snapshot that the log continues; all zero: none */
     struct dgraft_position compacted; /* the log begins after it; {0,0}: at index 1. At most the snapshot's position */
     struct dgraft_position last;      /* equals compacted when the log is empty */
-    struct dgraft_position floor;     /* the newest position known to be durable before this start */
+    struct dgraft_position floor;     /* set it to `last`; the core only checks that it is valid and not after that */
     dgraft_index commit;              /* known committed; at least snapshot.index, at most last.index */
     dgraft_index applied;             /* the last entry that the state machine has applied; at most commit */
     const struct dgraft_term_run
@@ -53,7 +66,8 @@ struct dgraft_event_start {
     bool recovering;                     /* must be false: `generation` replaces it */
     struct dgraft_membership membership; /* the newest in the log or the snapshot; voters 0: this node is joining */
     struct dgraft_membership before;     /* the previous one, in force again if that is truncated; voters 0: none */
-    /* Formatted to join a cluster or replace a lost disk. The node is a member only if a membership names it. */
+    /* This disk began empty, to join a cluster or replace a lost disk. It stays true at every later start. The node is
+     * then a member only if a membership names its disk id. */
     bool joined;
 };
 
@@ -93,9 +107,14 @@ struct dgraft_event_term {
     struct dgraft_position position; /* term 0: the entry is compacted or unreadable */
 };
 
-/* The requested members. A new voter must be a learner that has caught up; otherwise it stays a learner for now, with
- * its bit in `promote`. The answer is an OUTCOME of CHANGE with this id: at once if the change is refused, otherwise
- * when its last entry is committed, or UNKNOWN if leadership is lost before that. */
+/* The requested members. A new voter must be a learner that has caught up, or the change is refused as BEHIND. To add a
+ * voter, put it into `learners` and `promote`: the leader makes it a voter later, when it has caught up. The answer is
+ * an OUTCOME of CHANGE with this id: at once if the change is refused, otherwise when its last entry is committed, or
+ * UNKNOWN if leadership is lost before that.
+ *
+ * Places in `stores` move when members are added or removed, so do not copy that array from the membership in force.
+ * Clear it, fill in the sets, and then put each new member's disk id, if you know it, at the place that
+ * dgraft_membership_slot returns for `target`. The core fills in those of the other members. */
 struct dgraft_event_change {
     uint64_t id;
     struct dgraft_membership target; /* `outgoing` must be empty; `index` is ignored; disk ids of new members or 0 */
@@ -139,16 +158,29 @@ struct dgraft_event_leader_port {
 };
 
 /* SNAPSHOT. All its entries must be applied. The core ignores it if it is older than the last one. The last one may
- * be repeated with a higher `tail_begins`. */
+ * be repeated with a higher `tail_begins`.
+ *
+ * A snapshot's bytes must include the membership as applied: that of the last MEMBERSHIP entry up to its position, with
+ * its `index`. The host tracks it while it applies entries and restores snapshots. dgraft_core_membership may return a
+ * later one.
+ *
+ * The core sends only the snapshot that dgraft_core_status shows. The host may delete older ones when every WRITE and
+ * INSTALL so far is durable. Until then a restart may need them. */
 struct dgraft_event_snapshot {
     struct dgraft_snapshot snapshot;
     dgraft_index tail_begins; /* up to here the log takes too much space to be kept for any follower; 0: no limit */
 };
 
-/* After a restart the host reports only a snapshot that was received and that the storage has not adopted yet. */
+/* SNAPSHOT_RECEIVED. If the log lacks the snapshot's last entry, INSTALL follows. If it has that entry, the entries are
+ * applied from the log, and the snapshot then becomes the node's own. If the core no longer knows the term there, it
+ * asks for REOPEN, and the host compares: the next START has this snapshot, and the log only if it has that entry.
+ *
+ * The core acknowledges the snapshot at once, before its INSTALL is durable. So if a restart finds a received snapshot
+ * that is newer than the one in START, the host must report it again, directly after START. Otherwise the node has lost
+ * entries that it acknowledged. */
 struct dgraft_event_snapshot_received {
     struct dgraft_snapshot snapshot;
-    struct dgraft_membership membership; /* in force at its position; it is sent with the snapshot [§5.1] */
+    struct dgraft_membership membership; /* in force at its position; the host reads it from the snapshot [§5.1] */
 };
 
 /* Answers one SNAPSHOT_STORE: the first `offset` bytes of this snapshot are durable. If the offset is smaller than

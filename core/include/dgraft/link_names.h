@@ -2,7 +2,7 @@
  * than the library wrote. The linker knows each public function by its name and DGRAFT_LAYOUT, as in
  * dgraft_version_layout_123. Source code and debuggers show the names as the headers declare them. "undefined reference
  * to dgraft_..." means that the headers and the library come from different versions: compile again with the library's
- * own headers. The functions of replica.h and kv.h need no number: they learn the sizes of the caller's structs.
+ * own headers. Functions that are not listed here need no number: they learn the sizes of the caller's structs.
  *
  * These lines stand before all declarations: after them, g++ ignores them in headers that it finds by -isystem. */
 #ifndef DGRAFT_LINK_NAMES_H
@@ -10,7 +10,12 @@
 
 #include <dgraft/version.h>
 
-#define DGRAFT_LINK_PRAGMA(text)      _Pragma(#text)
+/* A compiler without this pragma keeps the plain names, so it must compile the library as well as the program. */
+#if defined(__PRAGMA_REDEFINE_EXTNAME)
+#define DGRAFT_LINK_PRAGMA(text) _Pragma(#text)
+#else
+#define DGRAFT_LINK_PRAGMA(text)
+#endif
 #define DGRAFT_LINK_NAME(name, stamp) DGRAFT_LINK_PRAGMA(redefine_extname name name##_layout_##stamp)
 #define DGRAFT_LINK_AS(name, stamp)   DGRAFT_LINK_NAME(name, stamp)
 #define DGRAFT_LINK(name)             DGRAFT_LINK_AS(name, DGRAFT_LAYOUT)

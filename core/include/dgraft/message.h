@@ -1,8 +1,8 @@
-/* The messages that peers exchange, as the core sees them. Each is one-way and complete in itself (rule C8): the
- * receiver can act on it alone, and its loss, repetition or late arrival does no harm.
+/* The messages that peers exchange, as the core sees them. Each is one-way and complete in itself: the receiver
+ * can act on it alone, and its loss, repetition or late arrival does no harm.
  *
- * The bytes of entries are not here: they stay in the host's buffers. wire/include/dgraft/frame.h says how a message
- * looks on the wire. */
+ * The host encodes and decodes these structs. The bytes of entries and snapshots are not in them: they stay in the
+ * host's buffers. */
 #ifndef DGRAFT_MESSAGE_H
 #define DGRAFT_MESSAGE_H
 
@@ -12,8 +12,8 @@
 extern "C" {
 #endif
 
-/* The numbers are those of the wire format. 0 is invalid; retired and reserved numbers are never used for something
- * else. Reserved: 15 REMOVED. */
+/* The numbers are fixed, so a host may send them. 0 is invalid; retired and reserved numbers are never used for
+ * something else. Reserved: 15 REMOVED. */
 enum dgraft_message_type {
     DGRAFT_MESSAGE_PRE_VOTE_REQUEST = 1, /* would the receiver vote for the sender? Changes nothing there [§9.6] */
     DGRAFT_MESSAGE_PRE_VOTE_GRANT = 2,
@@ -58,7 +58,10 @@ struct dgraft_vote_reply {
 };
 
 /* APPEND: the entries after prev. In a received message, `entries` describes the entries in the frame. In a message to
- * send, the action says which entries may follow, and the host reads them from its log. */
+ * send, the action says which entries may follow, and the host reads them from its log.
+ *
+ * The receiving host also decodes the payload of each MEMBERSHIP entry into `memberships`, with the entry's index as
+ * `index`. If one is missing, the core ignores the append without an error, and the node makes no progress. */
 struct dgraft_append {
     struct dgraft_position prev;        /* the entry before the first one sent; {0,0}: the log's beginning */
     dgraft_index commit;                /* the leader's; the receiver takes min(commit, prev.index + count) */

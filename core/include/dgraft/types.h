@@ -73,7 +73,12 @@ struct dgraft_damage {
 
 /* The members. Voters decide; learners only receive the log. During a joint change `outgoing` is the old set of voters,
  * and a decision needs a majority of both sets [§4.3]. Otherwise it is empty. On a node that is joining all fields are
- * zero, and it follows any leader. */
+ * zero, and it follows any leader.
+ *
+ * A disk id is a random number, not 0, that the host stores when it formats a disk and reports in every START. It lets
+ * the members notice that a node has come back with another disk, whose votes and acknowledgements must not count. The
+ * ids in `stores` may be 0 at first: a leader appends a membership by itself to record those that it has heard. A host
+ * may also use 0 for every disk. It must then never give an empty disk a node id that the cluster has used before. */
 struct dgraft_membership {
     dgraft_index index;     /* index of the MEMBERSHIP entry */
     dgraft_node_set voters; /* empty only if there is no membership yet */
