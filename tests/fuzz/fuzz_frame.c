@@ -1,5 +1,5 @@
 /* A frame of any bytes: as they come, and with length and checksums made to fit. What is accepted is encoded again and
- * must give the same bytes. */
+ * must give the same bytes. Its entries are also decoded with just enough room, and with too little. */
 #include <dgraft/frame.h>
 
 #include <stdlib.h>
@@ -52,6 +52,32 @@ static void encode_again(const uint8_t *bytes, const struct dgraft_frame *frame)
     require(memcmp(head, bytes, head_bytes) == 0);
 }
 
+/* The array has exactly this size, so that the address sanitizer sees a write beyond it. */
+static enum dgraft_refusal decode_with_room(const uint8_t *bytes, size_t size, size_t entries_max)
+{
+    struct dgraft_frame frame;
+    struct dgraft_entry *entries = malloc(entries_max * sizeof *entries);
+    require(entries != NULL || entries_max == 0);
+    const enum dgraft_refusal refusal = dgraft_frame_decode(bytes, size, entries, entries_max, &frame);
+    free(entries);
+    return refusal;
+}
+
+/* No input is large enough for ENTRIES_MAX entries, so the limit is lowered to the frame's own count. */
+static void check_entries_limit(const uint8_t *bytes, const struct dgraft_frame *frame)
+{
+    uint32_t count = 0;
+    if (frame->header.type == DGRAFT_MESSAGE_APPEND) {
+        count = frame->message.u.append.count;
+    } else if (frame->header.type == DGRAFT_MESSAGE_FETCH_ANSWER) {
+        count = frame->message.u.fetch_answer.count;
+    }
+    if (count > 0) {
+        require(decode_with_room(bytes, frame->frame_bytes, count) == DGRAFT_ACCEPT);
+        require(decode_with_room(bytes, frame->frame_bytes, count - 1) == DGRAFT_REFUSAL_COUNT);
+    }
+}
+
 static void decode(const uint8_t *bytes, size_t size)
 {
     static struct dgraft_entry entries[ENTRIES_MAX];
@@ -67,6 +93,7 @@ static void decode(const uint8_t *bytes, size_t size)
     require(dgraft_frame_print(&frame, text, 16) > 0);
     (void)dgraft_frame_check(&frame, &expect);
     encode_again(bytes, &frame);
+    check_entries_limit(bytes, &frame);
 }
 
 /* Makes the checksums of the records behind an APPEND's body fit. */
