@@ -36,6 +36,6 @@ function(dgraft_fuzzer name)
     add_dependencies(fuzz_all fuzz_${name})
 endfunction()
 
-foreach(list IN ITEMS wire storage flight node tools sqlite)
+foreach(list IN ITEMS wire storage flight node tools sqlite examples)
     include(${list}.cmake OPTIONAL)
 endforeach()

@@ -27,6 +27,8 @@ install(TARGETS dgraft_core EXPORT dgraftCoreTargets ARCHIVE DESTINATION "${CMAK
         INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
 install(FILES "${PROJECT_BINARY_DIR}/core/dgraft_core.c" "${PROJECT_BINARY_DIR}/core/dgraft_core.h"
         DESTINATION "${CMAKE_INSTALL_DATADIR}/dgraft/core" COMPONENT dev)
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/examples/core/" DESTINATION "${CMAKE_INSTALL_DATADIR}/dgraft/core"
+        COMPONENT dev)
 if(TARGET dgraft)
     install(TARGETS dgraft EXPORT dgraftTargets ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT dev
             INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")

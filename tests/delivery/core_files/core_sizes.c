@@ -1,5 +1,5 @@
-/* Prints the memory of one node for docs/core.md: with the defaults, and as in docs/examples/core/three_nodes.c. */
-#include "dgraft_core.h"
+/* Prints the memory of one node for docs/core.md: with the defaults, and as in the two examples. */
+#include "host/host.h"
 
 #include <stdio.h>
 
@@ -19,5 +19,6 @@ int main(void)
     config.inflight_max = 4;
     config.reads_max = 1;
     print_sizes("example", &config);
+    (void)printf("    complete host: %u\n", (unsigned)sizeof(struct host));
     return 0;
 }

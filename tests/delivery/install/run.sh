@@ -33,6 +33,7 @@ done
 cmp tools/prometheus/dgraft.rules.yml "$prefix/share/dgraft/dgraft.rules.yml"
 (cd "$work" && cmake -P "$OLDPWD/tools/cmake/CoreFiles.cmake")
 for file in dgraft_core.{c,h}; do cmp "$work/$file" "$prefix/share/dgraft/core/$file"; done
+diff -r docs/examples/core/host "$prefix/share/dgraft/core/host"
 # Nothing installed may know where it was built.
 if grep -rlF "$PWD" "$prefix/include" "$prefix/lib/cmake" "$prefix/lib/pkgconfig"; then
     echo 'these files know the build tree' && exit 1
