@@ -32,23 +32,24 @@ const char *dgraft_client_silence(const struct kv_client *client)
                "0.2 or later, and its option `admin` must not be off";
     }
     if (client->key.kind == DGRAFT_KEY_CALLERS) {
-        return "is a member running there, is the address right, and is this callers' key made from its key? Members "
-               "ignore such a key unless they have `accept` or `query`, and dgraft 0.5 or later";
+        return "is a member running there, is the address right, do firewalls let UDP through, and is this callers' "
+               "key made from its key? Members ignore such a key unless they have `accept` or `query`, and dgraft 0.5 "
+               "or later";
     }
     if (client->key.kind == DGRAFT_KEY_MONITORS) {
-        return "is a node running there, is the address right, and is this monitors' key made from its key? Nodes "
-               "before version 0.2 ignore such a key";
+        return "is a node running there, is the address right, do firewalls let UDP through, and is this monitors' key "
+               "made from its key? Nodes before version 0.2 ignore such a key";
     }
     if (client->transport->encrypted) {
-        return dgraft_advice(
-            "is raftd running there, is the address right, and does the cluster use this key, or none?",
-            "is a node running there that answers raftctl, is the address right, and do the nodes use this key (--key, "
-            "DGRAFT_KEY), or none?");
+        return dgraft_advice("is raftd running there, is the address right, do firewalls let UDP through, and does the "
+                             "cluster use this key, or none?",
+                             "is a node running there that answers raftctl, is the address right, do firewalls let UDP "
+                             "through, and do the nodes use this key (--key, DGRAFT_KEY), or none?");
     }
-    return dgraft_advice(
-        "is raftd running there, and is the address right? If the cluster has a key, give the client its file",
-        "is a node running there that answers raftctl, and is the address right? If the cluster has a key, name it "
-        "with --key FILE or DGRAFT_KEY");
+    return dgraft_advice("is raftd running there, is the address right, and do firewalls let UDP through? If the "
+                         "cluster has a key, give the client its file",
+                         "is a node running there that answers raftctl, is the address right, and do firewalls let UDP "
+                         "through? If the cluster has a key, name it with --key FILE or DGRAFT_KEY");
 }
 
 bool dgraft_client_status_refused(const struct kv_client *client)
@@ -207,9 +208,11 @@ static const char *silence_for(const struct kv_client *client, const struct kv_a
         return dgraft_client_silence(client);
     }
     if (client->transport->encrypted) {
-        return "is a member running there, is the address right, and does the cluster use this key, or none?";
+        return "is a member running there, is the address right, do firewalls let UDP through, and does the cluster "
+               "use this key, or none?";
     }
-    return "is a member running there, and is the address right? If the cluster has a key, give the caller its file";
+    return "is a member running there, is the address right, and do firewalls let UDP through? If the cluster has a "
+           "key, give the caller its file";
 }
 
 void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
