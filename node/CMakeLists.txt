@@ -15,11 +15,11 @@ node_folder(state file_read.c file_write.c machine_stream.c sessions.c sessions_
     snapshot_members.c snapshot_state.c whole_snapshot.c)
 node_folder(flight flight_codec.c flight_describe.c flight_fields.c flight_fingerprint.c flight_format.c flight_image.c
     flight_open.c flight_reader.c flight_recorder.c flight_replay.c flight_values.c flight_write.c)
-node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c quick_start.c session_cache.c)
+node_folder(directory apply_marker.c marker_files.c moved_members.c only_voter.c quick_start.c segment_size.c session_cache.c)
 node_folder(driver/private)
 node_folder(driver/base base.c base_bytes.c base_callbacks.c base_health.c base_lines.c early_frames.c)
 node_folder(driver/jobs jobs.c)
-node_folder(driver/log log.c log_append.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
+node_folder(driver/log log.c log_append.c log_bound.c log_cache.c log_poll.c log_read.c log_repair.c log_spare.c log_write.c
     record_arena.c)
 node_folder(driver/peers peers_admission.c peers_configured.c peers_consent.c peers_fingerprint.c peers_leader.c peers_members.c
     peers_handover.c peers_notices.c peers_reports.c peers_routes.c peers_silence.c peers_table.c)
@@ -34,8 +34,8 @@ node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c app
 node_folder(driver/compact compactor.c compactor_history.c)
 node_folder(driver/reconcile reconcile.c reconcile_table.c state_backup.c)
 node_folder(driver/quarantine quarantine.c quarantine_marks.c quarantine_peers.c quarantine_publish.c)
-node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_early.c snapshotter_extras.c
-    snapshotter_first.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c
+node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_bound.c snapshotter_early.c
+    snapshotter_extras.c snapshotter_first.c snapshotter_followers.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c
     snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_send.c
     snapshotter_stream.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)

@@ -242,6 +242,7 @@ static void add_disk(struct dgraft_json *json, const struct admin_status *status
     dgraft_json_boolean(json, "slow", driver->core.disk_alarm && !driver->lacks_room);
     dgraft_json_boolean(json, "files_lost", driver->files_lost);
     dgraft_json_boolean(json, "majority_lacks_room", driver->majority_lacks_room);
+    dgraft_json_boolean(json, "log_lacks_room", driver->lacks_room);
     if (driver->waits_for_room && driver->poisoned_why.code != DGRAFT_STATUS_FULL) {
         dgraft_json_boolean(json, "other_shortage", true);
     }
@@ -384,7 +385,8 @@ static void add_health(struct dgraft_json *json, const struct dgraft_driver_stat
     dgraft_json_boolean(json, "restart_helps", driver->restart_helps);
     dgraft_json_nodes(json, "unfit", driver->unfit);
     NUMBERS(json, {"disk_wait_ms", driver->disk_wait_ns / NS_PER_MS},
-            {"commit_wait_ms", driver->commit_wait_ns / NS_PER_MS});
+            {"commit_wait_ms", driver->commit_wait_ns / NS_PER_MS},
+            {"snapshot_wait_ms", driver->snapshot_wait_ns / NS_PER_MS});
     add_known(json, "wrong_from", driver->wrong_from != 0 ? &driver->wrong_from : NULL);
     dgraft_json_end_object(json);
 }

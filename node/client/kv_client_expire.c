@@ -215,6 +215,13 @@ static const char *silence_for(const struct kv_client *client, const struct kv_a
            "key, give the caller its file";
 }
 
+/* Returns whether every try of a put was answered with BUSY or NOT_LEADER. */
+static bool is_put_turned_away(const struct kv_ask *ask)
+{
+    const bool last_is_unanswered = ask->awaiting && !ask->checks;
+    return kv_kind_puts(ask->kind) && ask->answered && !ask->may_be_done && !last_is_unanswered;
+}
+
 void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
@@ -232,10 +239,11 @@ void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
     }
     const uint64_t unfound = servers_without_address(client, ask);
     double seconds = (double)client->timeout_ns / 1e9;
-    const bool may_be_done = ask->sent && request_traits_of(ask->kind).effect == REQUEST_WRITES;
+    const bool is_sent_write = ask->sent && request_traits_of(ask->kind).effect == REQUEST_WRITES;
+    const bool may_be_done = is_sent_write && !is_put_turned_away(ask);
     const char *changes = may_be_done ? " (the change may have been made all the same)" : "";
     const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");
-    if (may_be_done) {
+    if (is_sent_write) {
         client->sequence += KV_SESSION_WINDOW; /* so far behind that the next change ends it */
     }
     if (ask->tried == 0 && unfound != 0) {

@@ -44,6 +44,7 @@ void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
 
 void dgraft_driver_watch_health(struct dgraft_driver *driver)
 {
+    dgraft_log_watch_bound(&driver->log);
     dgraft_assessor_note_progress(&driver->assessor);
     dgraft_driver_prefer_leaders(driver);
     const dgraft_time_ns passed_ns = dgraft_assessor_begin_look(&driver->assessor);

@@ -5,7 +5,7 @@
 #include <dgraft/driver.h>
 
 /* The values between the first two are those of enum dgraft_health, less one. */
-enum health_cause { HEALTH_CAUSE_NONE = 0, HEALTH_CAUSE_REMOVED = DGRAFT_HEALTH_NOT_STORED, HEALTH_CAUSE_TOTAL };
+enum health_cause { HEALTH_CAUSE_NONE = 0, HEALTH_CAUSE_REMOVED = DGRAFT_HEALTH_WRITES_WAIT, HEALTH_CAUSE_TOTAL };
 
 static inline enum health_cause dgraft_health_cause(const struct dgraft_driver_status *status)
 {
@@ -29,6 +29,7 @@ static inline const char *dgraft_health_cause_name(enum health_cause cause)
                                                           [DGRAFT_HEALTH_UNHEARD - 1] = "unheard",
                                                           [DGRAFT_HEALTH_STATE_LOST - 1] = "state_lost",
                                                           [DGRAFT_HEALTH_NOT_STORED - 1] = "state_not_stored",
+                                                          [DGRAFT_HEALTH_WRITES_WAIT - 1] = "writes_wait_for_snapshot",
                                                           [HEALTH_CAUSE_REMOVED] = "removed"};
     return names[cause];
 }

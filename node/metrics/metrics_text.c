@@ -195,6 +195,8 @@ static void write_consensus(struct writer *out, const struct metrics_source *sou
     }
     begin(out, "commit_wait_seconds", "For how long this leader has committed none of the entries that wait.");
     sample_seconds(out, 0, status->commit_wait_ns);
+    begin(out, "snapshot_wait_seconds", "For how long the log has waited for a snapshot to make room on the disk.");
+    sample_seconds(out, 0, status->snapshot_wait_ns);
     single(out, "leader", core->leader, "The id of the leader that this node knows; 0: none.");
     single(out, "is_leader", core->role == DGRAFT_ROLE_LEADER, "1 if this node leads.");
     single(out, "leader_changes_total", atomic_load(&source->recorded->leader_changes),

@@ -1,6 +1,7 @@
 /* Writes the term and the snapshot that a restored member begins with (restore_state.h). */
 #include "restore_state.h"
 
+#include "segment_size.h"
 #include "whole_snapshot.h"
 
 struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *what)
@@ -66,8 +67,9 @@ enum dgraft_status dgraft_restore_write_state(const struct node_system *system, 
                                               const struct dgraft_members *members, const struct dgraft_restore *what,
                                               const struct dgraft_log_point *at, struct dgraft_why *why)
 {
+    const uint64_t segment_bytes = dgraft_fitting_segment_bytes(system->fs, directory, what->machine);
     const struct dgraft_storage_options options =
-        dgraft_system_storage(system, (struct dgraft_storage_options){.segment_bytes = 0});
+        dgraft_system_storage(system, (struct dgraft_storage_options){.segment_bytes = segment_bytes});
     const struct dgraft_position end = dgraft_restore_beginning(what).position;
     struct dgraft_storage *storage = NULL;
     enum dgraft_status status = dgraft_storage_open(system->fs, directory, &options, &storage, why);

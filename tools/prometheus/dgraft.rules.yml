@@ -40,7 +40,8 @@ groups:
       - record: node:dgraft_commits:stopped
         expr: >
           (dgraft_is_leader == 1
-          and ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|stuck|state_lost|state_not_stored"} == 1)
+          and ignoring (cause) dgraft_unhealthy{
+          cause=~"nothing_committed|stuck|state_lost|state_not_stored|writes_wait_for_snapshot"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
 
       # One alert for the whole outage, whichever nodes lead and fail meanwhile. `raftctl serve` judges that itself.
@@ -168,7 +169,8 @@ groups:
         expr: >
           (dgraft_healthy == 0
           unless on (job, instance, node) node:dgraft_leader:missing
-          unless ignoring (cause) dgraft_unhealthy{cause=~"nothing_committed|disk_hangs|state_not_stored"} == 1)
+          unless ignoring (cause) dgraft_unhealthy{
+          cause=~"nothing_committed|disk_hangs|state_not_stored|writes_wait_for_snapshot"} == 1)
           * on (job, instance, node) group_left (cluster) node:dgraft_info:live
         for: 5m
         labels: {severity: warning}
@@ -176,16 +178,22 @@ groups:
           summary: >-
             Cluster {{ $labels.cluster }}: node {{ $labels.node }} is not healthy. `raftctl status` says why.
 
+      # A store that its volume limits gets the label `limit`, which selects the remedy.
+      - record: node:dgraft_store:live
+        expr: >
+          node:dgraft_info:live * on (job, instance, node) group_left (limit) dgraft_store_limit_info{limit="volume"}
+          or on (job, instance, node) node:dgraft_info:live
+
       - alert: DgraftStoreNearlyFull
         expr: >
           (dgraft_store_bytes > 0.85 * (dgraft_store_max_bytes > 0))
-          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+          * on (job, instance, node) group_left (cluster, limit) node:dgraft_store:live
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: the store of node {{ $labels.node }} is nearly full. Raise --store-mib, or
-            delete keys.
+            Cluster {{ $labels.cluster }}: the store of node {{ $labels.node }} is nearly full.
+            {{ if $labels.limit }}Enlarge the volumes{{ else }}Raise --store-mib{{ end }}, or delete keys.
 
       # This lasts while the largest value does not fit, even if all clients have given up.
       - alert: DgraftStoreFull
@@ -193,12 +201,12 @@ groups:
           group by (job, instance, node) (dgraft_store_bytes + 2^20 > (dgraft_store_max_bytes > 0)
           and on (job, instance, node) (increase(dgraft_store_refusals_total{kind="full"}[5m]) > 0
           or (dgraft_store_bytes > 0.9 * dgraft_store_max_bytes and dgraft_is_leader == 1)))
-          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+          * on (job, instance, node) group_left (cluster, limit) node:dgraft_store:live
         labels: {severity: critical}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: node {{ $labels.node }} refuses writes, because its store is full. Raise
-            --store-mib, or delete keys.
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} refuses writes, because its store is full.
+            {{ if $labels.limit }}Enlarge the volumes{{ else }}Raise --store-mib{{ end }}, or delete keys.
 
       - alert: DgraftMemberSilent
         expr: >

@@ -270,6 +270,14 @@ static void conclude_no_commits(struct dgraft_driver_status *status)
                                               : "stores nothing: check its health, its disk and the network to it");
 }
 
+static void conclude_snapshot_wait(struct dgraft_driver_status *status, enum dgraft_health health)
+{
+    conclude(status, health,
+             "this member's log has taken no entries for %llu s, because a snapshot must make room on its disk first: "
+             "wait for that, and give the members larger volumes",
+             (unsigned long long)(status->snapshot_wait_ns / NS_PER_S));
+}
+
 #define RIGHT_VOTER_TEXT "start a voter whose state is right, with room on its disk. If there is none, "
 #define NO_BACKUP_TEXT   ". If no backup can be made, restore a member's directory"
 
@@ -300,6 +308,7 @@ static void conclude_differs(const struct assessor *assessor, struct dgraft_driv
 static void judge_progress(const struct assessor *assessor, struct dgraft_driver_status *status)
 {
     const dgraft_time_ns called_at_ns = assessor->applier->watchdog.since_ns;
+    const bool caught_up = progress_at(assessor, status->at_ns).caught_up;
     if (is_unheard(assessor, status) && is_accepted(status)) {
         conclude(status, DGRAFT_HEALTH_UNHEARD,
                  "the leader, member %u, does not hear this member (or knows it by another disk, which `raftctl "
@@ -312,7 +321,9 @@ static void judge_progress(const struct assessor *assessor, struct dgraft_driver
                                     : "this member is receiving or loading a snapshot: wait for it");
     } else if (called_at_ns != 0 && status->at_ns - called_at_ns > LAG_NS) {
         conclude_stuck(status, status->at_ns - called_at_ns);
-    } else if (!progress_at(assessor, status->at_ns).caught_up) {
+    } else if (!caught_up && status->snapshot_wait_ns != 0) {
+        conclude_snapshot_wait(status, DGRAFT_HEALTH_CATCHING_UP);
+    } else if (!caught_up) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member has not applied all committed commands: wait if it has only just started or was away; "
                  "otherwise its program, its disk or its network is too slow for so many");
@@ -337,6 +348,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     /* By the turn's time, because a write that it has planned begins only after it, however long it lasts. */
     status->disk_wait_ns = dgraft_assessor_disk_wait_ns(assessor, assessor->base->now_ns);
     status->commit_wait_ns = assessor->base->leads ? assessor->stalls.uncommitted_ns : 0;
+    status->snapshot_wait_ns = dgraft_log_bound_wait_ns(assessor->log);
     status->unfit = find_unfit(assessor, status);
     status->leader_commit = assessor->progress.leader_commit;
     status->room_is_short = status->room_is_short || assessor->room.snapshot_lacks_room;
@@ -382,6 +394,8 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
         advise(status, TROUBLE_MAJORITY_DOWN);
     } else if (dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude_no_commits(status);
+    } else if (assessor->base->leads && status->snapshot_wait_ns >= dgraft_assessor_hang_ns(assessor)) {
+        conclude_snapshot_wait(status, DGRAFT_HEALTH_WRITES_WAIT);
     } else {
         judge_progress(assessor, status);
     }

@@ -33,6 +33,7 @@ static dgraft_time_ns patience_ns(const struct assessor *assessor, enum dgraft_h
     case DGRAFT_HEALTH_DISK_HANGS:
     case DGRAFT_HEALTH_NOT_COMMITTING:
     case DGRAFT_HEALTH_UNHEARD:
+    case DGRAFT_HEALTH_WRITES_WAIT:
         break;
     }
     return LOOK_EVERY_NS; /* a process that was paused in a write finds its disk well by then */
@@ -81,6 +82,6 @@ void dgraft_assessor_end_look(struct assessor *assessor, const struct dgraft_dri
 dgraft_time_ns dgraft_assessor_wake_at(const struct assessor *assessor)
 {
     const bool waits = dgraft_log_write_state(assessor->log) != WRITE_IDLE || !dgraft_jobs_idle(assessor->jobs) ||
-                       assessor->watch.logged != HEALTH_CAUSE_NONE;
+                       assessor->watch.logged != HEALTH_CAUSE_NONE || assessor->log->bound.reached_at_ns != 0;
     return waits ? assessor->base->now_ns + WAKE_EVERY_NS : UINT64_MAX;
 }

@@ -515,7 +515,8 @@ enum dgraft_health {
     DGRAFT_HEALTH_NOT_COMMITTING = 9, /* it leads, and too few voters have stored anything for longer than that */
     DGRAFT_HEALTH_UNHEARD = 10,       /* it hears its leader, which does not hear it */
     DGRAFT_HEALTH_STATE_LOST = 11,    /* see dgraft_replica_state_lost */
-    DGRAFT_HEALTH_NOT_STORED = 12     /* see dgraft_replica_not_stored */
+    DGRAFT_HEALTH_NOT_STORED = 12,    /* see dgraft_replica_not_stored */
+    DGRAFT_HEALTH_WRITES_WAIT = 13    /* it leads, and its log has waited for a snapshot for core.write_stall_ns */
 };
 
 /* A difference between members that have applied the same entries. */
@@ -625,6 +626,8 @@ struct dgraft_driver_status {
     uint64_t keep_log_ns;                        /* from the options */
     uint64_t history_missing_ns;                 /* how much of that time lies in a gap, or before the history */
     bool room_is_short; /* the next snapshot would not fit, or a state on a disk has less free space than a segment */
+    /* For how long the log has taken no entries, because a snapshot must make room on the disk first; 0: it takes them. */
+    dgraft_time_ns snapshot_wait_ns;
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -48,9 +48,9 @@ extern "C" {
 
 struct dgraft_kv; /* a client of one cluster */
 
-/* How a call ended. NOT_DONE has one exception. If a server refuses a change because its store or disk is full, its
- * state is wrong, or conditions need an upgrade, and the network has duplicated the request, the copy may arrive when
- * the reason is gone. It can take effect until the client's next change is DONE. */
+/* How a call ended. NOT_DONE has one exception. If servers turn a change away because the store or disk is full, a state
+ * is wrong, conditions need an upgrade, or they cannot take a put in time, and the network has duplicated the request,
+ * the copy may arrive when the reason is gone. It can take effect until the client's next change is DONE. */
 enum dgraft_kv_end {
     DGRAFT_KV_DONE = 0,
     DGRAFT_KV_NOT_DONE = 1,        /* and never will be: see `why`. It is safe to make the call again */

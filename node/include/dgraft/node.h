@@ -70,7 +70,8 @@ struct dgraft_node_options {
     const char *flight_path;    /* of the flight recorder's file; NULL: nothing is recorded */
     uint64_t flight_bytes;      /* the file's size; 0: 8 MiB */
     bool check_invariants;
-    uint64_t segment_bytes;       /* size of a log file; a larger batch gets a file of its own size; 0: 8 MiB */
+    uint64_t segment_bytes;       /* size of a log file; a larger batch gets a file of its own size; 0: 8 MiB, or for
+                                     a state in memory a 64th of the volume if that is less, but at least 128 KiB */
     uint32_t proposals_max;       /* how many proposals may wait or be unanswered; further ones are refused as BUSY; 0:
                                65,536 */
     uint64_t snapshot_tail_bytes; /* limits the bytes of these entries, too; 0: 32 MiB, or no limit if snapshot_tail is

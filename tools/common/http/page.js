@@ -52,7 +52,7 @@ const FAULTS = new Map(Object.entries({
   disk_hangs: ["Disk hangs", "bad"], unheard: ["Not heard", "bad"], state_differs: ["State differs", "bad"],
   state_lost: ["State lost", "bad"], state_not_stored: ["No room for state", "bad"],
   stuck: ["Stuck", "bad"], no_leader: ["No leader", "warn"], nothing_committed: ["Cannot commit", "warn"],
-  catching_up: ["Catching up", "warn"],
+  catching_up: ["Catching up", "warn"], writes_wait_for_snapshot: ["Writes wait", "warn"],
 }));
 
 function memberCard(member) {

@@ -77,6 +77,12 @@ void status_judge_leaderless(struct status_check *check);
 
 bool status_disk_hangs(const struct status_row *row);
 
+/* Returns for how long a node's log has waited for a snapshot; 0: it does not. */
+static inline uint64_t status_snapshot_wait_ms(const struct status_row *row)
+{
+    return status_number(json_object_get(row->json, "health"), "snapshot_wait_ms");
+}
+
 /* Returns whether a node applies no commands, because its state is lost or cannot be stored. */
 bool status_cannot_apply(const struct status_row *row);
 bool status_store_is_full(const struct status_row *row);

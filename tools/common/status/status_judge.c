@@ -51,8 +51,11 @@ static struct status_cause memory_cause(const struct status_row *row)
 {
     const uint64_t most = memory_bound(row);
     const uint64_t used = memory_used(row);
-    struct status_cause cause = {
-        .node = row->node, .amount = most >> 20, .other = used >> 20, .since_ms = STATUS_UNKNOWN_MS};
+    struct status_cause cause = {.node = row->node,
+                                 .amount = most >> 20,
+                                 .other = used >> 20,
+                                 .since_ms = STATUS_UNKNOWN_MS,
+                                 .detail = status_string(json_object_get(row->json, "kv"), "limit", "memory")};
     if (most != 0 && used >= most / 10 * 9) {
         cause.kind = used + PAIR_BYTES_MAX > most ? STATUS_CAUSE_STORE_FULL : STATUS_CAUSE_STORE_FILLS;
     }
@@ -133,10 +136,10 @@ static void judge_path_to_leader(const struct status_check *check)
     }
 }
 
-static bool has_hanging_disk(const struct status_view *view)
+static bool some_disk_explains_wait(const struct status_view *view)
 {
     for (unsigned i = 0; i < view->count; i++) {
-        if (status_disk_hangs(&view->rows[i])) {
+        if (status_disk_hangs(&view->rows[i]) || status_snapshot_wait_ms(&view->rows[i]) != 0) {
             return true;
         }
     }
@@ -155,7 +158,7 @@ static void judge_leader(struct status_check *check)
         const uint64_t since_ms = health != NULL ? status_number(health, "commit_wait_ms")
                                                  : status_since(json_object_get(leader->json, "since"), "commit_ms");
         /* The leader's own words would repeat the advice for followers that report their disks themselves. */
-        const bool quotes = status_row_blames(leader, "nothing_committed") && !has_hanging_disk(check->now);
+        const bool quotes = status_row_blames(leader, "nothing_committed") && !some_disk_explains_wait(check->now);
         status_check_add(
             check, (struct status_cause){.kind = STATUS_CAUSE_NOT_COMMITTING,
                                          .since_ms = since_ms,

@@ -84,9 +84,9 @@ enum status_severity {
     X(ELECTION, "election", STATUS_PASSING)                                                                             \
     X(NO_CANDIDATE, "no_candidate", STATUS_PASSING) /* no leader, and nobody campaigns */                               \
     X(FRAGILE, "no_spare_voter", STATUS_NOTE)       /* stopping one more voter stops all writes */                      \
-    X(STORE_FULL, "store_full", STATUS_FAULT)       /* amount: its bound in MiB; other: MiB in use */                   \
-    X(STORE_FILLS, "store_fills", STATUS_NOTE)      /* the same */                                                      \
-    X(CROWDED, "many_clients", STATUS_NOTE)         /* amount: sessions, and there can be no more */                    \
+    X(STORE_FULL, "store_full", STATUS_FAULT)  /* amount: its bound in MiB; other: MiB in use; detail: its kind */      \
+    X(STORE_FILLS, "store_fills", STATUS_NOTE) /* the same */                                                           \
+    X(CROWDED, "many_clients", STATUS_NOTE)    /* amount: sessions, and there can be no more */                         \
     /* detail: where it answers; other_detail: its address, at which nothing does */                                    \
     X(AWAY, "answers_elsewhere", STATUS_NOTE)                                                                           \
     X(LEADER_AWAY, "leader_elsewhere", STATUS_CONFLICT) /* the same of the leader: clients do not find it */            \
@@ -98,8 +98,10 @@ enum status_severity {
     X(RESULTS_DIFFER, "results_differ", STATUS_NOTE) /* the same */                                                     \
     X(LOAD_DIFFERS, "load_differs", STATUS_FAULT)    /* from the state that was saved at entry `amount` */              \
     X(TOO_OLD, "too_old", STATUS_FAULT) /* it understands version `amount`; other: the cluster's, 0: unknown */         \
-    X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE)    /* of its clock, by `amount` ms */                                  \
-    X(NOT_STORED, "state_not_stored", STATUS_FAULT) /* its state has no room; detail: its own words */
+    X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE)             /* of its clock, by `amount` ms */                         \
+    X(NOT_STORED, "state_not_stored", STATUS_FAULT)          /* its state has no room; detail: its own words */         \
+    X(SNAPSHOT_WAIT, "waits_for_snapshot", STATUS_NOTE)      /* its log takes no entries until that has made room */    \
+    X(WRITES_WAIT, "writes_wait_for_snapshot", STATUS_FAULT) /* the same of a leader, for long */
 
 enum status_cause_kind {
     STATUS_CAUSE_NONE = 0,

@@ -30,6 +30,9 @@ bool status_judge_own_health(struct status_check *check, const struct status_row
     if (!json_is_false(json_object_get(row->json, "healthy"))) {
         return true;
     }
+    if (status_row_blames(row, "writes_wait_for_snapshot")) {
+        return false; /* status_judge_disk names it */
+    }
     const bool lacks_room = status_row_blames(row, "state_not_stored");
     status_check_add(check, (struct status_cause){.kind = lacks_room ? STATUS_CAUSE_NOT_STORED : STATUS_CAUSE_UNHEALTHY,
                                                   .node = row->node,

@@ -35,6 +35,13 @@ void status_text_disk(struct line *line, const struct status_judgement *judged, 
                  cli_escape_text(cause->detail, server, sizeof server));
         return;
     }
+    if (cause->kind == STATUS_CAUSE_SNAPSHOT_WAIT || cause->kind == STATUS_CAUSE_WRITES_WAIT) {
+        line_add(line, "; node %" PRIu64 " takes no new entries", cause->node);
+        line_add_since(line, cause->since_ms);
+        line_add(line, ", until a snapshot has made room on its disk");
+        line_add(line_begin_advice(line), ": larger volumes avoid that");
+        return;
+    }
     line_add(line, "; the disk of node %" PRIu64 " %s", cause->node,
              cause->kind == STATUS_CAUSE_DISK_FULL    ? "is full"
              : cause->kind == STATUS_CAUSE_DISK_SHORT ? "is short of room for its log or its next snapshot"

@@ -26,10 +26,14 @@ static bool lacks_majority(const struct status_row *row)
     return spare <= 0;
 }
 
-/* SQLite's members refuse commits before their logs are full. */
+/* SQLite's members refuse commits before their logs are full, and raftd's leader lets puts wait. */
 static bool refuses_for_room(const struct status_row *row)
 {
-    return status_flag(json_object_get(row->json, "disk"), "majority_lacks_room") &&
+    const json_t *disk = json_object_get(row->json, "disk");
+    if (json_object_get(row->json, "kv") != NULL) {
+        return row->leader == row->node && status_flag(disk, "log_lacks_room");
+    }
+    return status_flag(disk, "majority_lacks_room") &&
            strcmp(status_string(row->json, "program", ""), CLI_CARD_PROGRAM) == 0;
 }
 
@@ -64,6 +68,10 @@ enum status_writes status_writes_of(const struct status_judgement *judged, uint6
     if (!judged->led) {
         const uint64_t leaderless_ms = best->leader == 0 ? status_since_leader(best) : 0;
         *since_ms = leaderless_ms != STATUS_UNKNOWN_MS ? leaderless_ms : 0;
+        return STATUS_WRITES_STOPPED;
+    }
+    if (status_row_blames(best, "writes_wait_for_snapshot")) {
+        *since_ms = status_snapshot_wait_ms(best);
         return STATUS_WRITES_STOPPED;
     }
     const bool leader_hangs =

@@ -6,6 +6,7 @@
 #include <kv_owner.h>
 #include <limits.h>
 #include <marker_files.h>
+#include <segment_size.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -213,8 +214,9 @@ enum dgraft_status spool_finish(void *context, const char *directory, struct dgr
 {
     struct spool *spool = context;
     struct dgraft_storage *storage = NULL;
-    enum dgraft_status status =
-        dgraft_storage_open(dgraft_fs_posix(), directory, &(struct dgraft_storage_options){.spares = 0}, &storage, why);
+    const struct dgraft_storage_options options = {
+        .segment_bytes = dgraft_fitting_segment_bytes(dgraft_fs_posix(), directory, NULL)};
+    enum dgraft_status status = dgraft_storage_open(dgraft_fs_posix(), directory, &options, &storage, why);
     if (status != DGRAFT_OK) {
         return status;
     }

@@ -94,11 +94,12 @@ static void check_done(struct sim_kv *world, const struct sim_kv_call *call)
 void sim_kv_check_ended(struct sim_kv *world, struct sim_kv_call *call)
 {
     const struct kv_ask *ask = &call->ask;
-    const bool is_refused = ask->fate == KV_REFUSED && !dgraft_client_ask_timed_out(ask);
+    const bool timed_out = dgraft_client_ask_timed_out(ask);
+    const bool is_turned_away = ask->fate == KV_REFUSED && (timed_out ? ask->sent : world->store_bytes_max != 0);
     call->ended = true;
     call->end = dgraft_client_ask_end(ask);
     call->ended_after = world->call_count;
-    call->may_come_late = is_refused && world->store_bytes_max != 0 && world->doubled != call->doubled_before;
+    call->may_come_late = is_turned_away && world->doubled != call->doubled_before;
     const uint64_t shown[2] = {call->number, (uint64_t)call->end};
     sim_trace_event(&world->run->trace, 0, SIM_EVENT_ANSWER, shown, sizeof shown);
     sim_trace_line(&world->run->trace, 0, "kv: call %llu of client %u, a %s, ends with %d: %s",

@@ -1,0 +1,18 @@
+/* The size of a directory's volume. Unlike its free space, that does not change with the node's own files. */
+#ifndef DGRAFT_WIRE_VOLUME_SIZE_H
+#define DGRAFT_WIRE_VOLUME_SIZE_H
+
+#include <stdint.h>
+#include <sys/statvfs.h>
+
+/* Leaves out what is reserved for root. Returns 0 if the size is unknown, or `directory` is NULL. */
+static inline uint64_t dgraft_volume_bytes(const char *directory)
+{
+    struct statvfs facts;
+    if (directory == NULL || statvfs(directory, &facts) != 0 || facts.f_blocks == 0) {
+        return 0;
+    }
+    return (uint64_t)(facts.f_blocks - facts.f_bfree + facts.f_bavail) * facts.f_frsize;
+}
+
+#endif
