@@ -1,5 +1,6 @@
 #!/bin/bash
-# callers.sh RELEASE TODAY: runs the scene Mixed of tests/system/callers, with one member of a release before 0.5.0.
+# callers.sh RELEASE TODAY: runs a scene of tests/system/callers with one member of a release. That is Mixed if the
+# release has no callers, and otherwise Versions, which also has a caller of the release.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -15,7 +16,13 @@ build_program() { # PREFIX SOURCE PROGRAM [OPTION...]
     link_with "$1" "$work/program.o" "$work/$3"
 }
 
-build_program "$1" caller_service old_service -DBEFORE_CALLERS
 build_program "$2" caller_service caller_service
 build_program "$2" caller_client caller_client
-"$callers/scenes.py" "$work" --old "$work/old_service" Mixed
+if [ -e "$1/include/dgraft/caller.h" ]; then
+    build_program "$1" caller_service old_service
+    build_program "$1" caller_client old_client
+    "$callers/scenes.py" "$work" --old "$work/old_service" --old-client "$work/old_client" Versions
+else
+    build_program "$1" caller_service old_service -DBEFORE_CALLERS
+    "$callers/scenes.py" "$work" --old "$work/old_service" Mixed
+fi

@@ -67,6 +67,20 @@ start_disk_member() {
     ID=$1 MEMBERS=$(members 3) launch "$1" ./member "n$1" "${@:2}"
 }
 
+# start_called_member PREFIX: builds called_member.c, and runs it on n1 with the key stored-cluster.key.
+start_called_member() {
+    compile "$1" "${here:?}/programs/0.5.0/called_member.c" called.o
+    link_with "$1" called.o called
+    rm -f n1.out
+    launch 1 ./called n1 stored-cluster.key
+    ready 1
+}
+
+# call submit|query ARGUMENT...: calls that member with the key stored-callers.key.
+call() {
+    raftctl "$1" --servers "$(at 1)" --key stored-callers.key --program counter --timeout 60 "${@:2}"
+}
+
 # sql PREFIX URI STATEMENT...: runs the sqlite3 shell with the extension that is installed in PREFIX.
 sql() {
     LD_PRELOAD=$1/lib/libdgraft_sqlite_preload.so sqlite3 -bail -init /dev/null "file:$2" "${@:3}"

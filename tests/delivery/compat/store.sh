@@ -36,6 +36,9 @@
 #   copying  a start has ended in `save` for a half loaded state, and left a `lost.mark` and a `copying.mark`
 #   aside    member 3 of three has taken a suspect snapshot, and kept `aside.first`, `aside.state-*` and `aside-log-1`
 #   stranded member 3 of three has taken a suspect snapshot, and kept its files as `aside.1`; it has a `reserve`
+# From 0.5.0:
+#   callers  the directory of programs/0.5.0/called_member.c, with small segments, and with one caller's session in its
+#            snapshot and another in its log; their tickets, the cluster's key and the callers' key
 #
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
@@ -343,6 +346,27 @@ make_stranded() {
     stop TERM 3 1
     rm -r m[12] m[12].dgraft
     ls m3.dgraft/aside.1/raft/state m3.dgraft/reserve
+}
+
+# leave_unknown COUNT: prints the ticket of a command that is applied, with this count, after its caller has given up.
+leave_unknown() {
+    touch hold
+    call submit add --timeout 2 || [ $? -eq 4 ]
+    rm hold
+    [ "$(call query count)" = "$1" ] || die "the command has not arrived; run this again"
+}
+
+make_callers() {
+    raftctl key new stored-cluster.key
+    raftctl key callers stored-cluster.key stored-callers.key
+    start_called_member "$prefix"
+    call submit add
+    leave_unknown 2 >stored-saved-ticket
+    raftctl snapshot --servers "$(at 1)" --key stored-cluster.key
+    patiently compgen -G 'n1/snapshot-*'
+    for _ in 1 2; do printf 'add%20000s' '' | call submit -; done # the first segment holds 32 KiB
+    leave_unknown 5 >stored-logged-ticket
+    stop TERM 1
 }
 
 shopt -s nullglob

@@ -144,6 +144,20 @@ check_stranded() {
     has_rows 'saved logged' m1
 }
 
+# A retry gets the earlier result only from its stored session. Without that, it is given up or counts again.
+check_callers() {
+    [ "$(find n1 -name 'log-*' -size -1025k | wc -l)" -ge 2 ] || die 'the archive lacks small segments'
+    raftctl key callers stored-cluster.key stored-again.key >/dev/null
+    cmp stored-callers.key stored-again.key || die "the callers' key is derived differently"
+    start_called_member "$prefix"
+    # A snapshot has no replies, so raftctl warns about this one.
+    [ "$(call submit add --retry "$(cat stored-saved-ticket)" 2>err)" = 2 ] || die 'the session in the snapshot is lost'
+    [ "$(call submit add --retry "$(cat stored-logged-ticket)")" = 5 ] || die 'the session in the log is lost'
+    [ "$(printf 'add%200000s' '' | call submit -)" = 6 ] || die 'the log does not continue after its small segments'
+    stop TERM 1
+    inspects n1 '.verdict == "healthy"'
+}
+
 # Prints the checksums of the copies that only an operator may delete.
 list_copies() {
     find . -type f \( -path '*/aside*' -o -name 'replaced-*' \) -exec sha256sum {} + | sort
@@ -178,7 +192,7 @@ check() {
         ./counter n1 >counts
         grep -qx "found $(cat stored-count)" counts || die "the replica's count is not $(cat stored-count): $(cat counts)"
         ;;
-    restored | kept | suspect | unsaved | replaced | aside) "check_$1" ;;
+    restored | kept | suspect | unsaved | replaced | aside | callers) "check_$1" ;;
     sqlite | stranded) "check_$1" 2> >(grep -v 'there is no key' >&2) ;;
     bookmark) reports 'count 7 applied 1 loaded 0' add report ;;
     lost)
@@ -204,7 +218,7 @@ shift
 for version; do
     for archive in "$here/stored/$version"*.tar.xz; do
         name=$(basename "$archive" .tar.xz)
-        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect|unsaved|replaced|assumed|copying|aside|stranded)$ && ! -d $prefix/include ]]; then
+        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect|unsaved|replaced|assumed|copying|aside|stranded|callers)$ && ! -d $prefix/include ]]; then
             echo "$name: left out, because $prefix has no headers"
             continue
         fi

@@ -27,7 +27,7 @@ fields() {
 }
 
 for command in raftd raftctl\ {format,inspect,verify,put,get,list,delete,load,status,member,snapshot,backup,transfer,key,replay,decode,log,serve,upgrade} \
-    raftctl\ {restore,member\ {list,add,remove,move,promote,demote}}; do
+    raftctl\ {restore,submit,query,member\ {list,add,remove,move,promote,demote}}; do
     if $command --help >/dev/null 2>&1; then options "$command"; fi # an earlier release has fewer commands
 done | sort -u
 
@@ -144,6 +144,19 @@ END
             DGRAFT_SERVERS=127.83.0.1:7001 raftctl $command --json --timeout 60 | fields "${command%% *}" | grep -v ' servers\.\[\]\.why ' | sort -u
         done
     fi
+fi
+# Since 0.5.0.
+if raftctl submit --help >/dev/null 2>&1 && "$servers/raftctl" submit --help >/dev/null 2>&1; then
+    DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
+raftctl key callers cluster.key callers.key
+raftctl key callers cluster.key callers.key
+raftctl get lock --local --default value
+raftctl get missing --local
+raftctl list --local
+raftctl submit one two
+raftctl submit command --retry nonsense
+raftctl query one two
+END
 fi
 stop TERM 1
 if [ $# -eq 1 ]; then

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""scenes.py FOLDER [--long] [--old SERVICE] [CLASS...]: tests caller.h with real processes.
+"""scenes.py FOLDER [--long] [--old SERVICE] [--old-client CLIENT] [CLASS...]: tests caller.h with real processes.
 
 FOLDER has the programs of this folder. --long runs 100,000 commands under 20 kills, and a crowd of 10,000. --old names
-a caller_service that was built against a release without callers.
+a caller_service that was built against a release: without callers for Mixed, and with them for Versions. --old-client
+names a caller_client of that release.
 """
 import argparse
 import os
@@ -18,6 +19,7 @@ parser = argparse.ArgumentParser(usage=__doc__)
 parser.add_argument("folder", type=os.path.abspath)
 parser.add_argument("--long", action="store_true")
 parser.add_argument("--old", type=os.path.abspath)
+parser.add_argument("--old-client", type=os.path.abspath)
 given, chosen = parser.parse_known_args()
 PROGRAMS = Path(given.folder)
 MIB = 2**20
@@ -227,6 +229,36 @@ class Mixed(Scene):
         service.transfer(2)
         self.expect_calls_to_work(lasting)
         self.assertEqual(service.tallies(), {(5, 0)})
+
+
+class Versions(Scene):
+    def test_callers_of_both_versions_work_with_leaders_of_both(self):
+        service = self.service()
+        service.start(1, given.old)
+        service.start(2)
+        service.start(3)
+        callers = [service.caller(given.old_client), service.caller()]
+        for leader in 1, 2:
+            service.transfer(leader)
+            for caller in callers:
+                self.expect_calls_to_work(caller)
+                self.expect(call(caller, "query", MIB, "echo", MIB), DONE, reply_size=MIB)
+                self.expect(call(caller, "submit 0 forbidden"), NOT_DONE, "there is no such command")
+        self.assertEqual(service.tallies(), {(4, 0)})
+
+    def test_a_retry_learns_the_outcome_from_the_other_version(self):
+        service = self.service()
+        service.start(1, given.old)
+        service.start(2)
+        service.start(3)
+        clients = {1: given.old_client, 2: None}
+        for total, (first, second) in enumerate([(1, 2), (2, 1)], 1):
+            service.transfer(first)
+            unknown = self.leave_unknown(service, service.caller(clients[first], timeout=500), "hold 0")
+            until("the command to be applied", lambda: service.tallies() == {(total, 0)})
+            service.transfer(second)
+            self.expect(self.retry(service.caller(clients[second]), unknown, "hold 0"), DONE, total=total)
+        self.assertEqual(service.tallies(), {(2, 0)})
 
 
 class Threads(Scene):
