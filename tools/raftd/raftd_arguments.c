@@ -109,7 +109,7 @@ static const struct argp_option options[] = {
      "Read this much stored data per hour, to find damage while other nodes still have the data (0 to 1T; 1G)", 0},
     {"store-mib", OPTION_STORE, "MIB", 0,
      "Refuse `put`, but not `delete`, when keys and values would take more memory than this (0: no limit; default: "
-     "three quarters of this process's memory limit)",
+     "three quarters of this process's memory limit). They never get more than two fifths of the volume",
      0},
     {"record", OPTION_RECORD, "FILE", 0, "Keep a flight record here, for `raftctl replay`", 0},
     {"record-mib", OPTION_RECORD_BYTES, "MIB", 0, "Size of the flight record (2M to 64G; 8M)", 0},

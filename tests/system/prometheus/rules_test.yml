@@ -245,3 +245,24 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="DgraftHistoryShort"}', value: 1}
+
+  - name: the remedy for a full store names the limit that binds
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x7}
+      - {series: 'dgraft_store_bytes{node="1"}', values: 90000000x7}
+      - {series: 'dgraft_store_max_bytes{node="1"}', values: 100000000x7}
+      - {series: 'dgraft_store_limit_info{node="1",limit="volume"}', values: 1x7}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x7}
+      - {series: 'dgraft_store_bytes{node="2"}', values: 90000000x7}
+      - {series: 'dgraft_store_max_bytes{node="2"}', values: 100000000x7}
+    alert_rule_test:
+      - alertname: DgraftStoreNearlyFull
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: demo, node: "1", limit: volume}
+            exp_annotations:
+              summary: "Cluster demo: the store of node 1 is nearly full. Enlarge the volumes, or delete keys."
+          - exp_labels: {severity: warning, cluster: demo, node: "2"}
+            exp_annotations:
+              summary: "Cluster demo: the store of node 2 is nearly full. Raise --store-mib, or delete keys."

@@ -1,21 +1,28 @@
-"""raftd keeps reads and deletes when its volume fills, and answers local reads without a majority.
+"""raftd and a replica work on small volumes. raftd keeps reads and deletes when its volume fills, says so in its
+status, and answers local reads without a majority.
 
-    volume.py RAFTCTL RAFTD
+    volume.py RAFTCTL RAFTD FAULTY_HOST SMALL_REPLICA
 """
 
+import json
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import PATIENCE, Nodes, fill_disk, small_disk, until, use_own_mounts
+from harness import PATIENCE, Nodes, fill_disk, member_list, run, small_disk, until, use_own_mounts
 
 CLIENTS = 4
 
 
 class Stage(Nodes):
+    def disk(self, name, mib):
+        return self.enter_context(small_disk(self.directory / f"disk{name}", mib))
+
+    def status(self):
+        return json.loads(self.raftctl("status", "--json", "-s", ",".join(self.at.values()), code=None))
+
     def begin(self, count, mib, port):
         for n in range(1, count + 1):
-            self.enter_context(small_disk(self.directory / f"disk{n}", mib))
-            (self.directory / f"disk{n}" / "node").mkdir()
+            (self.disk(n, mib) / "node").mkdir()
             (self.directory / f"n{n}").symlink_to(f"disk{n}/node")
         self.format(count, port)
         for n in self.at:
@@ -43,8 +50,36 @@ def own_data_fills_the_volume(stage):
         list(pool.map(lambda _: stage.ask("put", keys[0], "@large"), range(130)))  # more than the free space
     assert stage.ask("get", "greeting") == "hello"
     assert "disk is too full" in stage.ask("put", "more", "@large", code=1)
+    until("the status to say so", lambda: stage.status()["writes"] == "store_full")
+    assert "larger volumes" in stage.ask("status", code=1)
     stage.ask("delete", keys[0])
     stage.ask("put", "more", "@large")
+
+
+def the_smallest_volume_works_after_a_restore(stage):
+    def overwrite():
+        with ThreadPoolExecutor(CLIENTS) as pool:
+            list(pool.map(lambda _: stage.ask("put", "key.0", "@large"), range(30)))
+        assert "disk is too full" in stage.ask("put", "more", "@large", code=1)
+        assert "No space" not in stage.nodes[1].log()
+
+    stage.begin(1, 16, 7020)
+    stage.fill("key")
+    overwrite()
+    stage.nodes[1].stop()
+    new = stage.disk("new", 16) / "node"
+    stage.raftctl("restore", new, "--from", "n1", "--cluster", "again", "--node", 1, "--members", member_list(1, 7020))
+    (stage.directory / "n1").unlink()
+    (stage.directory / "n1").symlink_to(new)
+    stage.start(1)
+    overwrite()
+
+
+def a_replica_works_on_four_mib(stage):
+    program, backup = sys.argv[4], stage.directory / "backup"
+    said = run(program, stage.disk(1, 4) / "replica", 10000, backup)  # 5 MB of commands
+    said += run(program, stage.disk(2, 4) / "replica", 10000, stage.directory / "second", backup)
+    assert "counted to 20000" in said and "No space" not in said, said
 
 
 def other_files_fill_the_leaders_volume(stage):
@@ -63,6 +98,7 @@ def other_files_fill_the_leaders_volume(stage):
 
 
 use_own_mounts()
-for case in own_data_fills_the_volume, other_files_fill_the_leaders_volume:
+for case in (own_data_fills_the_volume, the_smallest_volume_works_after_a_restore, a_replica_works_on_four_mib,
+             other_files_fill_the_leaders_volume):
     with Stage(*sys.argv[1:3]) as nodes:
         case(nodes)

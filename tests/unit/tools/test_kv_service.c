@@ -473,6 +473,25 @@ Test(full_store, takes_what_does_not_grow_it_and_refuses_the_rest, .init = open_
     end(4, DGRAFT_PROPOSAL_COMMITTED, 0, 1);
 }
 
+Test(full_store, lets_a_put_wait_if_those_under_way_could_fill_it, .init = open_full, .fini = close_all)
+{
+    ask(3, KV_PUT, "c", "value");
+    ask(4, KV_PUT, "d", "value");
+    expect_answer(3, 4, DGRAFT_CLIENT_BUSY);
+    cr_assert_eq(driver->proposal_count, 3);
+    end(2, DGRAFT_PROPOSAL_COMMITTED, 0, 1);
+}
+
+Test(full_store, lets_puts_wait_on_a_full_disk_and_takes_deletes, .init = open_full, .fini = close_all)
+{
+    driver->status.lacks_room = true;
+    ask(3, KV_PUT, "a", "other");
+    expect_answer(3, 3, DGRAFT_CLIENT_BUSY);
+    ask(4, KV_DELETE, "b", NULL);
+    cr_assert_eq(driver->proposal_count, 3);
+    end(2, DGRAFT_PROPOSAL_COMMITTED, 0, 1);
+}
+
 /* Its store may be older than the leader's: the driver says who leads. */
 Test(full_store, only_a_leader_refuses, .init = open_full, .fini = close_all)
 {

@@ -1,5 +1,6 @@
 /* What `raftctl status` says about nodes that have lost their files, and about members that run out of memory. */
 #include <status_verdict.h>
+#include <status_writes.h>
 
 #include <criterion/criterion.h>
 #include <string.h>
@@ -129,4 +130,37 @@ Test(status_advice, a_full_leader_is_named_besides_a_member_with_less_memory)
     cr_assert_eq(nodes_with(STATUS_CAUSE_STORE_FULL), 1, "%s", verdict);
     change(3, MEMORY(100, 16));
     cr_assert_eq(nodes_with(STATUS_CAUSE_STORE_FULL), 13, "%s", verdict);
+}
+
+Test(status_advice, the_remedy_for_a_full_store_names_the_limit_that_binds)
+{
+    change(1, MEMORY(100, 100));
+    cr_assert_eq(nodes_with(STATUS_CAUSE_STORE_FULL), 1, "%s", verdict);
+    cr_assert(strstr(verdict, "--store-mib") != NULL && strstr(verdict, "volume") == NULL, "%s", verdict);
+    change(1, "{\"kv\":{\"memory\":100000000,\"memory_max\":100000000,\"limit\":\"volume\"}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_STORE_FULL), 1, "%s", verdict);
+    cr_assert(strstr(verdict, "--store-mib") == NULL && strstr(verdict, "volume") != NULL, "%s", verdict);
+}
+
+Test(status_advice, a_wait_for_a_snapshot_is_a_note_until_the_leader_calls_it_a_fault)
+{
+    uint64_t since_ms;
+    change(1, "{\"health\":{\"snapshot_wait_ms\":3000}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_SNAPSHOT_WAIT), 1, "%s", verdict);
+    cr_assert(judged.healthy && status_writes_of(&judged, &since_ms) == STATUS_WRITES_WORK);
+    change(1, "{\"healthy\":false,\"health\":{\"snapshot_wait_ms\":11000,\"cause\":\"writes_wait_for_snapshot\"}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_WRITES_WAIT), 1, "%s", verdict);
+    cr_assert_eq(nodes_with(STATUS_CAUSE_UNHEALTHY), 0, "%s", verdict);
+    cr_assert(!judged.healthy && status_writes_of(&judged, &since_ms) == STATUS_WRITES_STOPPED && since_ms == 11000);
+}
+
+Test(status_advice, writes_have_stopped_if_the_log_of_the_leader_of_raftd_has_no_room)
+{
+    uint64_t since_ms;
+    change(2, "{\"disk\":{\"lacks_room\":true,\"log_lacks_room\":true}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_DISK_SHORT), 2, "%s", verdict);
+    cr_assert_eq(status_writes_of(&judged, &since_ms), STATUS_WRITES_WORK);
+    change(1, "{\"disk\":{\"lacks_room\":true,\"log_lacks_room\":true}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_DISK_SHORT), 12, "%s", verdict);
+    cr_assert_eq(status_writes_of(&judged, &since_ms), STATUS_WRITES_STOPPED);
 }

@@ -339,8 +339,9 @@ Test(kv_client, tells_unreachable_in_doubt_and_not_done_apart)
         enum kv_fate fate;
     } cases[] = {{IS_SILENT, IS_SILENT, KV_UNREACHABLE},   {IS_BUSY, IS_BUSY, KV_REFUSED},
                  {KNOWS_NOBODY, KNOWS_NOBODY, KV_REFUSED}, {IS_UNSURE, IS_BUSY, KV_REFUSED},
-                 {IS_SILENT, IS_BUSY, KV_REFUSED},         {ANSWERS, IS_BUSY, KV_IN_DOUBT},
-                 {ANSWERS, KNOWS_NOBODY, KV_IN_DOUBT},     {ANSWERS, IS_SILENT, KV_IN_DOUBT}};
+                 {IS_SILENT, IS_BUSY, KV_REFUSED},         {ANSWERS, IS_BUSY, KV_REFUSED},
+                 {ANSWERS, KNOWS_NOBODY, KV_REFUSED},      {ANSWERS, IS_UNSURE, KV_IN_DOUBT},
+                 {ANSWERS, IS_SILENT, KV_IN_DOUBT}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct kv_client *client = open_new(1, 1, 700 * MS);
         fakes[0].manner = cases[i].first;
@@ -351,9 +352,26 @@ Test(kv_client, tells_unreachable_in_doubt_and_not_done_apart)
         run(client, 1, &ask);
         cr_assert_eq(ask.fate, cases[i].fate, "case %zu: %d, %s", i, (int)ask.fate, ask.why);
         cr_assert_not_null(strstr(ask.why, fakes[0].address), "%s", ask.why);
-        cr_assert_eq(strstr(ask.why, "\"try again\"") != NULL, cases[i].later == IS_BUSY, "%s", ask.why);
+        cr_assert_eq(strstr(ask.why, "\"try again\"") != NULL, cases[i].later == IS_BUSY || cases[i].later == IS_UNSURE,
+                     "%s", ask.why);
         cr_assert(dgraft_client_ask_timed_out(&ask));
         cr_assert_geq(fake_now_ns - begun, 700 * MS);
+        close_all(client, 1);
+    }
+}
+
+Test(kv_client, is_in_doubt_about_a_put_if_one_try_was_not_answered_and_skips_its_sequence_in_any_case)
+{
+    for (unsigned unanswered = 0; unanswered < 2; unanswered++) {
+        struct kv_client *client = open_all(1, 1, 700 * MS);
+        fakes[0].manner = IS_SILENT;
+        fakes[0].until = fakes[0].requests + 1 + unanswered;
+        fakes[0].later = IS_BUSY;
+        struct kv_ask ask = put_ask();
+        run(client, 1, &ask);
+        cr_assert_eq(dgraft_client_ask_end(&ask), unanswered > 0 ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE, "%s",
+                     ask.why);
+        cr_assert_geq(client->sequence, ask.sequence + KV_SESSION_WINDOW);
         close_all(client, 1);
     }
 }
