@@ -58,9 +58,9 @@ static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, si
 static void step_proposals(struct dgraft_driver *driver, size_t *budget)
 {
     if (driver->base.calls.caller.collect != NULL) {
-        size_t outside = *budget; /* these come from other processes, which must not starve the member's own commands */
+        size_t callers_budget = *budget; /* other processes must not starve the member's own commands */
         dgraft_proposals_refuse_stale(&driver->requests, driver->forwarder.term);
-        step_next_proposals(driver, dgraft_proposals_take_in(&driver->requests), &outside);
+        step_next_proposals(driver, dgraft_proposals_take_in(&driver->requests), &callers_budget);
         dgraft_driver_forward(driver, budget);
         return;
     }

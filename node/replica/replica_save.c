@@ -71,7 +71,7 @@ static void begin_replacing(struct dgraft_replica *replica, const char *function
 {
     dgraft_replica_enter(replica, "save");
     dgraft_replica_await_thaw(replica);
-    dgraft_outside_replies_clear(&replica->pool->outside.replies);
+    dgraft_callers_replies_clear(&replica->pool->callers.replies);
     atomic_store(&replica->lost, false);
     atomic_store(&replica->mark.applies, true);
     dgraft_replica_distrust(replica);

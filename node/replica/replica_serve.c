@@ -102,7 +102,7 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
     case CALLER_CLOSE:
     case CALLER_SUBMIT:
     case CALLER_QUERY:
-        dgraft_outside_serve(replica, driver, request);
+        dgraft_callers_serve(replica, driver, request);
         return;
     case REPLICA_WHO:
         dgraft_replica_answer_who(replica, driver, request);

@@ -86,13 +86,13 @@ static bool collect(void *context, struct dgraft_driver *driver)
     if (replica->pool == NULL) {
         return false;
     }
-    dgraft_outside_collect(&replica->pool->outside, driver);
-    return replica->pool->outside.ready.first != NULL;
+    dgraft_callers_collect(&replica->pool->callers, driver);
+    return replica->pool->callers.ready.first != NULL;
 }
 
 static void call_program(void *replica)
 {
-    dgraft_outside_deliver(replica);
+    dgraft_callers_deliver(replica);
 }
 
 /* Refuses the commands whose last byte is odd. */
@@ -152,7 +152,7 @@ static void close_program(struct program *program)
         require(!program->proposals[i].waits);
     }
     const struct call_pool *pool = program->replica.pool;
-    require(pool == NULL || (pool->outside.openings == 0 && pool->outside.evictions == 0));
+    require(pool == NULL || (pool->callers.openings == 0 && pool->callers.evictions == 0));
     dgraft_calls_close(&program->replica);
     dgraft_admin_free(program->admin);
     kv_service_free(program->service);

@@ -16,9 +16,9 @@
 #ifndef REPLICA_CALL_H
 #define REPLICA_CALL_H
 
+#include "callers.h"
 #include "driver_private.h"
 #include "metrics_record.h"
-#include "replica_outside.h"
 #include "replica_replies.h"
 #include "replica_state.h"
 
@@ -125,7 +125,7 @@ struct call_pool {
     uint32_t ended;              /* bits of the callers that are still to be woken */
     bool rebuilds;               /* the state is lost, or older than one that was read */
     struct kept_replies replies;
-    struct outside outside;
+    struct callers callers;
     bool uses_context;    /* `apply` has asked for its context */
     bool pretends_caller; /* see dgraft_calls_pretend_caller */
     void *pretended_argument;
@@ -199,7 +199,7 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
 /* Ends a batch that has failed, if one is open. */
 void dgraft_calls_roll_back(struct dgraft_replica *replica);
 /* Calls `query`, which leaves its answer or its refusal in the request. */
-void dgraft_calls_query(struct outside_request *request);
+void dgraft_calls_query(struct caller_request *request);
 /* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
 void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);
 

@@ -17,7 +17,7 @@ struct applying {
 static _Thread_local struct applying *applying;
 
 /* The question whose `query` runs on this thread, unless it was refused. */
-static _Thread_local struct outside_request *asking;
+static _Thread_local struct caller_request *asking;
 
 /* Returns the call that is a proposal's context; NULL if it is a request of another member. */
 static struct call *call_of(struct call_pool *pool, void *proposal)
@@ -81,8 +81,8 @@ static void apply_command(struct dgraft_replica *replica, struct applying *now, 
     const bool awaited = replies->count > 0 && dgraft_replies_have(replies, &head);
     now->call = call_of(now->pool, entry->proposal);
     now->holds = false;
-    const bool is_outside = now->call == NULL && !awaited && dgraft_outside_wants_reply(replica, entry);
-    now->reply = (struct call_reply){.known = now->call != NULL || awaited || is_outside};
+    const bool is_from_caller = now->call == NULL && !awaited && dgraft_callers_wants_reply(replica, entry);
+    now->reply = (struct call_reply){.known = now->call != NULL || awaited || is_from_caller};
     if (now->call != NULL && (now->pool->uses_context || now->call->argument != NULL)) {
         (void)hold_caller(now);
     }
@@ -100,8 +100,8 @@ static void apply_command(struct dgraft_replica *replica, struct applying *now, 
         free(dgraft_replies_take(replies, &head).bytes);
     } else if (awaited) {
         dgraft_replies_keep(replies, &head, &now->reply);
-    } else if (is_outside) {
-        dgraft_outside_take_reply(&now->pool->outside, entry, &now->reply);
+    } else if (is_from_caller) {
+        dgraft_callers_take_reply(&now->pool->callers, entry, &now->reply);
     }
 }
 
@@ -196,12 +196,12 @@ void dgraft_replica_reply(const void *bytes, size_t size)
 void dgraft_replica_refuse(const char *why)
 {
     if (asking != NULL) {
-        dgraft_outside_reject(asking, why != NULL ? why : "");
+        dgraft_callers_reject(asking, why != NULL ? why : "");
         asking = NULL;
     }
 }
 
-void dgraft_calls_query(struct outside_request *request)
+void dgraft_calls_query(struct caller_request *request)
 {
     struct dgraft_replica *replica = request->replica;
     atomic_store_explicit(&replica->function, "query", memory_order_relaxed);

@@ -30,7 +30,7 @@ void dgraft_calls_close(struct dgraft_replica *replica)
         free(pool->calls[i].reply.bytes);
     }
     dgraft_replies_free(&pool->replies);
-    dgraft_outside_free(&pool->outside);
+    dgraft_callers_free(&pool->callers);
     free(replica->lost_why);
     free(replica->mark.place);
     for (int place = 0; place < PLACE_KINDS; place++) {

@@ -192,8 +192,8 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
         }
     }
     dgraft_calls_wake(pool);
-    dgraft_outside_collect(&pool->outside, driver);
-    return dgraft_replica_note_leader(replica) || pool->ready.first != NULL || pool->outside.ready.first != NULL ||
+    dgraft_callers_collect(&pool->callers, driver);
+    return dgraft_replica_note_leader(replica) || pool->ready.first != NULL || pool->callers.ready.first != NULL ||
            expiry_due_in_ns(replica) == 0;
 }
 
@@ -202,7 +202,7 @@ static dgraft_time_ns due_in_ns(void *context)
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
     if (atomic_load(&pool->incoming) != NULL || atomic_load(&pool->withdrawn) || pool->ready.first != NULL ||
-        pool->outside.ready.first != NULL || pool->outside.answered.first != NULL || pool->ended != 0 ||
+        pool->callers.ready.first != NULL || pool->callers.answered.first != NULL || pool->ended != 0 ||
         dgraft_replica_has_new_leader(replica)) {
         return 0;
     }
@@ -309,7 +309,7 @@ static void deliver_results(void *context)
     if (expiry_due_in_ns(replica) == 0) {
         expire_calls(replica);
     }
-    dgraft_outside_deliver(replica);
+    dgraft_callers_deliver(replica);
     dgraft_replica_return(replica);
 }
 

@@ -1,7 +1,7 @@
 /* What a seed draws for the act "callers", what its operator does, and when calls must succeed (sim_callers.h). */
 #include "sim_callers.h"
 
-#include "replica_outside.h"
+#include "callers.h"
 #include "sessions.h"
 
 #include <driver_private.h>
@@ -138,7 +138,7 @@ static void wake_callers_at_risk(struct sim_life_world *world, const struct sess
     dgraft_index idlest[2 * CROWD_BURST];
     const uint32_t listed = sizeof idlest / sizeof idlest[0];
     const bool is_full =
-        dgraft_sessions_list(sessions, CALLER_SESSION_NS, UINT64_MAX, idlest, listed) >= OUTSIDE_SESSIONS_MAX - listed;
+        dgraft_sessions_list(sessions, CALLER_SESSION_NS, UINT64_MAX, idlest, listed) >= CALLER_SESSIONS_MAX - listed;
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         struct sim_callers_client *client = &world->callers->clients[i];
         bool is_at_risk = false;
@@ -160,7 +160,7 @@ static bool keeps_sessions(const struct sim_life_member *leader, const dgraft_in
 {
     const struct sessions *sessions = sessions_of(leader);
     if (dgraft_sessions_list(sessions, CALLER_SESSION_NS, UINT64_MAX, NULL, 0) >
-        OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX) {
+        CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX) {
         return sim_life_fail(leader, "I-CALL-CROWD", "has too many sessions of callers");
     }
     for (uint32_t i = 0; i < own_count; i++) {

@@ -1,19 +1,19 @@
-/* Keeps the replies to callers' newest commands (replica_outside_replies.h). */
-#include "replica_outside_replies.h"
+/* Keeps the replies to callers' newest commands (callers_replies.h). */
+#include "callers_replies.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-struct outside_reply {
-    struct outside_reply *older;
-    struct outside_reply *newer;
+struct caller_reply {
+    struct caller_reply *older;
+    struct caller_reply *newer;
     dgraft_index index;
     size_t size;
     bool known;
     uint8_t bytes[];
 };
 
-static void drop_item(struct outside_replies *table, struct outside_reply *item)
+static void drop_item(struct caller_replies *table, struct caller_reply *item)
 {
     *(item != table->oldest ? &item->older->newer : &table->oldest) = item->newer;
     *(item != table->newest ? &item->newer->older : &table->newest) = item->older;
@@ -21,7 +21,7 @@ static void drop_item(struct outside_replies *table, struct outside_reply *item)
     free(item);
 }
 
-void dgraft_outside_replies_keep(struct outside_replies *table, dgraft_index index, const struct call_reply *reply)
+void dgraft_callers_replies_keep(struct caller_replies *table, dgraft_index index, const struct call_reply *reply)
 {
     while (table->newest != NULL && table->newest->index >= index) {
         drop_item(table, table->newest); /* its batch has failed, and is applied again */
@@ -32,30 +32,30 @@ void dgraft_outside_replies_keep(struct outside_replies *table, dgraft_index ind
     if (reply->known && reply->size == 0) {
         return;
     }
-    struct outside_reply *item = malloc(sizeof *item + reply->size);
+    struct caller_reply *item = malloc(sizeof *item + reply->size);
     if (item == NULL) {
-        dgraft_outside_replies_clear(table);
+        dgraft_callers_replies_clear(table);
         return;
     }
-    *item = (struct outside_reply){.older = table->newest, .index = index, .size = reply->size, .known = reply->known};
+    *item = (struct caller_reply){.older = table->newest, .index = index, .size = reply->size, .known = reply->known};
     if (reply->size > 0) {
         memcpy(item->bytes, reply->bytes, reply->size);
     }
     *(table->newest != NULL ? &table->newest->newer : &table->oldest) = item;
     table->newest = item;
     table->bytes += sizeof *item + item->size;
-    while (table->oldest != NULL && table->bytes > OUTSIDE_REPLIES_BYTES_MAX) {
+    while (table->oldest != NULL && table->bytes > CALLER_REPLIES_BYTES_MAX) {
         table->complete_from = table->oldest->index + 1;
         drop_item(table, table->oldest);
     }
 }
 
-struct call_reply dgraft_outside_replies_find(const struct outside_replies *table, dgraft_index index)
+struct call_reply dgraft_callers_replies_find(const struct caller_replies *table, dgraft_index index)
 {
     if (table->complete_from == 0 || index < table->complete_from) {
         return (struct call_reply){.known = false};
     }
-    struct outside_reply *item = table->newest;
+    struct caller_reply *item = table->newest;
     while (item != NULL && item->index > index) {
         item = item->older;
     }
@@ -65,7 +65,7 @@ struct call_reply dgraft_outside_replies_find(const struct outside_replies *tabl
     return (struct call_reply){.bytes = item->bytes, .size = item->size, .known = item->known};
 }
 
-void dgraft_outside_replies_clear(struct outside_replies *table)
+void dgraft_callers_replies_clear(struct caller_replies *table)
 {
     while (table->oldest != NULL) {
         drop_item(table, table->oldest);

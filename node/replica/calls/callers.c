@@ -1,4 +1,4 @@
-/* Decides about callers' requests, and calls `accept` and `query` (replica_outside.h). */
+/* Decides about callers' requests, and calls `accept` and `query` (callers.h). */
 #include "replica_call.h"
 #include "sessions.h"
 
@@ -9,20 +9,20 @@
 #define DELIVER_NS       (10 * NS_PER_MS) /* then commands are applied again, and answers are sent */
 #define ABANDONED_NS     (5 * NS_PER_S)   /* a caller that still waits repeats its request more often */
 
-_Static_assert(OUTSIDE_SESSIONS_MAX + OUTSIDE_OPENINGS_MAX +
+_Static_assert(CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX +
                        DGRAFT_MEMBERS_MAX * (FORWARD_COMMANDS_MAX / SESSION_WINDOW + 1) <
                    SESSIONS_MAX,
                "callers leave room for the sessions of all members");
 
-static struct outside *outside_of(const struct outside_request *request)
+static struct callers *callers_of(const struct caller_request *request)
 {
-    return &request->replica->pool->outside;
+    return &request->replica->pool->callers;
 }
 
 /* Answers. Each function whose name begins with "answer" is the last to use its request. */
 
 /* Returns false if the sender has no room for so large an answer now. */
-static bool try_answer(const struct outside_request *request, const void *bytes, size_t size)
+static bool try_answer(const struct caller_request *request, const void *bytes, size_t size)
 {
     struct dgraft_client_answer answer = request->to.answer;
     answer.result = DGRAFT_CLIENT_OK;
@@ -32,47 +32,47 @@ static bool try_answer(const struct outside_request *request, const void *bytes,
 }
 
 /* Many large replies at once would leave the table before their requests are repeated, so a request keeps its own. */
-static void answer_with_reply(struct outside_request *request, const void *bytes, size_t size)
+static void answer_with_reply(struct caller_request *request, const void *bytes, size_t size)
 {
     if (try_answer(request, bytes, size)) {
-        dgraft_outside_release(request);
+        dgraft_callers_release(request);
     } else {
-        dgraft_outside_hold(request, bytes, size);
+        dgraft_callers_hold(request, bytes, size);
     }
 }
 
-static void answer_plainly(struct outside_request *request, enum dgraft_client_result result)
+static void answer_plainly(struct caller_request *request, enum dgraft_client_result result)
 {
     if (request->to.to.size != 0) {
         reply_bytes(request->to, result, NULL, 0);
     }
-    dgraft_outside_release(request);
+    dgraft_callers_release(request);
 }
 
-static void answer_refusal(struct outside_request *request, enum caller_refusal refusal, const void *bytes, size_t size)
+static void answer_refusal(struct caller_request *request, enum caller_refusal refusal, const void *bytes, size_t size)
 {
     struct reply to = request->to;
     to.answer.index = refusal;
     reply_bytes(to, DGRAFT_CLIENT_REFUSED, bytes, size);
-    dgraft_outside_release(request);
+    dgraft_callers_release(request);
 }
 
-static void answer_not_leader(struct outside_request *request, dgraft_node_id leader)
+static void answer_not_leader(struct caller_request *request, dgraft_node_id leader)
 {
     if (request->to.to.size != 0) {
         reply_not_leader(request->to, leader);
     }
-    dgraft_outside_release(request);
+    dgraft_callers_release(request);
 }
 
 /* A request that has proposed the command has its reply. A repeated one finds it in the table, unless it is gone. */
-static void answer_done(struct outside_request *request, dgraft_index index, const struct dgraft_remembered *result)
+static void answer_done(struct caller_request *request, dgraft_index index, const struct dgraft_remembered *result)
 {
     const struct dgraft_remembered *lost = dgraft_sessions_lost_answer();
     const struct call_reply *reply = &request->reply;
     struct call_reply kept;
     if (!reply->known) {
-        kept = dgraft_outside_replies_find(&outside_of(request)->replies, index);
+        kept = dgraft_callers_replies_find(&callers_of(request)->replies, index);
         reply = &kept;
     }
     const bool result_lost =
@@ -98,10 +98,10 @@ static void answer_done(struct outside_request *request, dgraft_index index, con
 
 static void proposal_answered(void *context, const struct dgraft_proposal_answer *answer)
 {
-    struct outside_request *request = context;
+    struct caller_request *request = context;
     const uint32_t kind = request->to.answer.kind;
-    outside_of(request)->openings -= kind == CALLER_OPEN;
-    outside_of(request)->evictions -= request->to.to.size == 0;
+    callers_of(request)->openings -= kind == CALLER_OPEN;
+    callers_of(request)->evictions -= request->to.to.size == 0;
     switch (answer->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
         if (kind == CALLER_SUBMIT) {
@@ -129,7 +129,7 @@ static void proposal_answered(void *context, const struct dgraft_proposal_answer
 }
 
 /* Returns whether the driver has taken the proposal. Otherwise the request has ended. */
-static bool propose(struct outside_request *request)
+static bool propose(struct caller_request *request)
 {
     const struct dgraft_client_answer *name = &request->to.answer;
     struct dgraft_proposal *proposal = &request->proposal;
@@ -153,11 +153,11 @@ static bool propose(struct outside_request *request)
     return status == DGRAFT_OK;
 }
 
-static void decide(struct outside_request *request, dgraft_term confirmed_term);
+static void decide(struct caller_request *request, dgraft_term confirmed_term);
 
 static void read_ready(void *context, enum dgraft_status status, dgraft_node_id leader)
 {
-    struct outside_request *request = context;
+    struct caller_request *request = context;
     if (status == DGRAFT_OK) {
         decide(request, request->term);
     } else if (status == DGRAFT_STATUS_BUSY) {
@@ -168,7 +168,7 @@ static void read_ready(void *context, enum dgraft_status status, dgraft_node_id 
 }
 
 /* Decides again when this member has applied all that is committed by now. */
-static void confirm(struct outside_request *request)
+static void confirm(struct caller_request *request)
 {
     request->read = (struct dgraft_read){.context = request, .ready = read_ready};
     if (dgraft_driver_read(request->to.driver, &request->read) != DGRAFT_OK) {
@@ -178,9 +178,9 @@ static void confirm(struct outside_request *request)
 
 /* Sessions. */
 
-static bool has_room_for_session(const struct outside *outside, uint32_t callers_sessions)
+static bool has_room_for_session(const struct callers *callers, uint32_t callers_sessions)
 {
-    return callers_sessions + outside->openings < OUTSIDE_SESSIONS_MAX + outside->evictions;
+    return callers_sessions + callers->openings < CALLER_SESSIONS_MAX + callers->evictions;
 }
 
 /* Closes the callers' sessions that have been idle longest, and returns whether that makes room for one more. It never
@@ -193,38 +193,38 @@ static bool has_room_for_session(const struct outside *outside, uint32_t callers
  * A session that was just used is spared for the same reason: see CALLER_EVICT_AFTER_NS. */
 static bool evict_idle_sessions(struct dgraft_replica *replica, const struct sessions *sessions)
 {
-    struct outside *outside = &replica->pool->outside;
-    struct outside_users users;
-    dgraft_index idle[2 * OUTSIDE_OPENINGS_MAX] = {0};
+    struct callers *callers = &replica->pool->callers;
+    struct caller_users users;
+    dgraft_index idle[2 * CALLER_OPENINGS_MAX] = {0};
     const uint32_t listed = sizeof idle / sizeof idle[0];
-    if (sessions->count + outside->openings < OUTSIDE_SESSIONS_MAX) {
+    if (sessions->count + callers->openings < CALLER_SESSIONS_MAX) {
         return true;
     }
-    const uint32_t count = dgraft_sessions_list(sessions, CALLER_SESSION_NS, outside->aged, idle, listed);
-    dgraft_outside_list_users(outside, &users);
-    for (uint32_t i = 0; i < listed && idle[i] != 0 && !has_room_for_session(outside, count); i++) {
+    const uint32_t count = dgraft_sessions_list(sessions, CALLER_SESSION_NS, callers->aged, idle, listed);
+    dgraft_callers_list_users(callers, &users);
+    for (uint32_t i = 0; i < listed && idle[i] != 0 && !has_room_for_session(callers, count); i++) {
         const struct reply nobody = {.driver = replica->driver, .answer = {.client = idle[i], .kind = CALLER_CLOSE}};
-        struct outside_request *eviction =
-            dgraft_outside_may_use(&users, idle[i]) ? NULL : dgraft_outside_take(replica, nobody, NULL, 0);
-        outside->evictions += eviction != NULL && propose(eviction);
+        struct caller_request *eviction =
+            dgraft_callers_may_use(&users, idle[i]) ? NULL : dgraft_callers_take(replica, nobody, NULL, 0);
+        callers->evictions += eviction != NULL && propose(eviction);
     }
-    return has_room_for_session(outside, count);
+    return has_room_for_session(callers, count);
 }
 
-static void open_session(struct outside_request *request, const struct sessions *sessions, dgraft_index applied)
+static void open_session(struct caller_request *request, const struct sessions *sessions, dgraft_index applied)
 {
-    struct outside *outside = outside_of(request);
+    struct callers *callers = callers_of(request);
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(request->replica);
-    if (now_ns - outside->aging_since_ns >= CALLER_EVICT_AFTER_NS) {
-        outside->aged = outside->aging;
-        outside->aging = applied;
-        outside->aging_since_ns = now_ns;
+    if (now_ns - callers->aging_since_ns >= CALLER_EVICT_AFTER_NS) {
+        callers->aged = callers->aging;
+        callers->aging = applied;
+        callers->aging_since_ns = now_ns;
     }
-    if (outside->openings == OUTSIDE_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
+    if (callers->openings == CALLER_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
         answer_plainly(request, DGRAFT_CLIENT_BUSY); /* until other requests have ended, or sessions have aged */
         return;
     }
-    outside->openings += propose(request);
+    callers->openings += propose(request);
 }
 
 /* A caller can use only its own session: not a member's, nor one that a restored cluster has given out again. */
@@ -236,7 +236,7 @@ static bool owns_session(const struct sessions *sessions, const struct dgraft_cl
 
 /* Decisions. */
 
-static void decide_command(struct outside_request *request, const struct sessions *sessions, dgraft_index applied,
+static void decide_command(struct caller_request *request, const struct sessions *sessions, dgraft_index applied,
                            bool is_confirmed)
 {
     const struct dgraft_client_answer *name = &request->to.answer;
@@ -248,7 +248,7 @@ static void decide_command(struct outside_request *request, const struct session
     if (verdict == SESSION_DONE) { /* whatever `accept` would say now */
         answer_done(request, done->position.index, &done->answer);
     } else if (verdict == SESSION_FRESH && request->version == version && !request->is_rejected) {
-        dgraft_outside_push(&outside_of(request)->ready, request);
+        dgraft_callers_push(&callers_of(request)->ready, request);
     } else if (!is_confirmed) { /* a newer leader may have opened the session, or done the command */
         confirm(request);
     } else if (verdict != SESSION_FRESH) {
@@ -263,7 +263,7 @@ static void decide_command(struct outside_request *request, const struct session
 }
 
 /* `confirmed_term` is the one in which this member led when a read for this request began; 0: there was none. */
-static void decide(struct outside_request *request, dgraft_term confirmed_term)
+static void decide(struct caller_request *request, dgraft_term confirmed_term)
 {
     const struct driver_leadership leadership = dgraft_driver_leadership(request->to.driver);
     const uint32_t kind = request->to.answer.kind;
@@ -278,7 +278,7 @@ static void decide(struct outside_request *request, dgraft_term confirmed_term)
     } else if (leadership.is_behind) { /* it rebuilds its state */
         answer_plainly(request, DGRAFT_CLIENT_BUSY);
     } else if (kind == CALLER_QUERY) {
-        dgraft_outside_push(&outside_of(request)->ready, request);
+        dgraft_callers_push(&callers_of(request)->ready, request);
     } else if (kind == CALLER_SUBMIT) {
         decide_command(request, sessions, applied, is_confirmed);
     } else if (kind == CALLER_OPEN) {
@@ -315,17 +315,17 @@ static bool declines(const struct dgraft_replica *replica, const struct dgraft_c
     return true;
 }
 
-static void take_repetition(struct outside_request *request, const struct dgraft_address *source, dgraft_time_ns now_ns)
+static void take_repetition(struct caller_request *request, const struct dgraft_address *source, dgraft_time_ns now_ns)
 {
     request->to.to = *source; /* the caller may have another socket by now, or be another process */
     request->heard_at_ns = now_ns;
     if (request->is_held && try_answer(request, request->bytes.iov_base, request->bytes.iov_len)) {
         request->heard_at_ns = 0;
-        dgraft_outside_release_held(outside_of(request), 1);
+        dgraft_callers_release_held(callers_of(request), 1);
     }
 }
 
-void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
+void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request)
 {
     const struct dgraft_client_request *asked = &request->request;
@@ -340,20 +340,20 @@ void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *
         return;
     }
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
-    struct outside *outside = &replica->pool->outside;
-    if (outside->held.first != NULL && now_ns > ABANDONED_NS && now_ns - outside->swept_at_ns > NS_PER_S) {
-        outside->swept_at_ns = now_ns;
-        dgraft_outside_release_held(outside, now_ns - ABANDONED_NS);
+    struct callers *callers = &replica->pool->callers;
+    if (callers->held.first != NULL && now_ns > ABANDONED_NS && now_ns - callers->swept_at_ns > NS_PER_S) {
+        callers->swept_at_ns = now_ns;
+        dgraft_callers_release_held(callers, now_ns - ABANDONED_NS);
     }
-    struct outside_request *own = dgraft_outside_find(outside, &to.answer);
+    struct caller_request *own = dgraft_callers_find(callers, &to.answer);
     if (own != NULL) {
         take_repetition(own, &to.to, now_ns);
         return;
     }
     const bool has_bytes = asked->kind == CALLER_SUBMIT || asked->kind == CALLER_QUERY;
-    own = has_bytes ? dgraft_outside_take(replica, to, asked->payload + CALLER_HEAD_BYTES,
+    own = has_bytes ? dgraft_callers_take(replica, to, asked->payload + CALLER_HEAD_BYTES,
                                           asked->payload_bytes - CALLER_HEAD_BYTES)
-                    : dgraft_outside_take(replica, to, NULL, 0);
+                    : dgraft_callers_take(replica, to, NULL, 0);
     if (own == NULL) {
         reply_text(to, DGRAFT_CLIENT_BUSY, "");
         return;
@@ -365,7 +365,7 @@ void dgraft_outside_serve(struct dgraft_replica *replica, struct dgraft_driver *
 
 /* The program's functions. */
 
-void dgraft_outside_reject(struct outside_request *request, const char *reason)
+void dgraft_callers_reject(struct caller_request *request, const char *reason)
 {
     dgraft_reply_free(&request->reply);
     request->is_rejected = true;
@@ -373,7 +373,7 @@ void dgraft_outside_reject(struct outside_request *request, const char *reason)
     dgraft_reply_add(&request->reply, reason, strnlen(reason, REASON_BYTES_MAX));
 }
 
-static void call_accept(struct outside_request *request)
+static void call_accept(struct caller_request *request)
 {
     struct dgraft_replica *replica = request->replica;
     atomic_store_explicit(&replica->function, "accept", memory_order_relaxed);
@@ -383,13 +383,13 @@ static void call_accept(struct outside_request *request)
         (void)propose(request);
         return;
     }
-    dgraft_outside_reject(request, reason);
+    dgraft_callers_reject(request, reason);
     confirm(request);
 }
 
 /* The answer waits for the next turn. The repetitions that have arrived meanwhile then find the request under way, and
  * do not make a slow `query` run again. */
-static void call_query(struct outside_request *request)
+static void call_query(struct caller_request *request)
 {
     struct dgraft_replica *replica = request->replica;
     if (!dgraft_calls_lack_state(replica)) {
@@ -398,23 +398,23 @@ static void call_query(struct outside_request *request)
     if (dgraft_calls_lack_state(replica)) {
         dgraft_reply_free(&request->reply);
     }
-    dgraft_outside_push(&outside_of(request)->answered, request);
+    dgraft_callers_push(&callers_of(request)->answered, request);
 }
 
-void dgraft_outside_deliver(struct dgraft_replica *replica)
+void dgraft_callers_deliver(struct dgraft_replica *replica)
 {
-    struct outside_list *ready = &replica->pool->outside.ready;
+    struct caller_list *ready = &replica->pool->callers.ready;
     const dgraft_time_ns began_ns = ready->first != NULL ? dgraft_replica_clock_ns(replica) : 0;
     size_t answered_bytes = 0;
-    while (ready->first != NULL && answered_bytes < OUTSIDE_REPLIES_BYTES_MAX &&
+    while (ready->first != NULL && answered_bytes < CALLER_REPLIES_BYTES_MAX &&
            dgraft_replica_clock_ns(replica) - began_ns < DELIVER_NS) {
-        struct outside_request *request = dgraft_outside_pop(ready);
+        struct caller_request *request = dgraft_callers_pop(ready);
         if (began_ns - request->heard_at_ns > ABANDONED_NS) { /* or an overload would outlast its callers */
-            dgraft_outside_release(request);
+            dgraft_callers_release(request);
         } else if (request->to.answer.kind == CALLER_QUERY) {
             call_query(request);
             answered_bytes += request->reply.size;
-        } else if (request->term != replica->pool->outside.term) {
+        } else if (request->term != replica->pool->callers.term) {
             answer_plainly(request, DGRAFT_CLIENT_BUSY); /* another leader may have refused it meanwhile */
         } else {
             call_accept(request);
@@ -422,14 +422,14 @@ void dgraft_outside_deliver(struct dgraft_replica *replica)
     }
 }
 
-void dgraft_outside_collect(struct outside *outside, const struct dgraft_driver *driver)
+void dgraft_callers_collect(struct callers *callers, const struct dgraft_driver *driver)
 {
     static const char too_large[] = "the answer of `query` is too large: it may have 1048576 bytes (1 MiB)";
-    if (outside->ready.first != NULL) {
-        outside->term = dgraft_driver_leadership(driver).own_term;
+    if (callers->ready.first != NULL) {
+        callers->term = dgraft_driver_leadership(driver).own_term;
     }
-    while (outside->answered.first != NULL) {
-        struct outside_request *request = dgraft_outside_pop(&outside->answered);
+    while (callers->answered.first != NULL) {
+        struct caller_request *request = dgraft_callers_pop(&callers->answered);
         if (!request->reply.known) {
             answer_plainly(request, DGRAFT_CLIENT_BUSY);
         } else if (request->is_rejected) {
@@ -443,18 +443,18 @@ void dgraft_outside_collect(struct outside *outside, const struct dgraft_driver 
 }
 
 /* Members count the sequences of their own commands from 1. */
-bool dgraft_outside_wants_reply(const struct dgraft_replica *replica, const struct dgraft_applied *entry)
+bool dgraft_callers_wants_reply(const struct dgraft_replica *replica, const struct dgraft_applied *entry)
 {
     return replica->program.accept != NULL && entry->sequence >= DGRAFT_SESSION_BLOCKS_FROM;
 }
 
-void dgraft_outside_take_reply(struct outside *outside, const struct dgraft_applied *entry, struct call_reply *reply)
+void dgraft_callers_take_reply(struct callers *callers, const struct dgraft_applied *entry, struct call_reply *reply)
 {
-    struct outside_request *request = dgraft_outside_request_of(outside, entry->proposal);
+    struct caller_request *request = dgraft_callers_request_of(callers, entry->proposal);
     if (reply->size > DGRAFT_CALLER_BYTES_MAX) {
         dgraft_reply_free(reply);
     }
-    dgraft_outside_replies_keep(&outside->replies, entry->position.index, reply);
+    dgraft_callers_replies_keep(&callers->replies, entry->position.index, reply);
     if (request == NULL) {
         dgraft_reply_free(reply);
         return;

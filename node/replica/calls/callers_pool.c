@@ -1,0 +1,148 @@
+/* The callers' requests that are under way, and their limits (callers.h). */
+#include "replica_call.h"
+
+#include <stdlib.h>
+
+/* Returns the pointer to a request's struct, which is NULL if there is none. */
+static struct caller_request **find_link(struct callers *callers, const struct dgraft_client_answer *name)
+{
+    struct caller_request **link = &callers->buckets[(67 * name->client + name->sequence) % CALLER_BUCKETS];
+    for (; *link != NULL; link = &(*link)->next_in_bucket) {
+        const struct dgraft_client_answer *other = &(*link)->to.answer;
+        if (other->client == name->client && other->sequence == name->sequence && other->kind == name->kind) {
+            break;
+        }
+    }
+    return link;
+}
+
+struct caller_request *dgraft_callers_find(struct callers *callers, const struct dgraft_client_answer *name)
+{
+    return callers->used > 0 ? *find_link(callers, name) : NULL;
+}
+
+static bool reserve_tables(struct callers *callers)
+{
+    if (callers->requests == NULL) {
+        callers->requests = calloc(CALLER_REQUESTS_MAX, sizeof *callers->requests);
+    }
+    if (callers->buckets == NULL) {
+        callers->buckets = calloc(CALLER_BUCKETS, sizeof(struct caller_request *));
+    }
+    return callers->requests != NULL && callers->buckets != NULL;
+}
+
+struct caller_request *dgraft_callers_take(struct dgraft_replica *replica, struct reply to, const uint8_t *bytes,
+                                           size_t size)
+{
+    struct callers *callers = &replica->pool->callers;
+    const bool is_full = callers->free == NULL && callers->used == CALLER_REQUESTS_MAX;
+    if (is_full || callers->bytes + size > CALLER_BYTES_MAX || !reserve_tables(callers)) {
+        return NULL;
+    }
+    uint8_t *copy = malloc(size + 1);
+    if (copy == NULL) {
+        return NULL;
+    }
+    if (size > 0) {
+        memcpy(copy, bytes, size);
+    }
+    struct caller_request *request = callers->free != NULL ? callers->free : &callers->requests[callers->used++];
+    callers->free = request->next;
+    callers->bytes += size;
+    *request = (struct caller_request){.replica = replica, .to = to, .bytes.iov_len = size};
+    request->bytes.iov_base = copy;
+    *find_link(callers, &to.answer) = request;
+    return request;
+}
+
+void dgraft_callers_release(struct caller_request *request)
+{
+    struct callers *callers = &request->replica->pool->callers;
+    *find_link(callers, &request->to.answer) = request->next_in_bucket;
+    *(request->is_held ? &callers->held_bytes : &callers->bytes) -= request->bytes.iov_len;
+    free(request->bytes.iov_base);
+    request->bytes.iov_base = NULL;
+    dgraft_reply_free(&request->reply);
+    request->next = callers->free;
+    callers->free = request;
+}
+
+/* Held answers have a limit of their own, or those of a caller that has died would keep all others out. */
+void dgraft_callers_hold(struct caller_request *request, const void *answer, size_t size)
+{
+    struct callers *callers = &request->replica->pool->callers;
+    void *copy = callers->held_bytes + size <= CALLER_HELD_BYTES_MAX ? realloc(request->bytes.iov_base, size) : NULL;
+    if (copy == NULL) {
+        dgraft_callers_release(request);
+        return;
+    }
+    callers->bytes -= request->bytes.iov_len;
+    callers->held_bytes += size;
+    request->bytes.iov_base = memcpy(copy, answer, size);
+    request->bytes.iov_len = size;
+    request->is_held = true;
+    dgraft_reply_free(&request->reply);
+    dgraft_callers_push(&callers->held, request);
+}
+
+void dgraft_callers_release_held(struct callers *callers, dgraft_time_ns since_ns)
+{
+    struct caller_list held = callers->held;
+    callers->held = (struct caller_list){.first = NULL};
+    while (held.first != NULL) {
+        struct caller_request *request = dgraft_callers_pop(&held);
+        if (request->heard_at_ns < since_ns) {
+            dgraft_callers_release(request);
+        } else {
+            dgraft_callers_push(&callers->held, request);
+        }
+    }
+}
+
+void dgraft_callers_list_users(const struct callers *callers, struct caller_users *users)
+{
+    memset(users, 0, sizeof *users);
+    for (unsigned i = 0; i < CALLER_BUCKETS && callers->used > 0; i++) {
+        for (const struct caller_request *request = callers->buckets[i]; request != NULL;
+             request = request->next_in_bucket) {
+            const struct dgraft_client_answer *name = &request->to.answer;
+            if (name->kind == CALLER_SUBMIT || name->kind == CALLER_CLOSE) {
+                users->bits[name->client % CALLER_USER_BITS / 8] |= (uint8_t)(1u << name->client % 8);
+            }
+        }
+    }
+}
+
+struct caller_request *dgraft_callers_request_of(const struct callers *callers, void *context)
+{
+    return (uintptr_t)context - (uintptr_t)callers->requests < callers->used * sizeof *callers->requests ? context
+                                                                                                         : NULL;
+}
+
+void dgraft_callers_push(struct caller_list *list, struct caller_request *request)
+{
+    request->next = NULL;
+    *(list->first != NULL ? &list->last->next : &list->first) = request;
+    list->last = request;
+}
+
+struct caller_request *dgraft_callers_pop(struct caller_list *list)
+{
+    struct caller_request *request = list->first;
+    if (request != NULL) {
+        list->first = request->next;
+    }
+    return request;
+}
+
+void dgraft_callers_free(struct callers *callers)
+{
+    for (unsigned i = 0; i < callers->used; i++) {
+        free(callers->requests[i].bytes.iov_base);
+        free(callers->requests[i].reply.bytes);
+    }
+    free(callers->requests);
+    free((void *)callers->buckets);
+    dgraft_callers_replies_clear(&callers->replies);
+}
