@@ -92,7 +92,7 @@ static bool collect(void *context, struct dgraft_driver *driver)
 
 static void call_program(void *replica)
 {
-    dgraft_callers_deliver(replica);
+    dgraft_callers_deliver(replica, dgraft_calls_query);
 }
 
 /* Refuses the commands whose last byte is odd. */

@@ -30,6 +30,7 @@
 #define REPLICA_PARTIAL_TEXT "the state holds a part of a restore that has failed: empty it"
 
 struct call_pool;
+struct callers;
 struct frozen_save;
 struct replica_operating;
 
@@ -114,6 +115,7 @@ struct dgraft_replica {
     unsigned forks; /* belongs to replica_call_count.c */
     bool handing_over;
     struct call_pool *pool;
+    struct callers *callers; /* part of the pool */
     struct replica_operating *operating;
     struct unsettled_operation unsettled[UNSETTLED_MAX]; /* protected by the lock, and still read after closing */
 };

@@ -1,9 +1,10 @@
 /* Decides about callers' requests, and calls `accept` and `query` (callers.h). */
-#include "replica_call.h"
+#include "callers.h"
 #include "sessions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define REASON_BYTES_MAX 400u
 #define DELIVER_NS       (10 * NS_PER_MS) /* then commands are applied again, and answers are sent */
@@ -16,7 +17,7 @@ _Static_assert(CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX +
 
 static struct callers *callers_of(const struct caller_request *request)
 {
-    return &request->replica->pool->callers;
+    return request->replica->callers;
 }
 
 /* Answers. Each function whose name begins with "answer" is the last to use its request. */
@@ -193,7 +194,7 @@ static bool has_room_for_session(const struct callers *callers, uint32_t callers
  * A session that was just used is spared for the same reason: see CALLER_EVICT_AFTER_NS. */
 static bool evict_idle_sessions(struct dgraft_replica *replica, const struct sessions *sessions)
 {
-    struct callers *callers = &replica->pool->callers;
+    struct callers *callers = replica->callers;
     struct caller_users users;
     dgraft_index idle[2 * CALLER_OPENINGS_MAX] = {0};
     const uint32_t listed = sizeof idle / sizeof idle[0];
@@ -340,7 +341,7 @@ void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *
         return;
     }
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
-    struct callers *callers = &replica->pool->callers;
+    struct callers *callers = replica->callers;
     if (callers->held.first != NULL && now_ns > ABANDONED_NS && now_ns - callers->swept_at_ns > NS_PER_S) {
         callers->swept_at_ns = now_ns;
         dgraft_callers_release_held(callers, now_ns - ABANDONED_NS);
@@ -387,23 +388,9 @@ static void call_accept(struct caller_request *request)
     confirm(request);
 }
 
-/* The answer waits for the next turn. The repetitions that have arrived meanwhile then find the request under way, and
- * do not make a slow `query` run again. */
-static void call_query(struct caller_request *request)
+void dgraft_callers_deliver(struct dgraft_replica *replica, void (*query)(struct caller_request *request))
 {
-    struct dgraft_replica *replica = request->replica;
-    if (!dgraft_calls_lack_state(replica)) {
-        dgraft_calls_query(request);
-    }
-    if (dgraft_calls_lack_state(replica)) {
-        dgraft_reply_free(&request->reply);
-    }
-    dgraft_callers_push(&callers_of(request)->answered, request);
-}
-
-void dgraft_callers_deliver(struct dgraft_replica *replica)
-{
-    struct caller_list *ready = &replica->pool->callers.ready;
+    struct caller_list *ready = &replica->callers->ready;
     const dgraft_time_ns began_ns = ready->first != NULL ? dgraft_replica_clock_ns(replica) : 0;
     size_t answered_bytes = 0;
     while (ready->first != NULL && answered_bytes < CALLER_REPLIES_BYTES_MAX &&
@@ -412,9 +399,12 @@ void dgraft_callers_deliver(struct dgraft_replica *replica)
         if (began_ns - request->heard_at_ns > ABANDONED_NS) { /* or an overload would outlast its callers */
             dgraft_callers_release(request);
         } else if (request->to.answer.kind == CALLER_QUERY) {
-            call_query(request);
+            /* The answer waits for the next turn. The repetitions that have arrived meanwhile then find the request
+             * under way, and do not make a slow `query` run again. */
+            query(request);
+            dgraft_callers_push(&replica->callers->answered, request);
             answered_bytes += request->reply.size;
-        } else if (request->term != replica->pool->callers.term) {
+        } else if (request->term != replica->callers->term) {
             answer_plainly(request, DGRAFT_CLIENT_BUSY); /* another leader may have refused it meanwhile */
         } else {
             call_accept(request);

@@ -94,8 +94,9 @@ void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *
                           const struct dgraft_request *request);
 /* Sends the answers of `query`, and notes the term for dgraft_callers_deliver. Call it in a turn, before that. */
 void dgraft_callers_collect(struct callers *callers, const struct dgraft_driver *driver);
-/* Calls `accept` and `query` for some of the requests that are ready. Brief turns may run meanwhile. */
-void dgraft_callers_deliver(struct dgraft_replica *replica);
+/* Calls `accept` and `query` for some of the requests that are ready. Brief turns may run meanwhile.
+ * The parameter `query` is dgraft_calls_query. */
+void dgraft_callers_deliver(struct dgraft_replica *replica, void (*query)(struct caller_request *request));
 /* Notes that the program refuses a request, and copies its reason. */
 void dgraft_callers_reject(struct caller_request *request, const char *reason);
 /* Returns whether a member must collect the reply of this command. */

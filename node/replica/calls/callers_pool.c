@@ -1,7 +1,8 @@
 /* The callers' requests that are under way, and their limits (callers.h). */
-#include "replica_call.h"
+#include "callers.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 /* Returns the pointer to a request's struct, which is NULL if there is none. */
 static struct caller_request **find_link(struct callers *callers, const struct dgraft_client_answer *name)
@@ -35,7 +36,7 @@ static bool reserve_tables(struct callers *callers)
 struct caller_request *dgraft_callers_take(struct dgraft_replica *replica, struct reply to, const uint8_t *bytes,
                                            size_t size)
 {
-    struct callers *callers = &replica->pool->callers;
+    struct callers *callers = replica->callers;
     const bool is_full = callers->free == NULL && callers->used == CALLER_REQUESTS_MAX;
     if (is_full || callers->bytes + size > CALLER_BYTES_MAX || !reserve_tables(callers)) {
         return NULL;
@@ -58,7 +59,7 @@ struct caller_request *dgraft_callers_take(struct dgraft_replica *replica, struc
 
 void dgraft_callers_release(struct caller_request *request)
 {
-    struct callers *callers = &request->replica->pool->callers;
+    struct callers *callers = request->replica->callers;
     *find_link(callers, &request->to.answer) = request->next_in_bucket;
     *(request->is_held ? &callers->held_bytes : &callers->bytes) -= request->bytes.iov_len;
     free(request->bytes.iov_base);
@@ -71,7 +72,7 @@ void dgraft_callers_release(struct caller_request *request)
 /* Held answers have a limit of their own, or those of a caller that has died would keep all others out. */
 void dgraft_callers_hold(struct caller_request *request, const void *answer, size_t size)
 {
-    struct callers *callers = &request->replica->pool->callers;
+    struct callers *callers = request->replica->callers;
     void *copy = callers->held_bytes + size <= CALLER_HELD_BYTES_MAX ? realloc(request->bytes.iov_base, size) : NULL;
     if (copy == NULL) {
         dgraft_callers_release(request);

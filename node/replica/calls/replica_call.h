@@ -198,7 +198,8 @@ void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entr
 void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count);
 /* Ends a batch that has failed, if one is open. */
 void dgraft_calls_roll_back(struct dgraft_replica *replica);
-/* Calls `query`, which leaves its answer or its refusal in the request. */
+/* Calls `query`, which leaves its answer or its refusal in the request. If the state is lost before or
+ * during the call, the reply is not `known`. */
 void dgraft_calls_query(struct caller_request *request);
 /* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
 void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);

@@ -201,7 +201,7 @@ void dgraft_replica_refuse(const char *why)
     }
 }
 
-void dgraft_calls_query(struct caller_request *request)
+static void run_query(struct caller_request *request)
 {
     struct dgraft_replica *replica = request->replica;
     atomic_store_explicit(&replica->function, "query", memory_order_relaxed);
@@ -209,6 +209,16 @@ void dgraft_calls_query(struct caller_request *request)
     asking = request;
     replica->program.query(replica->program.state, request->bytes.iov_base, request->bytes.iov_len);
     asking = NULL;
+}
+
+void dgraft_calls_query(struct caller_request *request)
+{
+    if (!dgraft_calls_lack_state(request->replica)) {
+        run_query(request);
+    }
+    if (dgraft_calls_lack_state(request->replica)) {
+        dgraft_reply_free(&request->reply);
+    }
 }
 
 bool dgraft_replica_get_context_own(struct dgraft_replica_context *context)

@@ -13,10 +13,14 @@ _Static_assert(DGRAFT_REPLICA_CALLS_MAX <= FORWARD_COMMANDS_MAX, "the driver can
 bool dgraft_calls_open(struct dgraft_replica *replica)
 {
     replica->pool = sparse_calloc(1, sizeof *replica->pool); /* calls that are never used take no memory */
-    for (int place = 0; replica->pool != NULL && place < PLACE_KINDS; place++) {
+    if (replica->pool == NULL) {
+        return false;
+    }
+    replica->callers = &replica->pool->callers;
+    for (int place = 0; place < PLACE_KINDS; place++) {
         dgraft_replica_condition(&replica->pool->room[place]);
     }
-    return replica->pool != NULL;
+    return true;
 }
 
 void dgraft_calls_close(struct dgraft_replica *replica)
@@ -38,6 +42,7 @@ void dgraft_calls_close(struct dgraft_replica *replica)
     }
     free(pool);
     replica->pool = NULL;
+    replica->callers = NULL;
 }
 
 static size_t counted_bytes(enum call_place place, size_t size)

@@ -309,7 +309,7 @@ static void deliver_results(void *context)
     if (expiry_due_in_ns(replica) == 0) {
         expire_calls(replica);
     }
-    dgraft_callers_deliver(replica);
+    dgraft_callers_deliver(replica, dgraft_calls_query);
     dgraft_replica_return(replica);
 }
 
