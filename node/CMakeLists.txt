@@ -54,10 +54,10 @@ node_folder(client caller_calls.c caller_request.c kv_address.c kv_calls.c kv_cl
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
     node_machine.c node_open.c stall_timer.c)
 node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
-    replica_unsettled.c)
+    replica_replies.c replica_unsettled.c)
+node_folder(replica/callers callers.c callers_pool.c callers_replies.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c
-    replica_call_apply.c replica_call_patience.c replica_call_wait.c callers.c callers_pool.c
-    callers_replies.c replica_replies.c replica_submit.c)
+    replica_call_apply.c replica_call_patience.c replica_call_wait.c replica_submit.c)
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)
 node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_save.c replica_operate_serve.c
     replica_operate_turn.c replica_removed.c)

@@ -13,7 +13,7 @@ export LC_ALL=C
 build=$1
 FOLDERS=(system metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
     driver/{compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client runtime
-    replica/{base,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
+    replica/{base,callers,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")
 PRIVATE=tests/checks/private_headers.txt
 status=0
