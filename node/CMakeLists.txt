@@ -48,9 +48,10 @@ node_folder(restore node_format.c restore.c restore_source.c restore_state.c sto
     stored_state.c verdict.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)
-node_folder(client caller_calls.c caller_request.c kv_address.c kv_calls.c kv_client.c kv_client_answer.c
-    kv_client_check.c kv_client_expire.c kv_client_servers.c kv_client_socket.c kv_client_status_poll.c kv_cluster.c
-    kv_host.c kv_page.c kv_report.c kv_request.c kv_threads.c name_lookup.c)
+node_folder(client client_address.c client_answer.c client_check.c client_cluster.c client_engine.c client_expire.c
+    client_host.c client_report.c client_servers.c client_socket.c client_status_poll.c client_threads.c name_lookup.c)
+node_folder(client/kv kv_calls.c kv_page.c kv_request.c)
+node_folder(client/caller caller_calls.c caller_request.c)
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
     node_machine.c node_open.c stall_timer.c)
 node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
@@ -91,5 +92,5 @@ dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_report.c replica/replica_save.c replica/replica_status.c
               replica/calls/replica_call_apply.c replica/calls/replica_call_result.c replica/abi/replica_plain.c
               replica/abi/replica_sized.c)
-dgraft_export(node include/dgraft/kv.h client/kv_calls.c)
-dgraft_export(node include/dgraft/caller.h client/caller_calls.c)
+dgraft_export(node include/dgraft/kv.h client/kv/kv_calls.c)
+dgraft_export(node include/dgraft/caller.h client/caller/caller_calls.c)

@@ -18,7 +18,7 @@ struct name_result {
 /* Waits for the name server. */
 void dgraft_lookup_now(const char *text, struct name_result *out);
 
-/* The lookups of struct kv_host; `context` is not used. The thread of a lookup that is released ends later. */
+/* The lookups of struct client_host; `context` is not used. The thread of a lookup that is released ends later. */
 void *dgraft_lookup_begin(void *context, const char *text);
 bool dgraft_lookup_result(void *context, const void *handle, struct name_result *out);
 void dgraft_lookup_release(void *context, void *handle);

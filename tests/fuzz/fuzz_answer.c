@@ -15,9 +15,9 @@
 #include "numeric_hosts.h"
 
 #include <caller_request.h>
+#include <client_state.h>
 #include <dgraft/record.h>
 #include <dgraft/session_entry.h>
-#include <kv_client_state.h>
 #include <kv_command.h>
 
 #include <netdb.h>
@@ -33,9 +33,9 @@ enum { SOURCES = 4, ASKS = 8, MESSAGE_BYTES_MAX = 8192, DATAGRAM_BYTES = 600 };
 struct scene {
     struct dgraft_transport transport; /* first: the seam */
     struct dgraft_datagram arriving;   /* buffer NULL: none */
-    struct kv_host host;
-    struct kv_client *client;
-    struct kv_ask asks[ASKS];
+    struct client_host host;
+    struct client_engine *client;
+    struct client_request asks[ASKS];
     bool begun[ASKS];
     uint8_t *payloads[ASKS]; /* of a caller's requests */
     dgraft_time_ns now_ns;
@@ -102,20 +102,20 @@ static void check(const struct scene *scene)
 {
     unsigned under_way = 0;
     for (unsigned i = 0; i < ASKS; i++) {
-        const struct kv_ask *ask = &scene->asks[i];
+        const struct client_request *ask = &scene->asks[i];
         if (!scene->begun[i]) {
             continue;
         }
-        under_way += ask->fate == KV_UNDER_WAY ? 1 : 0;
-        require(memchr(ask->why, 0, sizeof ask->why) != NULL && (ask->fate != KV_DONE || ask->why[0] == '\0'));
-        require(ask->buffer == NULL || ask->fate == KV_DONE);
+        under_way += ask->fate == CLIENT_UNDER_WAY ? 1 : 0;
+        require(memchr(ask->why, 0, sizeof ask->why) != NULL && (ask->fate != CLIENT_DONE || ask->why[0] == '\0'));
+        require(ask->buffer == NULL || ask->fate == CLIENT_DONE);
         if (ask->buffer != NULL && ask->answer != NULL) {
             const size_t at = (size_t)(ask->answer - ask->buffer->bytes);
             require(at <= ask->buffer->capacity && ask->answer_bytes <= ask->buffer->capacity - at);
         }
     }
-    require(under_way == scene->client->ask_count);
-    require(scene->client->server_count <= KV_SERVERS_MAX && scene->client->target < scene->client->server_count);
+    require(under_way == scene->client->request_count);
+    require(scene->client->server_count <= CLIENT_SERVERS_MAX && scene->client->target < scene->client->server_count);
 }
 
 /* Gives the client one datagram. */
@@ -148,7 +148,7 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
 {
     uint8_t bytes[DGRAFT_FRAME_HEAD_MAX + 264] = {0};
     size_t padding = 0;
-    const struct kv_ask *ask = size < 4 ? NULL : &scene->asks[data[0] % ASKS];
+    const struct client_request *ask = size < 4 ? NULL : &scene->asks[data[0] % ASKS];
     const bool polled = which >= 128;
     if (ask == NULL || (ask->sequence == 0 && !polled)) {
         return size < 4 ? size : 4;
@@ -157,15 +157,15 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
     memcpy(bytes + DGRAFT_FRAME_HEAD_MAX, data + 4, length);
     const struct dgraft_frame_header header = {
         .cluster = 5 + (which >> 2 & 1), .from = 1 + (which >> 3 & 3), .store = which >> 5 & 3};
-    const uint64_t round = scene->client->status_poll.round * KV_SERVERS_MAX * NAME_ADDRESSES_MAX;
+    const uint64_t round = scene->client->status_poll.round * CLIENT_SERVERS_MAX * NAME_ADDRESSES_MAX;
     const uint32_t result = 1 + data[1] % 6u;
     const bool refuses_call = caller_kind_is_known(ask->kind) && result == DGRAFT_CLIENT_REFUSED;
-    const struct dgraft_client_answer made = {.client = polled ? scene->client->id : ask->name,
+    const struct dgraft_client_answer made = {.client = polled ? scene->client->id : ask->session,
                                               .sequence = polled ? round + data[0] : ask->sequence,
                                               .index = refuses_call ? data[2] % 4u : 9,
                                               .payload = bytes + DGRAFT_FRAME_HEAD_MAX,
                                               .payload_bytes = (uint32_t)length,
-                                              .kind = polled ? DGRAFT_ADMIN_STATUS : kv_ask_sent_kind(ask),
+                                              .kind = polled ? DGRAFT_ADMIN_STATUS : client_sent_kind(ask),
                                               .result = result,
                                               .leader = data[2] % (DGRAFT_NODE_ID_MAX + 1)};
     const size_t head = dgraft_frame_encode_answer(&header, &made, bytes, &padding);
@@ -179,17 +179,17 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
 static void prepare_call(struct scene *scene, unsigned slot, unsigned which)
 {
     static const uint8_t command[DATAGRAM_BYTES + 1];
-    struct kv_ask *ask = &scene->asks[slot];
-    *ask = (struct kv_ask){.kind = which % 4 == 0 ? CALLER_QUERY : CALLER_SUBMIT, .server = KV_LEADER};
+    struct client_request *ask = &scene->asks[slot];
+    *ask = (struct client_request){.kind = which % 4 == 0 ? CALLER_QUERY : CALLER_SUBMIT, .server = CLIENT_LEADER};
     if (which % 4 == 3) {
-        ask->retried = (struct kv_ticket){9, DGRAFT_SESSION_BLOCKS_FROM + slot, 1};
+        ask->retried = (struct client_ticket){9, DGRAFT_SESSION_BLOCKS_FROM + slot, 1};
     }
     free(scene->payloads[slot]);
     scene->payloads[slot] = dgraft_client_call_encode(ask, 0, command, (which & 4) != 0 ? sizeof command : 3);
     require(scene->payloads[slot] != NULL);
 }
 
-static void report_call(const struct kv_ask *ask)
+static void report_call(const struct client_request *ask)
 {
     struct dgraft_replica_result result;
     uint8_t *copy = ask->answer_bytes > 0 ? calloc(1, ask->answer_bytes + 1) : NULL;
@@ -197,10 +197,10 @@ static void report_call(const struct kv_ask *ask)
         memcpy(copy, ask->answer, ask->answer_bytes);
     }
     const enum dgraft_replica_end end = dgraft_client_call_report(ask, copy, ask->answer_bytes, &result);
-    require((end == DGRAFT_REPLICA_DONE) == (ask->fate == KV_DONE));
+    require((end == DGRAFT_REPLICA_DONE) == (ask->fate == CLIENT_DONE));
     require(ask->kind == CALLER_SUBMIT || end == DGRAFT_REPLICA_DONE || end == DGRAFT_REPLICA_NOT_DONE);
     require(end != DGRAFT_REPLICA_UNKNOWN ||
-            dgraft_client_ticket_is_valid(&(struct kv_ticket){result.session, result.sequence, result.token}));
+            dgraft_client_ticket_is_valid(&(struct client_ticket){result.session, result.sequence, result.token}));
     require(result.size <= sizeof result.bytes && result.size + result.reply_size <= ask->answer_bytes);
     require(result.reply == NULL ? result.reply_size == 0 : ((const char *)result.reply)[result.reply_size] == 0);
     for (const char *at = result.why; *at != 0; at++) {
@@ -216,9 +216,9 @@ static void begin(struct scene *scene, unsigned which)
     const uint32_t bytes = kind == DGRAFT_ADMIN_STATUS ? 0 : kind == KV_PUT ? sizeof payload : KV_KEY_HEAD_BYTES + 1;
     for (unsigned i = 0; i < ASKS; i++) {
         if (!scene->begun[i]) {
-            scene->asks[i] = (struct kv_ask){.kind = kind, .payload = payload, .payload_bytes = bytes};
-            const bool by_index = (which & 4) != 0 && scene->client->life != KV_LASTING;
-            scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->server_count : KV_LEADER;
+            scene->asks[i] = (struct client_request){.kind = kind, .payload = payload, .payload_bytes = bytes};
+            const bool by_index = (which & 4) != 0 && scene->client->life != CLIENT_LASTING;
+            scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->server_count : CLIENT_LEADER;
             if (which / 16 == 14) {
                 prepare_call(scene, i, which);
             }
@@ -236,13 +236,13 @@ static void pass(struct scene *scene, unsigned which)
 
 static void take(struct scene *scene, unsigned which)
 {
-    struct kv_ask *ask = &scene->asks[which % ASKS];
-    if (scene->begun[which % ASKS] && ask->fate != KV_UNDER_WAY) {
+    struct client_request *ask = &scene->asks[which % ASKS];
+    if (scene->begun[which % ASKS] && ask->fate != CLIENT_UNDER_WAY) {
         if (caller_kind_is_known(ask->kind)) {
             report_call(ask);
         }
-        dgraft_client_ask_clear(ask);
-        scene->begun[which % ASKS] = dgraft_client_ask_repeats(ask) && dgraft_client_begin(scene->client, ask);
+        dgraft_client_clear(ask);
+        scene->begun[which % ASKS] = dgraft_client_repeats(ask) && dgraft_client_begin(scene->client, ask);
     }
 }
 
@@ -285,14 +285,14 @@ static void release_lookup(void *context, void *lookup)
     require(lookup == context);
 }
 
-static void scene_begin(struct scene *scene, enum kv_life life)
+static void scene_begin(struct scene *scene, enum client_mode life)
 {
-    const struct kv_client_options options = {"127.0.0.1:7001,127.0.0.1:7002", NULL, 5000 * MS, life, &scene->host};
-    char why[KV_WHY_BYTES];
+    const struct client_config options = {"127.0.0.1:7001,127.0.0.1:7002", NULL, 5000 * MS, life, &scene->host};
+    char why[CLIENT_WHY_BYTES];
     memset(scene, 0, sizeof *scene);
     scene->transport = (struct dgraft_transport){.ops = &ops, .datagram_bytes_max = DATAGRAM_BYTES};
-    scene->host = (struct kv_host){scene, read_clock, read_clock,   draw_seven,   open_socket,
-                                   NULL,  NULL,       begin_lookup, find_nothing, release_lookup};
+    scene->host = (struct client_host){scene, read_clock, read_clock,   draw_seven,   open_socket,
+                                       NULL,  NULL,       begin_lookup, find_nothing, release_lookup};
     scene->now_ns = 1000 * MS;
     require(dgraft_client_open_with(&options, &scene->client, why, sizeof why) == DGRAFT_OK);
 }
@@ -302,7 +302,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct scene scene;
-    scene_begin(&scene, (enum kv_life)(size % 3));
+    scene_begin(&scene, (enum client_mode)(size % 3));
     require(numeric_hosts_count() > 0);
     for (size_t at = 0; size - at >= 2; check(&scene)) {
         const unsigned what = data[at] % 7u;
@@ -325,7 +325,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     }
     for (unsigned i = 0; i < ASKS; i++) {
-        dgraft_client_ask_clear(&scene.asks[i]);
+        dgraft_client_clear(&scene.asks[i]);
     }
     dgraft_client_close(scene.client);
     for (unsigned i = 0; i < ASKS; i++) {

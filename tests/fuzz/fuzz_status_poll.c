@@ -2,10 +2,10 @@
  * addresses. */
 #include "input_reader.h"
 
+#include <client_cluster.h>
 #include <jansson.h>
-#include <kv_cluster.h>
 
-static void compare_member(const struct kv_member *member, const json_t *members)
+static void compare_member(const struct report_member *member, const json_t *members)
 {
     size_t index;
     const json_t *other;
@@ -23,12 +23,12 @@ static void compare_member(const struct kv_member *member, const json_t *members
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct kv_report report;
+    struct client_report report;
     const bool is_read = dgraft_client_report_read(data, size, &report);
     json_t *json = json_loadb((const char *)data, size, JSON_REJECT_DUPLICATES, NULL);
     require(is_read || !json_is_object(json));
     require(report.member_count <= DGRAFT_NODE_ID_MAX && report.leader <= DGRAFT_NODE_ID_MAX);
-    for (const struct kv_member *member = report.members; member < report.members + report.member_count; member++) {
+    for (const struct report_member *member = report.members; member < report.members + report.member_count; member++) {
         require(dgraft_node_id_valid(member->id) && member->address_bytes < DGRAFT_ADDRESS_TEXT_BYTES);
         require(memchr(member->address, 0, member->address_bytes) == NULL);
         if (json != NULL && member->address_bytes > 0) {
@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     }
     const struct dgraft_frame_header sender = {.cluster = 5, .from = 1, .store = 1};
-    struct kv_cluster cluster = {.number = 5, .disks = {2, 2}};
+    struct client_cluster cluster = {.number = 5, .disks = {2, 2}};
     require(dgraft_client_cluster_take_report(&cluster, &sender, &report) ==
             dgraft_client_cluster_has(&cluster, &sender));
     json_decref(json);

@@ -9,12 +9,12 @@
 
 #include <cli_escape.h>
 #include <cli_number.h>
+#include <client_host.h>
 #include <commands.h>
 #include <dgraft/membership.h>
 #include <dgraft/sealing.h>
 #include <errno.h>
 #include <http_address.h>
-#include <kv_host.h>
 #include <marker_files.h>
 #include <setjmp.h>
 #include <stdarg.h>

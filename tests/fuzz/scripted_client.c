@@ -1,8 +1,8 @@
 /* Answers requests from a script (scripted_client.h). */
 #include "scripted_client.h"
 
+#include <client_engine.h>
 #include <dgraft/membership.h>
-#include <kv_client.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -10,11 +10,11 @@
 
 enum { SERVERS_MAX = 4, LONG_BYTES = 40 };
 
-struct kv_client {
+struct client_engine {
     char servers[SERVERS_MAX][DGRAFT_ADDRESS_TEXT_BYTES];
     unsigned server_count;
-    struct kv_ask *asks[KV_ASKS_MAX];
-    unsigned ask_count;
+    struct client_request *asks[CLIENT_REQUESTS_MAX];
+    unsigned request_count;
     bool heard;
 };
 
@@ -41,7 +41,7 @@ int nanosleep(const struct timespec *requested_time, struct timespec *remaining)
     return 0;
 }
 
-int dgraft_client_server_add(struct kv_client *client, const char *text)
+int dgraft_client_server_add(struct client_engine *client, const char *text)
 {
     unsigned index = 0;
     while (index < client->server_count && strcmp(client->servers[index], text) != 0) {
@@ -55,14 +55,14 @@ int dgraft_client_server_add(struct kv_client *client, const char *text)
     return (int)index;
 }
 
-int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char *text)
+int dgraft_client_member_add(struct client_engine *client, uint32_t node, const char *text)
 {
     (void)node;
     return dgraft_client_server_add(client, text);
 }
 
 enum dgraft_status dgraft_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
-                                      struct kv_client **out, char *why, size_t why_bytes)
+                                      struct client_engine **out, char *why, size_t why_bytes)
 {
     (void)key_file, (void)timeout_ns;
     *out = calloc(1, sizeof **out);
@@ -76,41 +76,41 @@ enum dgraft_status dgraft_client_open(const char *servers, const char *key_file,
     return DGRAFT_STATUS_ADDRESS;
 }
 
-void dgraft_client_linger(struct kv_client *client)
+void dgraft_client_linger(struct client_engine *client)
 {
     (void)client;
 }
 
-void dgraft_client_close(struct kv_client *client)
+void dgraft_client_close(struct client_engine *client)
 {
     free(client);
 }
 
-bool dgraft_client_begin(struct kv_client *client, struct kv_ask *ask)
+bool dgraft_client_begin(struct client_engine *client, struct client_request *ask)
 {
-    require(ask->server < (int)client->server_count && client->ask_count < KV_ASKS_MAX);
-    *ask = (struct kv_ask){.kind = ask->kind,
-                           .payload = ask->payload,
-                           .payload_bytes = ask->payload_bytes,
-                           .server = ask->server,
-                           .until_ns = ask->until_ns,
-                           .deadline_ns = now_ns + SECOND_NS};
-    client->asks[client->ask_count++] = ask;
+    require(ask->server < (int)client->server_count && client->request_count < CLIENT_REQUESTS_MAX);
+    *ask = (struct client_request){.kind = ask->kind,
+                                   .payload = ask->payload,
+                                   .payload_bytes = ask->payload_bytes,
+                                   .server = ask->server,
+                                   .until_ns = ask->until_ns,
+                                   .deadline_ns = now_ns + SECOND_NS};
+    client->asks[client->request_count++] = ask;
     return true;
 }
 
-void dgraft_client_drop(struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_drop(struct client_engine *client, struct client_request *ask)
 {
     unsigned kept = 0;
-    for (unsigned i = 0; i < client->ask_count; i++) {
+    for (unsigned i = 0; i < client->request_count; i++) {
         if (client->asks[i] != ask) {
             client->asks[kept++] = client->asks[i];
         }
     }
-    client->ask_count = kept;
+    client->request_count = kept;
 }
 
-static void answer(struct kv_client *client, struct kv_ask *ask)
+static void answer(struct client_engine *client, struct client_request *ask)
 {
     const bool ended = answers.left == 0;
     struct input payload = input_until(&answers, "\xff\n", 2);
@@ -118,13 +118,13 @@ static void answer(struct kv_client *client, struct kv_ask *ask)
     payload = how >= 128 ? last_long : payload;
     last_long = payload.left > LONG_BYTES ? payload : last_long;
     now_ns += (how >> 2 & 3) * SECOND_NS;
-    ask->fate = (enum kv_fate)(KV_DONE + (how & 3));
+    ask->fate = (enum client_outcome_state)(CLIENT_DONE + (how & 3));
     ask->index = how >> 4 & 3;
     ask->leader = ask->node = how >> 6 & 1;
     ask->sent_to = ask->server >= 0 ? (unsigned)ask->server : 0;
-    ask->timed_out = ask->fate == KV_UNREACHABLE;
+    ask->timed_out = ask->fate == CLIENT_UNREACHABLE;
     client->heard = client->heard || !ask->timed_out;
-    if (ask->fate != KV_DONE) {
+    if (ask->fate != CLIENT_DONE) {
         (void)snprintf(ask->why, sizeof ask->why, "%.*s", (int)payload.left, (const char *)payload.at);
         return;
     }
@@ -136,47 +136,47 @@ static void answer(struct kv_client *client, struct kv_ask *ask)
 }
 
 /* Answers the oldest request, so others stay under way for a while. */
-void dgraft_client_turn(struct kv_client *client, dgraft_time_ns wait_ns)
+void dgraft_client_turn(struct client_engine *client, dgraft_time_ns wait_ns)
 {
     (void)wait_ns;
     now_ns += SECOND_NS / 20;
-    if (client->ask_count > 0) {
-        struct kv_ask *ask = client->asks[0];
+    if (client->request_count > 0) {
+        struct client_request *ask = client->asks[0];
         dgraft_client_drop(client, ask);
         answer(client, ask);
     }
 }
 
-void dgraft_client_call(struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_call(struct client_engine *client, struct client_request *ask)
 {
     (void)dgraft_client_begin(client, ask);
-    while (ask->fate == KV_UNDER_WAY) {
+    while (ask->fate == CLIENT_UNDER_WAY) {
         dgraft_client_turn(client, 0);
     }
 }
 
-const struct kv_host *dgraft_client_system_host(void)
+const struct client_host *dgraft_client_system_host(void)
 {
     return NULL; /* a script needs none */
 }
 
-enum dgraft_status dgraft_client_open_with(const struct kv_client_options *options, struct kv_client **out, char *why,
+enum dgraft_status dgraft_client_open_with(const struct client_config *options, struct client_engine **out, char *why,
                                            size_t why_bytes)
 {
     return dgraft_client_open(options->servers, options->key_file, options->timeout_ns, out, why, why_bytes);
 }
 
-void dgraft_client_interrupt_by(struct kv_client *client, int descriptor)
+void dgraft_client_interrupt_by(struct client_engine *client, int descriptor)
 {
     (void)client, (void)descriptor;
 }
 
-void dgraft_client_flush(struct kv_client *client)
+void dgraft_client_flush(struct client_engine *client)
 {
     (void)client;
 }
 
-void dgraft_client_ask_clear(struct kv_ask *ask)
+void dgraft_client_clear(struct client_request *ask)
 {
     dgraft_buffer_release(ask->buffer);
     ask->buffer = NULL;
@@ -184,45 +184,45 @@ void dgraft_client_ask_clear(struct kv_ask *ask)
     ask->answer_bytes = 0;
 }
 
-bool dgraft_client_ask_timed_out(const struct kv_ask *ask)
+bool dgraft_client_timed_out(const struct client_request *ask)
 {
     return ask->timed_out;
 }
 
-bool dgraft_client_heard(const struct kv_client *client)
+bool dgraft_client_heard(const struct client_engine *client)
 {
     return client->heard;
 }
 
-bool dgraft_client_status_refused(const struct kv_client *client)
+bool dgraft_client_status_refused(const struct client_engine *client)
 {
     (void)client;
     return false;
 }
 
-const char *dgraft_client_silence(const struct kv_client *client)
+const char *dgraft_client_silence(const struct client_engine *client)
 {
     (void)client;
     return "is it running?";
 }
 
-unsigned dgraft_client_server_count(const struct kv_client *client)
+unsigned dgraft_client_server_count(const struct client_engine *client)
 {
     return client->server_count;
 }
 
-const char *dgraft_client_server(const struct kv_client *client, unsigned index)
+const char *dgraft_client_server(const struct client_engine *client, unsigned index)
 {
     require(index < client->server_count);
     return client->servers[index];
 }
 
-bool dgraft_client_server_found(const struct kv_client *client, unsigned index)
+bool dgraft_client_server_found(const struct client_engine *client, unsigned index)
 {
     return index < client->server_count;
 }
 
-dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned index)
+dgraft_time_ns dgraft_client_fragment_at(const struct client_engine *client, unsigned index)
 {
     (void)client;
     return index == 1 && answers.left > 0 ? now_ns : 0;

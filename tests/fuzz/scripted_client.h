@@ -1,4 +1,4 @@
-/* Replaces kv_client.h's functions in a fuzz target: there is no network, and time passes only when the caller waits.
+/* Replaces client_engine.h's functions in a fuzz target: there is no network, and time passes only when the caller waits.
  *
  * Each request gets the next answer of a script. Answers end with the bytes "\xff\n". The first byte of each has the
  * fate (bits 0 and 1: done, refused, in doubt, unreachable), a delay in seconds (2 and 3), and the index (4 and 5). With

@@ -2,16 +2,16 @@
  *
  *     caller_keys make NAME        writes NAME.cluster and NAME.callers
  *     caller_keys try FILE SERVER  checks that, of the requests that are not calls, the key allows the brief status only */
+#include <client_engine.h>
 #include <dgraft/sealing.h>
 #include <harness.h>
-#include <kv_client.h>
 #include <request_kinds.h>
 #include <string.h>
 
 static void write_key(const char *name, const char *suffix, const struct dgraft_key *key)
 {
     char path[200];
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     (void)snprintf(path, sizeof path, "%s.%s", name, suffix);
     CHECK(dgraft_key_write(path, key, why, sizeof why) == DGRAFT_OK, "%s", why);
 }
@@ -27,16 +27,16 @@ static void make_keys(const char *name)
 }
 
 /* Returns false if the request is refused for its key, and true if it is done. */
-static bool is_allowed(struct kv_client *client, uint32_t kind, const uint8_t *payload, uint32_t payload_bytes)
+static bool is_allowed(struct client_engine *client, uint32_t kind, const uint8_t *payload, uint32_t payload_bytes)
 {
-    struct kv_ask ask = {.kind = kind, .payload = payload, .payload_bytes = payload_bytes, .server = 0};
+    struct client_request ask = {.kind = kind, .payload = payload, .payload_bytes = payload_bytes, .server = 0};
     CHECK(dgraft_client_begin(client, &ask), "cannot begin a request");
-    while (ask.fate == KV_UNDER_WAY) {
+    while (ask.fate == CLIENT_UNDER_WAY) {
         dgraft_client_turn(client, UINT64_C(100000000));
     }
-    const bool is_done = ask.fate == KV_DONE;
+    const bool is_done = ask.fate == CLIENT_DONE;
     CHECK(is_done || strstr(ask.why, "a callers' key allows only") != NULL, "kind %#x: %s", kind, ask.why);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     return is_done;
 }
 
@@ -44,8 +44,8 @@ static void try_key(const char *key_file, const char *server)
 {
     static const struct request_traits kinds[] = {REQUEST_KINDS(REQUEST_TRAITS, REQUEST_TRAITS)};
     static uint8_t payload[20000];
-    struct kv_client *client;
-    char why[KV_WHY_BYTES];
+    struct client_engine *client;
+    char why[CLIENT_WHY_BYTES];
     CHECK(dgraft_client_open(server, key_file, UINT64_C(60000000000), &client, why, sizeof why) == DGRAFT_OK, "%s",
           why);
     dgraft_put_u32(payload, DGRAFT_ADMIN_STATUS_BRIEF);

@@ -9,7 +9,7 @@
  */
 #include "harness.h"
 
-#include <kv_client.h>
+#include <client_engine.h>
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -29,7 +29,7 @@ struct client {
     unsigned number;
     uint64_t random;
     uint64_t operations;
-    struct kv_client *kv;
+    struct client_engine *kv;
 };
 
 static const char *servers;
@@ -59,7 +59,7 @@ static size_t value_write(uint64_t value, uint8_t *out)
 }
 
 /* Returns the number of the value that a get was answered with: found u8, seven zeros, value. */
-static uint64_t value_read(const struct kv_ask *ask)
+static uint64_t value_read(const struct client_request *ask)
 {
     char text[25] = "";
     uint8_t expected[VALUE_BYTES];
@@ -94,29 +94,30 @@ static void operate(struct client *client)
         value = ++client->operations * CLIENTS_MAX + client->number;
         bytes += value_write(value, payload + bytes);
     }
-    struct kv_ask ask = {.kind = kind,
-                         .payload = payload,
-                         .payload_bytes = (uint32_t)bytes,
-                         .server = anywhere ? (int)draw(client, dgraft_client_server_count(client->kv)) : KV_LEADER};
+    struct client_request ask = {.kind = kind,
+                                 .payload = payload,
+                                 .payload_bytes = (uint32_t)bytes,
+                                 .server = anywhere ? (int)draw(client, dgraft_client_server_count(client->kv))
+                                                    : CLIENT_LEADER};
     const uint64_t begin = dgraft_client_clock();
     dgraft_client_call(client->kv, &ask);
-    if (ask.fate == KV_REFUSED) {
+    if (ask.fate == CLIENT_NOT_DONE) {
         return;
     }
-    if (ask.fate == KV_DONE) {
+    if (ask.fate == CLIENT_DONE) {
         (void)snprintf(end, sizeof end, "%" PRIu64, dgraft_client_clock());
         value = kind == KV_GET ? value_read(&ask) : value;
     }
     CHECK(fprintf(history, "%u %" PRIu64 " %s %s %u %" PRIu64 "\n", client->number, begin, end, names[kind], chosen,
                   value) > 0,
           "the history cannot be written");
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
 }
 
 static void *run(void *argument)
 {
     struct client *client = argument;
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     CHECK(dgraft_client_open(servers, getenv("DGRAFT_KEY"), TIMEOUT_NS, &client->kv, why, sizeof why) == DGRAFT_OK,
           "%s", why);
     while (!over) {

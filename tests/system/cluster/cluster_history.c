@@ -50,7 +50,7 @@ static bool was_got(const struct line *lines, size_t count, const struct line *p
 }
 
 /* A put in doubt that was done, was done before a later change of the same client was: its session does not accept it
- * any more (kv_client.h). */
+ * any more (client_engine.h). */
 static void settle_doubts(struct line *lines, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

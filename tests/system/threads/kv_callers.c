@@ -3,8 +3,8 @@
 #include "harness.h"
 #include "harness_nodes.h"
 
+#include <client_engine.h>
 #include <dgraft/kv.h>
-#include <kv_client.h>
 #include <kv_command.h>
 #include <kv_service.h>
 
@@ -63,18 +63,18 @@ static void open_nodes(void)
 
 static void upgrade(void)
 {
-    struct kv_client *client = NULL;
-    char why[KV_WHY_BYTES];
+    struct client_engine *client = NULL;
+    char why[CLIENT_WHY_BYTES];
     uint8_t payload[16] = {2};
-    struct kv_ask ask = {
-        .kind = DGRAFT_ADMIN_UPGRADE, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
+    struct client_request ask = {
+        .kind = DGRAFT_ADMIN_UPGRADE, .payload = payload, .payload_bytes = sizeof payload, .server = CLIENT_LEADER};
     dgraft_put_u64(payload + 8, three_nodes_status(&three, 0).identity.cluster);
     CHECK(dgraft_client_open(servers, NULL, PATIENCE_MS * UINT64_C(1000000), &client, why, sizeof why) == DGRAFT_OK,
           "%s", why);
-    for (dgraft_client_call(client, &ask); ask.fate != KV_DONE; dgraft_client_call(client, &ask)) {
+    for (dgraft_client_call(client, &ask); ask.fate != CLIENT_DONE; dgraft_client_call(client, &ask)) {
         nap_ms(50); /* not all members have reported their versions yet */
     }
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     dgraft_client_close(client);
 }
 

@@ -28,7 +28,7 @@ struct http_watch {
     pthread_t thread;
 
     /* Only the thread uses these. */
-    struct kv_client *client;
+    struct client_engine *client;
     json_t *cluster;  /* its name; this and `members` are as last reported */
     json_t *members;  /* as in state.json */
     json_t *families; /* the metrics of the last round */
@@ -38,7 +38,7 @@ struct http_watch {
     struct http_history history;
     struct status_polls polls;
     struct status_judgement judged;
-    struct kv_ask asks[STATUS_ROWS_MAX];
+    struct client_request asks[STATUS_ROWS_MAX];
 
     pthread_mutex_t mutex; /* guards the rest */
     pthread_cond_t changed;
@@ -53,7 +53,7 @@ struct http_watch {
  * client stays. */
 static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
 {
-    struct kv_client *client = NULL;
+    struct client_engine *client = NULL;
     size_t index;
     const json_t *member;
     if (dgraft_client_open(watch->servers, watch->key_file, watch->timeout_ns, &client, why, why_bytes) != DGRAFT_OK) {
@@ -108,18 +108,18 @@ static void add_node_metrics(struct http_watch *watch, const struct status_view 
 {
     unsigned count = 0;
     for (unsigned i = 0; i < view->count; i++) {
-        struct kv_ask *ask = &watch->asks[count];
-        *ask = (struct kv_ask){.kind = DGRAFT_ADMIN_METRICS, .server = metrics_server(watch, &view->rows[i])};
+        struct client_request *ask = &watch->asks[count];
+        *ask = (struct client_request){.kind = DGRAFT_ADMIN_METRICS, .server = metrics_server(watch, &view->rows[i])};
         count += ask->server >= 0 && dgraft_client_begin(watch->client, ask) ? 1 : 0;
     }
-    for (struct kv_ask *ask = watch->asks; ask < watch->asks + count; ask++) {
-        while (ask->fate == KV_UNDER_WAY) {
+    for (struct client_request *ask = watch->asks; ask < watch->asks + count; ask++) {
+        while (ask->fate == CLIENT_UNDER_WAY) {
             dgraft_client_turn(watch->client, UINT64_MAX);
         }
-        if (ask->fate == KV_DONE) {
+        if (ask->fate == CLIENT_DONE) {
             (void)http_metrics_add(families, (const char *)ask->answer, ask->answer_bytes);
         }
-        dgraft_client_ask_clear(ask);
+        dgraft_client_clear(ask);
     }
 }
 
@@ -261,7 +261,7 @@ static void note_writes(struct http_watch *watch)
 static void run_round(struct http_watch *watch)
 {
     char verdict[HTTP_VERDICT_BYTES];
-    char why[KV_WHY_BYTES] = "";
+    char why[CLIENT_WHY_BYTES] = "";
     const struct status_view *view = &watch->polls.first; /* empty */
     if (watch->client == NULL) {
         renew_client(watch, why, sizeof(why));
@@ -312,7 +312,7 @@ static void free_watch(struct http_watch *watch)
 }
 
 struct http_watch *http_watch_open(const char *servers, const char *key_file, double timeout_seconds,
-                                   struct kv_client *client, dgraft_node_id node)
+                                   struct client_engine *client, dgraft_node_id node)
 {
     struct http_watch *watch = calloc(1, sizeof(*watch));
     if (watch == NULL) {

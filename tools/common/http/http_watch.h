@@ -12,7 +12,7 @@ struct http_watch; /* opaque */
 /* Starts the thread. The strings are retained until the watch is closed. `client` is transferred; NULL:
  * the thread opens one. `node` is the only node to ask and judge; 0: all. Returns NULL without memory or a thread. */
 struct http_watch *http_watch_open(const char *servers, const char *key_file, double timeout_seconds,
-                                   struct kv_client *client, dgraft_node_id node);
+                                   struct client_engine *client, dgraft_node_id node);
 
 /* Waits for the results of the first round. */
 void http_watch_await(struct http_watch *watch);

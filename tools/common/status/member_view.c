@@ -77,24 +77,24 @@ static bool consume_status(json_t *json, struct member_view *view)
     return true;
 }
 
-bool member_view_read(const struct kv_ask *ask, struct member_view *view)
+bool member_view_read(const struct client_request *ask, struct member_view *view)
 {
     return consume_status(status_parse(ask, JSON_REJECT_DUPLICATES), view);
 }
 
-bool member_view_ask(struct kv_client *client, int index, struct member_view *view)
+bool member_view_ask(struct client_engine *client, int index, struct member_view *view)
 {
-    struct kv_ask ask = {.kind = DGRAFT_ADMIN_STATUS, .server = index};
+    struct client_request ask = {.kind = DGRAFT_ADMIN_STATUS, .server = index};
     dgraft_client_call(client, &ask);
     const bool answered = member_view_read(&ask, view);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     return answered;
 }
 
 bool member_view_ask_at(const char *address, const char *key_file, struct member_view *view, char *why,
                         size_t why_bytes)
 {
-    struct kv_client *probe = NULL; /* a client of its own, with a shorter timeout */
+    struct client_engine *probe = NULL; /* a client of its own, with a shorter timeout */
     why[0] = '\0';
     if (dgraft_client_open(address, key_file, PROBE_NS, &probe, why, why_bytes) != DGRAFT_OK) {
         return false;
@@ -106,7 +106,7 @@ bool member_view_ask_at(const char *address, const char *key_file, struct member
 
 /* Returns the status in an answer if its server is the node; 0: if it leads. Otherwise notes the leader that the answer
  * names. */
-static json_t *status_if_from(struct kv_client *client, const struct kv_ask *ask, uint64_t node)
+static json_t *status_if_from(struct client_engine *client, const struct client_request *ask, uint64_t node)
 {
     json_t *json = status_parse(ask, JSON_REJECT_DUPLICATES);
     const uint64_t leader = status_number(json, "leader");
@@ -127,9 +127,9 @@ static json_t *status_if_from(struct kv_client *client, const struct kv_ask *ask
 
 /* Returns the status of a node, or (0) of the leader; NULL if no server is that one. All servers are asked at once, so
  * that silent ones cause no delay. */
-static json_t *fetch_node_status(struct kv_client *client, uint64_t node)
+static json_t *fetch_node_status(struct client_engine *client, uint64_t node)
 {
-    static struct kv_ask asks[KV_SERVERS_MAX];
+    static struct client_request asks[CLIENT_SERVERS_MAX];
     const dgraft_time_ns end_ns = dgraft_client_clock() + ROUND_NS;
     json_t *found = NULL;
     struct status_round round = {.client = client, .asks = asks};
@@ -139,7 +139,7 @@ static json_t *fetch_node_status(struct kv_client *client, uint64_t node)
             break;
         }
         dgraft_client_turn(client, end_ns - dgraft_client_clock());
-        for (const struct kv_ask *ask; found == NULL && (ask = status_round_take(&round)) != NULL;) {
+        for (const struct client_request *ask; found == NULL && (ask = status_round_take(&round)) != NULL;) {
             found = status_if_from(client, ask, node);
         }
     }
@@ -147,15 +147,15 @@ static json_t *fetch_node_status(struct kv_client *client, uint64_t node)
     return found;
 }
 
-bool member_view_of_any(struct kv_client *client, struct member_view *view)
+bool member_view_of_any(struct client_engine *client, struct member_view *view)
 {
-    static struct kv_ask asks[KV_SERVERS_MAX];
+    static struct client_request asks[CLIENT_SERVERS_MAX];
     struct status_round round = {.client = client, .asks = asks};
     bool found = false;
     status_round_ask(&round, dgraft_client_server_count(client), 0);
     while (round.waiting != 0 && !found) {
         dgraft_client_turn(client, UINT64_MAX);
-        for (const struct kv_ask *ask; !found && (ask = status_round_take(&round)) != NULL;) {
+        for (const struct client_request *ask; !found && (ask = status_round_take(&round)) != NULL;) {
             found = member_view_read(ask, view);
         }
     }
@@ -163,7 +163,7 @@ bool member_view_of_any(struct kv_client *client, struct member_view *view)
     return found;
 }
 
-json_t *member_view_leader_json(struct kv_client *client, dgraft_time_ns deadline_ns)
+json_t *member_view_leader_json(struct client_engine *client, dgraft_time_ns deadline_ns)
 {
     const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     json_t *json = fetch_node_status(client, 0);
@@ -174,27 +174,27 @@ json_t *member_view_leader_json(struct kv_client *client, dgraft_time_ns deadlin
     return json;
 }
 
-bool member_view_of_leader(struct kv_client *client, dgraft_time_ns deadline_ns, struct member_view *view)
+bool member_view_of_leader(struct client_engine *client, dgraft_time_ns deadline_ns, struct member_view *view)
 {
     return consume_status(member_view_leader_json(client, deadline_ns), view);
 }
 
-bool member_view_of_node(struct kv_client *client, uint64_t node, struct member_view *view)
+bool member_view_of_node(struct client_engine *client, uint64_t node, struct member_view *view)
 {
     return consume_status(fetch_node_status(client, node), view);
 }
 
-bool member_view_ask_again(const struct kv_ask *ask, bool *unnamed)
+bool member_view_ask_again(const struct client_request *ask, bool *unnamed)
 {
     /* A server that understands a request and refuses it names the leader. */
-    const bool not_understood = ask->fate == KV_REFUSED && ask->index == 0 && ask->leader == 0 && !*unnamed;
+    const bool not_understood = ask->fate == CLIENT_NOT_DONE && ask->index == 0 && ask->leader == 0 && !*unnamed;
     *unnamed = *unnamed || not_understood;
-    return not_understood || (ask->fate == KV_REFUSED && ask->index != 0);
+    return not_understood || (ask->fate == CLIENT_NOT_DONE && ask->index != 0);
 }
 
 /* Returns whether the leader continues to hear the node. A node that has just stopped counts as reachable for an
  * election timeout. */
-static bool still_heard(struct kv_client *client, uint64_t node)
+static bool still_heard(struct client_engine *client, uint64_t node)
 {
     const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     const dgraft_time_ns deadline_ns = dgraft_client_clock() + ELECTION_NS;
@@ -210,8 +210,8 @@ static bool still_heard(struct kv_client *client, uint64_t node)
     return heard;
 }
 
-const char *member_view_lost(struct kv_client *client, const char *key_file, uint64_t node, struct member_view *leader,
-                             char *address, size_t address_bytes)
+const char *member_view_lost(struct client_engine *client, const char *key_file, uint64_t node,
+                             struct member_view *leader, char *address, size_t address_bytes)
 {
     static const char runs[] = "is running: check with `raftctl status` that the other nodes have its data before you "
                                "stop it and replace its disk";
@@ -219,7 +219,7 @@ const char *member_view_lost(struct kv_client *client, const char *key_file, uin
     const json_t *member = status_member_of(json, node);
     const bool known = member != NULL;
     struct member_view view;
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     if (json == NULL) {
         return "cannot get a new disk now, because no leader answers: see `raftctl status`";
     }
@@ -233,7 +233,7 @@ const char *member_view_lost(struct kv_client *client, const char *key_file, uin
     return answers || still_heard(client, node) ? runs : NULL;
 }
 
-int member_view_no_leader(const char *program, const struct kv_client *client)
+int member_view_no_leader(const char *program, const struct client_engine *client)
 {
     if (dgraft_client_status_refused(client)) {
         (void)fprintf(stderr, "%s: cannot ask the leader: %s\n", program, dgraft_client_silence(client));

@@ -50,10 +50,10 @@ struct member_view {
 void member_view_parse(const json_t *json, struct member_view *view);
 
 /* Parses the answer to a DGRAFT_ADMIN_STATUS. Returns false if it is not valid. */
-bool member_view_read(const struct kv_ask *ask, struct member_view *view);
+bool member_view_read(const struct client_request *ask, struct member_view *view);
 
 /* Asks the server with this index. Returns false if it does not answer. */
-bool member_view_ask(struct kv_client *client, int index, struct member_view *view);
+bool member_view_ask(struct client_engine *client, int index, struct member_view *view);
 
 /* Asks the server at an address, with a short timeout. Returns as member_view_ask; *why is not empty if the address or
  * the key is invalid. */
@@ -62,30 +62,30 @@ bool member_view_ask_at(const char *address, const char *key_file, struct member
 
 /* Asks all servers at once, and those that they name, until the leader answers, and repeats this until the deadline
  * (dgraft_client_clock). Returns false if no leader answers. */
-bool member_view_of_leader(struct kv_client *client, dgraft_time_ns deadline_ns, struct member_view *view);
+bool member_view_of_leader(struct client_engine *client, dgraft_time_ns deadline_ns, struct member_view *view);
 
 /* As member_view_of_leader, but returns the leader's whole status, which the caller releases; NULL: no leader. */
-json_t *member_view_leader_json(struct kv_client *client, dgraft_time_ns deadline_ns);
+json_t *member_view_leader_json(struct client_engine *client, dgraft_time_ns deadline_ns);
 
 /* Asks all servers at once until one answers that is this node. Returns false if none is. */
-bool member_view_of_node(struct kv_client *client, uint64_t node, struct member_view *view);
+bool member_view_of_node(struct client_engine *client, uint64_t node, struct member_view *view);
 
 /* Asks all servers at once, and takes the first answer. Returns false if none answers. */
-bool member_view_of_any(struct kv_client *client, struct member_view *view);
+bool member_view_of_any(struct client_engine *client, struct member_view *view);
 
 /* Returns whether a request that was valid only for a reported state of the leader should be repeated: because that
  * state is outdated; or because an older server does not understand such requests. Then *unnamed becomes true, and the
  * next request must not name a state. */
-bool member_view_ask_again(const struct kv_ask *ask, bool *unnamed);
+bool member_view_ask_again(const struct client_request *ask, bool *unnamed);
 
 /* Prints an error message that says that there is no leader, or that no server answers, with the likely cause. Returns
  * the exit code. */
-int member_view_no_leader(const char *program, const struct kv_client *client);
+int member_view_no_leader(const char *program, const struct client_engine *client);
 
 /* Asks the leader for a member's address, and whether its node answers there. Returns NULL; or, if the member's disk
  * must not be replaced, the reason, as the rest of a sentence that begins with "node N ": there is no leader, it is not
  * a member, or its node runs. */
-const char *member_view_lost(struct kv_client *client, const char *key_file, uint64_t node, struct member_view *leader,
-                             char *address, size_t address_bytes);
+const char *member_view_lost(struct client_engine *client, const char *key_file, uint64_t node,
+                             struct member_view *leader, char *address, size_t address_bytes);
 
 #endif

@@ -19,7 +19,7 @@ static dgraft_time_ns clamp_time(dgraft_time_ns value, dgraft_time_ns least, dgr
     return value < least ? least : value > most ? most : value;
 }
 
-static json_t *answer_object(const struct kv_ask *ask)
+static json_t *answer_object(const struct client_request *ask)
 {
     json_t *json = status_parse(ask, JSON_REJECT_DUPLICATES);
     if (!json_is_object(json)) {
@@ -46,7 +46,7 @@ static dgraft_time_ns answer_until_ns(const struct status_polls *polls)
 
 /* Asks the servers from view->count to end - 1 at the same time, and adds a row for each. Returns true if `node` has
  * answered with its own judgement: its row is then the only one, and the others are not waited for. */
-static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id node, struct status_polls *polls,
+static bool ask_servers(struct client_engine *client, unsigned end, dgraft_node_id node, struct status_polls *polls,
                         struct status_view *view)
 {
     struct status_round round = {.client = client, .asks = polls->asks, .next = view->count};
@@ -58,10 +58,10 @@ static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id n
     }
     while (round.waiting != 0 && found == NULL) {
         dgraft_client_turn(client, UINT64_MAX);
-        for (const struct kv_ask *ask; (ask = status_round_take(&round)) != NULL;) {
+        for (const struct client_request *ask; (ask = status_round_take(&round)) != NULL;) {
             struct status_row *row = &view->rows[ask->server];
             row->json = answer_object(ask);
-            row->refused = ask->fate == KV_REFUSED;
+            row->refused = ask->fate == CLIENT_NOT_DONE;
             row->foreign = row->json == NULL && ask->foreign;
             status_row_read(row);
             found = node != 0 && row->node == node && status_row_judges_itself(row) ? row : found;
@@ -78,7 +78,7 @@ static bool ask_servers(struct kv_client *client, unsigned end, dgraft_node_id n
 }
 
 /* Adds the members that the servers have named, and notes which of the servers asked are at their addresses. */
-static void add_members(struct kv_client *client, struct status_view *view)
+static void add_members(struct client_engine *client, struct status_view *view)
 {
     const struct status_row *best = status_view_best(view);
     size_t index;
@@ -100,7 +100,7 @@ static void add_members(struct kv_client *client, struct status_view *view)
 
 /* Asks all given servers, the members that they name, and those that these name: the first ones may know old addresses
  * only. */
-static void poll_cluster(struct kv_client *client, unsigned given, dgraft_node_id node, struct status_polls *polls,
+static void poll_cluster(struct client_engine *client, unsigned given, dgraft_node_id node, struct status_polls *polls,
                          struct status_view *view)
 {
     unsigned end = given;
@@ -130,7 +130,7 @@ static void judge_answers(dgraft_node_id node, const struct status_view *first, 
     }
 }
 
-const struct status_view *status_ask(struct kv_client *client, dgraft_node_id node, struct status_polls *polls,
+const struct status_view *status_ask(struct client_engine *client, dgraft_node_id node, struct status_polls *polls,
                                      struct status_judgement *judged)
 {
     struct status_judgement before;
@@ -153,7 +153,7 @@ const struct status_view *status_ask(struct kv_client *client, dgraft_node_id no
     return &polls->last;
 }
 
-const struct status_view *status_await(struct kv_client *client, dgraft_node_id node, dgraft_time_ns end_ns,
+const struct status_view *status_await(struct client_engine *client, dgraft_node_id node, dgraft_time_ns end_ns,
                                        struct status_polls *polls, struct status_judgement *judged)
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();

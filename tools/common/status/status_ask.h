@@ -9,7 +9,7 @@
 struct status_polls {
     struct status_view first;
     struct status_view last; /* empty if the servers were asked only once */
-    struct kv_ask asks[KV_SERVERS_MAX];
+    struct client_request asks[CLIENT_SERVERS_MAX];
     dgraft_time_ns answer_ns; /* how long a server may take to answer; 0: the client's timeout */
     dgraft_time_ns end_ns;    /* with answer_ns: when to stop asking, on dgraft_client_clock */
 };
@@ -17,11 +17,11 @@ struct status_polls {
 /* Judges one node, or the cluster if `node` is 0. Polls again for up to three seconds while the judgement is not
  * stable. Returns the last answers. They and `judged` are views of `polls` and of the client's addresses, valid until
  * status_polls_clear. */
-const struct status_view *status_ask(struct kv_client *client, dgraft_node_id node, struct status_polls *polls,
+const struct status_view *status_ask(struct client_engine *client, dgraft_node_id node, struct status_polls *polls,
                                      struct status_judgement *judged);
 
 /* Asks as status_ask does until the judgement is healthy, or `end_ns` on dgraft_client_clock has come. */
-const struct status_view *status_await(struct kv_client *client, dgraft_node_id node, dgraft_time_ns end_ns,
+const struct status_view *status_await(struct client_engine *client, dgraft_node_id node, dgraft_time_ns end_ns,
                                        struct status_polls *polls, struct status_judgement *judged);
 
 /* Frees the answers. `polls` can then be used again. */

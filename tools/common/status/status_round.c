@@ -2,10 +2,10 @@
 
 #include <cli_card.h>
 
-void status_round_send(struct status_round *round, struct kv_ask request)
+void status_round_send(struct status_round *round, struct client_request request)
 {
-    struct kv_ask *ask = &round->asks[request.server];
-    dgraft_client_ask_clear(ask);
+    struct client_request *ask = &round->asks[request.server];
+    dgraft_client_clear(ask);
     *ask = request;
     round->waiting |= dgraft_client_begin(round->client, ask) ? UINT64_C(1) << request.server : 0;
 }
@@ -13,15 +13,15 @@ void status_round_send(struct status_round *round, struct kv_ask request)
 void status_round_ask(struct status_round *round, unsigned end, dgraft_time_ns until_ns)
 {
     for (; round->next < end; round->next++) {
-        status_round_send(
-            round, (struct kv_ask){.kind = DGRAFT_ADMIN_STATUS, .server = (int)round->next, .until_ns = until_ns});
+        status_round_send(round, (struct client_request){
+                                     .kind = DGRAFT_ADMIN_STATUS, .server = (int)round->next, .until_ns = until_ns});
     }
 }
 
-const struct kv_ask *status_round_take(struct status_round *round)
+const struct client_request *status_round_take(struct status_round *round)
 {
     for (unsigned i = 0; i < round->next; i++) {
-        if ((round->waiting >> i & 1) != 0 && round->asks[i].fate != KV_UNDER_WAY) {
+        if ((round->waiting >> i & 1) != 0 && round->asks[i].fate != CLIENT_UNDER_WAY) {
             round->waiting &= ~(UINT64_C(1) << i);
             return &round->asks[i];
         }
@@ -35,13 +35,14 @@ void status_round_end(struct status_round *round)
         if ((round->waiting >> i & 1) != 0) {
             dgraft_client_drop(round->client, &round->asks[i]);
         }
-        dgraft_client_ask_clear(&round->asks[i]);
+        dgraft_client_clear(&round->asks[i]);
     }
 }
 
-json_t *status_parse(const struct kv_ask *ask, size_t flags)
+json_t *status_parse(const struct client_request *ask, size_t flags)
 {
-    json_t *json = ask->fate == KV_DONE ? json_loadb((const char *)ask->answer, ask->answer_bytes, flags, NULL) : NULL;
+    json_t *json =
+        ask->fate == CLIENT_DONE ? json_loadb((const char *)ask->answer, ask->answer_bytes, flags, NULL) : NULL;
     cli_card_note_program(json_string_value(json_object_get(json, "program")));
     return json;
 }

@@ -27,7 +27,7 @@
 
 struct fetch {
     struct backup *backup;
-    struct source sources[KV_SERVERS_MAX];
+    struct source sources[CLIENT_SERVERS_MAX];
     unsigned count;
     struct source *writer;      /* of the file; NULL: none */
     dgraft_time_ns advanced_ns; /* when any source last made progress */
@@ -192,7 +192,7 @@ static void end_sources(struct fetch *fetch)
 static bool report_failure(const struct fetch *fetch, bool timed_out)
 {
     const struct backup *backup = fetch->backup;
-    char escaped[2 * KV_WHY_BYTES];
+    char escaped[2 * CLIENT_WHY_BYTES];
     erase_progress();
     if (timed_out) {
         (void)fprintf(stderr, "%s: no progress for %g s: %s\n", backup->program, (double)backup->timeout_ns / 1e9,

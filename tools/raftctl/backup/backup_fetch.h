@@ -9,7 +9,7 @@
 
 struct backup {
     const char *program;
-    struct kv_client *client;
+    struct client_engine *client;
     dgraft_time_ns timeout_ns; /* for how long there may be no progress */
     char target[PATH_MAX];     /* FILE, or the file that it links to */
     bool force;                /* a member with a wrong state may supply it */

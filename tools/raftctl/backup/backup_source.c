@@ -29,7 +29,7 @@ static void enter(struct source *source, enum source_stage stage)
     if (source->asks) {
         dgraft_client_drop(source->client, &source->ask);
     }
-    dgraft_client_ask_clear(&source->ask);
+    dgraft_client_clear(&source->ask);
     source->asks = false;
     source->stage = stage;
     source->ask_at_ns = 0;
@@ -45,11 +45,11 @@ static void encode_step(struct source *source, uint64_t offset, uint32_t size, u
 
 static void send_request(struct source *source, uint32_t kind, size_t payload_bytes)
 {
-    source->ask = (struct kv_ask){.kind = kind,
-                                  .payload = source->payload,
-                                  .payload_bytes = (uint32_t)payload_bytes,
-                                  .server = source->server,
-                                  .until_ns = UINT64_MAX / 2};
+    source->ask = (struct client_request){.kind = kind,
+                                          .payload = source->payload,
+                                          .payload_bytes = (uint32_t)payload_bytes,
+                                          .server = source->server,
+                                          .until_ns = UINT64_MAX / 2};
     source->asks = dgraft_client_begin(source->client, &source->ask);
     dgraft_client_flush(source->client); /* the queue refers to `ask`, which may be used again before the next turn */
     source->asked_ns = dgraft_client_clock();
@@ -252,8 +252,8 @@ static void take_preparation(struct source *source, dgraft_time_ns now_ns)
 
 static void take_refusal(struct source *source)
 {
-    char why[KV_WHY_BYTES];
-    const uint64_t refusal = source->ask.fate == KV_REFUSED ? source->ask.index : BACKUP_REFUSAL_NOT_NOW;
+    char why[CLIENT_WHY_BYTES];
+    const uint64_t refusal = source->ask.fate == CLIENT_NOT_DONE ? source->ask.index : BACKUP_REFUSAL_NOT_NOW;
     memcpy(why, source->ask.why, sizeof why);
     const bool old = refusal == 0 && source->stage == SOURCE_TICKET;
     if (old && source->method != BACKUP_LAST_COPY) {
@@ -315,26 +315,26 @@ static void watch_request(struct source *source, dgraft_time_ns now_ns)
         now_ns - source->asked_ns < PIECE_LIMIT_NS) {
         source->advanced_ns = fragment_ns;
     }
-    if (source->ask.kind == DGRAFT_ADMIN_BACKUP && source->ask.rebuffs != source->busy_answers) {
-        source->busy_answers = source->ask.rebuffs;
+    if (source->ask.kind == DGRAFT_ADMIN_BACKUP && source->ask.rejections != source->busy_answers) {
+        source->busy_answers = source->ask.rejections;
         source->advanced_ns = now_ns;
     }
 }
 
 bool source_step(struct source *source, int file, dgraft_time_ns now_ns)
 {
-    if (source->asks && source->ask.fate == KV_UNDER_WAY) {
+    if (source->asks && source->ask.fate == CLIENT_UNDER_WAY) {
         watch_request(source, now_ns);
         return true;
     }
     if (source->asks) {
         source->asks = false;
-        if (source->ask.fate != KV_DONE) {
+        if (source->ask.fate != CLIENT_DONE) {
             take_refusal(source);
         } else if (!take_answer(source, file, now_ns)) {
             return false;
         }
-        dgraft_client_ask_clear(&source->ask);
+        dgraft_client_clear(&source->ask);
     }
     if (now_ns >= source->ask_at_ns) {
         ask_next(source);

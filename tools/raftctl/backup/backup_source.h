@@ -27,7 +27,7 @@ enum source_stage {
 };
 
 struct source {
-    struct kv_client *client;
+    struct client_engine *client;
     int server;
     enum source_stage stage;
     enum backup_method method;
@@ -36,7 +36,7 @@ struct source {
     unsigned failures;         /* SOURCE_FAILURES_MAX: it is not tried again */
     bool avoids_disk;          /* the next try is from memory */
     bool has_sent_wrong_state;
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     dgraft_time_ns begun_ns;    /* of its last try; 0: there was none */
     dgraft_time_ns advanced_ns; /* when it last made progress */
     dgraft_time_ns excused_ns;  /* until then it may be working although it shows no progress */
@@ -51,7 +51,7 @@ struct source {
     uint32_t piece_bytes;
 
     bool asks; /* `ask` is in use */
-    struct kv_ask ask;
+    struct client_request ask;
     dgraft_time_ns asked_ns;
     unsigned busy_answers;
     uint8_t payload[BACKUP_REQUEST_BYTES];

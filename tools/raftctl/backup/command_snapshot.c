@@ -42,7 +42,7 @@ struct part {
 };
 
 /* Requests the snapshot if the server's status has arrived, and says that there is something to write. */
-static void request_snapshot(struct status_round *round, const struct kv_ask *ask, struct part *part)
+static void request_snapshot(struct status_round *round, const struct client_request *ask, struct part *part)
 {
     struct member_view view;
     if (ask->kind != DGRAFT_ADMIN_STATUS || !member_view_read(ask, &view)) {
@@ -53,21 +53,21 @@ static void request_snapshot(struct status_round *round, const struct kv_ask *as
         return;
     }
     const uint32_t size = dgraft_snapshot_payload_encode(strtoull(view.store, NULL, 16), view.applied, part->payload);
-    status_round_send(round, (struct kv_ask){.kind = DGRAFT_ADMIN_SNAPSHOT,
-                                             .payload = part->payload,
-                                             .payload_bytes = size,
-                                             .server = ask->server,
-                                             .until_ns = ask->deadline_ns});
+    status_round_send(round, (struct client_request){.kind = DGRAFT_ADMIN_SNAPSHOT,
+                                                     .payload = part->payload,
+                                                     .payload_bytes = size,
+                                                     .server = ask->server,
+                                                     .until_ns = ask->deadline_ns});
 }
 
-static bool has_begun(const struct kv_ask *ask)
+static bool has_begun(const struct client_request *ask)
 {
-    return ask->kind == DGRAFT_ADMIN_SNAPSHOT && ask->fate == KV_DONE;
+    return ask->kind == DGRAFT_ADMIN_SNAPSHOT && ask->fate == CLIENT_DONE;
 }
 
-static json_t *answer_json(const char *server, const struct kv_ask *ask, const struct part *part)
+static json_t *answer_json(const char *server, const struct client_request *ask, const struct part *part)
 {
-    const char *failure = ask->fate == KV_REFUSED ? "refused" : "no_answer";
+    const char *failure = ask->fate == CLIENT_NOT_DONE ? "refused" : "no_answer";
     const char *result = part->needless != NULL ? "not_needed" : has_begun(ask) ? "begun" : failure;
     const char *why = part->needless != NULL ? part->needless : ask->why;
     return json_pack("{so ss so}", "server", output_text(server), "result", result, "why",
@@ -76,10 +76,10 @@ static json_t *answer_json(const char *server, const struct kv_ask *ask, const s
 
 /* Prints why a server makes no snapshot. Returns the exit code. A server whose name does not exist does not count: the
  * host may be gone, together with its name. */
-static int report_failure(const char *program, const struct kv_client *client, const struct kv_ask *ask)
+static int report_failure(const char *program, const struct client_engine *client, const struct client_request *ask)
 {
     const unsigned index = (unsigned)ask->server;
-    if (ask->fate == KV_REFUSED) {
+    if (ask->fate == CLIENT_NOT_DONE) {
         char escaped[4 * sizeof ask->why];
         (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, index),
                       cli_escape_text(ask->why, escaped, sizeof escaped));
@@ -107,12 +107,12 @@ const struct argp command_snapshot_argp = {
 
 int command_snapshot(int argc, char **argv)
 {
-    static struct kv_ask asks[KV_SERVERS_MAX];
-    struct part parts[KV_SERVERS_MAX] = {{.needless = NULL}};
+    static struct client_request asks[CLIENT_SERVERS_MAX];
+    struct part parts[CLIENT_SERVERS_MAX] = {{.needless = NULL}};
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     int exit_code = EXIT_SUCCESS;
     cli_parse(&command_snapshot_argp, argc, argv, &arguments);
-    struct kv_client *client = client_open(argv[0], &arguments.client, &exit_code);
+    struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }
@@ -121,7 +121,7 @@ int command_snapshot(int argc, char **argv)
     status_round_ask(&round, count, 0);
     while (round.waiting != 0) {
         dgraft_client_turn(client, UINT64_MAX);
-        for (const struct kv_ask *ask; (ask = status_round_take(&round)) != NULL;) {
+        for (const struct client_request *ask; (ask = status_round_take(&round)) != NULL;) {
             request_snapshot(&round, ask, &parts[ask->server]);
         }
     }

@@ -33,7 +33,7 @@ const char *client_key_file(const char *given)
 const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes)
 {
     struct dgraft_key keys[2] = {{.kind = 0}};
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     char escaped[1024];
     text[0] = '\0';
     if (key_file == NULL) {
@@ -119,7 +119,7 @@ static bool has_callers_key(const char *key_file)
 {
     struct dgraft_key key;
     struct stat file;
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     if (key_file == NULL || stat(key_file, &file) != 0 || !S_ISREG(file.st_mode)) {
         return false;
     }
@@ -128,11 +128,11 @@ static bool has_callers_key(const char *key_file)
     return has;
 }
 
-struct kv_client *client_open(const char *program, const struct client_options *client, int *exit_code)
+struct client_engine *client_open(const char *program, const struct client_options *client, int *exit_code)
 {
-    struct kv_client *opened = NULL;
-    char why[KV_WHY_BYTES] = "";
-    char escaped[2 * KV_WHY_BYTES];
+    struct client_engine *opened = NULL;
+    char why[CLIENT_WHY_BYTES] = "";
+    char escaped[2 * CLIENT_WHY_BYTES];
     if (has_callers_key(client->key_file)) { /* members would refuse the status, as if `admin` were off */
         (void)fprintf(stderr,
                       "%s: %s has a callers' key, which allows only `raftctl submit` and `raftctl query`: give the "
@@ -151,10 +151,10 @@ struct kv_client *client_open(const char *program, const struct client_options *
     return NULL;
 }
 
-int client_failed(const char *program, const struct kv_ask *ask)
+int client_failed(const char *program, const struct client_request *ask)
 {
-    char escaped[2 * KV_WHY_BYTES];
-    (void)fprintf(stderr, "%s: %s%s\n", program, ask->fate == KV_REFUSED ? "refused: " : "",
+    char escaped[2 * CLIENT_WHY_BYTES];
+    (void)fprintf(stderr, "%s: %s%s\n", program, ask->fate == CLIENT_NOT_DONE ? "refused: " : "",
                   cli_escape_text(ask->why, escaped, sizeof(escaped)));
     return EXIT_FAILURE;
 }

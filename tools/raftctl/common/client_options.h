@@ -3,7 +3,7 @@
 #define RAFTCTL_CLIENT_OPTIONS_H
 
 #include <argp.h>
-#include <kv_client.h>
+#include <client_engine.h>
 
 #define EXIT_MISUSE 2
 
@@ -31,10 +31,10 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
 extern const struct argp client_argp;
 
 /* Opens a client; a callers' key is refused. On failure prints a sentence to stderr, sets the exit code and returns NULL. */
-struct kv_client *client_open(const char *program, const struct client_options *client, int *exit_code);
+struct client_engine *client_open(const char *program, const struct client_options *client, int *exit_code);
 
 /* Prints why a request was not done to stderr. Returns the exit code. */
-int client_failed(const char *program, const struct kv_ask *ask);
+int client_failed(const char *program, const struct client_request *ask);
 
 /* Returns whether a key is valid. Otherwise prints a sentence to stderr: it is too long, or empty. */
 bool client_key_valid(const char *program, const char *key);

@@ -9,7 +9,7 @@
 
 enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
 {
-    struct kv_client *client = NULL;
+    struct client_engine *client = NULL;
     struct member_view view = {.node = 0};
     const char *key_file = join->key_file;
     const char *servers = client_servers(join->servers, &key_file);

@@ -167,8 +167,8 @@ int command_key(int argc, char **argv)
 {
     struct arguments arguments = {.count = 0};
     struct dgraft_key key;
-    char why[KV_WHY_BYTES] = "";
-    char escaped[2 * KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES] = "";
+    char escaped[2 * CLIENT_WHY_BYTES];
     cli_subcommand_parse(&command_key_argp, subcommands, argc, argv, &arguments);
     const char *file = arguments.words[arguments.count - 1];
     const bool shows = strcmp(arguments.words[0], "show") == 0;

@@ -126,7 +126,7 @@ static const char *parse_member(const char *program, const struct arguments *arg
     return at ? equals + 1 : "";
 }
 
-static int change(const char *program, struct kv_client *client, const struct arguments *arguments)
+static int change(const char *program, struct client_engine *client, const struct arguments *arguments)
 {
     struct member_change change = {.kind = kind_of(arguments), .force = arguments->force};
     change.address = parse_member(program, arguments, &change.node);
@@ -134,7 +134,7 @@ static int change(const char *program, struct kv_client *client, const struct ar
         return EXIT_MISUSE;
     }
     struct dgraft_members parsed;
-    char why[KV_WHY_BYTES] = "";
+    char why[CLIENT_WHY_BYTES] = "";
     if (dgraft_address_check(change.address, why, sizeof(why)) != DGRAFT_OK ||
         (change.kind == DGRAFT_CHANGE_MOVE &&
          dgraft_members_parse(arguments->what, &parsed, why, sizeof(why)) != DGRAFT_OK)) {
@@ -244,7 +244,7 @@ int command_member(int argc, char **argv)
     if (arguments.directory != NULL) {
         return move_in_directory(argv[0], &arguments);
     }
-    struct kv_client *client = client_open(argv[0], &arguments.client, &exit_code);
+    struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }

@@ -58,7 +58,7 @@ static void print_leader(const char *program, const struct member_view *view, dg
 
 /* Asks the leader to hand over. If another node leads when the request arrives, and it is not the requested one, asks
  * that one. Returns the exit code. */
-static int transfer(const char *program, struct kv_client *client, uint64_t node, dgraft_time_ns deadline_ns)
+static int transfer(const char *program, struct client_engine *client, uint64_t node, dgraft_time_ns deadline_ns)
 {
     uint64_t first = 0;
     bool unnamed = false;
@@ -74,19 +74,19 @@ static int transfer(const char *program, struct kv_client *client, uint64_t node
         }
         first = first == 0 ? leader.node : first;
         leader.membership = unnamed ? 0 : leader.membership;
-        struct kv_ask ask = {.kind = DGRAFT_ADMIN_TRANSFER,
-                             .payload = payload,
-                             .payload_bytes = encode(node, &leader, payload),
-                             .server = KV_LEADER};
+        struct client_request ask = {.kind = DGRAFT_ADMIN_TRANSFER,
+                                     .payload = payload,
+                                     .payload_bytes = encode(node, &leader, payload),
+                                     .server = CLIENT_LEADER};
         dgraft_client_call(client, &ask);
         if (dgraft_client_clock() < deadline_ns && member_view_ask_again(&ask, &unnamed)) {
             continue;
         }
-        if (ask.fate == KV_DONE) {
+        if (ask.fate == CLIENT_DONE) {
             print_leader(program, &leader, ask.leader);
         }
-        const int exit_code = ask.fate == KV_DONE ? EXIT_SUCCESS : client_failed(program, &ask);
-        dgraft_client_ask_clear(&ask);
+        const int exit_code = ask.fate == CLIENT_DONE ? EXIT_SUCCESS : client_failed(program, &ask);
+        dgraft_client_clear(&ask);
         return exit_code;
     }
 }
@@ -117,7 +117,7 @@ int command_transfer(int argc, char **argv)
                       DGRAFT_NODE_ID_MAX);
         return EXIT_MISUSE;
     }
-    struct kv_client *client = client_open(argv[0], &arguments.client, &exit_code);
+    struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }

@@ -45,19 +45,19 @@ static uint64_t default_version(const struct member_view *leader)
     return leader->understood_min > leader->version ? leader->understood_min : leader->understood_max;
 }
 
-static struct kv_ask request(struct kv_client *client, const struct member_view *leader, uint64_t version)
+static struct client_request request(struct client_engine *client, const struct member_view *leader, uint64_t version)
 {
     static uint8_t payload[DGRAFT_ADMIN_UPGRADE_BYTES];
-    struct kv_ask ask = {.kind = DGRAFT_ADMIN_UPGRADE, .payload = payload, .server = KV_LEADER};
+    struct client_request ask = {.kind = DGRAFT_ADMIN_UPGRADE, .payload = payload, .server = CLIENT_LEADER};
     const struct upgrade_payload upgrade = {(uint32_t)version, strtoull(leader->cluster_id, NULL, 16)};
     ask.payload_bytes = dgraft_upgrade_payload_encode(&upgrade, payload);
     dgraft_client_call(client, &ask);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     return ask;
 }
 
 /* Returns the exit code. */
-static int upgrade(const char *program, struct kv_client *client, const struct arguments *arguments)
+static int upgrade(const char *program, struct client_engine *client, const struct arguments *arguments)
 {
     const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     const dgraft_time_ns deadline_ns =
@@ -79,12 +79,12 @@ static int upgrade(const char *program, struct kv_client *client, const struct a
             (void)printf("nothing to change: the cluster uses version %" PRIu64 " of the commands\n", leader.version);
             return EXIT_SUCCESS;
         }
-        const struct kv_ask ask = request(client, &leader, version);
-        if (ask.fate == KV_DONE) {
+        const struct client_request ask = request(client, &leader, version);
+        if (ask.fate == CLIENT_DONE) {
             (void)printf("the cluster uses version %" PRIu64 " of the commands now\n", version);
             return EXIT_SUCCESS;
         }
-        if (ask.fate != KV_REFUSED || final) {
+        if (ask.fate != CLIENT_NOT_DONE || final) {
             return client_failed(program, &ask);
         }
     }
@@ -111,7 +111,7 @@ int command_upgrade(int argc, char **argv)
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     int exit_code = EXIT_SUCCESS;
     cli_parse(&command_upgrade_argp, argc, argv, &arguments);
-    struct kv_client *client = client_open(argv[0], &arguments.client, &exit_code);
+    struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }

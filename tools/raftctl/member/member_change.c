@@ -67,13 +67,13 @@ static bool is_stranger(const struct member_view *node, const struct member_view
     return !related && knows_disks(node);
 }
 
-bool member_change_check_address(const char *program, struct kv_client *client, const char *key_file,
+bool member_change_check_address(const char *program, struct client_engine *client, const char *key_file,
                                  double timeout_seconds, struct member_change *change)
 {
     char shown[DGRAFT_ADDRESS_TEXT_BYTES];
     struct member_view cluster;
     struct member_view there;
-    char why[KV_WHY_BYTES] = "";
+    char why[CLIENT_WHY_BYTES] = "";
     const uint64_t node = change->node;
     const bool moves = change->kind == DGRAFT_CHANGE_MOVE;
     (void)cli_escape_text(change->address, shown, sizeof(shown));
@@ -83,7 +83,7 @@ bool member_change_check_address(const char *program, struct kv_client *client, 
         return true; /* it may be down, and its name unknown until it runs */
     }
     if (why[0] != '\0' && !is_ipc(change->address)) {
-        char escaped[2 * KV_WHY_BYTES];
+        char escaped[2 * CLIENT_WHY_BYTES];
         (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why, escaped, sizeof(escaped)));
         return false;
     }
@@ -150,7 +150,8 @@ static uint32_t encode(const struct member_change *change, const struct member_v
 /* Asks the leader whether a refused change is in force already, for instance because the answer to an earlier request
  * was lost. A request that is meant for other members changes nothing, and the leader answers OK if they are as
  * requested. A node that is no member may also be a mistyped number, so `remove` fails. */
-static bool is_in_force(struct kv_client *client, const struct member_change *change, const struct member_view *leader)
+static bool is_in_force(struct client_engine *client, const struct member_change *change,
+                        const struct member_view *leader)
 {
     uint8_t payload[ADMIN_PAYLOAD_BYTES_MAX];
     struct member_view other = *leader;
@@ -158,13 +159,13 @@ static bool is_in_force(struct kv_client *client, const struct member_change *ch
         return false;
     }
     other.membership_checksum ^= 1;
-    struct kv_ask ask = {.kind = DGRAFT_ADMIN_CHANGE,
-                         .payload = payload,
-                         .payload_bytes = encode(change, &other, false, payload),
-                         .server = KV_LEADER};
+    struct client_request ask = {.kind = DGRAFT_ADMIN_CHANGE,
+                                 .payload = payload,
+                                 .payload_bytes = encode(change, &other, false, payload),
+                                 .server = CLIENT_LEADER};
     dgraft_client_call(client, &ask);
-    dgraft_client_ask_clear(&ask);
-    return ask.fate == KV_DONE;
+    dgraft_client_clear(&ask);
+    return ask.fate == CLIENT_DONE;
 }
 
 /* `leader` has the members from before the change, which was valid only for these. */
@@ -179,7 +180,7 @@ static void warn_of_few_voters(const struct member_change *change, const struct 
     }
 }
 
-int member_change_request(const char *program, struct kv_client *client, double timeout_seconds,
+int member_change_request(const char *program, struct client_engine *client, double timeout_seconds,
                           const struct member_change *change, bool *already)
 {
     uint8_t payload[ADMIN_PAYLOAD_BYTES_MAX];
@@ -192,31 +193,31 @@ int member_change_request(const char *program, struct kv_client *client, double 
             return member_view_no_leader(program, client);
         }
         leader.membership = unnamed ? 0 : leader.membership;
-        struct kv_ask ask = {.kind = DGRAFT_ADMIN_CHANGE,
-                             .payload = payload,
-                             .payload_bytes = encode(change, &leader, change->force, payload),
-                             .server = KV_LEADER};
+        struct client_request ask = {.kind = DGRAFT_ADMIN_CHANGE,
+                                     .payload = payload,
+                                     .payload_bytes = encode(change, &leader, change->force, payload),
+                                     .server = CLIENT_LEADER};
         dgraft_client_call(client, &ask);
-        may_be_made = may_be_made || (ask.fate == KV_REFUSED && ask.index != 0 && ask.may_be_done);
+        may_be_made = may_be_made || (ask.fate == CLIENT_NOT_DONE && ask.index != 0 && ask.may_be_done);
         if (dgraft_client_clock() < deadline && member_view_ask_again(&ask, &unnamed)) {
             continue;
         }
-        if (ask.fate == KV_REFUSED && ask.leader == 0 && change->kind == DGRAFT_CHANGE_MOVE) {
+        if (ask.fate == CLIENT_NOT_DONE && ask.leader == 0 && change->kind == DGRAFT_CHANGE_MOVE) {
             (void)snprintf(ask.why, sizeof(ask.why),
                            "node %" PRIu64 ", which leads, is of a version that moves no members: update it first",
                            leader.node);
         }
-        *already = ask.fate == KV_REFUSED && ask.leader != 0 && is_in_force(client, change, &leader);
-        if (ask.fate == KV_REFUSED && may_be_made) {
+        *already = ask.fate == CLIENT_NOT_DONE && ask.leader != 0 && is_in_force(client, change, &leader);
+        if (ask.fate == CLIENT_NOT_DONE && may_be_made) {
             const size_t used = strlen(ask.why);
             (void)snprintf(ask.why + used, sizeof(ask.why) - used, " (an earlier try may have made the change)");
-            ask.fate = KV_IN_DOUBT;
+            ask.fate = CLIENT_UNKNOWN;
         }
-        if (ask.fate == KV_DONE) {
+        if (ask.fate == CLIENT_DONE) {
             warn_of_few_voters(change, &leader);
         }
-        const int exit_code = ask.fate == KV_DONE || *already ? EXIT_SUCCESS : client_failed(program, &ask);
-        dgraft_client_ask_clear(&ask);
+        const int exit_code = ask.fate == CLIENT_DONE || *already ? EXIT_SUCCESS : client_failed(program, &ask);
+        dgraft_client_clear(&ask);
         return exit_code;
     }
 }

@@ -16,12 +16,12 @@ struct member_change {
 
 /* Checks which node answers at a member's future address. Returns false after an error message if it is another node,
  * if the member is new and nothing answers there, or if no leader answers within the timeout. */
-bool member_change_check_address(const char *program, struct kv_client *client, const char *key_file,
+bool member_change_check_address(const char *program, struct client_engine *client, const char *key_file,
                                  double timeout_seconds, struct member_change *change);
 
 /* Requests a change, and repeats the request if the members changed before it arrived. Returns the exit code. *already:
  * the change was in force before. */
-int member_change_request(const char *program, struct kv_client *client, double timeout_seconds,
+int member_change_request(const char *program, struct client_engine *client, double timeout_seconds,
                           const struct member_change *change, bool *already);
 
 #endif

@@ -81,7 +81,7 @@ static void print_json(const json_t *json)
                  OUTPUT_LINE);
 }
 
-int member_report_list(const char *program, struct kv_client *client, enum member_list_form form)
+int member_report_list(const char *program, struct client_engine *client, enum member_list_form form)
 {
     json_t *json = member_view_leader_json(client, dgraft_client_clock() + ELECTION_NS);
     if (json == NULL) {
@@ -127,7 +127,7 @@ static dgraft_time_ns print_progress(struct wait *wait, uint64_t node, const str
     return now - wait->progress_ns;
 }
 
-int member_report_wait(const char *program, struct kv_client *client, uint64_t node, dgraft_time_ns patience_ns)
+int member_report_wait(const char *program, struct client_engine *client, uint64_t node, dgraft_time_ns patience_ns)
 {
     struct wait wait = {.match = 0};
     const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};

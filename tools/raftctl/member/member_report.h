@@ -7,10 +7,10 @@
 enum member_list_form { MEMBER_LIST_TABLE, MEMBER_LIST_JSON };
 
 /* Prints the leader's list of members. Returns the exit code. */
-int member_report_list(const char *program, struct kv_client *client, enum member_list_form form);
+int member_report_list(const char *program, struct client_engine *client, enum member_list_form form);
 
 /* Waits until a node is a voter, and prints its progress to stderr. Gives up after patience_ns without any progress.
  * Returns the exit code. */
-int member_report_wait(const char *program, struct kv_client *client, uint64_t node, dgraft_time_ns patience_ns);
+int member_report_wait(const char *program, struct client_engine *client, uint64_t node, dgraft_time_ns patience_ns);
 
 #endif

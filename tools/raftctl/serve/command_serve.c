@@ -47,7 +47,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 static int serve(const char *program, const struct http_address *address, struct http_watch *watch,
                  const sigset_t *signals)
 {
-    char why[2 * KV_WHY_BYTES];
+    char why[2 * CLIENT_WHY_BYTES];
     int number = 0;
     struct http_server *server =
         http_server_open(address, (struct http_source){watch, http_watch_answer}, why, sizeof(why));
@@ -87,7 +87,7 @@ int command_serve(int argc, char **argv)
     (void)sigaddset(&signals, SIGTERM);
     (void)sigaddset(&signals, SIGINT);
     (void)pthread_sigmask(SIG_BLOCK, &signals, NULL);
-    struct kv_client *client = client_open(argv[0], &arguments.client, &exit_code);
+    struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }

@@ -121,7 +121,7 @@ int command_status(int argc, char **argv)
         arguments.client.timeout_seconds = arguments.waits ? WAIT_SECONDS : 1;
     }
     const dgraft_time_ns end_ns = dgraft_client_clock() + (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
-    struct kv_client *client = client_open(argv[0], &arguments.client, &exit_code);
+    struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }

@@ -116,10 +116,10 @@ static int write_result(const char *program, const struct arguments *arguments, 
     return (arguments->json ? write_json : write_value)(program, arguments, value, size);
 }
 
-static int take_answer(const char *program, const struct arguments *arguments, const struct kv_ask *ask)
+static int take_answer(const char *program, const struct arguments *arguments, const struct client_request *ask)
 {
     char escaped[256];
-    if (ask->fate != KV_DONE) {
+    if (ask->fate != CLIENT_DONE) {
         return store_read_failed(program, arguments->scope, ask);
     }
     if (ask->answer_bytes < KV_FOUND_HEAD_BYTES || ask->answer[0] > 1) {
@@ -162,15 +162,15 @@ int command_get(int argc, char **argv)
     if (!client_key_valid(argv[0], arguments.key)) {
         return EXIT_MISUSE;
     }
-    struct kv_client *client = client_open(argv[0], &arguments.client, &exit_code);
+    struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }
     size_t bytes = dgraft_client_payload_begin(payload, arguments.key, (uint32_t)strlen(arguments.key));
-    struct kv_ask ask = store_read_request(KV_GET, arguments.scope, payload, bytes);
+    struct client_request ask = store_read_request(KV_GET, arguments.scope, payload, bytes);
     dgraft_client_call(client, &ask);
     exit_code = take_answer(argv[0], &arguments, &ask);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     dgraft_client_close(client);
     return exit_code;
 }

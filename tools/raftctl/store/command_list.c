@@ -138,23 +138,23 @@ static bool take_page(const char *program, struct listing *listing, const uint8_
 }
 
 /* Requests one page. */
-static bool ask_page(const char *program, struct kv_client *client, struct listing *listing, bool *more)
+static bool ask_page(const char *program, struct client_engine *client, struct listing *listing, bool *more)
 {
     const enum read_scope scope = listing->arguments->scope;
-    struct kv_ask ask = store_read_request(listing->kind, scope, listing->payload, listing->payload_end);
+    struct client_request ask = store_read_request(listing->kind, scope, listing->payload, listing->payload_end);
     dgraft_client_call(client, &ask);
-    if (ask.fate != KV_DONE) {
+    if (ask.fate != CLIENT_DONE) {
         (void)store_read_failed(program, scope, &ask);
     }
-    const bool taken = ask.fate == KV_DONE && take_page(program, listing, ask.answer, ask.answer_bytes, more);
-    dgraft_client_ask_clear(&ask);
+    const bool taken = ask.fate == CLIENT_DONE && take_page(program, listing, ask.answer, ask.answer_bytes, more);
+    dgraft_client_clear(&ask);
     return taken;
 }
 
 static int list_servers(const char *program, const struct arguments *arguments, struct listing *listing)
 {
     int exit_code = EXIT_SUCCESS;
-    struct kv_client *client = client_open(program, &arguments->client, &exit_code);
+    struct client_engine *client = client_open(program, &arguments->client, &exit_code);
     for (bool more = client != NULL; more && exit_code == EXIT_SUCCESS;) {
         exit_code = ask_page(program, client, listing, &more) ? EXIT_SUCCESS : EXIT_FAILURE;
     }

@@ -40,7 +40,7 @@ struct arguments {
 struct lane {
     bool busy;
     bool begun;
-    struct kv_ask ask;
+    struct client_request ask;
     uint8_t *payload;
     char *path;
     uint64_t file_bytes;
@@ -49,7 +49,7 @@ struct lane {
 struct load {
     const char *program;
     bool check;
-    struct kv_client *client;
+    struct client_engine *client;
     struct load_walk *walk;
     FILE *import;          /* instead of `walk`, with --json */
     struct load_pair next; /* read from `import`, and waiting; payload NULL: none */
@@ -191,10 +191,10 @@ static bool lane_prepare(struct load *load, struct lane *lane, const struct load
     if (!load->check) {
         lane->file_bytes = bytes - 8 - strlen(lane->path); /* its size when it was read */
     }
-    lane->ask = (struct kv_ask){.kind = load->check ? KV_GET : KV_PUT,
-                                .payload = payload,
-                                .payload_bytes = (uint32_t)bytes,
-                                .server = KV_LEADER};
+    lane->ask = (struct client_request){.kind = load->check ? KV_GET : KV_PUT,
+                                        .payload = payload,
+                                        .payload_bytes = (uint32_t)bytes,
+                                        .server = CLIENT_LEADER};
     load->lane_bytes += lane->file_bytes;
     return true;
 }
@@ -239,7 +239,7 @@ static bool lane_prepare_pair(struct load *load, struct lane *lane)
                           .ask = {.kind = load->check ? KV_GET : KV_PUT,
                                   .payload = pair->payload,
                                   .payload_bytes = load->check ? key_end : pair->payload_bytes,
-                                  .server = KV_LEADER},
+                                  .server = CLIENT_LEADER},
                           .payload = pair->payload,
                           .path = place,
                           .file_bytes = pair->payload_bytes - key_end};
@@ -251,7 +251,7 @@ static bool lane_prepare_pair(struct load *load, struct lane *lane)
 static void lane_free(struct load *load, struct lane *lane)
 {
     load->lane_bytes -= lane->file_bytes;
-    dgraft_client_ask_clear(&lane->ask);
+    dgraft_client_clear(&lane->ask);
     free(lane->payload);
     free(lane->path);
     *lane = (struct lane){.busy = false};
@@ -282,7 +282,7 @@ static int64_t find_difference(const struct load *load, const struct lane *lane,
 /* Compares the answer to a GET with the file. Returns true if they are equal. */
 static bool compare(struct load *load, struct lane *lane)
 {
-    const struct kv_ask *ask = &lane->ask;
+    const struct client_request *ask = &lane->ask;
     char text[128];
     if (ask->answer_bytes < FOUND_BYTES || ask->answer[0] > 1) {
         print_failed(load, lane->path, "a server's answer makes no sense: is it of another version?");
@@ -308,18 +308,17 @@ static bool compare(struct load *load, struct lane *lane)
 /* Handles the end of a request. */
 static void lane_end(struct load *load, struct lane *lane)
 {
-    char escaped[2 * KV_WHY_BYTES];
-    if (lane->ask.fate != KV_DONE) {
-        bool known =
-            load->stopped && dgraft_client_ask_timed_out(&lane->ask); /* the whole sentence was printed before */
+    char escaped[2 * CLIENT_WHY_BYTES];
+    if (lane->ask.fate != CLIENT_DONE) {
+        bool known = load->stopped && dgraft_client_timed_out(&lane->ask); /* the whole sentence was printed before */
         (void)cli_escape_text(lane->ask.why, escaped, sizeof(escaped));
         print_failed(load, lane->path,
-                     !known                         ? escaped
-                     : lane->ask.fate == KV_REFUSED ? "not done"
-                                                    : "not known to be done");
+                     !known                              ? escaped
+                     : lane->ask.fate == CLIENT_NOT_DONE ? "not done"
+                                                         : "not known to be done");
         /* If no server answers, or there is no leader, the other files would fail in the same way, after as long a
          * wait. */
-        load->stopped = load->stopped || lane->ask.fate != KV_REFUSED || dgraft_client_ask_timed_out(&lane->ask);
+        load->stopped = load->stopped || lane->ask.fate != CLIENT_NOT_DONE || dgraft_client_timed_out(&lane->ask);
         load->ended = load->ended || load->stopped;
     } else if (!load->check || compare(load, lane)) {
         load->progress.files++;
@@ -399,7 +398,7 @@ static void run(struct load *load)
         dgraft_client_turn(load->client, TURN_NS);
         for (unsigned i = 0; i < LANES; i++) {
             struct lane *lane = &load->lanes[i];
-            if (lane->begun && lane->ask.fate != KV_UNDER_WAY) {
+            if (lane->begun && lane->ask.fate != CLIENT_UNDER_WAY) {
                 lane_end(load, lane);
             }
         }

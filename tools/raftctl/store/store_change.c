@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static int take_answer(const char *program, const struct kv_ask *ask)
+static int take_answer(const char *program, const struct client_request *ask)
 {
-    if (ask->fate != KV_DONE) {
+    if (ask->fate != CLIENT_DONE) {
         return client_failed(program, ask);
     }
     switch (dgraft_client_outcome_read(ask->kind, ask->answer, ask->answer_bytes)) {
@@ -27,25 +27,25 @@ static int take_answer(const char *program, const struct kv_ask *ask)
 int store_change(const char *program, const struct client_options *options, const struct kv_request *request,
                  uint64_t *index)
 {
-    struct kv_ask ask = {.kind = request->kind, .server = KV_LEADER};
+    struct client_request ask = {.kind = request->kind, .server = CLIENT_LEADER};
     int exit_code = EXIT_FAILURE;
     if (request->expected_bytes > KV_VALUE_BYTES_MAX - request->value_bytes) {
         (void)fprintf(stderr, "%s: the new and the expected value may have at most %u bytes (1 MiB) together\n",
                       program, KV_VALUE_BYTES_MAX);
         return EXIT_MISUSE;
     }
-    uint8_t *payload = dgraft_client_request_encode(request, &ask.payload_bytes);
+    uint8_t *payload = dgraft_client_kv_encode(request, &ask.payload_bytes);
     if (payload == NULL) {
         (void)fprintf(stderr, "%s: out of memory\n", program);
         return EXIT_FAILURE;
     }
-    struct kv_client *client = client_open(program, options, &exit_code);
+    struct client_engine *client = client_open(program, options, &exit_code);
     if (client != NULL) {
         ask.payload = payload;
         dgraft_client_call(client, &ask);
         exit_code = take_answer(program, &ask);
         *index = ask.index;
-        dgraft_client_ask_clear(&ask);
+        dgraft_client_clear(&ask);
         dgraft_client_close(client);
     }
     free(payload);

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-struct kv_ask store_read_request(uint32_t kind, enum read_scope scope, uint8_t *payload, size_t payload_bytes)
+struct client_request store_read_request(uint32_t kind, enum read_scope scope, uint8_t *payload, size_t payload_bytes)
 {
-    struct kv_ask ask = {
-        .kind = kind, .payload = payload, .payload_bytes = (uint32_t)payload_bytes, .server = KV_LEADER};
+    struct client_request ask = {
+        .kind = kind, .payload = payload, .payload_bytes = (uint32_t)payload_bytes, .server = CLIENT_LEADER};
     if (scope == READ_LOCAL) {
         dgraft_put_u32(payload + 4, KV_READ_LOCAL);
         ask.server = 0;
@@ -18,10 +18,10 @@ struct kv_ask store_read_request(uint32_t kind, enum read_scope scope, uint8_t *
     return ask;
 }
 
-int store_read_failed(const char *program, enum read_scope scope, const struct kv_ask *ask)
+int store_read_failed(const char *program, enum read_scope scope, const struct client_request *ask)
 {
-    char escaped[2 * KV_WHY_BYTES];
-    const bool is_unknown = ask->fate == KV_REFUSED && !dgraft_client_ask_timed_out(ask) && ask->index == 0;
+    char escaped[2 * CLIENT_WHY_BYTES];
+    const bool is_unknown = ask->fate == CLIENT_NOT_DONE && !dgraft_client_timed_out(ask) && ask->index == 0;
     if (!is_unknown || (scope == READ_CLUSTER && ask->kind == KV_GET)) {
         return client_failed(program, ask);
     }

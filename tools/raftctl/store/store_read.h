@@ -2,16 +2,16 @@
 #ifndef RAFTCTL_STORE_READ_H
 #define RAFTCTL_STORE_READ_H
 
-#include <kv_client.h>
+#include <client_engine.h>
 
 enum read_scope { READ_CLUSTER = 0, READ_LOCAL };
 
 #define READ_LOCAL_HELP "Read the first server's own copy, which needs no majority, and may lack any number of changes"
 
 /* Returns the request for a read, which retains the payload. Writes the scope into the payload's head. */
-struct kv_ask store_read_request(uint32_t kind, enum read_scope scope, uint8_t *payload, size_t payload_bytes);
+struct client_request store_read_request(uint32_t kind, enum read_scope scope, uint8_t *payload, size_t payload_bytes);
 
 /* Prints why a read was not done to stderr. Returns the exit code. */
-int store_read_failed(const char *program, enum read_scope scope, const struct kv_ask *ask);
+int store_read_failed(const char *program, enum read_scope scope, const struct client_request *ask);
 
 #endif

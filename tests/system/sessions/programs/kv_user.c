@@ -6,8 +6,8 @@
  * Some threads put, and some raise a counter by compare-and-set. It prints how many commands the cluster must have
  * applied, and the value that the counter must have. Two conditions are sent at the beginning and again at the end,
  * as a retry would: both must keep their outcome, although the opposite would be true by then. */
+#include <client_state.h>
 #include <dgraft/kv.h>
-#include <kv_client_state.h>
 #include <kv_request.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -61,15 +61,16 @@ static void *raise_counter(void *kv)
 }
 
 /* Returns the sequence that the request had. */
-static uint64_t send_condition(struct kv_client *client, uint32_t kind, enum kv_outcome outcome)
+static uint64_t send_condition(struct client_engine *client, uint32_t kind, enum kv_outcome outcome)
 {
     static const uint8_t payload[] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'}; /* both values are empty */
-    struct kv_ask ask = {.kind = kind, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
+    struct client_request ask = {
+        .kind = kind, .payload = payload, .payload_bytes = sizeof payload, .server = CLIENT_LEADER};
     dgraft_client_call(client, &ask);
-    must(ask.fate == KV_DONE, ask.why);
+    must(ask.fate == CLIENT_DONE, ask.why);
     must(dgraft_client_outcome_read(kind, ask.answer, ask.answer_bytes) == outcome,
          "a condition has the wrong outcome");
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     return ask.sequence;
 }
 
@@ -77,7 +78,7 @@ int main(int count, char **words)
 {
     char why[DGRAFT_KV_WHY_BYTES];
     pthread_t threads[THREADS];
-    struct kv_client *client = NULL;
+    struct client_engine *client = NULL;
     must(count == 3, "usage: kv_user SERVERS KEYFILE");
     struct dgraft_kv *kv = dgraft_kv_open(words[1], words[2], TIMEOUT_MS, why);
     must(kv != NULL, why);

@@ -1,7 +1,7 @@
 /* recorded_put SERVERS FILE KEY VALUE: puts a value, and leaves the datagram that asked for it in FILE, as somebody on
  * the way could. The session stays open, as that of a client that died.
  */
-#include <kv_client.h>
+#include <client_engine.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,17 +17,18 @@ static void require(bool holds, const char *what)
 
 int main(int argc, char **argv)
 {
-    static struct kv_client *client; /* never closed: that would end the session */
+    static struct client_engine *client; /* never closed: that would end the session */
     uint8_t payload[1024];
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     require(argc == 5 && strlen(argv[3]) + strlen(argv[4]) < sizeof payload - 8, "SERVERS FILE KEY VALUE");
     require(dgraft_client_open(argv[1], NULL, UINT64_C(120000000000), &client, why, sizeof why) == DGRAFT_OK, why);
     size_t bytes = dgraft_client_payload_begin(payload, argv[3], (uint32_t)strlen(argv[3]));
     memcpy(payload + bytes, argv[4], strlen(argv[4]));
     bytes += strlen(argv[4]);
-    struct kv_ask ask = {.kind = KV_PUT, .payload = payload, .payload_bytes = (uint32_t)bytes, .server = KV_LEADER};
+    struct client_request ask = {
+        .kind = KV_PUT, .payload = payload, .payload_bytes = (uint32_t)bytes, .server = CLIENT_LEADER};
     dgraft_client_call(client, &ask);
-    require(ask.fate == KV_DONE, ask.why);
+    require(ask.fate == CLIENT_DONE, ask.why);
     static const uint8_t zeros[8];
     FILE *file = fopen(argv[2], "wb");
     require(file != NULL, "the file cannot be written");
@@ -35,6 +36,6 @@ int main(int argc, char **argv)
                 fwrite(zeros, 1, ask.padding, file) == ask.padding,
             "the file cannot be written");
     require(fclose(file) == 0, "the file cannot be written");
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     return EXIT_SUCCESS;
 }

@@ -2,10 +2,10 @@
 #include "fake_driver.h"
 
 #include <backup_request.h>
+#include <client_report.h>
 #include <criterion/criterion.h>
 #include <dgraft/admin.h>
 #include <jansson.h>
-#include <kv_report.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,7 +65,7 @@ static const json_t *field(const json_t *root, const char *name)
 
 Test(admin, tells_a_brief_status_that_fits_a_datagram)
 {
-    struct kv_report report;
+    struct client_report report;
     driver->status.core.leader = 2;
     driver->status.identity.cluster = 0xabc;
     driver->status.members.count = 9;

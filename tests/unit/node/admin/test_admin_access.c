@@ -1,11 +1,11 @@
 /* Who may ask what: the options that turn the answers to raftctl on, and the monitors' key. */
 #include "harness.h"
 
+#include <client_engine.h>
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
 #include <ftw.h>
-#include <kv_client.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,15 +39,15 @@ static void leave(void)
 
 TestSuite(access, .init = enter, .fini = leave);
 
-static enum kv_fate ask(const char *key_file, uint32_t kind, dgraft_time_ns timeout_ns)
+static enum client_outcome_state ask(const char *key_file, uint32_t kind, dgraft_time_ns timeout_ns)
 {
-    char why[KV_WHY_BYTES];
-    struct kv_client *client = NULL;
-    struct kv_ask request = {.kind = kind, .server = 0};
+    char why[CLIENT_WHY_BYTES];
+    struct client_engine *client = NULL;
+    struct client_request request = {.kind = kind, .server = 0};
     cr_assert_eq(dgraft_client_open(address, key_file, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
     dgraft_client_call(client, &request);
-    const enum kv_fate fate = request.fate;
-    dgraft_client_ask_clear(&request);
+    const enum client_outcome_state fate = request.fate;
+    dgraft_client_clear(&request);
     dgraft_client_close(client);
     return fate;
 }
@@ -69,11 +69,12 @@ Test(access, a_replica_answers_if_it_has_members_or_is_told_to)
                                                        .listen = address,
                                                        .apply = apply_one,
                                                        .admin = (enum dgraft_replica_admin)(i % 3)};
-        static const enum kv_fate expected[] = {KV_REFUSED, KV_DONE, KV_REFUSED, KV_DONE, KV_DONE, KV_REFUSED};
+        static const enum client_outcome_state expected[] = {CLIENT_NOT_DONE, CLIENT_DONE, CLIENT_NOT_DONE,
+                                                             CLIENT_DONE,     CLIENT_DONE, CLIENT_NOT_DONE};
         struct dgraft_replica *replica = dgraft_replica_open(&options, why, sizeof why);
         cr_assert_not_null(replica, "%s", why);
         cr_assert_eq(ask(NULL, DGRAFT_ADMIN_STATUS, ANSWER_NS), expected[i], "case %u", i);
-        cr_assert_eq(ask(NULL, DGRAFT_ADMIN_SNAPSHOT, ANSWER_NS), KV_REFUSED, "it has no `save`");
+        cr_assert_eq(ask(NULL, DGRAFT_ADMIN_SNAPSHOT, ANSWER_NS), CLIENT_NOT_DONE, "it has no `save`");
         dgraft_replica_close(replica);
     }
 }
@@ -101,8 +102,8 @@ Test(access, status_and_metrics_do_not_wait_for_apply)
     cr_assert_not_null(replica, "%s", why);
     cr_assert_eq(dgraft_replica_submit_async(replica, "+", 1, &call), DGRAFT_REPLICA_STARTED);
     AWAIT(hangs);
-    cr_expect_eq(ask(NULL, DGRAFT_ADMIN_STATUS, ANSWER_NS), KV_DONE);
-    cr_expect_eq(ask(NULL, DGRAFT_ADMIN_METRICS, ANSWER_NS), KV_DONE);
+    cr_expect_eq(ask(NULL, DGRAFT_ADMIN_STATUS, ANSWER_NS), CLIENT_DONE);
+    cr_expect_eq(ask(NULL, DGRAFT_ADMIN_METRICS, ANSWER_NS), CLIENT_DONE);
     hangs = false;
     dgraft_replica_close(replica);
 }
@@ -153,9 +154,9 @@ Test(access, without_the_option_all_kinds_are_the_programs_and_monitors_get_none
 {
     const struct dgraft_key key = make_key("cluster", "monitor");
     struct dgraft_node *node = open_node((struct dgraft_node_options){.key = &key});
-    cr_assert_eq(ask("monitor", DGRAFT_ADMIN_STATUS, SILENCE_NS), KV_UNREACHABLE);
+    cr_assert_eq(ask("monitor", DGRAFT_ADMIN_STATUS, SILENCE_NS), CLIENT_UNREACHABLE);
     cr_assert_eq(served, 0);
-    cr_assert_eq(ask("cluster", DGRAFT_ADMIN_STATUS, ANSWER_NS), KV_DONE);
+    cr_assert_eq(ask("cluster", DGRAFT_ADMIN_STATUS, ANSWER_NS), CLIENT_DONE);
     cr_assert_gt(served, 0);
     dgraft_node_close(node);
 }
@@ -166,12 +167,12 @@ Test(access, a_monitor_gets_the_status_and_reaches_nothing_else)
                                       15, 0x64670001, 0x64670002, 0x64670003, 0x64670004, 0x64670005};
     const struct dgraft_key key = make_key("cluster", "monitor");
     struct dgraft_node *node = open_node((struct dgraft_node_options){.key = &key, .admin = true, .forward = true});
-    cr_assert_eq(ask("monitor", DGRAFT_ADMIN_STATUS, ANSWER_NS), KV_DONE);
+    cr_assert_eq(ask("monitor", DGRAFT_ADMIN_STATUS, ANSWER_NS), CLIENT_DONE);
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        cr_assert_eq(ask("monitor", others[i], ANSWER_NS), KV_REFUSED, "kind %u", others[i]);
+        cr_assert_eq(ask("monitor", others[i], ANSWER_NS), CLIENT_NOT_DONE, "kind %u", others[i]);
     }
     cr_assert_eq(served, 0);
-    cr_assert_eq(ask("cluster", 15, ANSWER_NS), KV_DONE);
+    cr_assert_eq(ask("cluster", 15, ANSWER_NS), CLIENT_DONE);
     cr_assert_gt(served, 0);
     dgraft_node_close(node);
 }
@@ -192,11 +193,11 @@ Test(access, monitors_of_both_keys_are_answered_during_a_key_change)
     const struct dgraft_key next = make_key("next", "next-monitor");
     struct dgraft_node *node = open_node((struct dgraft_node_options){.key = &old, .admin = true});
     change_keys(node, &next, &old);
-    cr_assert_eq(ask("old-monitor", DGRAFT_ADMIN_STATUS, ANSWER_NS), KV_DONE);
-    cr_assert_eq(ask("next-monitor", DGRAFT_ADMIN_STATUS, ANSWER_NS), KV_DONE);
-    cr_assert_eq(ask("old-monitor", 14, ANSWER_NS), KV_REFUSED);
+    cr_assert_eq(ask("old-monitor", DGRAFT_ADMIN_STATUS, ANSWER_NS), CLIENT_DONE);
+    cr_assert_eq(ask("next-monitor", DGRAFT_ADMIN_STATUS, ANSWER_NS), CLIENT_DONE);
+    cr_assert_eq(ask("old-monitor", 14, ANSWER_NS), CLIENT_NOT_DONE);
     change_keys(node, &next, NULL);
-    cr_assert_eq(ask("old-monitor", DGRAFT_ADMIN_STATUS, SILENCE_NS), KV_UNREACHABLE);
+    cr_assert_eq(ask("old-monitor", DGRAFT_ADMIN_STATUS, SILENCE_NS), CLIENT_UNREACHABLE);
     dgraft_node_close(node);
 }
 
@@ -210,7 +211,7 @@ Test(access, a_monitors_key_under_another_label_gains_nothing)
     dgraft_key_for_monitors(&key, &relabelled);
     relabelled.kind = DGRAFT_KEY_CLIENTS;
     cr_assert_eq(dgraft_key_write("relabelled", &relabelled, why, sizeof why), DGRAFT_OK);
-    cr_assert_eq(ask("relabelled", 14, ANSWER_NS), KV_REFUSED);
+    cr_assert_eq(ask("relabelled", 14, ANSWER_NS), CLIENT_NOT_DONE);
     cr_assert_eq(served, 0);
     dgraft_node_close(node);
 }
@@ -249,13 +250,13 @@ Test(access, a_monitor_sends_neither_answers_nor_fragments)
     dgraft_key_for_monitors(&key, &monitors);
     expect_refusal(node, &monitors, (struct iovec){frame, size}, DGRAFT_REFUSAL_KEY);
 
-    char why[KV_WHY_BYTES];
-    struct kv_client *client = NULL;
-    struct kv_ask request = {.kind = DGRAFT_ADMIN_STATUS, .payload = large, .payload_bytes = sizeof large};
+    char why[CLIENT_WHY_BYTES];
+    struct client_engine *client = NULL;
+    struct client_request request = {.kind = DGRAFT_ADMIN_STATUS, .payload = large, .payload_bytes = sizeof large};
     cr_assert_eq(dgraft_client_open(address, "monitor", SILENCE_NS, &client, why, sizeof why), DGRAFT_OK);
     dgraft_client_call(client, &request);
-    cr_assert_neq(request.fate, KV_DONE);
-    dgraft_client_ask_clear(&request);
+    cr_assert_neq(request.fate, CLIENT_DONE);
+    dgraft_client_clear(&request);
     dgraft_client_close(client);
     dgraft_node_close(node);
 }

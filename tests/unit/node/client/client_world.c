@@ -8,7 +8,7 @@
 #include <string.h>
 
 struct world world;
-struct kv_ask last;
+struct client_request last;
 
 static struct dgraft_address address_of(unsigned server)
 {
@@ -270,13 +270,12 @@ void world_end(void)
     dgraft_memory_hub_close(world.hub);
 }
 
-void open_client(const char *servers, dgraft_time_ns timeout_ns, enum kv_life life)
+void open_client(const char *servers, dgraft_time_ns timeout_ns, enum client_mode life)
 {
-    static const struct kv_host host = {NULL,     read_clock, read_clock,   draw_number,   open_socket,
-                                        read_key, copy_path,  begin_lookup, lookup_result, release_lookup};
-    const struct kv_client_options options = {servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life,
-                                              &host};
-    char why[KV_WHY_BYTES] = "";
+    static const struct client_host host = {NULL,     read_clock, read_clock,   draw_number,   open_socket,
+                                            read_key, copy_path,  begin_lookup, lookup_result, release_lookup};
+    const struct client_config options = {servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &host};
+    char why[CLIENT_WHY_BYTES] = "";
     cr_assert_eq(dgraft_client_open_with(&options, &world.client, why, sizeof why), DGRAFT_OK, "%s", why);
 }
 
@@ -316,23 +315,24 @@ void use_keys(uint8_t first, uint8_t second)
     }
 }
 
-void finish(struct kv_ask *ask)
+void finish(struct client_request *ask)
 {
-    while (ask->fate == KV_UNDER_WAY) {
+    while (ask->fate == CLIENT_UNDER_WAY) {
         (void)dgraft_client_step(world.client);
         serve_all();
         world.now_ns += 5 * MS;
     }
-    dgraft_client_ask_clear(ask);
+    dgraft_client_clear(ask);
 }
 
 enum dgraft_kv_end call(uint32_t kind)
 {
     static const uint8_t payload[] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
-    last = (struct kv_ask){.kind = kind, .payload = payload, .payload_bytes = sizeof payload, .server = KV_LEADER};
+    last = (struct client_request){
+        .kind = kind, .payload = payload, .payload_bytes = sizeof payload, .server = CLIENT_LEADER};
     cr_assert(dgraft_client_begin(world.client, &last));
     finish(&last);
-    return dgraft_client_ask_end(&last);
+    return dgraft_client_kv_end(&last);
 }
 
 void keep_reading(dgraft_time_ns duration_ns)

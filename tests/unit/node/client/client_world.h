@@ -3,8 +3,8 @@
 #ifndef CLIENT_WORLD_H
 #define CLIENT_WORLD_H
 
+#include <client_engine.h>
 #include <dgraft/fragment.h>
-#include <kv_client.h>
 
 #define MS     UINT64_C(1000000)
 #define SECOND (1000 * MS)
@@ -48,7 +48,7 @@ struct world {
     size_t sent_bytes; /* to servers that run */
     dgraft_time_ns now_ns;
     struct dgraft_memory_hub *hub;
-    struct kv_client *client;
+    struct client_engine *client;
 };
 
 extern struct world world;
@@ -58,7 +58,7 @@ void world_begin(void);
 void world_end(void);
 
 /* Opens the client. It has a key if the file has one. */
-void open_client(const char *servers, dgraft_time_ns timeout_ns, enum kv_life life);
+void open_client(const char *servers, dgraft_time_ns timeout_ns, enum client_mode life);
 
 /* Makes all servers of OWN name this leader. */
 void elect(dgraft_node_id leader);
@@ -71,11 +71,11 @@ void use_keys(uint8_t first, uint8_t second);
 struct dgraft_key key_of(uint8_t byte);
 
 /* Runs the client and the servers until a request has ended. */
-void finish(struct kv_ask *ask);
+void finish(struct client_request *ask);
 
 /* Makes a call, and returns how it ended. `last` is the request. */
 enum dgraft_kv_end call(uint32_t kind);
-extern struct kv_ask last;
+extern struct client_request last;
 
 /* Reads ten times a second for so long. Every call must succeed. */
 void keep_reading(dgraft_time_ns duration_ns);

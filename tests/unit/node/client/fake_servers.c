@@ -17,9 +17,9 @@ static dgraft_time_ns read_fake_clock(void *context)
     return fake_now_ns;
 }
 
-struct kv_host *fake_host(void)
+struct client_host *fake_host(void)
 {
-    static struct kv_host host;
+    static struct client_host host;
     if (host.clock == NULL) {
         host = *dgraft_client_system_host();
         host.clock = read_fake_clock;
@@ -28,10 +28,10 @@ struct kv_host *fake_host(void)
     return &host;
 }
 
-struct kv_client *open_client_of(const char *servers, dgraft_time_ns timeout_ns)
+struct client_engine *open_client_of(const char *servers, dgraft_time_ns timeout_ns)
 {
-    const struct kv_client_options options = {servers, NULL, timeout_ns, KV_BRIEF, fake_host()};
-    struct kv_client *client = NULL;
+    const struct client_config options = {servers, NULL, timeout_ns, CLIENT_BRIEF, fake_host()};
+    struct client_engine *client = NULL;
     char why[200] = "";
     cr_assert_eq(dgraft_client_open_with(&options, &client, why, sizeof why), DGRAFT_OK, "%s", why);
     return client;
@@ -208,7 +208,7 @@ void fake_turn(struct fake *fake)
     fake->transport->ops->flush(fake->transport);
 }
 
-struct kv_client *open_new(unsigned count, unsigned known, dgraft_time_ns timeout_ns)
+struct client_engine *open_new(unsigned count, unsigned known, dgraft_time_ns timeout_ns)
 {
     char list[300] = "";
     for (unsigned i = 0; i < count; i++) {
@@ -221,7 +221,7 @@ struct kv_client *open_new(unsigned count, unsigned known, dgraft_time_ns timeou
     return open_client_of(list, timeout_ns);
 }
 
-void close_all(struct kv_client *client, unsigned count)
+void close_all(struct client_engine *client, unsigned count)
 {
     dgraft_client_close(client);
     for (unsigned i = 0; i < count; i++) {
@@ -229,13 +229,13 @@ void close_all(struct kv_client *client, unsigned count)
     }
 }
 
-void turn_client(struct kv_client *client)
+void turn_client(struct client_engine *client)
 {
     fake_now_ns += MS;
     dgraft_client_turn(client, MS);
 }
 
-void turn_all(struct kv_client *client, unsigned count)
+void turn_all(struct client_engine *client, unsigned count)
 {
     turn_client(client);
     for (unsigned i = 0; i < count; i++) {
@@ -243,30 +243,30 @@ void turn_all(struct kv_client *client, unsigned count)
     }
 }
 
-void run(struct kv_client *client, unsigned count, struct kv_ask *ask)
+void run(struct client_engine *client, unsigned count, struct client_request *ask)
 {
     cr_assert(dgraft_client_begin(client, ask));
-    while (ask->fate == KV_UNDER_WAY) {
+    while (ask->fate == CLIENT_UNDER_WAY) {
         turn_all(client, count);
     }
 }
 
-struct kv_ask put_ask(void)
+struct client_request put_ask(void)
 {
     static uint8_t payload[64];
     size_t bytes = dgraft_client_payload_begin(payload, "key", 3);
     memcpy(payload + bytes, "value", 5);
-    return (struct kv_ask){
-        .kind = KV_PUT, .payload = payload, .payload_bytes = (uint32_t)bytes + 5, .server = KV_LEADER};
+    return (struct client_request){
+        .kind = KV_PUT, .payload = payload, .payload_bytes = (uint32_t)bytes + 5, .server = CLIENT_LEADER};
 }
 
-struct kv_client *open_all(unsigned count, unsigned known, dgraft_time_ns timeout_ns)
+struct client_engine *open_all(unsigned count, unsigned known, dgraft_time_ns timeout_ns)
 {
-    struct kv_client *client = open_new(count, known, timeout_ns);
-    struct kv_ask first = put_ask();
+    struct client_engine *client = open_new(count, known, timeout_ns);
+    struct client_request first = put_ask();
     run(client, count, &first);
-    cr_assert_eq(first.fate, KV_DONE, "%s", first.why);
-    dgraft_client_ask_clear(&first);
+    cr_assert_eq(first.fate, CLIENT_DONE, "%s", first.why);
+    dgraft_client_clear(&first);
     fakes[0].requests = 0;
     return client;
 }

@@ -3,9 +3,9 @@
 #ifndef FAKE_SERVERS_H
 #define FAKE_SERVERS_H
 
+#include <client_engine.h>
+#include <client_host.h>
 #include <dgraft/fragment.h>
-#include <kv_client.h>
-#include <kv_host.h>
 
 #define SERVERS_MAX 4
 #define MS          UINT64_C(1000000)
@@ -51,10 +51,10 @@ extern dgraft_time_ns fake_now_ns;
 extern dgraft_time_ns fake_tick_ns; /* passes whenever the client reads the clock: for calls that wait; usually 0 */
 
 /* Returns the system's host with that clock. A test may change it before it opens a client. */
-struct kv_host *fake_host(void);
+struct client_host *fake_host(void);
 
 /* Opens a client on that host. */
-struct kv_client *open_client_of(const char *servers, dgraft_time_ns timeout_ns);
+struct client_engine *open_client_of(const char *servers, dgraft_time_ns timeout_ns);
 
 /* Returns the byte at an offset in the answers to GET. */
 uint8_t pattern_at(size_t offset);
@@ -65,22 +65,22 @@ void fake_open(struct fake *fake, const char *listen, enum manner manner);
 void fake_turn(struct fake *fake);
 
 /* Opens `count` servers, and a client of the first `known` of them. */
-struct kv_client *open_new(unsigned count, unsigned known, dgraft_time_ns timeout_ns);
+struct client_engine *open_new(unsigned count, unsigned known, dgraft_time_ns timeout_ns);
 
 /* The same with a session, which a first request opened. It does not count. */
-struct kv_client *open_all(unsigned count, unsigned known, dgraft_time_ns timeout_ns);
+struct client_engine *open_all(unsigned count, unsigned known, dgraft_time_ns timeout_ns);
 
-void close_all(struct kv_client *client, unsigned count);
+void close_all(struct client_engine *client, unsigned count);
 
 /* Lets a millisecond pass, in which the client works. */
-void turn_client(struct kv_client *client);
+void turn_client(struct client_engine *client);
 
 /* The same, and then the servers work. */
-void turn_all(struct kv_client *client, unsigned count);
+void turn_all(struct client_engine *client, unsigned count);
 
 /* Begins a request and lets the servers work until it has ended. */
-void run(struct kv_client *client, unsigned count, struct kv_ask *ask);
+void run(struct client_engine *client, unsigned count, struct client_request *ask);
 
-struct kv_ask put_ask(void);
+struct client_request put_ask(void);
 
 #endif

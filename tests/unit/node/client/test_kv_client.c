@@ -1,6 +1,6 @@
 /* The client against servers that answer, redirect, delay, refuse and fall silent, over loopback. */
+#include "client_state.h"
 #include "fake_servers.h"
-#include "kv_client_state.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/session_entry.h>
@@ -10,9 +10,9 @@
 
 Test(kv_client, opens_a_session_with_its_first_change_and_closes_it_at_the_end)
 {
-    struct kv_client *client = open_new(1, 1, 5000 * MS);
-    struct kv_ask ask = put_ask();
-    struct kv_ask other = put_ask();
+    struct client_engine *client = open_new(1, 1, 5000 * MS);
+    struct client_request ask = put_ask();
+    struct client_request other = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
     cr_assert_not(dgraft_client_begin(client, &other), "one is enough to open it");
     while (fakes[0].requests == 0) {
@@ -21,17 +21,17 @@ Test(kv_client, opens_a_session_with_its_first_change_and_closes_it_at_the_end)
     cr_assert_eq(fakes[0].last_kind, KV_OPEN);
     cr_assert_eq(fakes[0].last_payload_bytes, 0);
     cr_assert_geq(fakes[0].last_client, UINT64_C(1) << 63);
-    while (ask.fate == KV_UNDER_WAY) {
+    while (ask.fate == CLIENT_UNDER_WAY) {
         turn_all(client, 1);
     }
-    cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
+    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
     cr_assert_eq(ask.index, 77);
     cr_assert_eq(fakes[0].last_kind, KV_PUT);
     cr_assert_eq(fakes[0].last_client, 5);
     run(client, 1, &other);
     cr_assert_eq(fakes[0].requests, 3);
-    dgraft_client_ask_clear(&ask);
-    dgraft_client_ask_clear(&other);
+    dgraft_client_clear(&ask);
+    dgraft_client_clear(&other);
     dgraft_client_close(client);
     while (fakes[0].requests == 3) {
         fake_turn(&fakes[0]);
@@ -43,67 +43,67 @@ Test(kv_client, opens_a_session_with_its_first_change_and_closes_it_at_the_end)
 
 Test(kv_client, is_in_doubt_when_its_session_ended_and_opens_another)
 {
-    struct kv_client *client = open_all(1, 1, 5000 * MS);
+    struct client_engine *client = open_all(1, 1, 5000 * MS);
     fakes[0].manner = FORGOT;
     fakes[0].session = 6;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, KV_IN_DOUBT);
-    cr_assert_not(dgraft_client_ask_timed_out(&ask));
+    cr_assert_eq(ask.fate, CLIENT_UNKNOWN);
+    cr_assert_not(dgraft_client_timed_out(&ask));
     fakes[0].manner = ANSWERS;
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
+    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
     cr_assert_eq(fakes[0].last_client, 6);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     close_all(client, 1);
 }
 
 /* Makes a change that ends as expected, and returns the token that the server saw. */
-static uint64_t token_of_change(struct kv_client *client, enum kv_fate fate)
+static uint64_t token_of_change(struct client_engine *client, enum client_outcome_state fate)
 {
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 1, &ask);
     cr_assert_eq(ask.fate, fate, "%s", ask.why);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     return dgraft_session_token(fakes[0].last_sequence);
 }
 
 /* The server gives each session the same id, as clusters do that are restored again and again. */
 Test(kv_client, gives_each_session_a_token_of_its_own)
 {
-    struct kv_client *client = open_new(1, 1, 5000 * MS);
-    const uint64_t of_another_client = token_of_change(client, KV_DONE);
+    struct client_engine *client = open_new(1, 1, 5000 * MS);
+    const uint64_t of_another_client = token_of_change(client, CLIENT_DONE);
     close_all(client, 1);
     client = open_new(1, 1, 5000 * MS);
-    const uint64_t first = token_of_change(client, KV_DONE);
+    const uint64_t first = token_of_change(client, CLIENT_DONE);
     cr_assert_neq(first, of_another_client);
     fakes[0].manner = FORGOT;
-    cr_assert_eq(token_of_change(client, KV_IN_DOUBT), first);
+    cr_assert_eq(token_of_change(client, CLIENT_UNKNOWN), first);
     fakes[0].manner = ANSWERS;
-    cr_assert_neq(token_of_change(client, KV_DONE), first);
+    cr_assert_neq(token_of_change(client, CLIENT_DONE), first);
     close_all(client, 1);
 }
 
 Test(kv_client, opens_another_session_when_its_block_of_sequences_is_used_up)
 {
-    struct kv_client *client = open_all(1, 1, 5000 * MS);
+    struct client_engine *client = open_all(1, 1, 5000 * MS);
     client->sequence = dgraft_session_next_block(client->sequence) - 2;
     fakes[0].session = 6;
-    const uint64_t first = token_of_change(client, KV_DONE);
+    const uint64_t first = token_of_change(client, CLIENT_DONE);
     cr_assert_eq(fakes[0].last_client, 5);
-    cr_assert_neq(token_of_change(client, KV_DONE), first);
+    cr_assert_neq(token_of_change(client, CLIENT_DONE), first);
     cr_assert_eq(fakes[0].last_client, 6);
     close_all(client, 1);
 }
 
 Test(kv_client, leaves_a_refused_change_a_window_behind)
 {
-    struct kv_client *client = open_all(1, 1, 5000 * MS);
+    struct client_engine *client = open_all(1, 1, 5000 * MS);
     fakes[0].manner = REFUSES;
-    (void)token_of_change(client, KV_REFUSED);
+    (void)token_of_change(client, CLIENT_NOT_DONE);
     const uint64_t refused = fakes[0].last_sequence;
     fakes[0].manner = ANSWERS;
-    (void)token_of_change(client, KV_DONE);
+    (void)token_of_change(client, CLIENT_DONE);
     cr_assert_geq(fakes[0].last_sequence, refused + KV_SESSION_WINDOW);
     close_all(client, 1);
 }
@@ -111,46 +111,46 @@ Test(kv_client, leaves_a_refused_change_a_window_behind)
 /* So that the session, having done the later one, never does the earlier one, which the network may still deliver. */
 Test(kv_client, leaves_a_change_in_doubt_a_window_behind)
 {
-    struct kv_client *client = open_all(1, 1, 300 * MS);
+    struct client_engine *client = open_all(1, 1, 300 * MS);
     fakes[0].manner = IS_SILENT;
-    struct kv_ask lost = put_ask();
+    struct client_request lost = put_ask();
     run(client, 1, &lost);
-    cr_assert_eq(lost.fate, KV_UNREACHABLE);
+    cr_assert_eq(lost.fate, CLIENT_UNREACHABLE);
     fakes[0].manner = ANSWERS;
-    struct kv_ask later = put_ask();
+    struct client_request later = put_ask();
     run(client, 1, &later);
-    cr_assert_eq(later.fate, KV_DONE);
+    cr_assert_eq(later.fate, CLIENT_DONE);
     cr_assert_eq(later.name, lost.name, "in the same session");
     cr_assert_geq(later.sequence, lost.sequence + 64);
-    dgraft_client_ask_clear(&later);
+    dgraft_client_clear(&later);
     close_all(client, 1);
 }
 
 Test(kv_client, gets_an_answer_from_the_leader)
 {
-    struct kv_client *client = open_all(1, 1, 5000 * MS);
-    struct kv_ask ask = put_ask();
+    struct client_engine *client = open_all(1, 1, 5000 * MS);
+    struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, KV_DONE);
+    cr_assert_eq(ask.fate, CLIENT_DONE);
     cr_assert_eq(ask.index, 77);
     cr_assert_eq(fakes[0].requests, 1);
     cr_assert_eq(fakes[0].last_payload_bytes, 16);
     static const uint8_t expected[16] = {3, 0, 0, 0, 0, 0, 0, 0, 'k', 'e', 'y', 'v', 'a', 'l', 'u', 'e'};
     cr_assert_eq(memcmp(fakes[0].last_payload, expected, sizeof expected), 0);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     close_all(client, 1);
 }
 
 Test(kv_client, follows_a_pointer_to_a_leader_it_did_not_know_and_stays_there)
 {
-    struct kv_client *client = open_all(3, 1, 5000 * MS);
+    struct client_engine *client = open_all(3, 1, 5000 * MS);
     fakes[0].manner = POINTS;
     fakes[0].points_to = fakes[2].address;
     for (int i = 0; i < 5; i++) {
-        struct kv_ask ask = put_ask();
+        struct client_request ask = put_ask();
         run(client, 3, &ask);
-        cr_assert_eq(ask.fate, KV_DONE);
-        dgraft_client_ask_clear(&ask);
+        cr_assert_eq(ask.fate, CLIENT_DONE);
+        dgraft_client_clear(&ask);
     }
     cr_assert_eq(fakes[0].requests, 1, "only the first time");
     cr_assert_eq(fakes[2].requests, 5);
@@ -160,43 +160,43 @@ Test(kv_client, follows_a_pointer_to_a_leader_it_did_not_know_and_stays_there)
 
 Test(kv_client, moves_from_a_silent_server_to_the_next_with_the_same_sequence)
 {
-    struct kv_client *client = open_all(3, 3, 5000 * MS);
+    struct client_engine *client = open_all(3, 3, 5000 * MS);
     fakes[0].manner = IS_SILENT;
     fakes[1].manner = KNOWS_NOBODY;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 3, &ask);
-    cr_assert_eq(ask.fate, KV_DONE);
+    cr_assert_eq(ask.fate, CLIENT_DONE);
     cr_assert_eq(fakes[0].last_sequence, ask.sequence);
     cr_assert_eq(fakes[1].last_sequence, ask.sequence);
     cr_assert_eq(fakes[2].last_sequence, ask.sequence);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     close_all(client, 3);
 }
 
 /* The leader is far away: before its answer arrives, the client has asked another server. */
 Test(kv_client, knows_which_server_sent_a_late_answer)
 {
-    struct kv_client *client = open_all(2, 2, 10000 * MS);
+    struct client_engine *client = open_all(2, 2, 10000 * MS);
     fakes[0].node = 3;
     fakes[1].manner = IS_SILENT;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
     while (fakes[1].requests == 0) {
         turn_client(client);
         fake_turn(&fakes[1]);
     }
-    while (ask.fate == KV_UNDER_WAY) {
+    while (ask.fate == CLIENT_UNDER_WAY) {
         fake_turn(&fakes[0]);
         turn_client(client);
     }
-    cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
+    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
     cr_assert_eq(ask.sent_to, 0);
     cr_assert_eq(ask.node, 3);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     const unsigned before = fakes[1].requests;
     run(client, 2, &ask);
     cr_assert_eq(fakes[1].requests, before, "the next request goes to the leader at once");
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     close_all(client, 2);
 }
 
@@ -204,44 +204,44 @@ Test(kv_client, asks_all_servers_although_others_name_the_wrong_leader)
 {
     static const enum manner manners[] = {KNOWS_NOBODY, POINTS};
     for (int i = 0; i < 2; i++) {
-        struct kv_client *client = open_new(3, 3, 10000 * MS);
+        struct client_engine *client = open_new(3, 3, 10000 * MS);
         fakes[0].manner = POINTS;
         fakes[0].points_to = fakes[2].address;
         fakes[2].manner = manners[i];
         fakes[2].points_to = fakes[0].address;
-        struct kv_ask ask = put_ask();
+        struct client_request ask = put_ask();
         run(client, 3, &ask);
-        cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
+        cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
         cr_assert_leq(fakes[0].requests, 1);
-        dgraft_client_ask_clear(&ask);
+        dgraft_client_clear(&ask);
         close_all(client, 3);
     }
 }
 
 Test(kv_client, waits_through_an_election_in_which_servers_point_at_each_other)
 {
-    struct kv_client *client = open_all(2, 2, 10000 * MS);
+    struct client_engine *client = open_all(2, 2, 10000 * MS);
     fakes[0].manner = fakes[1].manner = POINTS;
     fakes[0].points_to = fakes[1].address;
     fakes[1].points_to = fakes[0].address;
     fakes[1].until = 5;
     fakes[1].later = ANSWERS;
     dgraft_time_ns begun = fake_now_ns;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 2, &ask);
-    cr_assert_eq(ask.fate, KV_DONE);
+    cr_assert_eq(ask.fate, CLIENT_DONE);
     cr_assert_leq(fakes[0].requests + fakes[1].requests, 10, "it backs off");
     cr_assert_geq(fake_now_ns - begun, 6 * MS, "it pauses");
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     close_all(client, 2);
 }
 
 Test(kv_client, pauses_for_a_small_part_of_the_time_without_a_leader)
 {
-    struct kv_client *client = open_all(2, 2, 10000 * MS);
+    struct client_engine *client = open_all(2, 2, 10000 * MS);
     fakes[0].manner = fakes[1].manner = KNOWS_NOBODY;
     const dgraft_time_ns begun = fake_now_ns;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
     while (fake_now_ns - begun < 300 * MS || ask.awaiting) {
         turn_all(client, 2);
@@ -255,19 +255,19 @@ Test(kv_client, pauses_for_a_small_part_of_the_time_without_a_leader)
 
 Test(kv_client, does_not_wait_for_a_server_whose_port_is_closed)
 {
-    struct kv_client *client = open_all(2, 2, 10000 * MS);
+    struct client_engine *client = open_all(2, 2, 10000 * MS);
     dgraft_udp_close_sockets(fakes[0].transport);
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
     const dgraft_time_ns usual_ns = ask.retry_at_ns;
     dgraft_client_turn(client, 1000 * MS); /* ends with the report of the closed port */
     cr_assert_lt(ask.retry_at_ns, usual_ns);
-    while (ask.fate == KV_UNDER_WAY) {
+    while (ask.fate == CLIENT_UNDER_WAY) {
         turn_client(client);
         fake_turn(&fakes[1]);
     }
-    cr_assert_eq(ask.fate, KV_DONE);
-    dgraft_client_ask_clear(&ask);
+    cr_assert_eq(ask.fate, CLIENT_DONE);
+    dgraft_client_clear(&ask);
     close_all(client, 2);
 }
 
@@ -275,39 +275,39 @@ Test(kv_client, asks_again_when_the_server_is_busy_or_does_not_know)
 {
     static const enum manner manners[] = {IS_BUSY, IS_UNSURE};
     for (int i = 0; i < 2; i++) {
-        struct kv_client *client = open_all(1, 1, 10000 * MS);
+        struct client_engine *client = open_all(1, 1, 10000 * MS);
         fakes[0].manner = manners[i];
         fakes[0].until = 4;
         fakes[0].later = ANSWERS;
-        struct kv_ask ask = put_ask();
+        struct client_request ask = put_ask();
         run(client, 1, &ask);
-        cr_assert_eq(ask.fate, KV_DONE);
+        cr_assert_eq(ask.fate, CLIENT_DONE);
         cr_assert_eq(fakes[0].requests, 4);
-        dgraft_client_ask_clear(&ask);
+        dgraft_client_clear(&ask);
         close_all(client, 1);
     }
 }
 
 Test(kv_client, takes_a_refusal_as_final_and_repeats_the_reason)
 {
-    struct kv_client *client = open_all(1, 1, 5000 * MS);
+    struct client_engine *client = open_all(1, 1, 5000 * MS);
     fakes[0].manner = REFUSES;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, KV_REFUSED);
+    cr_assert_eq(ask.fate, CLIENT_NOT_DONE);
     cr_assert_str_eq(ask.why, "because of the weather");
-    cr_assert_not(dgraft_client_ask_timed_out(&ask));
+    cr_assert_not(dgraft_client_timed_out(&ask));
     close_all(client, 1);
 }
 
 Test(kv_client, a_refusal_of_the_change_that_opened_the_session_is_final)
 {
-    struct kv_client *client = open_new(1, 1, 5000 * MS);
+    struct client_engine *client = open_new(1, 1, 5000 * MS);
     fakes[0].until = 2;
     fakes[0].later = REFUSES;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, KV_REFUSED);
+    cr_assert_eq(ask.fate, CLIENT_NOT_DONE);
     close_all(client, 1);
 }
 
@@ -316,13 +316,13 @@ Test(kv_client, a_refusal_leaves_in_doubt_what_an_earlier_try_may_have_done)
 {
     static const enum manner manners[] = {IS_UNSURE, IS_SILENT};
     for (int i = 0; i < 2; i++) {
-        struct kv_client *client = open_all(1, 1, 5000 * MS);
+        struct client_engine *client = open_all(1, 1, 5000 * MS);
         fakes[0].manner = manners[i];
         fakes[0].until = 2;
         fakes[0].later = REFUSES;
-        struct kv_ask ask = put_ask();
+        struct client_request ask = put_ask();
         run(client, 1, &ask);
-        cr_assert_eq(ask.fate, KV_IN_DOUBT);
+        cr_assert_eq(ask.fate, CLIENT_UNKNOWN);
         cr_assert_str_eq(ask.why, "because of the weather");
         close_all(client, 1);
     }
@@ -336,25 +336,25 @@ Test(kv_client, tells_unreachable_in_doubt_and_not_done_apart)
     static const struct {
         enum manner first;
         enum manner later;
-        enum kv_fate fate;
-    } cases[] = {{IS_SILENT, IS_SILENT, KV_UNREACHABLE},   {IS_BUSY, IS_BUSY, KV_REFUSED},
-                 {KNOWS_NOBODY, KNOWS_NOBODY, KV_REFUSED}, {IS_UNSURE, IS_BUSY, KV_REFUSED},
-                 {IS_SILENT, IS_BUSY, KV_REFUSED},         {ANSWERS, IS_BUSY, KV_REFUSED},
-                 {ANSWERS, KNOWS_NOBODY, KV_REFUSED},      {ANSWERS, IS_UNSURE, KV_IN_DOUBT},
-                 {ANSWERS, IS_SILENT, KV_IN_DOUBT}};
+        enum client_outcome_state fate;
+    } cases[] = {{IS_SILENT, IS_SILENT, CLIENT_UNREACHABLE},    {IS_BUSY, IS_BUSY, CLIENT_NOT_DONE},
+                 {KNOWS_NOBODY, KNOWS_NOBODY, CLIENT_NOT_DONE}, {IS_UNSURE, IS_BUSY, CLIENT_NOT_DONE},
+                 {IS_SILENT, IS_BUSY, CLIENT_NOT_DONE},         {ANSWERS, IS_BUSY, CLIENT_NOT_DONE},
+                 {ANSWERS, KNOWS_NOBODY, CLIENT_NOT_DONE},      {ANSWERS, IS_UNSURE, CLIENT_UNKNOWN},
+                 {ANSWERS, IS_SILENT, CLIENT_UNKNOWN}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct kv_client *client = open_new(1, 1, 700 * MS);
+        struct client_engine *client = open_new(1, 1, 700 * MS);
         fakes[0].manner = cases[i].first;
         fakes[0].until = 2;
         fakes[0].later = cases[i].later;
         dgraft_time_ns begun = fake_now_ns;
-        struct kv_ask ask = put_ask();
+        struct client_request ask = put_ask();
         run(client, 1, &ask);
         cr_assert_eq(ask.fate, cases[i].fate, "case %zu: %d, %s", i, (int)ask.fate, ask.why);
         cr_assert_not_null(strstr(ask.why, fakes[0].address), "%s", ask.why);
         cr_assert_eq(strstr(ask.why, "\"try again\"") != NULL, cases[i].later == IS_BUSY || cases[i].later == IS_UNSURE,
                      "%s", ask.why);
-        cr_assert(dgraft_client_ask_timed_out(&ask));
+        cr_assert(dgraft_client_timed_out(&ask));
         cr_assert_geq(fake_now_ns - begun, 700 * MS);
         close_all(client, 1);
     }
@@ -363,13 +363,13 @@ Test(kv_client, tells_unreachable_in_doubt_and_not_done_apart)
 Test(kv_client, is_in_doubt_about_a_put_if_one_try_was_not_answered_and_skips_its_sequence_in_any_case)
 {
     for (unsigned unanswered = 0; unanswered < 2; unanswered++) {
-        struct kv_client *client = open_all(1, 1, 700 * MS);
+        struct client_engine *client = open_all(1, 1, 700 * MS);
         fakes[0].manner = IS_SILENT;
         fakes[0].until = fakes[0].requests + 1 + unanswered;
         fakes[0].later = IS_BUSY;
-        struct kv_ask ask = put_ask();
+        struct client_request ask = put_ask();
         run(client, 1, &ask);
-        cr_assert_eq(dgraft_client_ask_end(&ask), unanswered > 0 ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE, "%s",
+        cr_assert_eq(dgraft_client_kv_end(&ask), unanswered > 0 ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE, "%s",
                      ask.why);
         cr_assert_geq(client->sequence, ask.sequence + KV_SESSION_WINDOW);
         close_all(client, 1);
@@ -378,14 +378,14 @@ Test(kv_client, is_in_doubt_about_a_put_if_one_try_was_not_answered_and_skips_it
 
 Test(kv_client, names_the_leader_that_others_hear_but_not_this_client)
 {
-    struct kv_client *client = open_all(2, 2, 700 * MS);
+    struct client_engine *client = open_all(2, 2, 700 * MS);
     fakes[0].manner = POINTS;
     fakes[0].points_to = fakes[1].address;
     fakes[0].leader = 2;
     fakes[1].manner = IS_SILENT;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 2, &ask);
-    cr_assert_eq(ask.fate, KV_IN_DOUBT);
+    cr_assert_eq(ask.fate, CLIENT_UNKNOWN);
     cr_assert_not_null(strstr(ask.why, "node 2"), "%s", ask.why);
     close_all(client, 2);
 }
@@ -394,25 +394,25 @@ Test(kv_client, names_the_leader_that_others_hear_but_not_this_client)
 Test(kv_client, tells_a_leader_that_cannot_commit_from_one_that_does_not_answer)
 {
     for (int i = 0; i < 3; i++) {
-        struct kv_client *client = i == 0 ? open_new(2, 2, 700 * MS) : open_all(2, 2, 700 * MS);
+        struct client_engine *client = i == 0 ? open_new(2, 2, 700 * MS) : open_all(2, 2, 700 * MS);
         const bool named = i == 2;
         fakes[0].manner = named ? POINTS : IS_STUCK;
         fakes[0].points_to = fakes[1].address;
         fakes[0].leader = 2;
         fakes[1].manner = named ? IS_STUCK : IS_SILENT;
-        struct kv_ask ask = put_ask();
+        struct client_request ask = put_ask();
         run(client, 2, &ask);
-        cr_assert_eq(ask.fate, i == 0 ? KV_REFUSED : KV_IN_DOUBT, "%d: %s", i, ask.why);
+        cr_assert_eq(ask.fate, i == 0 ? CLIENT_NOT_DONE : CLIENT_UNKNOWN, "%d: %s", i, ask.why);
         const char *runs = strstr(ask.why, " runs");
         cr_assert_not_null(runs, "%s", ask.why);
         const char *address = fakes[named].address;
         cr_assert_eq(strncmp(runs - strlen(address), address, strlen(address)), 0, "%s", ask.why);
-        cr_assert(dgraft_client_ask_timed_out(&ask));
+        cr_assert(dgraft_client_timed_out(&ask));
         close_all(client, 2);
     }
 }
 
-static void carry_a_megabyte(struct kv_client *client, unsigned count, struct fake *fake)
+static void carry_a_megabyte(struct client_engine *client, unsigned count, struct fake *fake)
 {
     uint8_t *payload = malloc(16 + KV_VALUE_BYTES_MAX);
     cr_assert_not_null(payload);
@@ -420,27 +420,28 @@ static void carry_a_megabyte(struct kv_client *client, unsigned count, struct fa
     for (size_t i = 0; i < KV_VALUE_BYTES_MAX; i++) {
         payload[head + i] = pattern_at(i);
     }
-    struct kv_ask put = {.kind = KV_PUT,
-                         .payload = payload,
-                         .payload_bytes = (uint32_t)(head + KV_VALUE_BYTES_MAX),
-                         .server = KV_LEADER};
+    struct client_request put = {.kind = KV_PUT,
+                                 .payload = payload,
+                                 .payload_bytes = (uint32_t)(head + KV_VALUE_BYTES_MAX),
+                                 .server = CLIENT_LEADER};
     run(client, count, &put);
-    cr_assert_eq(put.fate, KV_DONE, "%s", put.why);
+    cr_assert_eq(put.fate, CLIENT_DONE, "%s", put.why);
     cr_assert_eq(fake->last_payload_bytes, put.payload_bytes);
     cr_assert_eq(memcmp(fake->last_payload, payload, put.payload_bytes), 0);
     fake->value_bytes = KV_VALUE_BYTES_MAX;
-    struct kv_ask get = {.kind = KV_GET, .payload = payload, .payload_bytes = (uint32_t)head, .server = KV_LEADER};
+    struct client_request get = {
+        .kind = KV_GET, .payload = payload, .payload_bytes = (uint32_t)head, .server = CLIENT_LEADER};
     run(client, count, &get);
-    cr_assert_eq(get.fate, KV_DONE, "%s", get.why);
+    cr_assert_eq(get.fate, CLIENT_DONE, "%s", get.why);
     cr_assert_eq(get.answer_bytes, 8 + KV_VALUE_BYTES_MAX);
     cr_assert_eq(memcmp(get.answer + 8, payload + head, KV_VALUE_BYTES_MAX), 0);
-    dgraft_client_ask_clear(&put);
-    dgraft_client_ask_clear(&get);
+    dgraft_client_clear(&put);
+    dgraft_client_clear(&get);
     free(payload);
 }
 
 /* Opens a follower, which names the leader, and the leader. Both are asked at another address than they answer from. */
-static struct kv_client *open_second_addresses(void)
+static struct client_engine *open_second_addresses(void)
 {
     static char leader[64];
     char follower[64];
@@ -456,7 +457,7 @@ static struct kv_client *open_second_addresses(void)
 
 Test(kv_client, takes_answers_from_a_second_address_of_the_server)
 {
-    struct kv_client *client = open_second_addresses();
+    struct client_engine *client = open_second_addresses();
     carry_a_megabyte(client, 2, &fakes[1]);
     cr_assert_eq(fakes[0].requests, 1);
     close_all(client, 2);
@@ -464,7 +465,7 @@ Test(kv_client, takes_answers_from_a_second_address_of_the_server)
 
 Test(kv_client, carries_values_of_a_megabyte_both_ways)
 {
-    struct kv_client *client = open_all(1, 1, 20000 * MS);
+    struct client_engine *client = open_all(1, 1, 20000 * MS);
     carry_a_megabyte(client, 1, &fakes[0]);
     close_all(client, 1);
 }
@@ -472,8 +473,8 @@ Test(kv_client, carries_values_of_a_megabyte_both_ways)
 Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_that_raftd_remembers)
 {
     enum { COUNT = 200, REMEMBERED = 64 };
-    struct kv_client *client = open_all(2, 2, 20000 * MS);
-    static struct kv_ask asks[COUNT];
+    struct client_engine *client = open_all(2, 2, 20000 * MS);
+    static struct client_request asks[COUNT];
     fakes[0].manner = POINTS;
     fakes[0].points_to = fakes[1].address;
     const uint64_t first = client->sequence + 1;
@@ -491,7 +492,7 @@ Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_tha
             begun++;
         }
         unsigned oldest = 0;
-        while (oldest < begun && asks[oldest].fate == KV_DONE) {
+        while (oldest < begun && asks[oldest].fate == CLIENT_DONE) {
             oldest++;
         }
         cr_assert_lt(begun - oldest, REMEMBERED);
@@ -499,30 +500,30 @@ Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_tha
         turn_all(client, 2);
         done = 0;
         for (unsigned i = 0; i < begun; i++) {
-            done += asks[i].fate == KV_DONE ? 1 : 0;
-            cr_assert(asks[i].fate == KV_DONE || asks[i].fate == KV_UNDER_WAY, "%s", asks[i].why);
+            done += asks[i].fate == CLIENT_DONE ? 1 : 0;
+            cr_assert(asks[i].fate == CLIENT_DONE || asks[i].fate == CLIENT_UNDER_WAY, "%s", asks[i].why);
         }
     }
     cr_assert_gt(most, 16);
     cr_assert_eq(fakes[1].deaf_times, 0);
     for (unsigned i = 0; i < COUNT; i++) {
         cr_assert_eq(asks[i].sequence, first + i);
-        dgraft_client_ask_clear(&asks[i]);
+        dgraft_client_clear(&asks[i]);
     }
     close_all(client, 2);
 }
 
 Test(kv_client, is_not_moved_by_answers_to_others_nor_by_garbage)
 {
-    struct kv_client *client = open_all(1, 1, 5000 * MS);
+    struct client_engine *client = open_all(1, 1, 5000 * MS);
     fakes[0].wrong_answers = 30;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
-    dgraft_client_ask_clear(&ask);
+    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
+    dgraft_client_clear(&ask);
     /* Garbage to the very port of the client: what a fake heard from is where it sends to. */
     fakes[0].manner = IS_SILENT;
-    struct kv_ask second = put_ask();
+    struct client_request second = put_ask();
     cr_assert(dgraft_client_begin(client, &second));
     dgraft_client_turn(client, 0);
     struct dgraft_datagram question;
@@ -540,35 +541,35 @@ Test(kv_client, is_not_moved_by_answers_to_others_nor_by_garbage)
         cr_assert_eq(fakes[0].transport->ops->send(fakes[0].transport, &outgoing), DGRAFT_OK);
         fakes[0].transport->ops->flush(fakes[0].transport);
         dgraft_client_turn(client, 0);
-        cr_assert_eq(second.fate, KV_UNDER_WAY);
+        cr_assert_eq(second.fate, CLIENT_UNDER_WAY);
     }
     dgraft_buffer_release(question.buffer);
     fakes[0].manner = ANSWERS;
-    while (second.fate == KV_UNDER_WAY) {
+    while (second.fate == CLIENT_UNDER_WAY) {
         turn_all(client, 1);
     }
-    cr_assert_eq(second.fate, KV_DONE);
-    dgraft_client_ask_clear(&second);
+    cr_assert_eq(second.fate, CLIENT_DONE);
+    dgraft_client_clear(&second);
     close_all(client, 1);
 }
 
 Test(kv_client, asks_one_server_only_when_it_is_told_to)
 {
-    struct kv_client *client = open_all(2, 2, 600 * MS);
+    struct client_engine *client = open_all(2, 2, 600 * MS);
     fakes[1].manner = IS_SILENT;
-    struct kv_ask first = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
-    struct kv_ask second = {.kind = DGRAFT_ADMIN_STATUS, .server = 1};
+    struct client_request first = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
+    struct client_request second = {.kind = DGRAFT_ADMIN_STATUS, .server = 1};
     cr_assert(dgraft_client_begin(client, &first));
     cr_assert(dgraft_client_begin(client, &second));
-    while (first.fate == KV_UNDER_WAY || second.fate == KV_UNDER_WAY) {
+    while (first.fate == CLIENT_UNDER_WAY || second.fate == CLIENT_UNDER_WAY) {
         turn_all(client, 2);
     }
-    cr_assert_eq(first.fate, KV_DONE);
-    cr_assert_eq(second.fate, KV_UNREACHABLE);
+    cr_assert_eq(first.fate, CLIENT_DONE);
+    cr_assert_eq(second.fate, CLIENT_UNREACHABLE);
     cr_assert_null(strstr(second.why, fakes[0].address), "%s", second.why);
     cr_assert_eq(fakes[0].requests, 1);
     cr_assert_geq(fakes[1].requests, 2);
-    dgraft_client_ask_clear(&first);
+    dgraft_client_clear(&first);
     close_all(client, 2);
 }
 
@@ -577,7 +578,7 @@ Test(kv_client, says_which_address_of_the_list_is_wrong)
     static const char *const lists[] = {"127.0.0.1:7001,nonsense", "127.0.0.1:7001 nonsense", "", " ,\n",
                                         "127.0.0.1:0"};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        struct kv_client *client = NULL;
+        struct client_engine *client = NULL;
         char why[200] = "";
         cr_assert_eq(dgraft_client_open(lists[i], NULL, MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS, "%s",
                      lists[i]);
@@ -587,7 +588,7 @@ Test(kv_client, says_which_address_of_the_list_is_wrong)
 
 Test(kv_client, takes_a_list_of_members_for_one_of_servers)
 {
-    struct kv_client *client = NULL;
+    struct client_engine *client = NULL;
     char why[200] = "";
     cr_assert_eq(dgraft_client_open("1=127.0.0.1:7001, 2=[::1]:7002,", NULL, MS, &client, why, sizeof why), DGRAFT_OK,
                  "%s", why);
@@ -603,32 +604,32 @@ Test(kv_client, takes_a_list_of_members_for_one_of_servers)
 
 Test(kv_client, opens_another_session_after_a_long_idle_time)
 {
-    struct kv_client *client = open_all(1, 1, 20000 * MS);
-    struct kv_ask ask = put_ask();
+    struct client_engine *client = open_all(1, 1, 20000 * MS);
+    struct client_request ask = put_ask();
     fakes[0].session = client->session + 1;
     client->used_at_ns -= KV_SESSION_TIMEOUT_NS;
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, KV_DONE);
+    cr_assert_eq(ask.fate, CLIENT_DONE);
     cr_assert_eq(fakes[0].last_client, fakes[0].session);
-    dgraft_client_ask_clear(&ask);
+    dgraft_client_clear(&ask);
     close_all(client, 1);
 }
 
 Test(kv_client, says_what_to_do_if_a_server_does_not_know_conditions)
 {
-    struct kv_client *client = open_all(1, 1, 20000 * MS);
-    struct kv_ask ask = put_ask();
+    struct client_engine *client = open_all(1, 1, 20000 * MS);
+    struct client_request ask = put_ask();
     ask.kind = KV_PUT_IF_ABSENT;
     fakes[0].manner = REFUSES;
     run(client, 1, &ask);
-    cr_assert_neq(ask.fate, KV_DONE);
+    cr_assert_neq(ask.fate, CLIENT_DONE);
     cr_assert_not_null(strstr(ask.why, "raftctl upgrade"), "%s", ask.why);
     close_all(client, 1);
 }
 
 Test(kv_client, lingers_until_it_has_acknowledged_the_status_that_it_asked_for)
 {
-    struct kv_client *client = open_new(1, 1, 5000 * MS);
+    struct client_engine *client = open_new(1, 1, 5000 * MS);
     struct dgraft_fragments_stats stats = {.messages_sent = 0};
     fakes[0].value_bytes = 3000;
     dgraft_client_status_poll_one(client, 0);
@@ -649,7 +650,7 @@ Test(kv_client, lingers_until_it_has_acknowledged_the_status_that_it_asked_for)
 
 Test(kv_client, lingers_only_for_a_moment_for_a_silent_server)
 {
-    struct kv_client *client = open_new(1, 1, 60000 * MS);
+    struct client_engine *client = open_new(1, 1, 60000 * MS);
     const dgraft_time_ns begun_ns = fake_now_ns;
     dgraft_client_status_poll_one(client, 0);
     cr_assert_leq(client->status_poll.answered_by_ns, fake_now_ns + 5 * MS);

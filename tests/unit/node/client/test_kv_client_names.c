@@ -66,7 +66,7 @@ static void set_lookups(void)
 TestSuite(kv_client_names, .init = set_lookups);
 
 /* Opens `count` servers, and a client of a list in which %s stands for ":PORT" of the first one. */
-static struct kv_client *open_list(unsigned count, const char *format, dgraft_time_ns timeout_ns)
+static struct client_engine *open_list(unsigned count, const char *format, dgraft_time_ns timeout_ns)
 {
     char list[300] = "";
     for (unsigned i = 0; i < count; i++) {
@@ -79,17 +79,17 @@ static struct kv_client *open_list(unsigned count, const char *format, dgraft_ti
     return open_client_of(list, timeout_ns);
 }
 
-static void put(struct kv_client *client, unsigned count)
+static void put(struct client_engine *client, unsigned count)
 {
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, count, &ask);
-    cr_assert_eq(ask.fate, KV_DONE, "%s", ask.why);
-    dgraft_client_ask_clear(&ask);
+    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
+    dgraft_client_clear(&ask);
 }
 
 Test(kv_client_names, a_leader_with_an_unknown_name_is_found_among_the_known_servers)
 {
-    struct kv_client *client = open_new(3, 3, 3000 * MS);
+    struct client_engine *client = open_new(3, 3, 3000 * MS);
     for (unsigned i = 0; i < 3; i++) {
         fakes[i].node = i + 1;
         fakes[i].leader = 3;
@@ -103,12 +103,12 @@ Test(kv_client_names, a_leader_with_an_unknown_name_is_found_among_the_known_ser
 
 Test(kv_client_names, a_leader_that_answered_before_is_known_by_its_number)
 {
-    struct kv_client *client = open_new(4, 4, 3000 * MS);
+    struct client_engine *client = open_new(4, 4, 3000 * MS);
     for (unsigned i = 0; i < 4; i++) {
-        struct kv_ask look = {.kind = DGRAFT_ADMIN_STATUS, .server = (int)i};
+        struct client_request look = {.kind = DGRAFT_ADMIN_STATUS, .server = (int)i};
         fakes[i].node = i + 1;
         run(client, 4, &look);
-        dgraft_client_ask_clear(&look);
+        dgraft_client_clear(&look);
         fakes[i].leader = 4;
         fakes[i].points_to = "silent.example:7001";
         fakes[i].manner = i < 3 ? POINTS : ANSWERS;
@@ -122,12 +122,12 @@ Test(kv_client_names, a_leader_that_answered_before_is_known_by_its_number)
 
 Test(kv_client_names, says_that_the_leader_has_an_unknown_name)
 {
-    struct kv_client *client = open_new(1, 1, 500 * MS);
+    struct client_engine *client = open_new(1, 1, 500 * MS);
     fakes[0].manner = POINTS;
     fakes[0].points_to = "silent.example:7001";
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, KV_REFUSED);
+    cr_assert_eq(ask.fate, CLIENT_NOT_DONE);
     cr_assert_not_null(strstr(ask.why, fakes[0].points_to), "%s", ask.why);
     close_all(client, 1);
 }
@@ -135,7 +135,7 @@ Test(kv_client_names, says_that_the_leader_has_an_unknown_name)
 Test(kv_client_names, silent_names_do_not_delay_a_server_with_an_address)
 {
     const dgraft_time_ns begun = fake_now_ns;
-    struct kv_client *client = open_list(1, "silent1:7001,silent2:7001,127.0.0.1%s", 5000 * MS);
+    struct client_engine *client = open_list(1, "silent1:7001,silent2:7001,127.0.0.1%s", 5000 * MS);
     put(client, 1);
     cr_assert_lt(fake_now_ns - begun, 5000 * MS);
     close_all(client, 1);
@@ -143,12 +143,12 @@ Test(kv_client_names, silent_names_do_not_delay_a_server_with_an_address)
 
 Test(kv_client_names, waits_for_a_name_no_longer_than_for_an_answer)
 {
-    struct kv_client *client = NULL;
+    struct client_engine *client = NULL;
     char why[200] = "";
     cr_assert_eq(dgraft_client_open("silent:7001", NULL, 100 * MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "silent:7001"), "%s", why);
     const dgraft_time_ns begun = fake_now_ns;
-    const struct kv_client_options missing = {"missing:7001", NULL, 60000 * MS, KV_BRIEF, fake_host()};
+    const struct client_config missing = {"missing:7001", NULL, 60000 * MS, CLIENT_BRIEF, fake_host()};
     cr_assert_eq(dgraft_client_open_with(&missing, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "missing:7001"), "%s", why);
     cr_assert_lt(fake_now_ns - begun, 100 * MS, "a name that does not exist is reported at once");
@@ -157,10 +157,10 @@ Test(kv_client_names, waits_for_a_name_no_longer_than_for_an_answer)
 Test(kv_client_names, the_time_spent_on_a_name_is_part_of_the_timeout)
 {
     const dgraft_time_ns begun = fake_now_ns;
-    struct kv_client *client = open_list(1, "late%s", 30000 * MS);
+    struct client_engine *client = open_list(1, "late%s", 30000 * MS);
     const dgraft_time_ns opened = fake_now_ns;
     fakes[0].manner = IS_SILENT;
-    struct kv_ask ask = put_ask();
+    struct client_request ask = put_ask();
     cr_assert_geq(opened - begun, 200 * MS);
     cr_assert(dgraft_client_begin(client, &ask));
     cr_assert_leq(ask.deadline_ns, fake_now_ns + 29900 * MS);
@@ -172,11 +172,11 @@ Test(kv_client_names, the_time_spent_on_a_name_is_part_of_the_timeout)
 
 Test(kv_client_names, tries_every_address_of_a_name)
 {
-    struct kv_client *client = open_list(1, "two%s", 5000 * MS);
-    struct kv_ask look = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
+    struct client_engine *client = open_list(1, "two%s", 5000 * MS);
+    struct client_request look = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
     run(client, 1, &look);
-    cr_assert_eq(look.fate, KV_DONE, "%s", look.why);
-    dgraft_client_ask_clear(&look);
+    cr_assert_eq(look.fate, CLIENT_DONE, "%s", look.why);
+    dgraft_client_clear(&look);
     put(client, 1);
     close_all(client, 1);
     client = open_list(1, "two%s", 5000 * MS);
@@ -186,7 +186,7 @@ Test(kv_client_names, tries_every_address_of_a_name)
 
 Test(kv_client_names, leaves_out_a_name_that_does_not_exist)
 {
-    struct kv_client *client = open_list(1, "missing:7001,127.0.0.1%s", 5000 * MS);
+    struct client_engine *client = open_list(1, "missing:7001,127.0.0.1%s", 5000 * MS);
     cr_assert_eq(dgraft_client_server_count(client), 1);
     put(client, 1);
     close_all(client, 1);

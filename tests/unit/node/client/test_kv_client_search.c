@@ -1,8 +1,8 @@
 /* When a client leaves a server to search for the leader, and when it stays, on a virtual clock. */
 #include "client_world.h"
 
+#include <client_state.h>
 #include <criterion/criterion.h>
-#include <kv_client_state.h>
 
 #define ALL "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"
 
@@ -12,7 +12,7 @@ TestSuite(search, .init = world_begin, .fini = world_end);
 
 static void meet_leader(dgraft_time_ns timeout_ns)
 {
-    open_client(ALL, timeout_ns, KV_LASTING);
+    open_client(ALL, timeout_ns, CLIENT_LASTING);
     SUCCEEDS(KV_PUT);
     keep_reading(SECOND);
 }
@@ -55,10 +55,10 @@ static enum dgraft_kv_end put_bytes(uint32_t bytes)
 {
     static uint8_t payload[KV_VALUE_BYTES_MAX];
     (void)dgraft_client_payload_begin(payload, "k", 1);
-    last = (struct kv_ask){.kind = KV_PUT, .payload = payload, .payload_bytes = bytes, .server = KV_LEADER};
+    last = (struct client_request){.kind = KV_PUT, .payload = payload, .payload_bytes = bytes, .server = CLIENT_LEADER};
     cr_assert(dgraft_client_begin(world.client, &last));
     finish(&last);
-    return dgraft_client_ask_end(&last);
+    return dgraft_client_kv_end(&last);
 }
 
 Test(search, a_large_value_crosses_a_slow_link_once)
@@ -106,7 +106,7 @@ Test(search, follows_the_leader_among_the_addresses_of_one_name)
     world.members[2] = "10.9.0.2:7001";
     world.second_address = 2;
     world.members[3] = NULL;
-    open_client("db1:7001", SECOND, KV_LASTING);
+    open_client("db1:7001", SECOND, CLIENT_LASTING);
     keep_reading(SECOND);
     for (unsigned i = 1; i <= 4; i++) {
         const dgraft_time_ns begun_ns = world.now_ns;
@@ -119,7 +119,7 @@ Test(search, follows_the_leader_among_the_addresses_of_one_name)
 Test(search, a_name_for_several_hosts_does_not_stand_for_a_member)
 {
     world.second_address = 2;
-    open_client("db1:7001", SECOND, KV_LASTING);
+    open_client("db1:7001", SECOND, CLIENT_LASTING);
     keep_reading(SECOND);
     world.second_address = 0;
     for (uint32_t node = 1; node <= 2; node++) {
@@ -138,7 +138,7 @@ Test(search, a_change_that_was_never_sent_is_not_done)
             world.servers[server].is_down = i == 0;
         }
         cr_assert_eq(call(KV_PUT), DGRAFT_KV_NOT_DONE, "%u: %s", i, last.why);
-        cr_assert_neq(last.fate, KV_IN_DOUBT, "%u", i);
+        cr_assert_neq(last.fate, CLIENT_UNKNOWN, "%u", i);
         cr_assert_eq(world.servers[1].puts + world.servers[2].puts + world.servers[3].puts, 0);
         world_end();
         world_begin();
@@ -166,7 +166,7 @@ Test(search, returns_to_a_busy_leader)
 /* Returns the node that answers at a server; 0: none. */
 static uint32_t node_at(int server)
 {
-    struct kv_ask ask = {.kind = DGRAFT_ADMIN_STATUS, .server = server};
+    struct client_request ask = {.kind = DGRAFT_ADMIN_STATUS, .server = server};
     cr_assert(server >= 0 && dgraft_client_begin(world.client, &ask));
     finish(&ask);
     return ask.node;
@@ -174,7 +174,7 @@ static uint32_t node_at(int server)
 
 Test(search, a_watch_forgets_the_old_address_of_a_name_although_it_answers)
 {
-    open_client("db1:7001", SECOND, KV_WATCHING);
+    open_client("db1:7001", SECOND, CLIENT_WATCHING);
     world.round_trip_ns = 20 * MS;
     cr_assert_eq(node_at(0), 1);
     world.names[1] = 2;
@@ -185,7 +185,7 @@ Test(search, a_watch_forgets_the_old_address_of_a_name_although_it_answers)
 
 Test(search, a_watch_looks_up_the_name_of_a_member_that_has_fallen_silent)
 {
-    open_client(ALL, SECOND, KV_WATCHING);
+    open_client(ALL, SECOND, CLIENT_WATCHING);
     cr_assert_eq(node_at(1), 2);
     world.client->patience_ns = 0;
     world.servers[2].is_down = true;

@@ -2,7 +2,7 @@
  *
  * The other acts have a state machine and clients of their own. This one runs after them, on nodes that are made of
  * raftd's parts: the driver, the admin module, the service and the store. The clients are the real ones, on a simulated
- * host (kv_host.h). Only their sharing between threads is left out.
+ * host (client_host.h). Only their sharing between threads is left out.
  *
  *   sim_kv.c          what the operator does, and when calls must succeed
  *   sim_kv_world.c    events, addresses and the network
@@ -16,7 +16,7 @@
 #include "sim_run.h"
 #include "time_units.h"
 
-#include <kv_client.h>
+#include <client_engine.h>
 #include <kv_service.h>
 
 #define SIM_KV_RESTORE_NS (10 * NS_PER_S) /* clients keep their cluster for so long */
@@ -31,7 +31,7 @@ struct sim_kv_call {
     uint64_t number; /* from 1 */
     uint32_t client;
     uint32_t key;
-    struct kv_ask ask;
+    struct client_request ask;
     uint8_t *payload;
     uint64_t begun_ns;
     uint32_t begun_in;       /* the generation of the cluster then */
@@ -47,8 +47,8 @@ struct sim_kv_call {
 
 struct sim_kv_client {
     struct sim_kv *world;
-    struct kv_host host;
-    struct kv_client *client;
+    struct client_host host;
+    struct client_engine *client;
     uint32_t port;   /* of its newest socket */
     uint64_t due_ns; /* of its next step; UINT64_MAX: none is planned */
     struct sim_kv_call *calls[SIM_KV_THREADS];
@@ -84,7 +84,7 @@ enum sim_kv_access {
 
 /* The operator's request, and what the members have shown. */
 struct sim_kv_operator {
-    struct kv_ask ask;
+    struct client_request ask;
     uint8_t payload[ADMIN_PAYLOAD_BYTES_MAX];
     bool waits;
     struct dgraft_membership members; /* the newest that are committed */

@@ -24,7 +24,7 @@ static bool is_overtaken(const struct sim_kv *world, const struct sim_kv_call *c
 {
     for (uint64_t i = call->ended_after; call->ended && i < world->call_count; i++) {
         const struct sim_kv_call *later = world->calls[i];
-        if (later->client == call->client && later->ask.name == call->ask.name && later->applied != 0) {
+        if (later->client == call->client && later->ask.session == call->ask.session && later->applied != 0) {
             return true;
         }
     }
@@ -63,7 +63,7 @@ void sim_kv_check_applied(struct sim_kv_node *node, const struct dgraft_applied 
 
 static void check_read(struct sim_kv *world, const struct sim_kv_call *call)
 {
-    const struct kv_ask *ask = &call->ask;
+    const struct client_request *ask = &call->ask;
     const bool is_found = ask->answer_bytes > KV_FOUND_HEAD_BYTES && ask->answer[0] == 1;
     const struct sim_kv_call *put =
         is_found ? call_of_value(world, ask->answer + KV_FOUND_HEAD_BYTES, ask->answer_bytes - KV_FOUND_HEAD_BYTES)
@@ -93,11 +93,11 @@ static void check_done(struct sim_kv *world, const struct sim_kv_call *call)
 
 void sim_kv_check_ended(struct sim_kv *world, struct sim_kv_call *call)
 {
-    const struct kv_ask *ask = &call->ask;
-    const bool timed_out = dgraft_client_ask_timed_out(ask);
-    const bool is_turned_away = ask->fate == KV_REFUSED && (timed_out ? ask->sent : world->store_bytes_max != 0);
+    const struct client_request *ask = &call->ask;
+    const bool timed_out = dgraft_client_timed_out(ask);
+    const bool is_turned_away = ask->fate == CLIENT_NOT_DONE && (timed_out ? ask->sent : world->store_bytes_max != 0);
     call->ended = true;
-    call->end = dgraft_client_ask_end(ask);
+    call->end = dgraft_client_kv_end(ask);
     call->ended_after = world->call_count;
     call->may_come_late = is_turned_away && world->doubled != call->doubled_before;
     const uint64_t shown[2] = {call->number, (uint64_t)call->end};
@@ -115,7 +115,7 @@ bool sim_kv_check_history(struct sim_kv *world)
 {
     for (uint64_t i = 0; i < world->call_count; i++) {
         const struct sim_kv_call *call = world->calls[i];
-        if (call->ended && (dgraft_client_ask_end(&call->ask) != call->end || call->ask.buffer != NULL)) {
+        if (call->ended && (dgraft_client_kv_end(&call->ask) != call->end || call->ask.buffer != NULL)) {
             sim_check_drop_stall(&world->run->check);
             return FAIL(world, "I-KV-END", call, "ends twice");
         }

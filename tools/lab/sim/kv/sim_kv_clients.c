@@ -110,17 +110,17 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
 {
     static const uint64_t timeouts_ms[] = {400, 2000, 10000};
     char list[128] = "";
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     *client = (struct sim_kv_client){.world = world,
                                      .host = {client, read_clock, read_clock, draw_number, open_socket, read_key,
                                               copy_path, begin_lookup, lookup_result, release_lookup},
                                      .due_ns = UINT64_MAX};
     list_given(world, list, sizeof list);
-    const struct kv_client_options options = {.servers = list,
-                                              .key_file = world->key_file.kind != 0 ? "client.key" : NULL,
-                                              .timeout_ns = timeouts_ms[sim_random_below(world->random, 3)] * NS_PER_MS,
-                                              .life = KV_LASTING,
-                                              .host = &client->host};
+    const struct client_config options = {.servers = list,
+                                          .key_file = world->key_file.kind != 0 ? "client.key" : NULL,
+                                          .timeout_ns = timeouts_ms[sim_random_below(world->random, 3)] * NS_PER_MS,
+                                          .mode = CLIENT_LASTING,
+                                          .host = &client->host};
     if (dgraft_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {
         return sim_check_fail(&world->run->check, "kv: a client does not open: %s", why);
     }
@@ -182,8 +182,8 @@ static struct sim_kv_call *draw_call(struct sim_kv_client *client, uint32_t thre
     const uint8_t key = (uint8_t)call->key;
     const size_t value_bytes = is_large ? sim_random_between(world->random, 8, sizeof value) : 8;
     const struct kv_request request = {puts ? KV_PUT : KV_GET, &key, 1, value, puts ? value_bytes : 0, NULL, 0};
-    call->ask = (struct kv_ask){.kind = request.kind, .server = KV_LEADER};
-    call->ask.payload = call->payload = dgraft_client_request_encode(&request, &call->ask.payload_bytes);
+    call->ask = (struct client_request){.kind = request.kind, .server = CLIENT_LEADER};
+    call->ask.payload = call->payload = dgraft_client_kv_encode(&request, &call->ask.payload_bytes);
     return call;
 }
 
@@ -206,7 +206,7 @@ static void end_call(struct sim_kv_client *client, uint32_t thread)
     struct sim_kv *world = client->world;
     struct sim_kv_call *call = client->calls[thread];
     sim_kv_check_ended(world, call);
-    dgraft_client_ask_clear(&call->ask);
+    dgraft_client_clear(&call->ask);
     if (call->end == DGRAFT_KV_DONE) {
         *(call->ask.kind == KV_PUT ? &client->put_ns : &client->get_ns) = call->begun_ns;
         world->run->counts.of[SIM_COUNT_ACT_KV]++;
@@ -227,7 +227,7 @@ void sim_kv_client_step(struct sim_kv_client *client)
     }
     uint64_t due_ns = is_called ? dgraft_client_step(client->client) : UINT64_MAX;
     for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
-        if (client->calls[thread] != NULL && client->calls[thread]->ask.fate != KV_UNDER_WAY) {
+        if (client->calls[thread] != NULL && client->calls[thread]->ask.fate != CLIENT_UNDER_WAY) {
             end_call(client, thread);
         }
         const struct sim_kv_call *call = client->calls[thread];
@@ -248,9 +248,9 @@ void sim_kv_clients_close(struct sim_kv *world)
         dgraft_client_close(world->clients[i].client);
     }
     for (uint64_t i = 0; i < world->call_count; i++) {
-        dgraft_client_ask_clear(&world->calls[i]->ask);
+        dgraft_client_clear(&world->calls[i]->ask);
         free_call(world->calls[i]);
     }
-    dgraft_client_ask_clear(&world->operating.ask);
+    dgraft_client_clear(&world->operating.ask);
     free((void *)world->calls);
 }

@@ -55,17 +55,17 @@ struct sim_callers_call {
     uint32_t must; /* commands that were applied when it began */
     uint64_t begun_ns;
     uint64_t unknown_ns; /* when it first ended as UNKNOWN; 0: it has not */
-    struct kv_ticket ticket;
+    struct client_ticket ticket;
     uint64_t next_ns; /* when the next call or retry begins */
     uint8_t *payload; /* of the try under way; NULL: there is none */
     bool is_begun;    /* otherwise that try waits for room in the client */
-    struct kv_ask ask;
+    struct client_request ask;
 };
 
 struct sim_callers_client {
     struct sim_life_world *world;
-    struct kv_host host;
-    struct kv_client *client; /* NULL: not open yet */
+    struct client_host host;
+    struct client_engine *client; /* NULL: not open yet */
     uint64_t timeout_ns;
     uint64_t due_ns; /* of its next step; UINT64_MAX: none is planned */
     struct sim_callers_call calls[SIM_CALLERS_THREADS];

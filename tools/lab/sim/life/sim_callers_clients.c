@@ -98,10 +98,10 @@ static void prepare_try(struct sim_callers_client *client, struct sim_callers_ca
 {
     uint8_t bytes[SIM_CALLERS_COMMAND_BYTES_MAX];
     sim_callers_write_call(call, bytes);
-    call->ask = (struct kv_ask){.kind = call->kind,
-                                .server = KV_LEADER,
-                                .until_ns = client->world->now_ns + client->timeout_ns,
-                                .retried = call->ticket};
+    call->ask = (struct client_request){.kind = call->kind,
+                                        .server = CLIENT_LEADER,
+                                        .until_ns = client->world->now_ns + client->timeout_ns,
+                                        .retried = call->ticket};
     call->payload = dgraft_client_call_encode(&call->ask, caller_program_sum("life"), bytes, call->size);
     if (call->payload == NULL) {
         sim_check_fail(&client->world->run->check, "out of memory");
@@ -115,7 +115,7 @@ static enum dgraft_replica_end report_try(struct sim_callers_call *call, struct 
     if (answer != NULL) {
         memcpy(answer, call->ask.answer, answer_bytes);
     }
-    dgraft_client_ask_clear(&call->ask);
+    dgraft_client_clear(&call->ask);
     free(call->payload);
     call->payload = NULL;
     call->is_begun = false;
@@ -136,7 +136,7 @@ static void end_try(struct sim_callers_client *client, struct sim_callers_call *
     free(result.reply);
     call->next_ns = world->now_ns + sim_random_between(world->random, 1, 2 * world->callers->call_every_ns);
     if (end == DGRAFT_REPLICA_UNKNOWN) {
-        call->ticket = (struct kv_ticket){result.session, result.sequence, result.token};
+        call->ticket = (struct client_ticket){result.session, result.sequence, result.token};
         call->unknown_ns = call->unknown_ns != 0 ? call->unknown_ns : world->now_ns;
         if (!dgraft_client_ticket_is_valid(&call->ticket)) {
             sim_check_fail(&world->run->check, "L-CALL: command %u is UNKNOWN, and cannot be retried", call->number);
@@ -145,7 +145,7 @@ static void end_try(struct sim_callers_client *client, struct sim_callers_call *
     }
     if (end == DGRAFT_REPLICA_DONE && call->kind == CALLER_SUBMIT) {
         client->submit_ns = call->begun_ns;
-        client->session = call->ask.name;
+        client->session = call->ask.session;
     } else if (end == DGRAFT_REPLICA_DONE) {
         client->query_ns = call->begun_ns;
     }
@@ -154,7 +154,7 @@ static void end_try(struct sim_callers_client *client, struct sim_callers_call *
 
 static void end_unsent_try(struct sim_callers_client *client, struct sim_callers_call *call)
 {
-    call->ask.fate = KV_REFUSED;
+    call->ask.fate = CLIENT_NOT_DONE;
     (void)snprintf(call->ask.why, sizeof call->ask.why, "it was not sent");
     end_try(client, call);
 }
@@ -178,14 +178,14 @@ static void begin_if_due(struct sim_callers_client *client, struct sim_callers_c
     }
 }
 
-/* Returns whether the try has ended, or must begin again as in kv_threads.c. */
+/* Returns whether the try has ended, or must begin again as in client_threads.c. */
 static bool collect_try(struct sim_callers_client *client, struct sim_callers_call *call)
 {
     struct sim_life_world *world = client->world;
     if (!call->is_begun) {
         return false;
     }
-    if (call->ask.fate == KV_UNDER_WAY) {
+    if (call->ask.fate == CLIENT_UNDER_WAY) {
         if (world->now_ns > call->ask.until_ns) {
             sim_check_fail(&world->run->check, "L-CALL: call %u goes on after its timeout", call->number);
         }
@@ -194,15 +194,15 @@ static bool collect_try(struct sim_callers_client *client, struct sim_callers_ca
     if (call->ask.declined_since_ns != 0) {
         sim_callers_count(world, SIM_COUNT_CALLERS_DECLINED);
     }
-    if (call->ask.verdict == KV_VERDICT_OUTDATED) {
+    if (call->ask.verdict == CLIENT_VERDICT_OUTDATED) {
         sim_callers_count(world, SIM_COUNT_CALLERS_OUTDATED);
     }
-    if (call->ask.verdict == KV_VERDICT_NO_SESSION && world->callers->has_met_crowd) {
+    if (call->ask.verdict == CLIENT_VERDICT_NO_SESSION && world->callers->has_met_crowd) {
         sim_callers_count(world, SIM_COUNT_CALLERS_CROWD);
     }
-    if (dgraft_client_ask_repeats(&call->ask)) {
+    if (dgraft_client_repeats(&call->ask)) {
         sim_trace_line(&world->run->trace, 0, "callers: command %u begins again: %s", call->number, call->ask.why);
-        call->ask.fate = KV_UNDER_WAY;
+        call->ask.fate = CLIENT_UNDER_WAY;
         call->is_begun = false;
     } else {
         end_try(client, call);
@@ -271,15 +271,15 @@ void sim_callers_reopen(struct sim_callers_client *client)
     static const uint64_t timeouts_ms[] = {100, 400, 2000, 10000};
     struct sim_life_world *world = client->world;
     char list[SIM_LIFE_TEXT_BYTES];
-    char why[KV_WHY_BYTES];
+    char why[CLIENT_WHY_BYTES];
     sim_callers_close(client);
     list_servers(world, list);
     client->timeout_ns = timeouts_ms[sim_random_below(world->random, 4)] * NS_PER_MS;
     client->host =
-        (struct kv_host){client, read_clock, read_clock, draw_number, open_socket, NULL, NULL, NULL, NULL, NULL};
+        (struct client_host){client, read_clock, read_clock, draw_number, open_socket, NULL, NULL, NULL, NULL, NULL};
     sim_trace_line(&world->run->trace, 0, "callers: caller %u opens with %s", index_of(client), list);
-    const struct kv_client_options options = {
-        .servers = list, .timeout_ns = client->timeout_ns, .life = KV_LASTING, .host = &client->host};
+    const struct client_config options = {
+        .servers = list, .timeout_ns = client->timeout_ns, .mode = CLIENT_LASTING, .host = &client->host};
     if (dgraft_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {
         sim_check_fail(&world->run->check, "callers: a caller does not open: %s", why);
         return;

@@ -183,7 +183,7 @@ static void check_not_done(struct sim_life_world *world, const struct sim_caller
     known->is_not_done = true;
     if (world->places[call->number] != 0) {
         FAIL(world, "I-CALL-NEVER", call, "is NOT_DONE, and was applied");
-    } else if (call->ask.verdict != KV_VERDICT_REJECTED) {
+    } else if (call->ask.verdict != CLIENT_VERDICT_REJECTED) {
         return;
     } else if (!known->is_refused || strcmp(result->why, words[call->rule]) != 0) {
         FAIL(world, "I-CALL-ACCEPT", call, "is refused, but not for the program's reason");

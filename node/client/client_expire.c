@@ -1,5 +1,5 @@
 /* Finds out why a request gets no answer, and says so when its time is up. */
-#include "kv_client_state.h"
+#include "client_state.h"
 #include "time_units.h"
 
 #include <dgraft/advice.h>
@@ -10,7 +10,7 @@
 #define LIST_BYTES 150u           /* three such parts fit into a reason */
 
 /* Returns the first given server whose last answer was for another cluster; NULL: none. */
-static const struct kv_server *foreign_server(const struct kv_client *client)
+static const struct client_server *foreign_server(const struct client_engine *client)
 {
     for (unsigned i = 0; i < client->given_count; i++) {
         if (client->servers[i].foreign) {
@@ -20,7 +20,7 @@ static const struct kv_server *foreign_server(const struct kv_client *client)
     return NULL;
 }
 
-const char *dgraft_client_silence(const struct kv_client *client)
+const char *dgraft_client_silence(const struct client_engine *client)
 {
     if (foreign_server(client) != NULL) {
         return "a server answers for another cluster than the one that this client met first. The client changes to "
@@ -52,12 +52,12 @@ const char *dgraft_client_silence(const struct kv_client *client)
                          "through? If the cluster has a key, name it with --key FILE or DGRAFT_KEY");
 }
 
-bool dgraft_client_status_refused(const struct kv_client *client)
+bool dgraft_client_status_refused(const struct client_engine *client)
 {
     return client->status_refused;
 }
 
-bool dgraft_client_heard(const struct kv_client *client)
+bool dgraft_client_heard(const struct client_engine *client)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         if (client->servers[i].heard_at_ns != 0) {
@@ -68,23 +68,23 @@ bool dgraft_client_heard(const struct kv_client *client)
 }
 
 /* Returns the servers that a request was for, and that have no address. */
-static uint64_t servers_without_address(const struct kv_client *client, const struct kv_ask *ask)
+static uint64_t servers_without_address(const struct client_engine *client, const struct client_request *request)
 {
     uint64_t servers = 0;
     for (unsigned i = 0; i < client->server_count; i++) {
-        if ((ask->server == KV_LEADER || ask->server == (int)i) && client->servers[i].address_count == 0) {
+        if ((request->server == CLIENT_LEADER || request->server == (int)i) && client->servers[i].address_count == 0) {
             servers |= UINT64_C(1) << i;
         }
     }
     return servers;
 }
 
-static void list_servers(const struct kv_client *client, uint64_t servers, char *text, size_t bytes)
+static void list_servers(const struct client_engine *client, uint64_t servers, char *text, size_t bytes)
 {
     size_t used = 0;
     text[0] = '\0';
     for (unsigned i = 0; i < client->server_count && used < bytes; i++) {
-        const struct kv_server *server = &client->servers[i];
+        const struct client_server *server = &client->servers[i];
         if ((servers >> i & 1) != 0) {
             used += (size_t)snprintf(text + used, bytes - used, "%s%s", used == 0 ? "" : ", ", server->text);
         }
@@ -92,11 +92,12 @@ static void list_servers(const struct kv_client *client, uint64_t servers, char 
 }
 
 /* Describes a leader that other servers name, but that does not answer this client. Returns false if none was named. */
-static bool hidden_leader(const struct kv_client *client, const struct kv_ask *ask, char *text, size_t bytes)
+static bool hidden_leader(const struct client_engine *client, const struct client_request *request, char *text,
+                          size_t bytes)
 {
-    const struct kv_leader *leader = &client->leader;
-    const struct kv_server *server = leader->server >= 0 ? &client->servers[leader->server] : NULL;
-    const dgraft_time_ns recent_ns = ask->deadline_ns - RECENT_NS;
+    const struct client_leader *leader = &client->leader;
+    const struct client_server *server = leader->server >= 0 ? &client->servers[leader->server] : NULL;
+    const dgraft_time_ns recent_ns = request->deadline_ns - RECENT_NS;
     const bool found = server != NULL && server->address_count > 0;
     char node[24] = "another node";
     if (leader->at_ns == 0 || leader->at_ns < recent_ns || (found && server->heard_at_ns >= recent_ns)) {
@@ -110,12 +111,13 @@ static bool hidden_leader(const struct kv_client *client, const struct kv_ask *a
     return true;
 }
 
-void dgraft_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_time_ns now_ns)
+void dgraft_client_probe(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
-    ask->probed = true;
+    request->probed = true;
     for (unsigned i = 0; i < client->server_count; i++) {
-        if ((ask->silent >> i & 1) != 0) {
-            struct kv_ask probe = {.kind = DGRAFT_ADMIN_STATUS, .server = (int)i, .sequence = ++client->sequence};
+        if ((request->silent >> i & 1) != 0) {
+            struct client_request probe = {
+                .kind = DGRAFT_ADMIN_STATUS, .server = (int)i, .sequence = ++client->sequence};
             dgraft_client_encode(client, &probe);
             dgraft_client_send(client, &probe, now_ns);
             client->transport->ops->flush(client->transport);
@@ -125,11 +127,12 @@ void dgraft_client_probe(struct kv_client *client, struct kv_ask *ask, dgraft_ti
 
 /* Returns whether a server runs, but has not answered a request, and describes it. The client knows neither whether that
  * server leads, nor whether the request has reached it. */
-static bool stuck_server(const struct kv_client *client, const struct kv_ask *ask, char *text, size_t bytes)
+static bool stuck_server(const struct client_engine *client, const struct client_request *request, char *text,
+                         size_t bytes)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
-        const struct kv_server *server = &client->servers[i];
-        if (ask->probed && (ask->silent >> i & 1) != 0 && server->heard_at_ns >= ask->probe_at_ns) {
+        const struct client_server *server = &client->servers[i];
+        if (request->probed && (request->silent >> i & 1) != 0 && server->heard_at_ns >= request->probe_at_ns) {
             (void)snprintf(text, bytes, "%s runs, but has not answered this request", server->text);
             return true;
         }
@@ -138,9 +141,9 @@ static bool stuck_server(const struct kv_client *client, const struct kv_ask *as
 }
 
 /* Describes a given server that belongs to another cluster. Returns false if no server does. */
-static bool other_cluster(const struct kv_client *client, char *text, size_t bytes)
+static bool other_cluster(const struct client_engine *client, char *text, size_t bytes)
 {
-    const struct kv_server *server = foreign_server(client);
+    const struct client_server *server = foreign_server(client);
     if (server != NULL) {
         (void)snprintf(text, bytes, "%s answers for another cluster than the one that this client met first",
                        server->text);
@@ -149,47 +152,49 @@ static bool other_cluster(const struct kv_client *client, char *text, size_t byt
 }
 
 /* Repeats why a server has declined a caller's request. Returns false if none has. */
-static bool declining_server(const struct kv_ask *ask, char *text, size_t bytes)
+static bool declining_server(const struct client_request *request, char *text, size_t bytes)
 {
-    if (ask->declined_since_ns != 0) {
-        (void)snprintf(text, bytes, "%.300s", ask->why);
+    if (request->declined_since_ns != 0) {
+        (void)snprintf(text, bytes, "%.300s", request->why);
     }
-    return ask->declined_since_ns != 0;
+    return request->declined_since_ns != 0;
 }
 
 /* Returns the servers that have answered in the time of a request, without doing it. */
-static uint64_t servers_that_answered(const struct kv_client *client, const struct kv_ask *ask)
+static uint64_t servers_that_answered(const struct client_engine *client, const struct client_request *request)
 {
     uint64_t servers = 0;
     for (unsigned i = 0; i < client->server_count; i++) {
         const dgraft_time_ns served_at_ns = client->servers[i].served_at_ns;
-        if (served_at_ns != 0 && served_at_ns + client->timeout_ns >= ask->deadline_ns) {
+        if (served_at_ns != 0 && served_at_ns + client->timeout_ns >= request->deadline_ns) {
             servers |= UINT64_C(1) << i;
         }
     }
-    return servers & ask->tried;
+    return servers & request->tried;
 }
 
 /* Describes which servers have answered a request, what they have said, and which have not. */
-static void describe_answers(const struct kv_client *client, const struct kv_ask *ask, char *text, size_t bytes)
+static void describe_answers(const struct client_engine *client, const struct client_request *request, char *text,
+                             size_t bytes)
 {
-    const struct kv_leader *leader = &client->leader;
-    const uint64_t answered = servers_that_answered(client, ask);
-    const uint64_t silent = ask->tried & ~answered;
-    const bool is_named = leader->at_ns != 0 && leader->at_ns + RECENT_NS >= ask->deadline_ns;
+    const struct client_leader *leader = &client->leader;
+    const uint64_t answered = servers_that_answered(client, request);
+    const uint64_t silent = request->tried & ~answered;
+    const bool is_named = leader->at_ns != 0 && leader->at_ns + RECENT_NS >= request->deadline_ns;
     char servers[LIST_BYTES];
     char named[LIST_BYTES] = "";
     int used = 0;
     if (is_named) {
         (void)snprintf(named, sizeof named, ", and the last leader named was %.100s", leader->text);
-    } else if (ask->server == KV_LEADER) {
+    } else if (request->server == CLIENT_LEADER) {
         (void)snprintf(named, sizeof named, ", and no leader was named lately");
     }
     /* Only an answer that does not send the request on to the leader counts as a rebuff. */
     const char *answer = "\"not the leader\"";
-    if (ask->rebuffs > 0) {
-        answer = ask->server == KV_LEADER && (answered & (answered - 1)) != 0 ? "\"try again\" or \"not the leader\""
-                                                                              : "\"try again\"";
+    if (request->rejections > 0) {
+        answer = request->server == CLIENT_LEADER && (answered & (answered - 1)) != 0
+                     ? "\"try again\" or \"not the leader\""
+                     : "\"try again\"";
     }
     if (answered != 0) {
         list_servers(client, answered, servers, sizeof servers);
@@ -201,10 +206,10 @@ static void describe_answers(const struct kv_client *client, const struct kv_ask
     }
 }
 
-static const char *silence_for(const struct kv_client *client, const struct kv_ask *ask)
+static const char *silence_for(const struct client_engine *client, const struct client_request *request)
 {
     const bool has_own_text = foreign_server(client) != NULL || client->key.kind == DGRAFT_KEY_CALLERS;
-    if (has_own_text || !caller_kind_is_known(ask->kind)) {
+    if (has_own_text || !caller_kind_is_known(request->kind)) {
         return dgraft_client_silence(client);
     }
     if (client->transport->encrypted) {
@@ -216,54 +221,55 @@ static const char *silence_for(const struct kv_client *client, const struct kv_a
 }
 
 /* Returns whether every try of a put was answered with BUSY or NOT_LEADER. */
-static bool is_put_turned_away(const struct kv_ask *ask)
+static bool is_put_turned_away(const struct client_request *request)
 {
-    const bool last_is_unanswered = ask->awaiting && !ask->checks;
-    return kv_kind_puts(ask->kind) && ask->answered && !ask->may_be_done && !last_is_unanswered;
+    const bool last_is_unanswered = request->awaiting && !request->checks;
+    return kv_kind_puts(request->kind) && request->answered && !request->may_be_done && !last_is_unanswered;
 }
 
-void dgraft_client_expire(struct kv_client *client, struct kv_ask *ask)
+void dgraft_client_expire(struct client_engine *client, struct client_request *request)
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
     char reason[2 * DGRAFT_ADDRESS_TEXT_BYTES + 100];
-    ask->timed_out = true;
-    list_servers(client, ask->tried, asked, sizeof asked);
-    const bool stuck = stuck_server(client, ask, reason, sizeof reason);
-    const bool known = stuck || hidden_leader(client, ask, reason, sizeof reason) ||
-                       other_cluster(client, reason, sizeof reason) || declining_server(ask, reason, sizeof reason);
+    request->timed_out = true;
+    list_servers(client, request->tried, asked, sizeof asked);
+    const bool stuck = stuck_server(client, request, reason, sizeof reason);
+    const bool known = stuck || hidden_leader(client, request, reason, sizeof reason) ||
+                       other_cluster(client, reason, sizeof reason) || declining_server(request, reason, sizeof reason);
     if (known) {
         const size_t used = strlen(reason);
         (void)snprintf(reason + used, sizeof reason - used, "; asked %s", asked);
     } else {
-        describe_answers(client, ask, reason, sizeof reason);
+        describe_answers(client, request, reason, sizeof reason);
     }
-    const uint64_t unfound = servers_without_address(client, ask);
+    const uint64_t unfound = servers_without_address(client, request);
     double seconds = (double)client->timeout_ns / 1e9;
-    const bool is_sent_write = ask->sent && request_traits_of(ask->kind).effect == REQUEST_WRITES;
-    const bool may_be_done = is_sent_write && !is_put_turned_away(ask);
+    const bool is_sent_write = request->sent && request_traits_of(request->kind).effect == REQUEST_WRITES;
+    const bool may_be_done = is_sent_write && !is_put_turned_away(request);
     const char *changes = may_be_done ? " (the change may have been made all the same)" : "";
     const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");
     if (is_sent_write) {
         client->sequence += KV_SESSION_WINDOW; /* so far behind that the next change ends it */
     }
-    if (ask->tried == 0 && unfound != 0) {
+    if (request->tried == 0 && unfound != 0) {
         list_servers(client, unfound, asked, sizeof asked);
-        dgraft_client_finish(client, ask, KV_UNREACHABLE, "no address was found within %g s for %s", seconds, asked);
-    } else if (ask->tried == 0) { /* names were being looked up again, or the server that was asked has left */
-        dgraft_client_finish(client, ask, KV_UNREACHABLE, "no answer within %g s%s: check the servers and their names",
-                             seconds, changes);
-    } else if (!ask->answered && !stuck) {
-        dgraft_client_finish(client, ask, KV_UNREACHABLE, "no answer within %g s from %s%s: %s", seconds, asked,
-                             changes, silence_for(client, ask));
-    } else if (may_be_done && ask->kind == CALLER_SUBMIT) {
-        dgraft_client_finish(client, ask, KV_IN_DOUBT,
+        dgraft_client_finish(client, request, CLIENT_UNREACHABLE, "no address was found within %g s for %s", seconds,
+                             asked);
+    } else if (request->tried == 0) { /* names were being looked up again, or the server that was asked has left */
+        dgraft_client_finish(client, request, CLIENT_UNREACHABLE,
+                             "no answer within %g s%s: check the servers and their names", seconds, changes);
+    } else if (!request->answered && !stuck) {
+        dgraft_client_finish(client, request, CLIENT_UNREACHABLE, "no answer within %g s from %s%s: %s", seconds, asked,
+                             changes, silence_for(client, request));
+    } else if (may_be_done && request->kind == CALLER_SUBMIT) {
+        dgraft_client_finish(client, request, CLIENT_UNKNOWN,
                              "not known to be done within %g s: %s; retry the command to find out", seconds, reason);
     } else if (may_be_done) {
         dgraft_client_finish(
-            client, ask, KV_IN_DOUBT,
+            client, request, CLIENT_UNKNOWN,
             "not known to be done within %g s%s: %s; find out whether it was before you repeat it, and %s", seconds,
             changes, reason, look);
     } else {
-        dgraft_client_finish(client, ask, KV_REFUSED, "not done within %g s: %s; %s", seconds, reason, look);
+        dgraft_client_finish(client, request, CLIENT_NOT_DONE, "not done within %g s: %s; %s", seconds, reason, look);
     }
 }

@@ -1,9 +1,9 @@
 /* A client's socket and keys, and how it replaces them while it stays open.
  *
- * A key from the file is only a candidate until the own cluster has answered with it. So a file that is replaced too
+ * A key from the file is only a candidate until the client's cluster has answered with it. So a file that is replaced too
  * early, or by the wrong key, does not lock the client out. After that answer the old key is forgotten, because it may
  * have been changed for a reason. */
-#include "kv_client_state.h"
+#include "client_state.h"
 #include "time_units.h"
 
 #include <errno.h>
@@ -16,15 +16,15 @@
 #define KEY_READ_NS       NS_PER_S
 #define STUCK_NS          (5 * NS_PER_S)
 
-static struct dgraft_seal_options seal_options(const struct kv_client *client)
+static struct dgraft_seal_options seal_options(const struct client_engine *client)
 {
     return (struct dgraft_seal_options){
         .side = DGRAFT_SIDE_CLIENT, .key = &client->key, .other_key = &client->next_key};
 }
 
 /* Keeps no more than a client needs, even if the file has the cluster's key. */
-static enum dgraft_status read_key(const struct kv_client *client, const char *path, struct dgraft_key *out, char *why,
-                                   size_t why_bytes)
+static enum dgraft_status read_key(const struct client_engine *client, const char *path, struct dgraft_key *out,
+                                   char *why, size_t why_bytes)
 {
     struct dgraft_key key;
     const enum dgraft_status status = client->host->read_key(client->host->context, path, &key, why, why_bytes);
@@ -36,10 +36,10 @@ static enum dgraft_status read_key(const struct kv_client *client, const char *p
 }
 
 /* Opens a socket, seals it and adds fragments. After an error nothing is open. */
-static enum dgraft_status open_layers(const struct kv_client *client, struct dgraft_transport **transport,
+static enum dgraft_status open_layers(const struct client_engine *client, struct dgraft_transport **transport,
                                       struct dgraft_fragments **fragments, char *why, size_t why_bytes)
 {
-    const struct kv_host *host = client->host;
+    const struct client_host *host = client->host;
     const struct dgraft_seal_options sealing = seal_options(client);
     struct dgraft_fragments_options options = {.message_bytes_max = MESSAGE_BYTES_MAX,
                                                .incoming_bytes_max = MEMORY_BYTES_MAX,
@@ -69,7 +69,7 @@ static enum dgraft_status open_layers(const struct kv_client *client, struct dgr
     return DGRAFT_OK;
 }
 
-static void close_layers(struct kv_client *client)
+static void close_layers(struct client_engine *client)
 {
     if (client->transport != NULL) {
         dgraft_fragments_close(client->fragments);
@@ -77,7 +77,7 @@ static void close_layers(struct kv_client *client)
     }
 }
 
-enum dgraft_status dgraft_client_socket_open(struct kv_client *client, const char *key_file, char *why,
+enum dgraft_status dgraft_client_socket_open(struct client_engine *client, const char *key_file, char *why,
                                              size_t why_bytes)
 {
     if (key_file != NULL) {
@@ -86,12 +86,12 @@ enum dgraft_status dgraft_client_socket_open(struct kv_client *client, const cha
             return status;
         }
         client->key_file = client->host->lasting_path(client->host->context, key_file);
-        client->key_read_at_ns = kv_client_now(client);
+        client->key_read_at_ns = client_now(client);
     }
     return open_layers(client, &client->transport, &client->fragments, why, why_bytes);
 }
 
-void dgraft_client_socket_close(struct kv_client *client)
+void dgraft_client_socket_close(struct client_engine *client)
 {
     close_layers(client);
     free(client->key_file);
@@ -105,14 +105,15 @@ static bool is_recent(dgraft_time_ns at_ns, dgraft_time_ns now_ns)
 }
 
 /* Followers acknowledge large requests, too, and then turn them away. Such transfers are not worth keeping. */
-static bool is_transferring(const struct kv_client *client, const struct kv_server *server, dgraft_time_ns now_ns)
+static bool is_transferring(const struct client_engine *client, const struct client_server *server,
+                            dgraft_time_ns now_ns)
 {
     return is_recent(server->fragment_at_ns, now_ns) &&
            (server->nodes[server->address] == client->status_poll.leader || !is_recent(server->heard_at_ns, now_ns));
 }
 
 /* Returns whether a new socket would lose something: a transfer that advances, or the answer of a certain server. */
-static bool is_in_use(const struct kv_client *client, dgraft_time_ns now_ns)
+static bool is_in_use(const struct client_engine *client, dgraft_time_ns now_ns)
 {
     struct dgraft_fragments_stats stats;
     dgraft_fragments_stats(client->fragments, &stats);
@@ -121,10 +122,10 @@ static bool is_in_use(const struct kv_client *client, dgraft_time_ns now_ns)
             return true;
         }
     }
-    for (unsigned i = 0; i < client->ask_count; i++) {
-        const struct kv_ask *ask = client->asks[i];
-        const dgraft_time_ns heard_at_ns = client->servers[ask->sent_to].heard_at_ns;
-        if (ask->server != KV_LEADER && ask->awaiting && is_recent(heard_at_ns, now_ns)) {
+    for (unsigned i = 0; i < client->request_count; i++) {
+        const struct client_request *request = client->requests[i];
+        const dgraft_time_ns heard_at_ns = client->servers[request->sent_to].heard_at_ns;
+        if (request->server != CLIENT_LEADER && request->awaiting && is_recent(heard_at_ns, now_ns)) {
             return true;
         }
     }
@@ -132,13 +133,14 @@ static bool is_in_use(const struct kv_client *client, dgraft_time_ns now_ns)
 }
 
 /* A firewall or a translator may keep dropping the datagrams of one pair of ports, even if other servers answer. */
-bool dgraft_client_socket_renew(struct kv_client *client, const struct kv_ask *ask, dgraft_time_ns now_ns)
+bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
+                                dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns since_ns = client->servers[ask->sent_to].unanswered_since_ns[ask->sent_address];
+    const dgraft_time_ns since_ns = client->servers[request->sent_to].unanswered_since_ns[request->sent_address];
     struct dgraft_transport *transport = NULL;
     struct dgraft_fragments *fragments = NULL;
     char why[1];
-    if (client->life == KV_BRIEF || !ask->awaiting || since_ns == 0 || now_ns - since_ns < STUCK_NS ||
+    if (client->mode == CLIENT_BRIEF || !request->awaiting || since_ns == 0 || now_ns - since_ns < STUCK_NS ||
         is_in_use(client, now_ns)) {
         return false;
     }
@@ -161,7 +163,7 @@ static bool is_same_key(const struct dgraft_key *key, const struct dgraft_key *o
 }
 
 /* Makes the transport use these keys. Returns false, and changes nothing, if it cannot. */
-static bool use_keys(struct kv_client *client, const struct dgraft_key *key, const struct dgraft_key *next)
+static bool use_keys(struct client_engine *client, const struct dgraft_key *key, const struct dgraft_key *next)
 {
     const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_CLIENT, .key = key, .other_key = next};
     if (dgraft_sealed_change_keys(client->transport, &options) != DGRAFT_OK) {
@@ -173,7 +175,7 @@ static bool use_keys(struct kv_client *client, const struct dgraft_key *key, con
 }
 
 /* Considers a key from the file. Returns whether it has become the candidate. */
-static bool offer_key(struct kv_client *client, const struct dgraft_key *key)
+static bool offer_key(struct client_engine *client, const struct dgraft_key *key)
 {
     static const struct dgraft_key none;
     const bool allows_less = key->kind == DGRAFT_KEY_MONITORS && client->key.kind != DGRAFT_KEY_MONITORS;
@@ -187,10 +189,10 @@ static bool offer_key(struct kv_client *client, const struct dgraft_key *key)
         (void)use_keys(client, keeps_key ? &client->key : key, &none);
         return false;
     }
-    return (!allows_less || client->life == KV_WATCHING) && use_keys(client, &client->key, key);
+    return (!allows_less || client->mode == CLIENT_WATCHING) && use_keys(client, &client->key, key);
 }
 
-bool dgraft_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns)
+bool dgraft_client_key_reread(struct client_engine *client, dgraft_time_ns now_ns)
 {
     struct dgraft_key key = {.kind = 0};
     char why[1];
@@ -205,7 +207,7 @@ bool dgraft_client_key_reread(struct kv_client *client, dgraft_time_ns now_ns)
     return is_candidate;
 }
 
-void dgraft_client_key_inherit(struct kv_client *client, const struct kv_client *before)
+void dgraft_client_key_inherit(struct client_engine *client, const struct client_engine *before)
 {
     struct dgraft_key from_file = client->key;
     if (from_file.kind != 0 && before->key.kind != 0 && use_keys(client, &before->key, &before->next_key)) {
@@ -214,7 +216,7 @@ void dgraft_client_key_inherit(struct kv_client *client, const struct kv_client 
     explicit_bzero(&from_file, sizeof from_file);
 }
 
-bool dgraft_client_key_confirm(struct kv_client *client, const struct dgraft_address *source)
+bool dgraft_client_key_confirm(struct client_engine *client, const struct dgraft_address *source)
 {
     static const struct dgraft_key none;
     return client->next_key.kind != 0 && source->key == client->transport->keys[1] &&

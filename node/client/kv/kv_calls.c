@@ -1,8 +1,8 @@
 /* The calls of dgraft/kv.h: checks their arguments, makes requests of them, and reads the answers. */
 #include "admin_escape.h"
+#include "client_threads.h"
 #include "kv_page.h"
 #include "kv_request.h"
-#include "kv_threads.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -32,10 +32,10 @@ __attribute__((format(printf, 3, 4))) static enum dgraft_kv_end say(enum dgraft_
 struct dgraft_kv *dgraft_kv_open(const char *servers, const char *key_file, unsigned timeout_ms, char *why)
 {
     const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : TIMEOUT_DEFAULT_MS) * UINT64_C(1000000);
-    const struct kv_client_options options = {servers != NULL ? servers : "", key_file, timeout_ns, KV_LASTING,
-                                              dgraft_client_system_host()};
-    char text[KV_WHY_BYTES] = "";
-    struct kv_client *client = NULL;
+    const struct client_config options = {servers != NULL ? servers : "", key_file, timeout_ns, CLIENT_LASTING,
+                                          dgraft_client_system_host()};
+    char text[CLIENT_WHY_BYTES] = "";
+    struct client_engine *client = NULL;
     struct dgraft_kv *kv = NULL;
     int cancel;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
@@ -92,22 +92,23 @@ static bool is_valid(const struct kv_request *request, char *why)
 }
 
 /* Sends a request and waits for it. After DONE, the caller frees call->answer. */
-static enum dgraft_kv_end ask(struct dgraft_kv *kv, const struct kv_request *request, struct kv_call *call, char *why)
+static enum dgraft_kv_end ask(struct dgraft_kv *kv, const struct kv_request *request, struct client_call *call,
+                              char *why)
 {
     int cancel;
     if (!is_valid(request, why) || !enter(kv, &cancel, why)) {
         return DGRAFT_KV_NOT_DONE;
     }
-    *call = (struct kv_call){.ask = {.kind = request->kind, .fate = KV_REFUSED, .why = "out of memory"}};
-    uint8_t *payload = dgraft_client_request_encode(request, &call->ask.payload_bytes);
+    *call = (struct client_call){.request = {.kind = request->kind, .fate = CLIENT_NOT_DONE, .why = "out of memory"}};
+    uint8_t *payload = dgraft_client_kv_encode(request, &call->request.payload_bytes);
     if (payload != NULL) {
-        call->ask.payload = payload;
+        call->request.payload = payload;
         dgraft_client_perform(kv, call);
         free(payload);
     }
     leave(kv, cancel);
-    if (call->ask.fate != KV_DONE) {
-        return say(dgraft_client_ask_end(&call->ask), why, "%s", call->ask.why);
+    if (call->request.fate != CLIENT_DONE) {
+        return say(dgraft_client_kv_end(&call->request), why, "%s", call->request.why);
     }
     if (call->answer == NULL && call->answer_bytes > 0) {
         return say(kv_kind_changes(request->kind) ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE, why,
@@ -119,7 +120,7 @@ static enum dgraft_kv_end ask(struct dgraft_kv *kv, const struct kv_request *req
 enum dgraft_kv_end dgraft_kv_get(struct dgraft_kv *kv, const void *key, size_t key_size, void **value, size_t *size,
                                  char *why)
 {
-    struct kv_call call = {.answer = NULL};
+    struct client_call call = {.answer = NULL};
     enum dgraft_kv_end end =
         ask(kv, &(struct kv_request){.kind = KV_GET, .key = key, .key_bytes = key_size}, &call, why);
     if (end == DGRAFT_KV_DONE && (call.answer_bytes < KV_FOUND_HEAD_BYTES || call.answer[0] > 1)) {
@@ -148,7 +149,7 @@ void dgraft_kv_free(void *value)
 
 static enum dgraft_kv_end change(struct dgraft_kv *kv, const struct kv_request *request, char *why)
 {
-    struct kv_call call;
+    struct client_call call;
     const enum dgraft_kv_end end = ask(kv, request, &call, why);
     if (end != DGRAFT_KV_DONE) {
         return end;
@@ -242,7 +243,7 @@ static enum dgraft_kv_end list(struct dgraft_kv *kv, const struct kv_request *re
     }
     listing.request.value = listing.from;
     while (end == DGRAFT_KV_DONE && listing.more) {
-        struct kv_call call = {.answer = NULL};
+        struct client_call call = {.answer = NULL};
         end = ask(kv, &listing.request, &call, why);
         if (end == DGRAFT_KV_DONE && !visit_page(&listing, call.answer, call.answer_bytes)) {
             end = say(DGRAFT_KV_NOT_DONE, why, NONSENSE);

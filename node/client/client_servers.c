@@ -1,5 +1,5 @@
 /* The servers that a client may ask, and their addresses. */
-#include "kv_client_state.h"
+#include "client_state.h"
 #include "time_units.h"
 
 #include <assert.h>
@@ -12,27 +12,27 @@
 #define REFRESH_NS  NS_PER_S /* the longest that requests wait for a name that has an address */
 #define PATIENCE_NS (50 * NS_PER_MS)
 
-unsigned dgraft_client_server_count(const struct kv_client *client)
+unsigned dgraft_client_server_count(const struct client_engine *client)
 {
     return client->server_count;
 }
 
-const char *dgraft_client_server(const struct kv_client *client, unsigned index)
+const char *dgraft_client_server(const struct client_engine *client, unsigned index)
 {
     return client->servers[index].text;
 }
 
-bool dgraft_client_server_found(const struct kv_client *client, unsigned index)
+bool dgraft_client_server_found(const struct client_engine *client, unsigned index)
 {
     return client->servers[index].address_count > 0;
 }
 
-dgraft_time_ns dgraft_client_fragment_at(const struct kv_client *client, unsigned index)
+dgraft_time_ns dgraft_client_fragment_at(const struct client_engine *client, unsigned index)
 {
     return client->servers[index].fragment_at_ns;
 }
 
-int dgraft_client_server_address(const struct kv_server *server, const struct dgraft_address *address)
+int dgraft_client_server_address(const struct client_server *server, const struct dgraft_address *address)
 {
     for (unsigned i = 0; i < server->address_count; i++) {
         if (dgraft_address_equal(&server->addresses[i], address)) {
@@ -42,7 +42,7 @@ int dgraft_client_server_address(const struct kv_server *server, const struct dg
     return -1;
 }
 
-int dgraft_client_server_at(const struct kv_client *client, const struct dgraft_address *address)
+int dgraft_client_server_at(const struct client_engine *client, const struct dgraft_address *address)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         if (dgraft_client_server_address(&client->servers[i], address) >= 0) {
@@ -53,27 +53,27 @@ int dgraft_client_server_at(const struct kv_client *client, const struct dgraft_
 }
 
 /* Returns how good a choice a server is: the larger, the better. */
-static unsigned server_rank(const struct kv_server *server, dgraft_time_ns now_ns)
+static unsigned server_rank(const struct client_server *server, dgraft_time_ns now_ns)
 {
     return server->address_count == 0 ? 0 : server->silent_until_ns > now_ns ? 1 : server->doubted ? 2 : 3;
 }
 
 /* Compares a server with an earlier one of the same node. A given one is preferred, unless it does not answer. */
-static bool is_better(const struct kv_client *client, unsigned index, unsigned earlier, dgraft_time_ns now_ns)
+static bool is_better(const struct client_engine *client, unsigned index, unsigned earlier, dgraft_time_ns now_ns)
 {
-    const struct kv_server *server = &client->servers[index];
-    const struct kv_server *other = &client->servers[earlier];
+    const struct client_server *server = &client->servers[index];
+    const struct client_server *other = &client->servers[earlier];
     if (server_rank(server, now_ns) != server_rank(other, now_ns)) {
         return server_rank(server, now_ns) > server_rank(other, now_ns);
     }
     return (index < client->given_count || earlier >= client->given_count) && server->heard_at_ns > other->heard_at_ns;
 }
 
-int dgraft_client_server_of(struct kv_client *client, dgraft_node_id node, dgraft_time_ns now_ns)
+int dgraft_client_server_of(struct client_engine *client, dgraft_node_id node, dgraft_time_ns now_ns)
 {
     int best = -1;
     for (unsigned i = 0; i < client->server_count && node != 0; i++) {
-        struct kv_server *server = &client->servers[i];
+        struct client_server *server = &client->servers[i];
         for (unsigned j = 0; j < server->address_count; j++) {
             if (server->nodes[j] == node && (best < 0 || is_better(client, i, (unsigned)best, now_ns))) {
                 server->address = j;
@@ -84,7 +84,7 @@ int dgraft_client_server_of(struct kv_client *client, dgraft_node_id node, dgraf
     return best;
 }
 
-static int server_named(const struct kv_client *client, const char *text)
+static int server_named(const struct client_engine *client, const char *text)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         if (client->servers[i].is_name && strcmp(client->servers[i].text, text) == 0) {
@@ -94,7 +94,7 @@ static int server_named(const struct kv_client *client, const char *text)
     return -1;
 }
 
-static void release_lookup(const struct kv_client *client, struct kv_server *server)
+static void release_lookup(const struct client_engine *client, struct client_server *server)
 {
     if (server->lookup != NULL) {
         client->host->lookup_release(client->host->context, server->lookup);
@@ -103,7 +103,7 @@ static void release_lookup(const struct kv_client *client, struct kv_server *ser
 }
 
 /* Name servers often rotate the addresses of a name. */
-static bool has_changed(const struct kv_server *server, const struct name_result *found)
+static bool has_changed(const struct client_server *server, const struct name_result *found)
 {
     for (unsigned i = 0; i < found->count; i++) {
         const int before = dgraft_client_server_address(server, &found->addresses[i]);
@@ -114,9 +114,9 @@ static bool has_changed(const struct kv_server *server, const struct name_result
     return found->count != server->found_count;
 }
 
-static void replace_addresses(struct kv_server *server, const struct name_result *found)
+static void replace_addresses(struct client_server *server, const struct name_result *found)
 {
-    const struct kv_server known = *server;
+    const struct client_server known = *server;
     server->address_count = server->found_count = found->count;
     server->address = 0;
     server->silent_addresses = 0;
@@ -133,7 +133,7 @@ static void replace_addresses(struct kv_server *server, const struct name_result
 }
 
 /* Uses the result of a lookup if it has ended. If it found nothing, the addresses known so far may still be right. */
-static void take_lookup(struct kv_client *client, struct kv_server *server, dgraft_time_ns now_ns)
+static void take_lookup(struct client_engine *client, struct client_server *server, dgraft_time_ns now_ns)
 {
     struct name_result found;
     if (server->lookup == NULL || !client->host->lookup_result(client->host->context, server->lookup, &found)) {
@@ -142,8 +142,8 @@ static void take_lookup(struct kv_client *client, struct kv_server *server, dgra
     release_lookup(client, server);
     memcpy(server->lookup_why, found.why, sizeof found.why);
     if (found.count > 0 && has_changed(server, &found)) {
-        for (unsigned i = 0; i < client->ask_count && server->address_count > 0; i++) {
-            client->asks[i]->name_moved = true;
+        for (unsigned i = 0; i < client->request_count && server->address_count > 0; i++) {
+            client->requests[i]->name_moved = true;
         }
         replace_addresses(server, &found);
         dgraft_client_status_poll_void(client);
@@ -155,7 +155,7 @@ static void take_lookup(struct kv_client *client, struct kv_server *server, dgra
     }
 }
 
-void dgraft_client_look_up(struct kv_client *client, struct kv_server *server, dgraft_time_ns age_ns,
+void dgraft_client_look_up(struct client_engine *client, struct client_server *server, dgraft_time_ns age_ns,
                            dgraft_time_ns now_ns)
 {
     if (server->is_name && server->lookup == NULL && now_ns >= server->looked_up_at_ns + age_ns) {
@@ -164,12 +164,13 @@ void dgraft_client_look_up(struct kv_client *client, struct kv_server *server, d
     }
 }
 
-void dgraft_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_servers_refresh(struct client_engine *client, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns wait_ns = client->timeout_ns / 2 < REFRESH_NS ? client->timeout_ns / 2 : REFRESH_NS;
-    for (unsigned i = 0; i < client->given_count && client->life == KV_LASTING && client->cluster.number == 0; i++) {
-        struct kv_server *server = &client->servers[i];
-        if (server->is_name && now_ns >= server->looked_up_at_ns + KV_NAME_DOUBTED_NS) {
+    for (unsigned i = 0; i < client->given_count && client->mode == CLIENT_LASTING && client->cluster.number == 0;
+         i++) {
+        struct client_server *server = &client->servers[i];
+        if (server->is_name && now_ns >= server->looked_up_at_ns + CLIENT_NAME_DOUBTED_NS) {
             take_lookup(client, server, server->looked_up_at_ns);
             client->names_until_ns = server->lookup == NULL ? now_ns + wait_ns : client->names_until_ns;
             dgraft_client_look_up(client, server, 0, now_ns);
@@ -177,17 +178,17 @@ void dgraft_client_servers_refresh(struct kv_client *client, dgraft_time_ns now_
     }
 }
 
-void dgraft_client_servers_wake(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_servers_wake(struct client_engine *client, dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
-        struct kv_server *server = &client->servers[i];
-        const bool is_missed = server->address_count == 0 && client->life != KV_LASTING; /* or polls look for it */
+        struct client_server *server = &client->servers[i];
+        const bool is_missed = server->address_count == 0 && client->mode != CLIENT_LASTING; /* or polls look for it */
         take_lookup(client, server, now_ns);
-        dgraft_client_look_up(client, server, is_missed ? KV_NAME_DOUBTED_NS : KV_NAME_TRUSTED_NS, now_ns);
+        dgraft_client_look_up(client, server, is_missed ? CLIENT_NAME_DOUBTED_NS : CLIENT_NAME_TRUSTED_NS, now_ns);
     }
 }
 
-void dgraft_client_servers_clear(struct kv_client *client)
+void dgraft_client_servers_clear(struct client_engine *client)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
         release_lookup(client, &client->servers[i]);
@@ -207,7 +208,7 @@ static unsigned index_after_move(unsigned index, unsigned last, unsigned freed)
     return index == freed ? 0 : index == last ? freed : index;
 }
 
-void dgraft_client_server_remove(struct kv_client *client, unsigned index)
+void dgraft_client_server_remove(struct client_engine *client, unsigned index)
 {
     assert(index >= client->given_count && index < client->server_count);
     const unsigned last = --client->server_count;
@@ -216,17 +217,17 @@ void dgraft_client_server_remove(struct kv_client *client, unsigned index)
     client->target = index_after_move(client->target, last, index);
     client->last_in_order = index_after_move(client->last_in_order, last, index);
     client->not_leading = set_after_move(client->not_leading, last, index);
-    client->leader = (struct kv_leader){.server = -1};
-    for (unsigned i = 0; i < client->ask_count; i++) {
-        struct kv_ask *ask = client->asks[i];
-        if (ask->sent_to == index && ask->awaiting) {
-            ask->may_be_done = ask->may_be_done || (!ask->opens && !ask->checks);
-            ask->awaiting = false;
+    client->leader = (struct client_leader){.server = -1};
+    for (unsigned i = 0; i < client->request_count; i++) {
+        struct client_request *request = client->requests[i];
+        if (request->sent_to == index && request->awaiting) {
+            request->may_be_done = request->may_be_done || (!request->opens && !request->checks);
+            request->awaiting = false;
         }
-        ask->sent_to = index_after_move(ask->sent_to, last, index);
-        ask->asked = set_after_move(ask->asked, last, index);
-        ask->tried = set_after_move(ask->tried, last, index);
-        ask->silent = set_after_move(ask->silent, last, index);
+        request->sent_to = index_after_move(request->sent_to, last, index);
+        request->asked = set_after_move(request->asked, last, index);
+        request->tried = set_after_move(request->tried, last, index);
+        request->silent = set_after_move(request->silent, last, index);
     }
 }
 
@@ -237,14 +238,14 @@ static void sleep_moment(void)
 }
 
 /* Waits for the lookup of a name, as long as the client's patience lasts. */
-static void await_name(struct kv_client *client, struct kv_server *server)
+static void await_name(struct client_engine *client, struct client_server *server)
 {
-    const dgraft_time_ns begun_ns = kv_client_now(client);
+    const dgraft_time_ns begun_ns = client_now(client);
     dgraft_time_ns now_ns = begun_ns;
     take_lookup(client, server, now_ns);
     while (server->lookup != NULL && now_ns - begun_ns < client->patience_ns) {
         sleep_moment();
-        now_ns = kv_client_now(client);
+        now_ns = client_now(client);
         take_lookup(client, server, now_ns);
     }
     const dgraft_time_ns waited_ns = now_ns - begun_ns;
@@ -253,7 +254,7 @@ static void await_name(struct kv_client *client, struct kv_server *server)
 
 /* Returns whether a name may stand for several hosts: it has two addresses of one family, which lookups list together.
  * Such a server cannot take the place of another, because only one of its addresses is asked at a time. */
-static bool is_shared_name(const struct kv_server *server)
+static bool is_shared_name(const struct client_server *server)
 {
     for (unsigned i = 1; i < server->found_count; i++) {
         const struct dgraft_address *before = &server->addresses[i - 1];
@@ -265,11 +266,11 @@ static bool is_shared_name(const struct kv_server *server)
 }
 
 /* Returns the index of the single host that has one of these addresses; -1: none. */
-static int server_like(const struct kv_client *client, const struct kv_server *server)
+static int server_like(const struct client_engine *client, const struct client_server *server)
 {
     for (unsigned i = 0; i < server->address_count; i++) {
         for (unsigned index = 0; index < client->server_count; index++) {
-            const struct kv_server *known = &client->servers[index];
+            const struct client_server *known = &client->servers[index];
             if (dgraft_client_server_address(known, &server->addresses[i]) >= 0 && !is_shared_name(known)) {
                 return (int)index;
             }
@@ -279,9 +280,9 @@ static int server_like(const struct kv_client *client, const struct kv_server *s
 }
 
 /* Returns the index of the server with this text, and adds it if it is new; -1: it is invalid, or there is no room. */
-static int find_or_add(struct kv_client *client, const char *text)
+static int find_or_add(struct client_engine *client, const char *text)
 {
-    struct kv_server server = {.heard_at_ns = 0};
+    struct client_server server = {.heard_at_ns = 0};
     char why[1];
     const size_t size = strlen(text);
     const enum dgraft_status status = size >= sizeof server.text
@@ -293,7 +294,7 @@ static int find_or_add(struct kv_client *client, const char *text)
     server.is_name = status == DGRAFT_STATUS_NOT_FOUND;
     server.address_count = server.found_count = server.is_name ? 0 : 1;
     const int known = server.is_name ? server_named(client, text) : server_like(client, &server);
-    if (known >= 0 || client->server_count == KV_SERVERS_MAX) {
+    if (known >= 0 || client->server_count == CLIENT_SERVERS_MAX) {
         return known;
     }
     memcpy(server.text, text, size);
@@ -301,43 +302,43 @@ static int find_or_add(struct kv_client *client, const char *text)
     return (int)client->server_count++;
 }
 
-int dgraft_client_server_begin(struct kv_client *client, const char *text)
+int dgraft_client_server_begin(struct client_engine *client, const char *text)
 {
     const unsigned count = client->server_count;
     const int index = find_or_add(client, text);
     if (client->server_count > count) {
-        struct kv_server *server = &client->servers[count];
-        dgraft_client_look_up(client, server, 0, kv_client_now(client));
+        struct client_server *server = &client->servers[count];
+        dgraft_client_look_up(client, server, 0, client_now(client));
         if (server->is_name && server->lookup == NULL) {
             (void)snprintf(server->lookup_why, sizeof server->lookup_why, "the host in %.80s is unknown: %s", text,
                            gai_strerror(EAI_MEMORY));
         }
     } else if (index >= 0 && client->servers[index].address_count == 0) {
-        dgraft_client_look_up(client, &client->servers[index], KV_NAME_DOUBTED_NS, kv_client_now(client));
+        dgraft_client_look_up(client, &client->servers[index], CLIENT_NAME_DOUBTED_NS, client_now(client));
     }
     return index;
 }
 
-int dgraft_client_server_note(struct kv_client *client, const char *text)
+int dgraft_client_server_note(struct client_engine *client, const char *text)
 {
     const unsigned count = client->server_count;
     const int index = find_or_add(client, text);
     if (client->server_count > count) {
-        const dgraft_time_ns now_ns = kv_client_now(client);
+        const dgraft_time_ns now_ns = client_now(client);
         client->servers[count].doubted = true;
-        client->servers[count].looked_up_at_ns = now_ns > KV_NAME_DOUBTED_NS ? now_ns - KV_NAME_DOUBTED_NS : 0;
+        client->servers[count].looked_up_at_ns = now_ns > CLIENT_NAME_DOUBTED_NS ? now_ns - CLIENT_NAME_DOUBTED_NS : 0;
     }
     return index;
 }
 
-int dgraft_client_server_add(struct kv_client *client, const char *text)
+int dgraft_client_server_add(struct client_engine *client, const char *text)
 {
     const unsigned count = client->server_count;
     const int index = dgraft_client_server_begin(client, text);
     if (client->server_count == count || client->servers[index].lookup == NULL) {
         return index;
     }
-    struct kv_server *server = &client->servers[index];
+    struct client_server *server = &client->servers[index];
     await_name(client, server);
     client->server_count = count; /* the new one is the last: look for its addresses among the others */
     const int known = server_like(client, server);
@@ -349,17 +350,17 @@ int dgraft_client_server_add(struct kv_client *client, const char *text)
 }
 
 /* Returns whether a server from which a member has answered can replace its name. A silent member may have moved. */
-static bool stands_for_member(const struct kv_server *server)
+static bool stands_for_member(const struct client_server *server)
 {
     return !is_shared_name(server) && server->unanswered_since_ns[server->address] == 0;
 }
 
-int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char *text)
+int dgraft_client_member_add(struct client_engine *client, uint32_t node, const char *text)
 {
     struct dgraft_address address;
     char why[1];
     const unsigned count = client->server_count;
-    const int known = dgraft_client_server_of(client, node, kv_client_now(client));
+    const int known = dgraft_client_server_of(client, node, client_now(client));
     if (known < 0 || !stands_for_member(&client->servers[known]) ||
         dgraft_client_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
         return dgraft_client_server_add(client, text);
@@ -374,12 +375,12 @@ int dgraft_client_member_add(struct kv_client *client, uint32_t node, const char
 }
 
 /* Removes the servers whose names do not exist, and those that have the address of an earlier one. */
-static void remove_unknown_and_duplicate_servers(struct kv_client *client)
+static void remove_unknown_and_duplicate_servers(struct client_engine *client)
 {
     const unsigned count = client->server_count;
     client->server_count = 0;
     for (unsigned i = 0; i < count; i++) {
-        const struct kv_server *server = &client->servers[i];
+        const struct client_server *server = &client->servers[i];
         if (server->lookup != NULL || (server->address_count > 0 && server_like(client, server) < 0)) {
             client->servers[client->server_count++] = *server;
         } else if (server->address_count == 0) {
@@ -388,17 +389,17 @@ static void remove_unknown_and_duplicate_servers(struct kv_client *client)
     }
 }
 
-enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_time_ns begun_ns, char *why,
+enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgraft_time_ns begun_ns, char *why,
                                                size_t why_bytes)
 {
-    const struct kv_server *first = &client->servers[0];
+    const struct client_server *first = &client->servers[0];
     unsigned found;
     unsigned looking;
     while (true) {
         found = 0;
         looking = 0;
         for (unsigned i = 0; i < client->server_count; i++) {
-            struct kv_server *server = &client->servers[i];
+            struct client_server *server = &client->servers[i];
             take_lookup(client, server, begun_ns + client->waited_ns);
             looking += server->lookup != NULL ? 1 : 0;
             found += server->address_count > 0 ? 1 : 0;
@@ -408,7 +409,7 @@ enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_
             break;
         }
         sleep_moment();
-        client->waited_ns = kv_client_now(client) - begun_ns;
+        client->waited_ns = client_now(client) - begun_ns;
     }
     if (found == 0) {
         (void)snprintf(why, why_bytes,
@@ -416,7 +417,8 @@ enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_
                        looking == 0 ? first->lookup_why : first->text);
         return DGRAFT_STATUS_ADDRESS;
     }
-    if (client->life != KV_LASTING) { /* otherwise every name may matter later, and no call waits for another's name */
+    if (client->mode !=
+        CLIENT_LASTING) { /* otherwise every name may matter later, and no call waits for another's name */
         remove_unknown_and_duplicate_servers(client);
         client->patience_ns = PATIENCE_NS;
     }
@@ -424,11 +426,11 @@ enum dgraft_status dgraft_client_servers_await(struct kv_client *client, dgraft_
     return DGRAFT_OK;
 }
 
-void dgraft_client_server_heard(struct kv_client *client, const struct dgraft_address *source, dgraft_node_id node,
+void dgraft_client_server_heard(struct client_engine *client, const struct dgraft_address *source, dgraft_node_id node,
                                 dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->server_count; i++) {
-        struct kv_server *server = &client->servers[i];
+        struct client_server *server = &client->servers[i];
         const int address = dgraft_client_server_address(server, source);
         if (address >= 0) {
             server->nodes[address] = node;
@@ -442,7 +444,7 @@ void dgraft_client_server_heard(struct kv_client *client, const struct dgraft_ad
     }
 }
 
-void dgraft_client_server_learn(struct kv_server *server, const struct dgraft_address *source, dgraft_node_id node,
+void dgraft_client_server_learn(struct client_server *server, const struct dgraft_address *source, dgraft_node_id node,
                                 dgraft_time_ns now_ns)
 {
     server->unanswered_since_ns[server->address] = 0;
@@ -459,7 +461,7 @@ void dgraft_client_server_learn(struct kv_server *server, const struct dgraft_ad
     server->silent_addresses = 0;
 }
 
-bool dgraft_client_server_silent(struct kv_server *server, unsigned address, dgraft_time_ns now_ns)
+bool dgraft_client_server_silent(struct client_server *server, unsigned address, dgraft_time_ns now_ns)
 {
     if (address != server->address) {
         return true; /* another request has moved on to the next address already */
@@ -474,7 +476,7 @@ bool dgraft_client_server_silent(struct kv_server *server, unsigned address, dgr
     return false;
 }
 
-void dgraft_client_aim_next(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_aim_next(struct client_engine *client, dgraft_time_ns now_ns)
 {
     assert(client->server_count > 0);
     const unsigned left = client->target;

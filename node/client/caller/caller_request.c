@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-uint8_t *dgraft_client_call_encode(struct kv_ask *ask, uint32_t program, const void *bytes, size_t size)
+uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t program, const void *bytes, size_t size)
 {
     uint8_t *payload = malloc(CALLER_HEAD_BYTES + size);
     if (payload == NULL) {
@@ -18,13 +18,13 @@ uint8_t *dgraft_client_call_encode(struct kv_ask *ask, uint32_t program, const v
     if (size > 0) {
         memcpy(payload + CALLER_HEAD_BYTES, bytes, size);
     }
-    ask->payload = payload;
-    ask->payload_bytes = (uint32_t)(CALLER_HEAD_BYTES + size);
-    ask->version_field = ask->kind == CALLER_SUBMIT ? payload + 4 : NULL;
+    request->payload = payload;
+    request->payload_bytes = (uint32_t)(CALLER_HEAD_BYTES + size);
+    request->version_field = request->kind == CALLER_SUBMIT ? payload + 4 : NULL;
     return payload;
 }
 
-bool dgraft_client_ticket_is_valid(const struct kv_ticket *ticket)
+bool dgraft_client_ticket_is_valid(const struct client_ticket *ticket)
 {
     return ticket->session > 0 && ticket->session <= DGRAFT_RECORD_NUMBER_MAX &&
            ticket->sequence >= DGRAFT_SESSION_BLOCKS_FROM && ticket->sequence <= DGRAFT_RECORD_NUMBER_MAX &&
@@ -59,37 +59,38 @@ static void read_result(uint8_t *answer, size_t answer_bytes, struct dgraft_repl
     keep_reply(answer, answer_bytes, CALLER_RESULT_HEAD_BYTES + size, result);
 }
 
-static enum dgraft_replica_end end_without_result(const struct kv_ask *ask)
+static enum dgraft_replica_end end_without_result(const struct client_request *request)
 {
-    if (ask->kind == CALLER_QUERY || ask->verdict == KV_VERDICT_REJECTED || ask->verdict == KV_VERDICT_OUTDATED) {
+    if (request->kind == CALLER_QUERY || request->verdict == CLIENT_VERDICT_REJECTED ||
+        request->verdict == CLIENT_VERDICT_OUTDATED) {
         return DGRAFT_REPLICA_NOT_DONE;
     }
-    if (ask->retried.session != 0) { /* whatever has become of this try, an earlier one may be done */
-        return ask->verdict == KV_VERDICT_NO_SESSION ? DGRAFT_REPLICA_GIVEN_UP : DGRAFT_REPLICA_UNKNOWN;
+    if (request->retried.session != 0) { /* whatever has become of this try, an earlier one may be done */
+        return request->verdict == CLIENT_VERDICT_NO_SESSION ? DGRAFT_REPLICA_GIVEN_UP : DGRAFT_REPLICA_UNKNOWN;
     }
-    return dgraft_client_ask_end(ask) == DGRAFT_KV_UNKNOWN ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
+    return dgraft_client_kv_end(request) == DGRAFT_KV_UNKNOWN ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
 }
 
-enum dgraft_replica_end dgraft_client_call_report(const struct kv_ask *ask, uint8_t *answer, size_t answer_bytes,
-                                                  struct dgraft_replica_result *result)
+enum dgraft_replica_end dgraft_client_call_report(const struct client_request *request, uint8_t *answer,
+                                                  size_t answer_bytes, struct dgraft_replica_result *result)
 {
     memset(result, 0, offsetof(struct dgraft_replica_result, reply_size) + sizeof result->reply_size);
-    if (ask->fate == KV_DONE && ask->kind == CALLER_SUBMIT) {
+    if (request->fate == CLIENT_DONE && request->kind == CALLER_SUBMIT) {
         read_result(answer, answer_bytes, result);
         return DGRAFT_REPLICA_DONE;
     }
-    if (ask->fate == KV_DONE && answer == NULL && answer_bytes > 0) {
+    if (request->fate == CLIENT_DONE && answer == NULL && answer_bytes > 0) {
         (void)snprintf(result->why, sizeof result->why, "out of memory for the answer");
         return DGRAFT_REPLICA_NOT_DONE;
     }
-    if (ask->fate == KV_DONE) {
+    if (request->fate == CLIENT_DONE) {
         keep_reply(answer, answer_bytes, 0, result);
         return DGRAFT_REPLICA_DONE;
     }
-    const enum dgraft_replica_end end = end_without_result(ask);
-    dgraft_escape(ask->why, strlen(ask->why), result->why, sizeof result->why);
+    const enum dgraft_replica_end end = end_without_result(request);
+    dgraft_escape(request->why, strlen(request->why), result->why, sizeof result->why);
     if (end != DGRAFT_REPLICA_NOT_DONE) {
-        const struct kv_ticket ticket = dgraft_client_ask_ticket(ask);
+        const struct client_ticket ticket = dgraft_client_ticket(request);
         result->session = ticket.session;
         result->sequence = ticket.sequence;
         result->token = ticket.version;
@@ -97,15 +98,18 @@ enum dgraft_replica_end dgraft_client_call_report(const struct kv_ask *ask, uint
     return end;
 }
 
-bool dgraft_client_ask_repeats(const struct kv_ask *ask)
+bool dgraft_client_repeats(const struct client_request *request)
 {
-    if (ask->retried.session != 0) {
+    if (request->retried.session != 0) {
         return false; /* it would get another ticket, and a second retry with the old one would be applied, too */
     }
-    return ask->verdict == KV_VERDICT_OUTDATED || (ask->verdict == KV_VERDICT_NO_SESSION && ask->fate == KV_REFUSED);
+    return request->verdict == CLIENT_VERDICT_OUTDATED ||
+           (request->verdict == CLIENT_VERDICT_NO_SESSION && request->fate == CLIENT_NOT_DONE);
 }
 
-struct kv_ticket dgraft_client_ask_ticket(const struct kv_ask *ask)
+struct client_ticket dgraft_client_ticket(const struct client_request *request)
 {
-    return ask->retried.session != 0 ? ask->retried : (struct kv_ticket){ask->name, ask->sequence, ask->version};
+    return request->retried.session != 0
+               ? request->retried
+               : (struct client_ticket){request->session, request->sequence, request->version};
 }

@@ -1,8 +1,8 @@
-/* The operating system as a client's host (kv_host.h). */
-#include "kv_host.h"
+/* The operating system as a client's host (client_host.h). */
+#include "client_host.h"
 
+#include "client_engine.h"
 #include "clock.h"
-#include "kv_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -68,16 +68,16 @@ static char *absolute_path(void *context, const char *path)
     return size >= 0 ? absolute : NULL;
 }
 
-const struct kv_host *dgraft_client_system_host(void)
+const struct client_host *dgraft_client_system_host(void)
 {
-    static const struct kv_host system = {.clock = read_monotonic,
-                                          .session_clock = read_boot_time,
-                                          .draw = draw_number,
-                                          .open_socket = open_udp,
-                                          .read_key = read_key_file,
-                                          .lasting_path = absolute_path,
-                                          .lookup_begin = dgraft_lookup_begin,
-                                          .lookup_result = dgraft_lookup_result,
-                                          .lookup_release = dgraft_lookup_release};
+    static const struct client_host system = {.clock = read_monotonic,
+                                              .session_clock = read_boot_time,
+                                              .draw = draw_number,
+                                              .open_socket = open_udp,
+                                              .read_key = read_key_file,
+                                              .lasting_path = absolute_path,
+                                              .lookup_begin = dgraft_lookup_begin,
+                                              .lookup_result = dgraft_lookup_result,
+                                              .lookup_release = dgraft_lookup_release};
     return &system;
 }

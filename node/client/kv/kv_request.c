@@ -1,7 +1,7 @@
 /* Writes the payloads of requests for keys, and reads the outcomes of changes (kv_request.h). */
 #include "kv_request.h"
 
-#include "kv_client.h"
+#include "client_engine.h"
 
 #include <dgraft/record.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@ static uint8_t *append(uint8_t *out, const void *bytes, size_t size)
     return size > 0 ? (uint8_t *)memcpy(out, bytes, size) + size : out;
 }
 
-uint8_t *dgraft_client_request_encode(const struct kv_request *request, uint32_t *payload_bytes)
+uint8_t *dgraft_client_kv_encode(const struct kv_request *request, uint32_t *payload_bytes)
 {
     *payload_bytes =
         (uint32_t)(KV_KEY_HEAD_BYTES + request->key_bytes + request->expected_bytes + request->value_bytes);
@@ -42,8 +42,9 @@ const char *dgraft_client_condition_failure(uint32_t kind)
                                     : "the key is missing or has another value, so nothing was changed";
 }
 
-enum dgraft_kv_end dgraft_client_ask_end(const struct kv_ask *ask)
+enum dgraft_kv_end dgraft_client_kv_end(const struct client_request *request)
 {
-    const bool may_have_changed = kv_kind_is_command(ask->kind) && ask->sent && ask->fate != KV_REFUSED;
-    return ask->fate == KV_DONE ? DGRAFT_KV_DONE : may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;
+    const bool may_have_changed =
+        kv_kind_is_command(request->kind) && request->sent && request->fate != CLIENT_NOT_DONE;
+    return request->fate == CLIENT_DONE ? DGRAFT_KV_DONE : may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;
 }

@@ -1,5 +1,5 @@
-/* Tells a server's address from a name that must be looked up (kv_host.h). */
-#include "kv_host.h"
+/* Tells a server's address from a name that must be looked up (client_host.h). */
+#include "client_host.h"
 
 #include <dgraft/membership.h>
 #include <netdb.h>

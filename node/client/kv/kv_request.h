@@ -16,7 +16,7 @@ struct kv_request {
 };
 
 /* Returns the payload of a request whose sizes are within the limits, transferred; NULL if there is no memory. */
-uint8_t *dgraft_client_request_encode(const struct kv_request *request, uint32_t *payload_bytes);
+uint8_t *dgraft_client_kv_encode(const struct kv_request *request, uint32_t *payload_bytes);
 
 /* Reads the answer to a change. One without a condition has always HELD. Returns UNDECIDED if the answer is invalid. */
 enum kv_outcome dgraft_client_outcome_read(uint32_t kind, const uint8_t *answer, size_t size);

@@ -4,7 +4,7 @@
  * cluster, and every second while the leader is missing or a new key waits. The answers show which node is at which
  * address, which servers are worth trying, and which of them belong to another cluster. No request waits for a status
  * poll, and an idle client sends none. */
-#include "kv_client_state.h"
+#include "client_state.h"
 #include "time_units.h"
 
 #include <string.h>
@@ -20,35 +20,35 @@
 
 /* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take
  * nothing from a session's window. */
-#define SEQUENCES_PER_ROUND ((uint64_t)KV_SERVERS_MAX * NAME_ADDRESSES_MAX)
+#define SEQUENCES_PER_ROUND ((uint64_t)CLIENT_SERVERS_MAX * NAME_ADDRESSES_MAX)
 #define ROUNDS_MAX          (UINT64_C(1) << 30)
 
 /* Allows for twice the last round trip, and for servers that are busy for a moment. */
-static void expect_answer(struct kv_client *client)
+static void expect_answer(struct client_engine *client)
 {
-    struct kv_status_poll *status_poll = &client->status_poll;
-    const dgraft_time_ns now_ns = kv_client_now(client);
-    const dgraft_time_ns wait_ns = 2 * client->trip_ns + BUSY_NS;
+    struct client_status_poll *status_poll = &client->status_poll;
+    const dgraft_time_ns now_ns = client_now(client);
+    const dgraft_time_ns wait_ns = 2 * client->rtt_ns + BUSY_NS;
     status_poll->unanswered = now_ns < status_poll->answered_by_ns ? status_poll->unanswered + 1 : 1;
     status_poll->answered_by_ns = now_ns + (wait_ns < ANSWER_NS ? wait_ns : ANSWER_NS);
 }
 
 /* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
  * client that falls idle acknowledges nothing. */
-static void send_status_request(struct kv_client *client, const struct dgraft_address *to, uint64_t sequence,
+static void send_status_request(struct client_engine *client, const struct dgraft_address *to, uint64_t sequence,
                                 uint32_t key_name)
 {
     const struct dgraft_frame_header header = {.cluster = 0}; /* other clusters shall answer, too */
     uint8_t payload[8] = {0};                                 /* with its padding */
     dgraft_put_u32(payload, DGRAFT_ADMIN_STATUS_BRIEF);
-    const struct dgraft_client_request request = {.client = client->id,
-                                                  .payload = payload,
-                                                  .payload_bytes = sizeof(uint32_t),
-                                                  .sequence = sequence,
-                                                  .kind = DGRAFT_ADMIN_STATUS};
+    const struct dgraft_client_request wire = {.client = client->id,
+                                               .payload = payload,
+                                               .payload_bytes = sizeof(uint32_t),
+                                               .sequence = sequence,
+                                               .kind = DGRAFT_ADMIN_STATUS};
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
-    const struct iovec pieces[2] = {{head, dgraft_frame_encode_request(&header, &request, head, &padding)},
+    const struct iovec pieces[2] = {{head, dgraft_frame_encode_request(&header, &wire, head, &padding)},
                                     {payload, sizeof payload}};
     struct dgraft_outgoing outgoing = {
         .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
@@ -57,45 +57,45 @@ static void send_status_request(struct kv_client *client, const struct dgraft_ad
     (void)client->transport->ops->send(client->transport, &outgoing);
 }
 
-static void ask_status(struct kv_client *client, unsigned index, unsigned address, uint32_t key_name)
+static void request_status(struct client_engine *client, unsigned index, unsigned address, uint32_t key_name)
 {
     const uint64_t sequence =
         client->status_poll.round * SEQUENCES_PER_ROUND + (uint64_t)index * NAME_ADDRESSES_MAX + address;
     send_status_request(client, &client->servers[index].addresses[address], sequence, key_name);
 }
 
-void dgraft_client_status_poll_port(struct kv_client *client, const struct dgraft_address *address)
+void dgraft_client_status_poll_port(struct client_engine *client, const struct dgraft_address *address)
 {
     send_status_request(client, address, 1, 0); /* of round 0, which is always void */
 }
 
-static void next_round(struct kv_status_poll *status_poll)
+static void next_round(struct client_status_poll *status_poll)
 {
     status_poll->void_round = status_poll->round == ROUNDS_MAX ? 0 : status_poll->void_round;
     status_poll->round = status_poll->round % ROUNDS_MAX + 1;
     status_poll->judge_at_ns = 0;
 }
 
-void dgraft_client_status_poll_void(struct kv_client *client)
+void dgraft_client_status_poll_void(struct client_engine *client)
 {
     client->status_poll.void_round = client->status_poll.round;
     next_round(&client->status_poll);
 }
 
-void dgraft_client_status_poll_one(struct kv_client *client, unsigned index)
+void dgraft_client_status_poll_one(struct client_engine *client, unsigned index)
 {
     if (client->status_poll.round == 0) {
         next_round(&client->status_poll);
     }
-    ask_status(client, index, client->servers[index].address, 0);
+    request_status(client, index, client->servers[index].address, 0);
 }
 
-static dgraft_time_ns answer_due_ns(const struct kv_client *client, dgraft_time_ns now_ns)
+static dgraft_time_ns answer_due_ns(const struct client_engine *client, dgraft_time_ns now_ns)
 {
     return now_ns + (client->timeout_ns / 2 < ANSWER_NS ? client->timeout_ns / 2 : ANSWER_NS);
 }
 
-void dgraft_client_status_poll_follower(struct kv_client *client, unsigned index, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_follower(struct client_engine *client, unsigned index, dgraft_time_ns now_ns)
 {
     if (dgraft_client_cluster_has_disks(&client->cluster)) {
         client->status_poll.list_until_ns = answer_due_ns(client, now_ns);
@@ -103,37 +103,37 @@ void dgraft_client_status_poll_follower(struct kv_client *client, unsigned index
     }
 }
 
-static void end_search(struct kv_status_poll *status_poll)
+static void end_search(struct client_status_poll *status_poll)
 {
     status_poll->leaderless_since_ns = 0;
     status_poll->successor_since_ns = 0;
 }
 
-static void poll_all(struct kv_client *client, dgraft_time_ns now_ns)
+static void poll_all(struct client_engine *client, dgraft_time_ns now_ns)
 {
-    struct kv_status_poll *status_poll = &client->status_poll;
+    struct client_status_poll *status_poll = &client->status_poll;
     next_round(status_poll);
-    status_poll->new_disks = (struct kv_new_disks){.nodes = 0};
+    status_poll->new_disks = (struct client_new_disks){.nodes = 0};
     status_poll->all_at_ns = now_ns;
     status_poll->leader_at_ns = now_ns;
     status_poll->judge_at_ns = answer_due_ns(client, now_ns);
     for (unsigned i = 0; i < client->server_count; i++) {
-        struct kv_server *server = &client->servers[i];
+        struct client_server *server = &client->servers[i];
         server->doubted = i >= client->given_count;
         memset(server->other_clusters, 0, sizeof server->other_clusters);
-        dgraft_client_look_up(client, server, KV_NAME_DOUBTED_NS, now_ns);
+        dgraft_client_look_up(client, server, CLIENT_NAME_DOUBTED_NS, now_ns);
         for (unsigned j = 0; j < server->address_count; j++) {
-            ask_status(client, i, j, 0);
+            request_status(client, i, j, 0);
             if (client->next_key.kind != 0) {
-                ask_status(client, i, j, client->transport->keys[1]);
+                request_status(client, i, j, client->transport->keys[1]);
             }
         }
     }
 }
 
 /* Returns whether most of a server's addresses have answered this round for another cluster with this number. A silent
- * address counts only if the own cluster has answered there: a server often listens at only one address of its name. */
-static bool answers_for(const struct kv_server *server, uint64_t number)
+ * address counts only if the client's cluster has answered there: a server often listens at only one address of its name. */
+static bool answers_for(const struct client_server *server, uint64_t number)
 {
     unsigned count = 0;
     unsigned addresses = 0;
@@ -145,17 +145,18 @@ static bool answers_for(const struct kv_server *server, uint64_t number)
 }
 
 /* A name counts only if it was found by a lookup that began at found_since_ns or later. */
-static bool most_answer_for(const struct kv_client *client, uint64_t number, dgraft_time_ns found_since_ns)
+static bool most_answer_for(const struct client_engine *client, uint64_t number, dgraft_time_ns found_since_ns)
 {
     unsigned count = 0;
-    for (const struct kv_server *server = client->servers; server < client->servers + client->given_count; server++) {
+    for (const struct client_server *server = client->servers; server < client->servers + client->given_count;
+         server++) {
         count += answers_for(server, number) && (!server->is_name || server->found_at_ns >= found_since_ns) ? 1 : 0;
     }
     return 2 * count > client->given_count + client->unknown_count;
 }
 
 /* Returns the number of the other cluster for which most of the given servers have answered, or 0. */
-static uint64_t successor(const struct kv_client *client)
+static uint64_t successor(const struct client_engine *client)
 {
     for (unsigned i = 0; i < client->given_count; i++) {
         for (unsigned j = 0; j < client->servers[i].found_count; j++) {
@@ -169,10 +170,10 @@ static uint64_t successor(const struct kv_client *client)
 }
 
 /* Removes the learned servers that are not in `kept`, which has a bit for each server. */
-static void forget_servers(struct kv_client *client, uint64_t kept)
+static void forget_servers(struct client_engine *client, uint64_t kept)
 {
     const unsigned count = client->server_count;
-    for (unsigned i = count; i-- > client->given_count && client->life == KV_LASTING;) {
+    for (unsigned i = count; i-- > client->given_count && client->mode == CLIENT_LASTING;) {
         if ((kept >> i & 1) == 0) {
             dgraft_client_server_remove(client, i);
         }
@@ -182,11 +183,11 @@ static void forget_servers(struct kv_client *client, uint64_t kept)
     }
 }
 
-static void forget_cluster(struct kv_client *client)
+static void forget_cluster(struct client_engine *client)
 {
-    client->cluster = (struct kv_cluster){.number = 0};
+    client->cluster = (struct client_cluster){.number = 0};
     client->status_poll.all_at_ns = 0;
-    for (struct kv_server *server = client->servers; server < client->servers + client->server_count; server++) {
+    for (struct client_server *server = client->servers; server < client->servers + client->server_count; server++) {
         memset(server->nodes, 0, sizeof server->nodes);
         memset(server->own_at_ns, 0, sizeof server->own_at_ns);
         server->silent_until_ns = 0;
@@ -194,14 +195,14 @@ static void forget_cluster(struct kv_client *client)
     }
 }
 
-static void repeat_checks(struct kv_client *client, dgraft_time_ns now_ns)
+static void repeat_checks(struct client_engine *client, dgraft_time_ns now_ns)
 {
     client->status_poll.has_undecided = false;
-    for (unsigned i = 0; i < client->ask_count; i++) {
-        struct kv_ask *ask = client->asks[i];
-        if (ask->checks && ask->awaiting) {
-            ask->awaiting = false;
-            ask->retry_at_ns = now_ns;
+    for (unsigned i = 0; i < client->request_count; i++) {
+        struct client_request *request = client->requests[i];
+        if (request->checks && request->awaiting) {
+            request->awaiting = false;
+            request->retry_at_ns = now_ns;
         }
     }
 }
@@ -209,17 +210,17 @@ static void repeat_checks(struct kv_client *client, dgraft_time_ns now_ns)
 /* The first server has named a leader that its status does not show, as a learner does that outlives its cluster. So the
  * client has met no cluster yet, and no check that is under way could succeed. A removed node does this, too, and the
  * leader that it names may well be the right one. */
-static void withdraw_meeting(struct kv_client *client, dgraft_time_ns now_ns)
+static void withdraw_meeting(struct client_engine *client, dgraft_time_ns now_ns)
 {
     forget_cluster(client);
-    for (unsigned i = 0; i < client->ask_count; i++) {
-        dgraft_client_encode(client, client->asks[i]);
+    for (unsigned i = 0; i < client->request_count; i++) {
+        dgraft_client_encode(client, client->requests[i]);
     }
     repeat_checks(client, now_ns);
 }
 
 /* A change that was sent is not repeated in the new cluster, whose backup may include it. */
-static void change_cluster(struct kv_client *client, uint64_t number, dgraft_time_ns now_ns)
+static void change_cluster(struct client_engine *client, uint64_t number, dgraft_time_ns now_ns)
 {
     client->status_poll.is_confirmed = true;
     client->session = 0;
@@ -233,16 +234,16 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
     const struct dgraft_frame_header *stranger = &client->servers[client->target].stranger;
     client->cluster.number = stranger->cluster == number ? 0 : number;
     dgraft_client_cluster_meet(&client->cluster, stranger);
-    for (unsigned i = client->ask_count; i-- > 0;) {
-        struct kv_ask *ask = client->asks[i];
-        if (kv_kind_is_command(ask->kind) && !ask->opens) {
+    for (unsigned i = client->request_count; i-- > 0;) {
+        struct client_request *request = client->requests[i];
+        if (kv_kind_is_command(request->kind) && !request->opens) {
             dgraft_client_finish(
-                client, ask, ask->sent ? KV_IN_DOUBT : KV_REFUSED,
+                client, request, request->sent ? CLIENT_UNKNOWN : CLIENT_NOT_DONE,
                 "%s: another cluster has taken the place of the one that was asked, as after a restore; "
                 "%s",
-                ask->sent ? "not known to be done" : "not done",
-                ask->kind == CALLER_SUBMIT ? "look at the state before you submit it again"
-                                           : "read the key, and try again");
+                request->sent ? "not known to be done" : "not done",
+                request->kind == CALLER_SUBMIT ? "look at the state before you submit it again"
+                                               : "read the key, and try again");
         }
     }
     dgraft_client_resend(client, now_ns);
@@ -250,19 +251,20 @@ static void change_cluster(struct kv_client *client, uint64_t number, dgraft_tim
 
 /* Returns whether a watch may have met a stray node first. It then changes at once to the cluster for which most given
  * servers answer: it has written nothing. */
-static bool may_be_astray(const struct kv_client *client)
+static bool may_be_astray(const struct client_engine *client)
 {
     bool has_foreign = false;
     for (unsigned i = 0; i < client->given_count; i++) {
         has_foreign = has_foreign || client->servers[i].foreign;
     }
-    return has_foreign && client->life == KV_WATCHING && !client->status_poll.is_confirmed;
+    return has_foreign && client->mode == CLIENT_WATCHING && !client->status_poll.is_confirmed;
 }
 
-void dgraft_client_status_poll_confirm(struct kv_client *client)
+void dgraft_client_status_poll_confirm(struct client_engine *client)
 {
     unsigned count = 0;
-    for (const struct kv_server *server = client->servers; server < client->servers + client->given_count; server++) {
+    for (const struct client_server *server = client->servers; server < client->servers + client->given_count;
+         server++) {
         count += server->address_count > 0 && server->own_at_ns[server->address] != 0 ? 1 : 0;
     }
     client->status_poll.is_confirmed =
@@ -271,10 +273,10 @@ void dgraft_client_status_poll_confirm(struct kv_client *client)
 
 /* If all disks were replaced while the client was idle, no status names a known one. But a disk made by `format
  * --replace` has a generation above 0, and those of a restored or separate cluster begin with 0. */
-static void note_new_disk(struct kv_client *client, const struct dgraft_frame_header *sender,
-                          const struct kv_report *report)
+static void note_new_disk(struct client_engine *client, const struct dgraft_frame_header *sender,
+                          const struct client_report *report)
 {
-    struct kv_new_disks *disks = &client->status_poll.new_disks;
+    struct client_new_disks *disks = &client->status_poll.new_disks;
     if (!dgraft_client_cluster_has_new_disk(&client->cluster, sender)) {
         return;
     }
@@ -289,13 +291,13 @@ static void note_new_disk(struct kv_client *client, const struct dgraft_frame_he
 }
 
 /* Goes on with the new disks if most members have one. The cluster is the same, so the session stays. */
-static bool accept_new_disks(struct kv_client *client, dgraft_time_ns now_ns)
+static bool accept_new_disks(struct client_engine *client, dgraft_time_ns now_ns)
 {
-    const struct kv_new_disks *disks = &client->status_poll.new_disks;
+    const struct client_new_disks *disks = &client->status_poll.new_disks;
     if (disks->is_refuted || disks->member_count == 0 || 2 * disks->count <= disks->member_count) {
         return false;
     }
-    client->cluster = (struct kv_cluster){.number = 0};
+    client->cluster = (struct client_cluster){.number = 0};
     dgraft_client_cluster_meet(&client->cluster, &disks->sender);
     end_search(&client->status_poll);
     poll_all(client, now_ns);
@@ -303,13 +305,13 @@ static bool accept_new_disks(struct kv_client *client, dgraft_time_ns now_ns)
     return true;
 }
 
-/* A round is judged when the own cluster should have answered, and again at its end, because other answers may be
+/* A round is judged when the client's cluster should have answered, and again at its end, because other answers may be
  * slower. Only then does a missing answer count. */
 enum judgement { JUDGE_EARLY, JUDGE_AT_END };
 
-static void judge_round(struct kv_client *client, enum judgement judgement, dgraft_time_ns now_ns)
+static void judge_round(struct client_engine *client, enum judgement judgement, dgraft_time_ns now_ns)
 {
-    struct kv_status_poll *status_poll = &client->status_poll;
+    struct client_status_poll *status_poll = &client->status_poll;
     status_poll->judge_at_ns = 0;
     if (now_ns - status_poll->all_at_ns >= STALE_NS || accept_new_disks(client, now_ns)) {
         return;
@@ -335,9 +337,9 @@ static void judge_round(struct kv_client *client, enum judgement judgement, dgra
 }
 
 /* Returns when to ask all servers next; UINT64_MAX: there is no need. */
-static dgraft_time_ns all_due_ns(const struct kv_client *client)
+static dgraft_time_ns all_due_ns(const struct client_engine *client)
 {
-    const struct kv_status_poll *status_poll = &client->status_poll;
+    const struct client_status_poll *status_poll = &client->status_poll;
     const dgraft_time_ns next_ns = status_poll->all_at_ns != 0 ? status_poll->all_at_ns + SEARCH_EVERY_NS : 0;
     const bool is_new = client->cluster.number != 0 && status_poll->all_at_ns == 0;
     if (is_new || client->next_key.kind != 0 || may_be_astray(client)) {
@@ -353,21 +355,21 @@ static dgraft_time_ns all_due_ns(const struct kv_client *client)
 /* The cluster may have had a leader while the client was idle or suspended, so that time does not count as leaderless.
  * The time before it still does: otherwise a client with rare, short calls would never follow a restore. A watch asks
  * all the time, with short pauses. */
-void dgraft_client_status_poll_resume(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_resume(struct client_engine *client, dgraft_time_ns now_ns)
 {
-    struct kv_status_poll *status_poll = &client->status_poll;
+    struct client_status_poll *status_poll = &client->status_poll;
     const dgraft_time_ns pause_ns = now_ns - status_poll->asking_at_ns;
-    const bool was_idle = client->life == KV_LASTING && client->ask_count == 0;
+    const bool was_idle = client->mode == CLIENT_LASTING && client->request_count == 0;
     if (status_poll->leaderless_since_ns != 0 && (was_idle || pause_ns >= STALE_NS)) {
         status_poll->leaderless_since_ns += pause_ns;
     }
     status_poll->asking_at_ns = now_ns;
 }
 
-dgraft_time_ns dgraft_client_status_poll_wake(struct kv_client *client, dgraft_time_ns now_ns)
+dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgraft_time_ns now_ns)
 {
-    struct kv_status_poll *status_poll = &client->status_poll;
-    if (client->life == KV_BRIEF || client->ask_count == 0) {
+    struct client_status_poll *status_poll = &client->status_poll;
+    if (client->mode == CLIENT_BRIEF || client->request_count == 0) {
         return UINT64_MAX;
     }
     dgraft_client_status_poll_resume(client, now_ns);
@@ -377,7 +379,7 @@ dgraft_time_ns dgraft_client_status_poll_wake(struct kv_client *client, dgraft_t
     if (now_ns >= all_due_ns(client)) {
         judge_round(client, JUDGE_AT_END, now_ns);
     }
-    if (client->life == KV_LASTING && client->ask_count > 0) {
+    if (client->mode == CLIENT_LASTING && client->request_count > 0) {
         dgraft_client_status_poll_expect(client, now_ns);
     }
     if (dgraft_client_key_reread(client, now_ns) || now_ns >= all_due_ns(client)) {
@@ -387,20 +389,20 @@ dgraft_time_ns dgraft_client_status_poll_wake(struct kv_client *client, dgraft_t
     return status_poll->judge_at_ns != 0 && status_poll->judge_at_ns < due_ns ? status_poll->judge_at_ns : due_ns;
 }
 
-void dgraft_client_status_poll_expect(struct kv_client *client, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_expect(struct client_engine *client, dgraft_time_ns now_ns)
 {
     if (client->status_poll.leaderless_since_ns == 0) {
         client->status_poll.leaderless_since_ns = now_ns;
     }
 }
 
-void dgraft_client_status_poll_leader(struct kv_client *client, dgraft_node_id leader, dgraft_time_ns now_ns)
+void dgraft_client_status_poll_leader(struct client_engine *client, dgraft_node_id leader, dgraft_time_ns now_ns)
 {
-    struct kv_status_poll *status_poll = &client->status_poll;
+    struct client_status_poll *status_poll = &client->status_poll;
     const bool is_new = leader != status_poll->leader;
     end_search(status_poll);
     status_poll->leader = leader;
-    if (client->life != KV_LASTING) {
+    if (client->mode != CLIENT_LASTING) {
         return;
     }
     if (status_poll->all_at_ns == 0) {
@@ -412,7 +414,7 @@ void dgraft_client_status_poll_leader(struct kv_client *client, dgraft_node_id l
 }
 
 /* Adds the members' addresses. Only the leader's list is recent enough to remove others. */
-static void learn_members(struct kv_client *client, const struct kv_report *report, dgraft_node_id sender)
+static void learn_members(struct client_engine *client, const struct client_report *report, dgraft_node_id sender)
 {
     uint64_t listed = UINT64_C(1) << client->target;
     for (unsigned i = 0; i < report->member_count && !report->clients_apart; i++) {
@@ -426,7 +428,8 @@ static void learn_members(struct kv_client *client, const struct kv_report *repo
     }
 }
 
-struct kv_server *dgraft_client_status_poll_server(struct kv_client *client, uint64_t sequence, unsigned *address)
+struct client_server *dgraft_client_status_poll_server(struct client_engine *client, uint64_t sequence,
+                                                       unsigned *address)
 {
     const unsigned index = (unsigned)(sequence % SEQUENCES_PER_ROUND / NAME_ADDRESSES_MAX);
     *address = (unsigned)(sequence % NAME_ADDRESSES_MAX);
@@ -436,10 +439,10 @@ struct kv_server *dgraft_client_status_poll_server(struct kv_client *client, uin
 }
 
 /* Notes who has answered at an address of the present round. The answer may come from another address. */
-static void note_polled(struct kv_client *client, const struct dgraft_frame *frame, bool is_own)
+static void note_polled(struct client_engine *client, const struct dgraft_frame *frame, bool is_own)
 {
     unsigned address = 0;
-    struct kv_server *server = dgraft_client_status_poll_server(client, frame->answer.sequence, &address);
+    struct client_server *server = dgraft_client_status_poll_server(client, frame->answer.sequence, &address);
     if (server == NULL || frame->answer.sequence / SEQUENCES_PER_ROUND != client->status_poll.round) {
         return;
     }
@@ -451,30 +454,30 @@ static void note_polled(struct kv_client *client, const struct dgraft_frame *fra
     server->stranger = is_own ? server->stranger : frame->header;
 }
 
-bool dgraft_client_status_poll_asked(const struct kv_client *client, const struct dgraft_client_answer *answer)
+bool dgraft_client_status_poll_asked(const struct client_engine *client, const struct dgraft_client_answer *answer)
 {
     return answer->client == client->id && answer->sequence / SEQUENCES_PER_ROUND <= ROUNDS_MAX;
 }
 
 /* Judges an answer by its header alone. A server that refuses its status cannot show more than that. */
-static enum kv_sender judge_header(const struct kv_client *client, const struct dgraft_frame *frame)
+static enum client_sender judge_header(const struct client_engine *client, const struct dgraft_frame *frame)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
     const bool shows_no_more = answer->kind == DGRAFT_ADMIN_STATUS &&
                                (answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_REFUSED);
     if (!dgraft_client_cluster_has(&client->cluster, &frame->header)) {
-        return KV_SENDER_OTHER;
+        return CLIENT_SENDER_OTHER;
     }
     const bool is_own =
         dgraft_client_cluster_knows(&client->cluster, &frame->header) || (shows_no_more && client->cluster.number != 0);
-    return is_own ? KV_SENDER_OWN : KV_SENDER_LIKELY;
+    return is_own ? CLIENT_SENDER_OWN : CLIENT_SENDER_LIKELY;
 }
 
-enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const struct dgraft_frame *frame,
-                                              dgraft_time_ns now_ns)
+enum client_sender dgraft_client_status_poll_take(struct client_engine *client, const struct dgraft_frame *frame,
+                                                  dgraft_time_ns now_ns)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
-    struct kv_report report;
+    struct client_report report;
     if (answer->client != client->id || answer->kind != DGRAFT_ADMIN_STATUS) {
         return judge_header(client, frame);
     }
@@ -492,14 +495,14 @@ enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const st
     }
     if (is_of_first && report.leader == 0 && client->status_poll.leader == 0) {
         withdraw_meeting(client, now_ns);
-        return KV_SENDER_UNDECIDED;
+        return CLIENT_SENDER_UNDECIDED;
     }
     if (now_ns < client->status_poll.list_until_ns &&
         !dgraft_client_cluster_is_named(&client->cluster, &frame->header, &report)) {
         client->status_poll.has_undecided = true;
-        return KV_SENDER_UNDECIDED;
+        return CLIENT_SENDER_UNDECIDED;
     }
-    if (client->life == KV_WATCHING && report.leader != 0) {
+    if (client->mode == CLIENT_WATCHING && report.leader != 0) {
         dgraft_client_cluster_meet(&client->cluster, &frame->header);
     }
     const bool is_own = dgraft_client_cluster_take_report(&client->cluster, &frame->header, &report);
@@ -512,27 +515,27 @@ enum kv_sender dgraft_client_status_poll_take(struct kv_client *client, const st
     if (is_own && report.leader != 0) {
         end_search(&client->status_poll);
     }
-    if (is_own && client->life == KV_LASTING && (client->cluster.number != 0 || client->was_declined)) {
+    if (is_own && client->mode == CLIENT_LASTING && (client->cluster.number != 0 || client->was_declined)) {
         learn_members(client, &report, frame->header.from);
     }
-    return !is_own ? KV_SENDER_OTHER : client->cluster.number != 0 ? KV_SENDER_OWN : KV_SENDER_LIKELY;
+    return !is_own ? CLIENT_SENDER_OTHER : client->cluster.number != 0 ? CLIENT_SENDER_OWN : CLIENT_SENDER_LIKELY;
 }
 
-/* An address at which the own cluster has answered counts when most of a name's addresses must agree. */
-static void inherit_addresses(struct kv_server *server, const struct kv_client *before)
+/* An address at which the client's cluster has answered counts when most of a name's addresses must agree. */
+static void inherit_addresses(struct client_server *server, const struct client_engine *before)
 {
     for (unsigned i = 0; i < server->address_count; i++) {
         const int index = dgraft_client_server_at(before, &server->addresses[i]);
         if (index >= 0) {
-            const struct kv_server *known = &before->servers[index];
+            const struct client_server *known = &before->servers[index];
             server->own_at_ns[i] = known->own_at_ns[dgraft_client_server_address(known, &server->addresses[i])];
         }
     }
 }
 
-void dgraft_client_watch(struct kv_client *client, const struct kv_client *before)
+void dgraft_client_watch(struct client_engine *client, const struct client_engine *before)
 {
-    client->life = KV_WATCHING;
+    client->mode = CLIENT_WATCHING;
     if (before != NULL) {
         dgraft_client_key_inherit(client, before);
         client->cluster = before->cluster;

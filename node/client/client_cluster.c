@@ -1,17 +1,17 @@
-/* Tells a client's own cluster from others (kv_cluster.h). The decoder has checked that an answer's `from` is an id. */
-#include "kv_cluster.h"
+/* Tells a client's own cluster from others (client_cluster.h). The decoder has checked that an answer's `from` is an id. */
+#include "client_cluster.h"
 
-static bool is_same_disk(const struct kv_cluster *cluster, dgraft_node_id node, uint64_t disk)
+static bool is_same_disk(const struct client_cluster *cluster, dgraft_node_id node, uint64_t disk)
 {
     return disk != 0 && cluster->disks[node - 1] == disk;
 }
 
-static bool is_other_disk(const struct kv_cluster *cluster, dgraft_node_id node, uint64_t disk)
+static bool is_other_disk(const struct client_cluster *cluster, dgraft_node_id node, uint64_t disk)
 {
     return disk != 0 && cluster->disks[node - 1] != 0 && cluster->disks[node - 1] != disk;
 }
 
-void dgraft_client_cluster_meet(struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+void dgraft_client_cluster_meet(struct client_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     if (cluster->number == 0) {
         cluster->number = sender->cluster;
@@ -19,23 +19,23 @@ void dgraft_client_cluster_meet(struct kv_cluster *cluster, const struct dgraft_
     }
 }
 
-bool dgraft_client_cluster_has(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+bool dgraft_client_cluster_has(const struct client_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     return cluster->number == 0 ||
            (sender->cluster == cluster->number && !is_other_disk(cluster, sender->from, sender->store));
 }
 
-bool dgraft_client_cluster_knows(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+bool dgraft_client_cluster_knows(const struct client_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     return sender->cluster == cluster->number && is_same_disk(cluster, sender->from, sender->store);
 }
 
-bool dgraft_client_cluster_has_new_disk(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender)
+bool dgraft_client_cluster_has_new_disk(const struct client_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     return sender->cluster == cluster->number && is_other_disk(cluster, sender->from, sender->store);
 }
 
-bool dgraft_client_cluster_has_disks(const struct kv_cluster *cluster)
+bool dgraft_client_cluster_has_disks(const struct client_cluster *cluster)
 {
     for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX; i++) {
         if (cluster->disks[i] != 0) {
@@ -45,27 +45,29 @@ bool dgraft_client_cluster_has_disks(const struct kv_cluster *cluster)
     return false;
 }
 
-bool dgraft_client_cluster_is_contradicted(const struct kv_cluster *cluster, const struct kv_report *report)
+bool dgraft_client_cluster_is_contradicted(const struct client_cluster *cluster, const struct client_report *report)
 {
     return cluster->fingerprint != 0 && report->fingerprint != 0 && report->fingerprint != cluster->fingerprint;
 }
 
-bool dgraft_client_cluster_is_named(const struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
-                                    const struct kv_report *report)
+bool dgraft_client_cluster_is_named(const struct client_cluster *cluster, const struct dgraft_frame_header *sender,
+                                    const struct client_report *report)
 {
     bool agrees = is_same_disk(cluster, sender->from, sender->store) ||
                   (report->fingerprint != 0 && report->fingerprint == cluster->fingerprint);
-    for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
+    for (const struct report_member *member = report->members; member < report->members + report->member_count;
+         member++) {
         agrees = agrees || is_same_disk(cluster, member->id, member->disk);
     }
     return agrees;
 }
 
 /* A follower's list may be out of date, so it only fills gaps. */
-static void learn_disks(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
-                        const struct kv_report *report)
+static void learn_disks(struct client_cluster *cluster, const struct dgraft_frame_header *sender,
+                        const struct client_report *report)
 {
-    for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
+    for (const struct report_member *member = report->members; member < report->members + report->member_count;
+         member++) {
         if (member->disk != 0 && (report->leader == sender->from || cluster->disks[member->id - 1] == 0)) {
             cluster->disks[member->id - 1] = member->disk;
         }
@@ -73,8 +75,8 @@ static void learn_disks(struct kv_cluster *cluster, const struct dgraft_frame_he
     cluster->disks[sender->from - 1] = sender->store;
 }
 
-bool dgraft_client_cluster_take_report(struct kv_cluster *cluster, const struct dgraft_frame_header *sender,
-                                       const struct kv_report *report)
+bool dgraft_client_cluster_take_report(struct client_cluster *cluster, const struct dgraft_frame_header *sender,
+                                       const struct client_report *report)
 {
     if (cluster->number == 0 || sender->cluster != cluster->number) {
         return cluster->number == 0;
@@ -84,7 +86,8 @@ bool dgraft_client_cluster_take_report(struct kv_cluster *cluster, const struct 
     const bool could_agree =
         dgraft_client_cluster_has_disks(cluster) && (cluster->fingerprint != 0 || report->fingerprint != 0);
     bool differs = could_agree || is_other_disk(cluster, sender->from, sender->store);
-    for (const struct kv_member *member = report->members; member < report->members + report->member_count; member++) {
+    for (const struct report_member *member = report->members; member < report->members + report->member_count;
+         member++) {
         differs = differs || is_other_disk(cluster, member->id, member->disk);
     }
     if (agrees || (!differs && report->leader != 0)) {

@@ -1,5 +1,5 @@
-/* Reads a server's status (kv_report.h). It checks the JSON only as far as it needs to find the fields. */
-#include "kv_report.h"
+/* Reads a server's status (client_report.h). It checks the JSON only as far as it needs to find the fields. */
+#include "client_report.h"
 
 #include <string.h>
 
@@ -105,12 +105,12 @@ static bool is_plain_address(struct span value)
 }
 
 /* Returns for how many milliseconds the server has not heard the member; 0: unknown. */
-static uint64_t read_member(struct span fields, struct kv_member *member)
+static uint64_t read_member(struct span fields, struct report_member *member)
 {
     struct span name;
     struct span value;
     uint64_t heard_ms = 0;
-    *member = (struct kv_member){.address = ""};
+    *member = (struct report_member){.address = ""};
     while (next_value(&fields, &name) && next_value(&fields, &value)) {
         if (equals(name, "\"id\"")) {
             member->id = read_id(value);
@@ -127,12 +127,12 @@ static uint64_t read_member(struct span fields, struct kv_member *member)
 }
 
 /* Returns the members that the server has not heard for long. */
-static dgraft_node_set read_members(struct span items, struct kv_report *report)
+static dgraft_node_set read_members(struct span items, struct client_report *report)
 {
     struct span item;
     dgraft_node_set silent = 0;
     while (report->member_count < DGRAFT_NODE_ID_MAX && next_value(&items, &item) && unwrap(&item, "{}")) {
-        struct kv_member *member = &report->members[report->member_count];
+        struct report_member *member = &report->members[report->member_count];
         const uint64_t heard_ms = read_member(item, member);
         if (member->id != 0) {
             silent |= heard_ms >= LEADER_SILENT_MS ? dgraft_node_set_of(member->id) : 0;
@@ -142,7 +142,7 @@ static dgraft_node_set read_members(struct span items, struct kv_report *report)
     return silent;
 }
 
-bool dgraft_client_report_read(const uint8_t *text, size_t size, struct kv_report *out)
+bool dgraft_client_report_read(const uint8_t *text, size_t size, struct client_report *out)
 {
     const char *begin = size > 0 ? (const char *)text : ""; /* an empty answer has no pointer */
     struct span all = {begin, begin + size};
@@ -150,7 +150,7 @@ bool dgraft_client_report_read(const uint8_t *text, size_t size, struct kv_repor
     struct span name;
     struct span value;
     dgraft_node_set silent = 0;
-    *out = (struct kv_report){.leader = 0};
+    *out = (struct client_report){.leader = 0};
     if (!next_value(&all, &fields) || !unwrap(&fields, "{}")) {
         return false;
     }

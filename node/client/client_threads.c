@@ -1,9 +1,9 @@
-/* Shares one client between threads (kv_threads.h).
+/* Shares one client between threads (client_threads.h).
  *
  * One of the callers, the *runner*, uses the client: it begins all calls that have arrived, waits for the network, and
  * wakes the callers whose requests have ended. When its own has ended, it hands its job to a caller that still waits.
  * So a single thread never waits for another one, and the requests of many share their system calls. */
-#include "kv_threads.h"
+#include "client_threads.h"
 
 #include "fork_count.h"
 
@@ -17,8 +17,8 @@
 #include <unistd.h>
 
 struct call_list {
-    struct kv_call *first;
-    struct kv_call *last;
+    struct client_call *first;
+    struct client_call *last;
 };
 
 struct dgraft_kv {
@@ -33,12 +33,12 @@ struct dgraft_kv {
     bool runner_waits; /* or is about to, and has not been interrupted yet */
     bool stopped;
 
-    struct kv_client *client; /* these three belong to the runner */
-    struct call_list queued;  /* the client has no room for them yet */
+    struct client_engine *client; /* these three belong to the runner */
+    struct call_list queued;      /* the client has no room for them yet */
     struct call_list begun;
 };
 
-static void list_add(struct call_list *list, struct kv_call *call)
+static void list_add(struct call_list *list, struct client_call *call)
 {
     call->next = NULL;
     *(list->first == NULL ? &list->first : &list->last->next) = call;
@@ -55,7 +55,7 @@ static void list_move(struct call_list *from, struct call_list *to)
     }
 }
 
-struct dgraft_kv *dgraft_client_share(struct kv_client *client, dgraft_time_ns timeout_ns)
+struct dgraft_kv *dgraft_client_share(struct client_engine *client, dgraft_time_ns timeout_ns)
 {
     (void)dgraft_fork_count_start();
     struct dgraft_kv *kv = calloc(1, sizeof *kv);
@@ -115,10 +115,10 @@ void dgraft_client_stop(struct dgraft_kv *kv)
     unlock_and_interrupt(kv);
 }
 
-static void refuse_call(struct kv_call *call, const char *why)
+static void refuse_call(struct client_call *call, const char *why)
 {
-    call->ask.fate = KV_REFUSED;
-    (void)snprintf(call->ask.why, sizeof call->ask.why, "%s", why);
+    call->request.fate = CLIENT_NOT_DONE;
+    (void)snprintf(call->request.why, sizeof call->request.why, "%s", why);
 }
 
 /* Begins the queued calls in order, while the client has room. */
@@ -126,52 +126,53 @@ static void begin_queued(struct dgraft_kv *kv, bool stopped, struct call_list *e
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();
     while (kv->queued.first != NULL) {
-        struct kv_call *call = kv->queued.first;
+        struct client_call *call = kv->queued.first;
         if (stopped) {
             call->was_stopped = true;
             refuse_call(call, "the client was stopped or closed");
-        } else if (now_ns >= call->ask.until_ns) {
+        } else if (now_ns >= call->request.until_ns) {
             refuse_call(call, "the time was up before the request was sent, because earlier ones had no answer yet");
-        } else if (!dgraft_client_begin(kv->client, &call->ask)) {
+        } else if (!dgraft_client_begin(kv->client, &call->request)) {
             return;
         }
         kv->queued.first = call->next;
-        list_add(call->ask.fate == KV_UNDER_WAY ? &kv->begun : ended, call);
+        list_add(call->request.fate == CLIENT_UNDER_WAY ? &kv->begun : ended, call);
     }
 }
 
 static void drop_begun(struct dgraft_kv *kv)
 {
-    for (struct kv_call *call = kv->begun.first; call != NULL; call = call->next) {
-        dgraft_client_drop(kv->client, &call->ask);
-        (void)snprintf(call->ask.why, sizeof call->ask.why, "the client was stopped or closed before the answer came");
+    for (struct client_call *call = kv->begun.first; call != NULL; call = call->next) {
+        dgraft_client_drop(kv->client, &call->request);
+        (void)snprintf(call->request.why, sizeof call->request.why,
+                       "the client was stopped or closed before the answer came");
     }
 }
 
 /* Answers share buffers whose references only the runner may count, so each caller gets a copy. */
-static void copy_answer(struct kv_call *call)
+static void copy_answer(struct client_call *call)
 {
-    call->answer_bytes = call->ask.answer_bytes;
+    call->answer_bytes = call->request.answer_bytes;
     call->answer = call->answer_bytes > 0 ? malloc(call->answer_bytes + 1) : NULL;
     if (call->answer != NULL) {
-        memcpy(call->answer, call->ask.answer, call->answer_bytes);
+        memcpy(call->answer, call->request.answer, call->answer_bytes);
         call->answer[call->answer_bytes] = 0;
     }
-    dgraft_client_ask_clear(&call->ask);
+    dgraft_client_clear(&call->request);
 }
 
 static void collect_ended(struct dgraft_kv *kv, struct call_list *ended)
 {
     struct call_list again = {.first = NULL};
-    struct kv_call *next = kv->begun.first;
+    struct client_call *next = kv->begun.first;
     kv->begun.first = NULL;
     while (next != NULL) {
-        struct kv_call *call = next;
+        struct client_call *call = next;
         next = call->next;
-        if (call->ask.fate == KV_UNDER_WAY) {
+        if (call->request.fate == CLIENT_UNDER_WAY) {
             list_add(&kv->begun, call);
-        } else if (dgraft_client_ask_repeats(&call->ask)) {
-            call->ask.fate = KV_UNDER_WAY;
+        } else if (dgraft_client_repeats(&call->request)) {
+            call->request.fate = CLIENT_UNDER_WAY;
             list_add(&again, call);
         } else {
             copy_answer(call);
@@ -189,7 +190,7 @@ static dgraft_time_ns wait_ns(const struct dgraft_kv *kv)
         return UINT64_MAX;
     }
     const dgraft_time_ns now_ns = dgraft_client_clock();
-    return kv->queued.first->ask.until_ns > now_ns ? kv->queued.first->ask.until_ns - now_ns : 0;
+    return kv->queued.first->request.until_ns > now_ns ? kv->queued.first->request.until_ns - now_ns : 0;
 }
 
 /* Runs the client until at least one call has ended. */
@@ -216,7 +217,9 @@ static void hand_over(struct dgraft_kv *kv)
 {
     (void)pthread_mutex_lock(&kv->lock);
     list_move(&kv->arrived, &kv->queued);
-    struct kv_call *next = kv->queued.first != NULL ? kv->queued.last : kv->begun.first != NULL ? kv->begun.last : NULL;
+    struct client_call *next = kv->queued.first != NULL  ? kv->queued.last
+                               : kv->begun.first != NULL ? kv->begun.last
+                                                         : NULL;
     kv->has_runner = next != NULL;
     kv->runner_waits = false;
     (void)pthread_mutex_unlock(&kv->lock);
@@ -226,10 +229,10 @@ static void hand_over(struct dgraft_kv *kv)
 }
 
 /* Wakes the callers other than the runner. A call may be gone as soon as its thread is woken. */
-static void wake_ended(const struct call_list *ended, const struct kv_call *own)
+static void wake_ended(const struct call_list *ended, const struct client_call *own)
 {
-    for (struct kv_call *next = ended->first; next != NULL;) {
-        struct kv_call *call = next;
+    for (struct client_call *next = ended->first; next != NULL;) {
+        struct client_call *call = next;
         next = call->next;
         if (call != own) {
             call->ended = true;
@@ -238,24 +241,24 @@ static void wake_ended(const struct call_list *ended, const struct kv_call *own)
     }
 }
 
-static void be_runner(struct dgraft_kv *kv, struct kv_call *own)
+static void be_runner(struct dgraft_kv *kv, struct client_call *own)
 {
     while (!own->ended) {
         struct call_list ended = {.first = NULL};
         run_client(kv, &ended);
-        own->ended = own->ask.fate != KV_UNDER_WAY;
+        own->ended = own->request.fate != CLIENT_UNDER_WAY;
         wake_ended(&ended, own);
     }
     hand_over(kv);
 }
 
-void dgraft_client_perform(struct dgraft_kv *kv, struct kv_call *call)
+void dgraft_client_perform(struct dgraft_kv *kv, struct client_call *call)
 {
-    call->ask.server = KV_LEADER;
-    call->ask.fate = KV_UNDER_WAY;
+    call->request.server = CLIENT_LEADER;
+    call->request.fate = CLIENT_UNDER_WAY;
     (void)sem_init(&call->woken, 0, 0);
     (void)pthread_mutex_lock(&kv->lock);
-    call->ask.until_ns = dgraft_client_clock() + kv->timeout_ns;
+    call->request.until_ns = dgraft_client_clock() + kv->timeout_ns;
     list_add(&kv->arrived, call);
     const bool waits = kv->has_runner;
     kv->has_runner = true;

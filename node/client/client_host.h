@@ -1,12 +1,12 @@
 /* Everything that a client takes from its surroundings. The simulator and tests replace it. */
-#ifndef KV_HOST_H
-#define KV_HOST_H
+#ifndef CLIENT_HOST_H
+#define CLIENT_HOST_H
 
 #include "name_lookup.h"
 
 #include <dgraft/sealing.h>
 
-struct kv_host {
+struct client_host {
     void *context;
     dgraft_time_ns (*clock)(void *context); /* never steps back, and is never 0 */
     /* As `clock`, but goes on while this computer is suspended, because sessions expire meanwhile. */
@@ -35,6 +35,6 @@ enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_ad
                                               size_t why_bytes);
 
 /* Returns the operating system's clocks, sockets, files and name service. */
-const struct kv_host *dgraft_client_system_host(void);
+const struct client_host *dgraft_client_system_host(void);
 
 #endif

@@ -3,18 +3,18 @@
 #define CALLER_REQUEST_H
 
 #include "caller_protocol.h"
-#include "kv_client.h"
+#include "client_engine.h"
 
 /* Gives a SUBMIT or QUERY its payload. `program` is from caller_program_sum, and `size` is within the limit. Returns the
  * payload, transferred; NULL if there is no memory. */
-uint8_t *dgraft_client_call_encode(struct kv_ask *ask, uint32_t program, const void *bytes, size_t size);
+uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t program, const void *bytes, size_t size);
 
 /* Returns whether a ticket can be that of a caller's command. */
-bool dgraft_client_ticket_is_valid(const struct kv_ticket *ticket);
+bool dgraft_client_ticket_is_valid(const struct client_ticket *ticket);
 
 /* Fills in the result of a request that has ended. `answer` is a copy of its answer with a zero byte after it, and is
  * transferred; NULL if that is empty, or if there was no memory. Writes no field that is newer than version 0.5.0. */
-enum dgraft_replica_end dgraft_client_call_report(const struct kv_ask *ask, uint8_t *answer, size_t answer_bytes,
-                                                  struct dgraft_replica_result *result);
+enum dgraft_replica_end dgraft_client_call_report(const struct client_request *request, uint8_t *answer,
+                                                  size_t answer_bytes, struct dgraft_replica_result *result);
 
 #endif

@@ -1,6 +1,6 @@
 /* The calls of dgraft/caller.h. A caller is a client of kv.h that sends other kinds of requests (caller_request.h). */
 #include "caller_request.h"
-#include "kv_threads.h"
+#include "client_threads.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -30,7 +30,7 @@ struct dgraft_caller *dgraft_caller_open(const struct dgraft_caller_options *opt
 }
 
 /* Sends a request and waits for it. Returns why it cannot be sent; NULL: it has ended. */
-static const char *perform(struct dgraft_caller *caller, struct kv_call *call, const void *bytes, size_t size)
+static const char *perform(struct dgraft_caller *caller, struct client_call *call, const void *bytes, size_t size)
 {
     if (caller == NULL) {
         return "the caller is NULL: check what dgraft_caller_open has returned";
@@ -47,7 +47,7 @@ static const char *perform(struct dgraft_caller *caller, struct kv_call *call, c
     }
     int cancel;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
-    uint8_t *payload = dgraft_client_call_encode(&call->ask, own.program, bytes, size);
+    uint8_t *payload = dgraft_client_call_encode(&call->request, own.program, bytes, size);
     const char *fault = "out of memory";
     if (payload != NULL) {
         dgraft_client_perform(own.client, call);
@@ -59,17 +59,17 @@ static const char *perform(struct dgraft_caller *caller, struct kv_call *call, c
     return fault;
 }
 
-static enum dgraft_replica_end make_call(struct dgraft_caller *caller, struct kv_call *call, const void *bytes,
+static enum dgraft_replica_end make_call(struct dgraft_caller *caller, struct client_call *call, const void *bytes,
                                          size_t size, struct dgraft_replica_result *result)
 {
     struct dgraft_replica_result unread = {.reply = NULL};
     const char *fault = perform(caller, call, bytes, size);
     if (fault != NULL) {
-        call->ask.fate = KV_REFUSED;
-        (void)snprintf(call->ask.why, sizeof call->ask.why, "%s", fault);
+        call->request.fate = CLIENT_NOT_DONE;
+        (void)snprintf(call->request.why, sizeof call->request.why, "%s", fault);
     }
     const enum dgraft_replica_end end =
-        dgraft_client_call_report(&call->ask, call->answer, call->answer_bytes, result != NULL ? result : &unread);
+        dgraft_client_call_report(&call->request, call->answer, call->answer_bytes, result != NULL ? result : &unread);
     if (result == NULL) {
         free(unread.reply);
     }
@@ -80,7 +80,7 @@ static enum dgraft_replica_end make_call(struct dgraft_caller *caller, struct kv
 enum dgraft_replica_end dgraft_caller_submit(struct dgraft_caller *caller, const void *command, size_t size,
                                              struct dgraft_replica_result *result)
 {
-    return make_call(caller, &(struct kv_call){.ask.kind = CALLER_SUBMIT}, command, size, result);
+    return make_call(caller, &(struct client_call){.request.kind = CALLER_SUBMIT}, command, size, result);
 }
 
 enum dgraft_replica_end dgraft_caller_retry(struct dgraft_caller *caller, const void *command, size_t size,
@@ -94,20 +94,20 @@ enum dgraft_replica_end dgraft_caller_retry(struct dgraft_caller *caller, const 
                        "there is nothing to retry: pass the result of a command that ended as UNKNOWN");
         return DGRAFT_REPLICA_NOT_DONE;
     }
-    const struct kv_ticket ticket = {result->session, result->sequence, result->token};
+    const struct client_ticket ticket = {result->session, result->sequence, result->token};
     if (!dgraft_client_ticket_is_valid(&ticket)) {
         (void)snprintf(result->why, sizeof result->why,
                        "this result does not come from a caller: retry the command where it was submitted");
         return DGRAFT_REPLICA_GIVEN_UP;
     }
-    return make_call(caller, &(struct kv_call){.ask = {.kind = CALLER_SUBMIT, .retried = ticket}}, command, size,
-                     result);
+    return make_call(caller, &(struct client_call){.request = {.kind = CALLER_SUBMIT, .retried = ticket}}, command,
+                     size, result);
 }
 
 enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const void *question, size_t size,
                                             struct dgraft_replica_result *result)
 {
-    return make_call(caller, &(struct kv_call){.ask.kind = CALLER_QUERY}, question, size, result);
+    return make_call(caller, &(struct client_call){.request.kind = CALLER_QUERY}, question, size, result);
 }
 
 void dgraft_caller_stop(struct dgraft_caller *caller)
