@@ -1,15 +1,19 @@
 /* Serves the requests of callers, which are not members (caller_protocol.h). Only the leader does.
  *
- *   callers.c decides about each request, and calls `accept` and `query`
- *   callers_pool.c the requests under way, and their limits
- *   callers_replies.c replies for requests that are repeated
+ *   callers.c            receives a request, or its repetition
+ *   callers_decisions.c  decides what becomes of it
+ *   callers_program.c    calls `accept` and `query`
+ *   callers_sessions.c   proposes it, and makes room for sessions
+ *   callers_answers.c    answers it
+ *   callers_pool.c       the requests under way, and their limits
+ *   callers_replies.c    replies for requests that are repeated
  *
  * What always holds:
  *
  *   - A command is proposed only after `accept` has allowed it, only to this member's own log, and only in the term
  *     in which it was decided. Otherwise it could take effect after another leader has refused it.
- *   - A request keeps its struct until it is answered, and its repetitions get none. So a refusal never overtakes a try
- *     that this leader has stored. A read confirms that no earlier leader has stored one that can still commit.
+ *   - A request keeps its struct until it is answered, and its repetitions get none. So a refusal never overtakes an
+ *     attempt that this leader has stored. A read confirms that no earlier leader has stored one that can still commit.
  *   - At most CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX sessions belong to callers. The others are the members'.
  *   - A session is not closed to make room while it has a request under way, or within CALLER_EVICT_AFTER_NS of a use.
  *
@@ -21,12 +25,14 @@
 #include "callers_replies.h"
 #include "replica_state.h"
 #include "reply.h"
+#include "sessions.h"
 
 #define CALLER_REQUESTS_MAX   4096u
 #define CALLER_BYTES_MAX      ((size_t)64 * 1024 * 1024)  /* of their payloads together */
 #define CALLER_HELD_BYTES_MAX ((size_t)128 * 1024 * 1024) /* of the answers that wait for the sender */
 #define CALLER_SESSIONS_MAX   2048u
-#define CALLER_OPENINGS_MAX   256u /* under way */
+#define CALLER_OPENINGS_MAX   256u           /* under way */
+#define CALLER_ABANDONED_NS   (5 * NS_PER_S) /* a caller that still waits repeats its request more often */
 #define CALLER_BUCKETS        1024u
 #define CALLER_USER_BITS      65536u
 
@@ -92,6 +98,16 @@ static inline bool dgraft_replica_takes_calls(const struct dgraft_replica_option
 /* Handles a request of one of the kinds CALLER_. */
 void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request);
+
+/* callers_decisions.c */
+
+/* `confirmed_term` is the one in which this member led when a read for this request began; 0: there was none. */
+void dgraft_callers_decide(struct caller_request *request, dgraft_term confirmed_term);
+/* Decides again when this member has applied all that is committed by now. */
+void dgraft_callers_confirm(struct caller_request *request);
+
+/* callers_program.c */
+
 /* Sends the answers of `query`, and notes the term for dgraft_callers_deliver. Call it in a turn, before that. */
 void dgraft_callers_collect(struct callers *callers, const struct dgraft_driver *driver);
 /* Calls `accept` and `query` for some of the requests that are ready. Brief turns may run meanwhile.
@@ -104,10 +120,30 @@ bool dgraft_callers_wants_reply(const struct dgraft_replica *replica, const stru
 /* Takes that reply, after `apply`. */
 void dgraft_callers_take_reply(struct callers *callers, const struct dgraft_applied *entry, struct call_reply *reply);
 
+/* callers_sessions.c */
+
+/* Returns whether the driver has taken the proposal. Otherwise the request has ended. */
+bool dgraft_callers_propose(struct caller_request *request);
+void dgraft_callers_open_session(struct caller_request *request, const struct sessions *sessions, dgraft_index applied);
+bool dgraft_callers_owns_session(const struct sessions *sessions, const struct dgraft_client_answer *id);
+
+/* callers_answers.c */
+
+/* Sends OK, and keeps the request. Returns false if the sender has no room for so large an answer now. */
+bool dgraft_callers_try_answer(const struct caller_request *request, const void *bytes, size_t size);
+/* Each of these is the last to use its request. */
+void dgraft_callers_answer_with_reply(struct caller_request *request, const void *bytes, size_t size);
+void dgraft_callers_answer_plainly(struct caller_request *request, enum dgraft_client_result result);
+void dgraft_callers_answer_refusal(struct caller_request *request, enum caller_refusal refusal, const void *bytes,
+                                   size_t size);
+void dgraft_callers_answer_not_leader(struct caller_request *request, dgraft_node_id leader);
+void dgraft_callers_answer_done(struct caller_request *request, dgraft_index index,
+                                const struct dgraft_remembered *result);
+
 /* callers_pool.c */
 
-/* Returns the request under way that this answer would name; NULL: none. */
-struct caller_request *dgraft_callers_find(struct callers *callers, const struct dgraft_client_answer *name);
+/* Returns the request under way with the session, sequence and kind of `id`; NULL: none. */
+struct caller_request *dgraft_callers_find(struct callers *callers, const struct dgraft_client_answer *id);
 /* Returns a struct for a request, with a copy of the bytes; NULL if a limit is reached, or there is no memory. */
 struct caller_request *dgraft_callers_take(struct dgraft_replica *replica, struct reply to, const uint8_t *bytes,
                                            size_t size);

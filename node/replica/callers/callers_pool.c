@@ -5,21 +5,21 @@
 #include <string.h>
 
 /* Returns the pointer to a request's struct, which is NULL if there is none. */
-static struct caller_request **find_link(struct callers *callers, const struct dgraft_client_answer *name)
+static struct caller_request **find_link(struct callers *callers, const struct dgraft_client_answer *id)
 {
-    struct caller_request **link = &callers->buckets[(67 * name->client + name->sequence) % CALLER_BUCKETS];
+    struct caller_request **link = &callers->buckets[(67 * id->client + id->sequence) % CALLER_BUCKETS];
     for (; *link != NULL; link = &(*link)->next_in_bucket) {
         const struct dgraft_client_answer *other = &(*link)->to.answer;
-        if (other->client == name->client && other->sequence == name->sequence && other->kind == name->kind) {
+        if (other->client == id->client && other->sequence == id->sequence && other->kind == id->kind) {
             break;
         }
     }
     return link;
 }
 
-struct caller_request *dgraft_callers_find(struct callers *callers, const struct dgraft_client_answer *name)
+struct caller_request *dgraft_callers_find(struct callers *callers, const struct dgraft_client_answer *id)
 {
-    return callers->used > 0 ? *find_link(callers, name) : NULL;
+    return callers->used > 0 ? *find_link(callers, id) : NULL;
 }
 
 static bool reserve_tables(struct callers *callers)
@@ -107,9 +107,9 @@ void dgraft_callers_list_users(const struct callers *callers, struct caller_user
     for (unsigned i = 0; i < CALLER_BUCKETS && callers->used > 0; i++) {
         for (const struct caller_request *request = callers->buckets[i]; request != NULL;
              request = request->next_in_bucket) {
-            const struct dgraft_client_answer *name = &request->to.answer;
-            if (name->kind == CALLER_SUBMIT || name->kind == CALLER_CLOSE) {
-                users->bits[name->client % CALLER_USER_BITS / 8] |= (uint8_t)(1u << name->client % 8);
+            const struct dgraft_client_answer *id = &request->to.answer;
+            if (id->kind == CALLER_SUBMIT || id->kind == CALLER_CLOSE) {
+                users->bits[id->client % CALLER_USER_BITS / 8] |= (uint8_t)(1u << id->client % 8);
             }
         }
     }

@@ -1,0 +1,78 @@
+/* The answers to callers' requests (callers.h). */
+#include "callers.h"
+
+#include <stdlib.h>
+
+bool dgraft_callers_try_answer(const struct caller_request *request, const void *bytes, size_t size)
+{
+    struct dgraft_client_answer answer = request->to.answer;
+    answer.result = DGRAFT_CLIENT_OK;
+    answer.payload = bytes;
+    answer.payload_bytes = (uint32_t)size;
+    return dgraft_driver_try_answer(request->to.driver, &request->to.to, &answer);
+}
+
+/* Many large replies at once would leave the table before their requests are repeated, so a request keeps its own. */
+void dgraft_callers_answer_with_reply(struct caller_request *request, const void *bytes, size_t size)
+{
+    if (dgraft_callers_try_answer(request, bytes, size)) {
+        dgraft_callers_release(request);
+    } else {
+        dgraft_callers_hold(request, bytes, size);
+    }
+}
+
+void dgraft_callers_answer_plainly(struct caller_request *request, enum dgraft_client_result result)
+{
+    if (request->to.to.size != 0) {
+        reply_bytes(request->to, result, NULL, 0);
+    }
+    dgraft_callers_release(request);
+}
+
+void dgraft_callers_answer_refusal(struct caller_request *request, enum caller_refusal refusal, const void *bytes,
+                                   size_t size)
+{
+    struct reply to = request->to;
+    to.answer.index = refusal;
+    reply_bytes(to, DGRAFT_CLIENT_REFUSED, bytes, size);
+    dgraft_callers_release(request);
+}
+
+void dgraft_callers_answer_not_leader(struct caller_request *request, dgraft_node_id leader)
+{
+    if (request->to.to.size != 0) {
+        reply_not_leader(request->to, leader);
+    }
+    dgraft_callers_release(request);
+}
+
+/* A request that has proposed the command has its reply. A repeated one finds it in the table, unless it is gone. */
+void dgraft_callers_answer_done(struct caller_request *request, dgraft_index index,
+                                const struct dgraft_remembered *result)
+{
+    const struct dgraft_remembered *lost = dgraft_sessions_lost_answer();
+    const struct call_reply *reply = &request->reply;
+    struct call_reply kept;
+    if (!reply->known) {
+        kept = dgraft_callers_replies_find(&request->replica->callers->replies, index);
+        reply = &kept;
+    }
+    const bool result_lost =
+        !reply->known && result->size == lost->size && memcmp(result->bytes, lost->bytes, lost->size) == 0;
+    const uint32_t size = result_lost ? 0 : result->size;
+    uint8_t *payload = malloc(CALLER_RESULT_HEAD_BYTES + size + reply->size);
+    if (payload == NULL) {
+        dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_UNKNOWN);
+        return;
+    }
+    dgraft_put_u32(payload, (result_lost ? CALLER_RESULT_LOST : 0u) | (reply->known ? 0u : CALLER_REPLY_LOST));
+    dgraft_put_u32(payload + 4, size);
+    memcpy(payload + CALLER_RESULT_HEAD_BYTES, result->bytes, size);
+    if (reply->size > 0) {
+        memcpy(payload + CALLER_RESULT_HEAD_BYTES + size, reply->bytes, reply->size);
+    }
+    request->to.answer.index = index;
+    dgraft_callers_answer_with_reply(request, payload, CALLER_RESULT_HEAD_BYTES + size + reply->size);
+    free(payload);
+}
