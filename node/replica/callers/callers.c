@@ -38,6 +38,21 @@ static void take_repetition(struct caller_request *request, const struct dgraft_
     }
 }
 
+/* Returns NULL if there is no room for another request. */
+static struct caller_request *take_request(struct dgraft_replica *replica, struct reply to,
+                                           const struct dgraft_client_request *asked)
+{
+    if (asked->kind != CALLER_SUBMIT && asked->kind != CALLER_QUERY) {
+        return dgraft_callers_take(replica, to, NULL, 0);
+    }
+    struct caller_request *request =
+        dgraft_callers_take(replica, to, asked->payload + CALLER_HEAD_BYTES, asked->payload_bytes - CALLER_HEAD_BYTES);
+    if (request != NULL) {
+        request->version = dgraft_get_u32(asked->payload + 4);
+    }
+    return request;
+}
+
 void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request)
 {
@@ -63,15 +78,11 @@ void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *
         take_repetition(own, &to.to, now_ns);
         return;
     }
-    const bool has_bytes = asked->kind == CALLER_SUBMIT || asked->kind == CALLER_QUERY;
-    own = has_bytes ? dgraft_callers_take(replica, to, asked->payload + CALLER_HEAD_BYTES,
-                                          asked->payload_bytes - CALLER_HEAD_BYTES)
-                    : dgraft_callers_take(replica, to, NULL, 0);
+    own = take_request(replica, to, asked);
     if (own == NULL) {
         reply_text(to, DGRAFT_CLIENT_BUSY, "");
         return;
     }
-    own->version = has_bytes ? dgraft_get_u32(asked->payload + 4) : 0;
     own->heard_at_ns = now_ns;
     dgraft_callers_decide(own, 0);
 }

@@ -88,6 +88,11 @@ static inline bool dgraft_callers_may_use(const struct caller_users *users, dgra
     return (users->bits[session % CALLER_USER_BITS / 8] >> session % 8 & 1) != 0;
 }
 
+static inline bool dgraft_callers_is_eviction(const struct caller_request *request)
+{
+    return request->to.to.size == 0;
+}
+
 static inline bool dgraft_replica_takes_calls(const struct dgraft_replica_options *program)
 {
     return program->accept != NULL || program->query != NULL;

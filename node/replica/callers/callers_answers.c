@@ -24,7 +24,7 @@ void dgraft_callers_answer_with_reply(struct caller_request *request, const void
 
 void dgraft_callers_answer_plainly(struct caller_request *request, enum dgraft_client_result result)
 {
-    if (request->to.to.size != 0) {
+    if (!dgraft_callers_is_eviction(request)) {
         reply_bytes(request->to, result, NULL, 0);
     }
     dgraft_callers_release(request);
@@ -41,7 +41,7 @@ void dgraft_callers_answer_refusal(struct caller_request *request, enum caller_r
 
 void dgraft_callers_answer_not_leader(struct caller_request *request, dgraft_node_id leader)
 {
-    if (request->to.to.size != 0) {
+    if (!dgraft_callers_is_eviction(request)) {
         reply_not_leader(request->to, leader);
     }
     dgraft_callers_release(request);
@@ -58,15 +58,21 @@ void dgraft_callers_answer_done(struct caller_request *request, dgraft_index ind
         kept = dgraft_callers_replies_find(&request->replica->callers->replies, index);
         reply = &kept;
     }
-    const bool result_lost =
-        !reply->known && result->size == lost->size && memcmp(result->bytes, lost->bytes, lost->size) == 0;
-    const uint32_t size = result_lost ? 0 : result->size;
+    uint32_t flags = 0;
+    uint32_t size = result->size;
+    if (!reply->known) {
+        flags = CALLER_REPLY_LOST;
+        if (size == lost->size && memcmp(result->bytes, lost->bytes, size) == 0) {
+            flags |= CALLER_RESULT_LOST;
+            size = 0;
+        }
+    }
     uint8_t *payload = malloc(CALLER_RESULT_HEAD_BYTES + size + reply->size);
     if (payload == NULL) {
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_UNKNOWN);
         return;
     }
-    dgraft_put_u32(payload, (result_lost ? CALLER_RESULT_LOST : 0u) | (reply->known ? 0u : CALLER_REPLY_LOST));
+    dgraft_put_u32(payload, flags);
     dgraft_put_u32(payload + 4, size);
     memcpy(payload + CALLER_RESULT_HEAD_BYTES, result->bytes, size);
     if (reply->size > 0) {

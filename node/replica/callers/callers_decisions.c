@@ -8,8 +8,10 @@ static void read_ready(void *context, enum dgraft_status status, dgraft_node_id 
         dgraft_callers_decide(request, request->term);
     } else if (status == DGRAFT_STATUS_BUSY) {
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
+    } else if (status == DGRAFT_STATUS_NOT_LEADER) {
+        dgraft_callers_answer_not_leader(request, leader);
     } else {
-        dgraft_callers_answer_not_leader(request, status == DGRAFT_STATUS_NOT_LEADER ? leader : 0);
+        dgraft_callers_answer_not_leader(request, 0);
     }
 }
 
@@ -28,9 +30,10 @@ static void decide_command(struct caller_request *request, const struct sessions
     const struct dgraft_session_head head = {id->client, id->sequence};
     const uint32_t version = dgraft_sessions_version(sessions);
     const struct session_done *done = NULL;
-    const enum session_verdict verdict = dgraft_callers_owns_session(sessions, id)
-                                             ? dgraft_sessions_look_at(sessions, applied, &head, &done)
-                                             : SESSION_NONE;
+    enum session_verdict verdict = SESSION_NONE;
+    if (dgraft_callers_owns_session(sessions, id)) {
+        verdict = dgraft_sessions_look_at(sessions, applied, &head, &done);
+    }
     if (verdict == SESSION_DONE) { /* whatever `accept` would say now */
         dgraft_callers_answer_done(request, done->position.index, &done->answer);
     } else if (verdict == SESSION_FRESH && request->version == version && !request->is_rejected) {

@@ -48,7 +48,10 @@ struct caller_request *dgraft_callers_take(struct dgraft_replica *replica, struc
     if (size > 0) {
         memcpy(copy, bytes, size);
     }
-    struct caller_request *request = callers->free != NULL ? callers->free : &callers->requests[callers->used++];
+    struct caller_request *request = callers->free;
+    if (request == NULL) {
+        request = &callers->requests[callers->used++];
+    }
     callers->free = request->next;
     callers->bytes += size;
     *request = (struct caller_request){.replica = replica, .to = to, .bytes.iov_len = size};
@@ -61,7 +64,11 @@ void dgraft_callers_release(struct caller_request *request)
 {
     struct callers *callers = request->replica->callers;
     *find_link(callers, &request->to.answer) = request->next_in_bucket;
-    *(request->is_held ? &callers->held_bytes : &callers->bytes) -= request->bytes.iov_len;
+    if (request->is_held) {
+        callers->held_bytes -= request->bytes.iov_len;
+    } else {
+        callers->bytes -= request->bytes.iov_len;
+    }
     free(request->bytes.iov_base);
     request->bytes.iov_base = NULL;
     dgraft_reply_free(&request->reply);
@@ -73,7 +80,10 @@ void dgraft_callers_release(struct caller_request *request)
 void dgraft_callers_hold(struct caller_request *request, const void *answer, size_t size)
 {
     struct callers *callers = request->replica->callers;
-    void *copy = callers->held_bytes + size <= CALLER_HELD_BYTES_MAX ? realloc(request->bytes.iov_base, size) : NULL;
+    void *copy = NULL;
+    if (callers->held_bytes + size <= CALLER_HELD_BYTES_MAX) {
+        copy = realloc(request->bytes.iov_base, size);
+    }
     if (copy == NULL) {
         dgraft_callers_release(request);
         return;
@@ -117,14 +127,18 @@ void dgraft_callers_list_users(const struct callers *callers, struct caller_user
 
 struct caller_request *dgraft_callers_request_of(const struct callers *callers, void *context)
 {
-    return (uintptr_t)context - (uintptr_t)callers->requests < callers->used * sizeof *callers->requests ? context
-                                                                                                         : NULL;
+    const uintptr_t offset = (uintptr_t)context - (uintptr_t)callers->requests;
+    return offset < callers->used * sizeof *callers->requests ? context : NULL;
 }
 
 void dgraft_callers_push(struct caller_list *list, struct caller_request *request)
 {
     request->next = NULL;
-    *(list->first != NULL ? &list->last->next : &list->first) = request;
+    if (list->first == NULL) {
+        list->first = request;
+    } else {
+        list->last->next = request;
+    }
     list->last = request;
 }
 

@@ -15,8 +15,16 @@ struct caller_reply {
 
 static void drop_item(struct caller_replies *table, struct caller_reply *item)
 {
-    *(item != table->oldest ? &item->older->newer : &table->oldest) = item->newer;
-    *(item != table->newest ? &item->newer->older : &table->newest) = item->older;
+    if (item == table->oldest) {
+        table->oldest = item->newer;
+    } else {
+        item->older->newer = item->newer;
+    }
+    if (item == table->newest) {
+        table->newest = item->older;
+    } else {
+        item->newer->older = item->older;
+    }
     table->bytes -= sizeof *item + item->size;
     free(item);
 }
@@ -41,7 +49,11 @@ void dgraft_callers_replies_keep(struct caller_replies *table, dgraft_index inde
     if (reply->size > 0) {
         memcpy(item->bytes, reply->bytes, reply->size);
     }
-    *(table->newest != NULL ? &table->newest->newer : &table->oldest) = item;
+    if (table->newest == NULL) {
+        table->oldest = item;
+    } else {
+        table->newest->newer = item;
+    }
     table->newest = item;
     table->bytes += sizeof *item + item->size;
     while (table->oldest != NULL && table->bytes > CALLER_REPLIES_BYTES_MAX) {

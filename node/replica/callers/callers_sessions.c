@@ -9,9 +9,14 @@ _Static_assert(CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX +
 static void proposal_answered(void *context, const struct dgraft_proposal_answer *answer)
 {
     struct caller_request *request = context;
+    struct callers *callers = request->replica->callers;
     const uint32_t kind = request->to.answer.kind;
-    request->replica->callers->openings -= kind == CALLER_OPEN;
-    request->replica->callers->evictions -= request->to.to.size == 0;
+    if (kind == CALLER_OPEN) {
+        callers->openings--;
+    }
+    if (dgraft_callers_is_eviction(request)) {
+        callers->evictions--;
+    }
     switch (answer->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
         if (kind == CALLER_SUBMIT) {
@@ -24,8 +29,10 @@ static void proposal_answered(void *context, const struct dgraft_proposal_answer
     case DGRAFT_PROPOSAL_REFUSED:
         if (answer->reason == DGRAFT_OUTCOME_BUSY || answer->reason == DGRAFT_OUTCOME_TRANSFERRING) {
             dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
+        } else if (answer->reason == DGRAFT_OUTCOME_DISK) {
+            dgraft_callers_answer_not_leader(request, 0);
         } else {
-            dgraft_callers_answer_not_leader(request, answer->reason == DGRAFT_OUTCOME_DISK ? 0 : answer->leader);
+            dgraft_callers_answer_not_leader(request, answer->leader);
         }
         return;
     case DGRAFT_PROPOSAL_UNKNOWN:
@@ -88,9 +95,13 @@ static bool evict_idle_sessions(struct dgraft_replica *replica, const struct ses
     dgraft_callers_list_users(callers, &users);
     for (uint32_t i = 0; i < listed && idle[i] != 0 && !has_room_for_session(callers, count); i++) {
         const struct reply nobody = {.driver = replica->driver, .answer = {.client = idle[i], .kind = CALLER_CLOSE}};
-        struct caller_request *eviction =
-            dgraft_callers_may_use(&users, idle[i]) ? NULL : dgraft_callers_take(replica, nobody, NULL, 0);
-        callers->evictions += eviction != NULL && dgraft_callers_propose(eviction);
+        if (dgraft_callers_may_use(&users, idle[i])) {
+            continue;
+        }
+        struct caller_request *eviction = dgraft_callers_take(replica, nobody, NULL, 0);
+        if (eviction != NULL && dgraft_callers_propose(eviction)) {
+            callers->evictions++;
+        }
     }
     return has_room_for_session(callers, count);
 }
@@ -105,11 +116,10 @@ void dgraft_callers_open_session(struct caller_request *request, const struct se
         callers->aging_since_ns = now_ns;
     }
     if (callers->openings == CALLER_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
-        dgraft_callers_answer_plainly(request,
-                                      DGRAFT_CLIENT_BUSY); /* until other requests have ended, or sessions have aged */
-        return;
+        dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY); /* until requests end, or sessions age */
+    } else if (dgraft_callers_propose(request)) {
+        callers->openings++;
     }
-    callers->openings += dgraft_callers_propose(request);
 }
 
 /* A caller can use only its own session: not a member's, nor one that a restored cluster has given out again. */
