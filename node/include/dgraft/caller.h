@@ -11,8 +11,8 @@
  * Each call finds the leader, and repeats its request until it is answered or the time is up. A command is applied at
  * most once, however often it is repeated. Calls end as those of replica.h do, and fill in the same result.
  *
- * A caller may stay open, and idle, for any time. It follows changes of members, names and keys, and a restore, as the
- * client of kv.h does.
+ * A caller may stay open, and idle, for any time. During calls, and only then, it follows changes of members, names and
+ * keys, and a restore, as the client of kv.h does. It must be able to reach every member.
  *
  * Threads: any number of threads may share a caller, and their requests travel together. A thread that is cancelled
  * (pthread_cancel) during a call completes it. Signal handlers must not call these functions, and neither must a
@@ -44,21 +44,23 @@ struct dgraft_caller_options {
     const char *key_file;
 
     /* The members' option `program`. Members with another name refuse the calls, which guards against a wrong port.
-     * NULL: any program. */
+     * Only a key tells two clusters of one program apart. NULL: any program. */
     const char *program;
 
     unsigned timeout_ms; /* how long each call waits at most; 0: 10,000 */
 };
 
 /* Opens a caller. It looks up names, but contacts no member, so the cluster need not run yet. Returns NULL on failure,
- * and writes a sentence to `why`, which has space for `why_bytes` (DGRAFT_REPLICA_WHY_BYTES is enough). */
+ * as when no name in `servers` resolves, and writes a sentence to `why`, which has space for `why_bytes`
+ * (DGRAFT_REPLICA_WHY_BYTES is enough). */
 struct dgraft_caller *dgraft_caller_open(const struct dgraft_caller_options *options, char *why, size_t why_bytes);
 
 /* Submits a command, and waits until the leader has applied it. `result` may be NULL.
  *
  * After DONE, `bytes` has what `apply` returned, and `reply` what it passed to dgraft_replica_reply; pass that to
  * free(). `reply_lost` is set if the reply is too large, or if the request had to be repeated and the leader no longer
- * has the reply: each member keeps the newest 16 MiB of them in memory.
+ * has the reply: each member keeps the newest 16 MiB of them in memory. `result_lost` is set, and `size` is 0, if a
+ * start with a `bookmark` has skipped the command.
  *
  * After NOT_DONE, `why` has the cause. If `accept` has refused the command, that is the program's own sentence. After
  * UNKNOWN, call dgraft_caller_retry. */

@@ -226,7 +226,7 @@ struct dgraft_replica_result {
      * on the one that sent it a saved state. */
     bool result_lost;
     bool reply_lost; /* DONE, but if `apply` gave a reply, this member does not have it: see dgraft_replica_reply */
-    void *reply;     /* DONE: that reply; NULL: none. Pass it to free(), except in `done`. Only commands set it */
+    void *reply;     /* DONE command or caller's query: the reply; NULL: none. Pass it to free(), except in `done` */
     size_t reply_size;
 };
 

@@ -29,7 +29,7 @@ pub struct Options {
     pub version: c_uint,
 }
 
-/// dgraft_replica_result
+/// dgraft_replica_result. Only the calls of dgraft/caller.h set the fields after `delivered` under their plain names.
 #[repr(C)]
 pub struct Outcome {
     pub size: usize,
@@ -39,6 +39,10 @@ pub struct Outcome {
     pub sequence: u64,
     pub token: u64,
     pub delivered: bool,
+    pub result_lost: bool,
+    pub reply_lost: bool,
+    pub reply: *mut c_void,
+    pub reply_size: usize,
 }
 
 extern "C" {
