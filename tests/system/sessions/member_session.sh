@@ -164,7 +164,8 @@ says out "--listen $(at 4)"
 says out 'address is new.*member move'
 start 4 --listen "$(at 4)"
 until_says '^   4 .* learner .*becomes a voter\|^   4 .* voter *$' "$raftctl" member list
-until_says '^healthy: node [234] leads.*3 of 3 reachable$' "$raftctl" status
+healthy
+says out '^healthy: node [234] leads.*3 of 3 reachable$'
 expect 0 "$raftctl" member list
 [ "$(grep -c ':[0-9]*  *voter' out)" -eq 3 ] || die "node 4 is no voter again"
 

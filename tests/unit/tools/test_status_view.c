@@ -13,6 +13,35 @@ Test(status_verdict, is_healthy_when_one_leads_and_all_follow)
     expect(true, "healthy: node 2 leads term 5, 3 of 3 reachable");
 }
 
+Test(status_verdict, a_healthy_cluster_may_still_change_its_members)
+{
+    static const struct {
+        const char *third;
+        const char *leader;
+        bool is_changing;
+    } cases[] = {{"\"voter\"", "\"membership\":{\"index\":9}", false},
+                 {"\"learner\",\"promote\":false", "\"joint\":false", false},
+                 {"\"learner\",\"promote\":true", "\"joint\":false", true},
+                 {"\"voter\"", "\"joint\":true", true},
+                 {"\"voter\"", "\"membership\":{\"index\":10}", true}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char json[600];
+        (void)snprintf(
+            json, sizeof json,
+            "{\"node\":1,\"role\":\"LEADER\",\"term\":5,\"leader\":1,\"commit\":9,\"applied\":9,\"last\":9,"
+            "\"cluster\":\"demo\",\"cluster_id\":\"c1\",%s,\"members\":["
+            "{\"id\":1,\"address\":\"h:1\",\"role\":\"voter\"},{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\"},"
+            "{\"id\":3,\"address\":\"h:3\",\"role\":%s}]}",
+            cases[i].leader, cases[i].third);
+        row("h:1", json);
+        row("h:2", NODE(2, "FOLLOWER", 5, 1));
+        row("h:3", NODE(3, "FOLLOWER", 5, 1));
+        cr_expect(judge(verdict, sizeof verdict), "%zu: %s", i, verdict);
+        cr_expect_eq(status_members_are_changing(&judged), cases[i].is_changing, "%zu", i);
+        reset();
+    }
+}
+
 Test(status_verdict, who_is_behind_is_not_healthy)
 {
     row("h:1", LOG(1, 1, 5009, 5009, 5009));

@@ -160,7 +160,7 @@ const struct status_view *status_await(struct client_engine *client, dgraft_node
     polls->answer_ns = clamp_time(end_ns > now_ns ? (end_ns - now_ns) / 10 : 0, ANSWER_MIN_NS, ANSWER_MAX_NS);
     polls->end_ns = end_ns;
     const struct status_view *view = status_ask(client, node, polls, judged);
-    while (!judged->healthy && dgraft_client_clock() < end_ns) {
+    while ((!judged->healthy || status_members_are_changing(judged)) && dgraft_client_clock() < end_ns) {
         status_polls_clear(polls);
         pause_briefly();
         view = status_ask(client, node, polls, judged);

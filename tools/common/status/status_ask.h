@@ -20,7 +20,8 @@ struct status_polls {
 const struct status_view *status_ask(struct client_engine *client, dgraft_node_id node, struct status_polls *polls,
                                      struct status_judgement *judged);
 
-/* Asks as status_ask does until the judgement is healthy, or `end_ns` on dgraft_client_clock has come. */
+/* Asks as status_ask does until the judgement is healthy and the members are not changing, or `end_ns` on
+ * dgraft_client_clock has come. */
 const struct status_view *status_await(struct client_engine *client, dgraft_node_id node, dgraft_time_ns end_ns,
                                        struct status_polls *polls, struct status_judgement *judged);
 

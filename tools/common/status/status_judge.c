@@ -322,3 +322,21 @@ bool status_has_cause(const struct status_judgement *judged, enum status_cause_k
     }
     return false;
 }
+
+bool status_members_are_changing(const struct status_judgement *judged)
+{
+    const json_t *member;
+    size_t index;
+    if (judged->node != 0 || !judged->led) {
+        return false;
+    }
+    const struct status_row *leader = judged->best;
+    json_array_foreach(json_object_get(leader->json, "members"), index, member)
+    {
+        if (status_flag(member, "promote")) {
+            return true;
+        }
+    }
+    return status_flag(leader->json, "joint") ||
+           leader->commit < status_number(json_object_get(leader->json, "membership"), "index");
+}

@@ -150,6 +150,10 @@ void status_judge_node(const struct status_view *first, const struct status_view
  * previous poll; NULL: there was none. */
 bool status_is_stable(const struct status_judgement *before, const struct status_judgement *now);
 
+/* Returns whether the judged cluster has a promotion ahead, or a change of its members that is not committed. It may be
+ * healthy, but does not tolerate the faults yet that its list of members suggests. False if one node was judged. */
+bool status_members_are_changing(const struct status_judgement *judged);
+
 /* Return the name and the severity of a kind. */
 const char *status_cause_name(enum status_cause_kind kind);
 enum status_severity status_cause_severity(enum status_cause_kind kind);

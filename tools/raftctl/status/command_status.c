@@ -24,7 +24,9 @@ struct arguments {
 static const struct argp_option options[] = {
     {"json", 'j', NULL, 0, "Print the verdict and each server's full status as JSON", 0},
     {"node", 'n', "N", 0, "Check only this node: it must have caught up, and be in contact with a leader", 0},
-    {"wait", 'w', NULL, 0, "Wait until the cluster or node is healthy, at most for --timeout (default: 60s)", 0},
+    {"wait", 'w', NULL, 0,
+     "Wait until the node is healthy, or the cluster is and its new voters vote, at most for --timeout (default: 60s)",
+     0},
     {0},
 };
 
@@ -137,7 +139,13 @@ int command_status(int argc, char **argv)
         status_view_print(view, stdout);
         (void)printf("%s\n", verdict);
     }
+    const bool is_unfinished = arguments.waits && judged.healthy && status_members_are_changing(&judged);
+    if (is_unfinished) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "%s: the members are still changing after %g s: stop no voter yet, and wait again\n",
+                      argv[0], arguments.client.timeout_seconds);
+    }
     status_polls_clear(&polls);
     dgraft_client_close(client);
-    return judged.healthy ? EXIT_SUCCESS : EXIT_FAILURE;
+    return judged.healthy && !is_unfinished ? EXIT_SUCCESS : EXIT_FAILURE;
 }
