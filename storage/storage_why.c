@@ -119,7 +119,7 @@ enum dgraft_status dgraft_why_errno(struct dgraft_why *why, const struct dgraft_
 {
     const enum dgraft_status status = dgraft_why_running(why, disk, verb, name, error);
     if (error == -ENOSPC || error == -EDQUOT) {
-        dgraft_why_remedy(why, "; ", "make room on this file system, then start again");
+        dgraft_why_remedy(why, "; ", FILE_ERROR_ROOM_TEXT ", then start again");
     }
     return status;
 }

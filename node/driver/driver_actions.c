@@ -126,9 +126,9 @@ static void take_notice(struct dgraft_driver *driver, const struct dgraft_action
         break;
     case DGRAFT_NOTICE_DISK:
         dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "node %u: %s", driver->base.identity.node,
-                        notice->after != 0
-                            ? "its disk is short of room or slow, so it leaves leading to others if it can"
-                            : "its disk has room and answers in time again");
+                        notice->after != 0 ? "its disk is short of room or slow, or it lacks open files or memory, so "
+                                             "it leaves leading to others if it can"
+                                           : "its disk has room and answers in time again");
         break;
     }
     dgraft_base_call_notice(&driver->base, notice);

@@ -318,10 +318,12 @@ static void write_history(struct writer *out, const struct metrics_source *sourc
 
 static void write_faults(struct writer *out, const struct dgraft_driver_status *status)
 {
+    const bool lacks_room =
+        status->waits_for_room ? status->poisoned_why.code == DGRAFT_STATUS_FULL : status->lacks_room;
     begin(out, "fault", "1 while this node has the fault. Its log and its status name the remedy.");
     sample_with(out, "fault", "poisoned", status->poisoned);
     sample_with(out, "fault", "files_lost", status->files_lost);
-    sample_with(out, "fault", "disk_full", status->lacks_room || status->waits_for_room || status->room_is_short);
+    sample_with(out, "fault", "disk_full", lacks_room || status->room_is_short);
     sample_with(out, "fault", "disk_slow", status->core.disk_alarm && !status->lacks_room);
     sample_with(out, "fault", "damaged", status->core.repairing);
     sample_with(out, "fault", "recovering", status->core.recovering);

@@ -60,7 +60,8 @@ const char *dgraft_replica_options_fault(const struct dgraft_replica_options *op
                "too";
     }
     if (options->members == NULL && options->id > 1) {
-        return "`id` is set and `members` is not: give every member the list of all";
+        return dgraft_join_words("a member other than 1 needs ", dgraft_words()->members,
+                                 ": give every member the list of all");
     }
     if (options->election_timeout_ms != 0 && (options->election_timeout_ms < ELECTION_TIMEOUT_MIN_MS ||
                                               options->election_timeout_ms > ELECTION_TIMEOUT_MAX_MS)) {
@@ -92,8 +93,8 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
         }
         const struct dgraft_member *self = dgraft_members_find(replica->list, replica->id);
         if (self == NULL) {
-            (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "member %u is not in the list of members %s: correct `id`",
-                                 replica->id, options->members);
+            (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "member %u is not in the list of members %s: correct %s",
+                                 replica->id, options->members, dgraft_words()->id);
             return false;
         }
         replica->list_sum = dgraft_members_checksum(replica->list);
@@ -124,8 +125,8 @@ static bool compare_members(const struct dgraft_replica *replica, const struct d
     const char *directory = replica->program.directory;
     if (status->identity.node != replica->id) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                             "%s belongs to member %u, and this is member %u: correct %s or `id`", directory,
-                             status->identity.node, replica->id, dgraft_words()->directory);
+                             "%s belongs to member %u, and this is member %u: correct %s or %s", directory,
+                             status->identity.node, replica->id, dgraft_words()->directory, dgraft_words()->id);
         return false;
     }
     if (replica->list->count == 0 && status->members.count == 0 && status->core.repairing) {
@@ -137,8 +138,8 @@ static bool compare_members(const struct dgraft_replica *replica, const struct d
     }
     if (replica->list->count == 0 && status->members.count > 1) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                             "%s belongs to one of %u members: give each the list of all, in `members`", directory,
-                             status->members.count);
+                             "%s belongs to one of %u members: give each the list of all, in %s", directory,
+                             status->members.count, dgraft_words()->members);
         return false;
     }
     for (uint32_t i = 0; i < status->members.count && replica->list->count > 0; i++) {

@@ -29,7 +29,8 @@ static void explain_missing_directory(const struct dgraft_replica *replica, cons
             "%.200s is missing or empty, and the state has a `bookmark`: correct %s. If it is lost, %s",
             replica->program.directory, dgraft_words()->directory,
             facts->is_alone ? "keep the state, and " FROM_STATE_TEXT
-                            : "move the state aside and keep it, then start with an empty one and `directory_lost`");
+                            : dgraft_join_words("move the state aside and keep it, then start with an empty one and ",
+                                                dgraft_words()->directory_lost, ""));
     } else if (facts->copy == COPY_NOT_TRIED) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
     } else if (facts->copy == COPY_FAILED) {

@@ -335,7 +335,7 @@ groups:
         annotations:
           summary: >-
             Cluster {{ $labels.cluster }}: the disk of node {{ $labels.node }} will soon be full. Remedy: free some
-            space, but delete nothing in its directory.
+            space or inodes, but delete nothing in its directory.
 
       - alert: DgraftHistoryShort
         expr: >

@@ -5,6 +5,7 @@
 #include <dgraft/transport.h>
 
 #include <assert.h>
+#include <remedies.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -113,7 +114,7 @@ static enum dgraft_status check_address(const struct part *part, const char *beg
         return wrong(part,
                      "has an address that means any: write one at which the others reach the node; it may listen on "
                      "all of its own with %s",
-                     dgraft_advice("`listen`", "raftd --listen"));
+                     dgraft_advice(dgraft_words()->listen, "raftd --listen"));
     }
     const char *colon = end;
     for (const char *at = begin; at < end; at++) {

@@ -10,6 +10,8 @@
 #include <errno.h>
 #include <stdbool.h>
 
+#define FILE_ERROR_ROOM_TEXT "make room on this file system (for bytes or inodes: `df`, `df -i`)"
+
 struct file_error {
     enum dgraft_status status; /* FULL, READ_ONLY, NO_MEMORY or IO */
     const char *remedy;        /* valid as long as the program runs */
@@ -21,7 +23,7 @@ static inline struct file_error file_error_of(int error, const char *otherwise)
     switch (error) {
     case ENOSPC:
     case EDQUOT:
-        return (struct file_error){DGRAFT_STATUS_FULL, "make room on this file system"};
+        return (struct file_error){DGRAFT_STATUS_FULL, FILE_ERROR_ROOM_TEXT};
     case EFBIG:
         return (struct file_error){
             DGRAFT_STATUS_FULL,

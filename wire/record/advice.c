@@ -19,6 +19,11 @@ static const struct dgraft_words replica_words = {
     .timeout = "`timeout_ms`",
     .key = "`key_file`",
     .directory = "`directory`",
+    .id = "`id`",
+    .members = "`members`",
+    .listen = "`listen`",
+    .election_timeout = "`election_timeout_ms`",
+    .directory_lost = "`directory_lost`",
     .retry = "; the command may have been done: dgraft_replica_retry finds out"};
 
 static const struct dgraft_words *_Atomic words_in_use = &replica_words;

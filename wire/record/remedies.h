@@ -27,6 +27,11 @@ struct dgraft_words {
     const char *timeout;
     const char *key;
     const char *directory;
+    const char *id;
+    const char *members;
+    const char *listen;
+    const char *election_timeout;
+    const char *directory_lost;
     const char *retry; /* follows the report of a command that may have been done */
 };
 

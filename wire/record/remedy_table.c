@@ -9,10 +9,10 @@ static const struct row {
     bool replaces;             /* that one does */
 } table[TROUBLES] = {
     [TROUBLE_DOWN] = {.usual = "start it; if it runs, check its address and its network"},
-    [TROUBLE_MAJORITY_DOWN] = {.usual =
-                                   "start the members that are down, and check the network between those that run"},
+    [TROUBLE_MAJORITY_DOWN] = {.usual = "start the members that are down, and check that the network and firewalls let "
+                                        "UDP through between those that run"},
     [TROUBLE_CUT_OFF] = {.usual = "check the network and firewalls between them, in both directions"},
-    [TROUBLE_DISK_FULL] = {.usual = "free some space, but delete nothing in its directory"},
+    [TROUBLE_DISK_FULL] = {.usual = "free some space or inodes, but delete nothing in its directory"},
     [TROUBLE_STATE_FULL] =
         {.usual = "make room for its state or unlock it, but do not delete it; the member resumes by itself"},
     [TROUBLE_DISK_HANGS] = {.usual = "check the disk and the path to it"},

@@ -155,14 +155,13 @@ static void explain(const char *path, const char *line, size_t size, char *why, 
         (void)snprintf(
             why, why_bytes,
             "the key in %s is damaged: it should end with %u hexadecimal digits, all on one line, and a second key may "
-            "follow on the next; copy it again from another node",
+            "follow on the next; copy it again from where it was made",
             path, 2 * DGRAFT_KEY_BYTES);
     } else {
-        (void)snprintf(
-            why, why_bytes,
-            "%s %s: copy the cluster's key to it again, from another node; only for a new cluster, make a key "
-            "with `raftctl key new FILE`",
-            path, size == 0 ? "is empty" : "is not a key file");
+        (void)snprintf(why, why_bytes,
+                       "%s %s: copy the key that belongs there again, from where it was made; only for a new cluster, "
+                       "make a key with `raftctl key new FILE`",
+                       path, size == 0 ? "is empty" : "is not a key file");
     }
 }
 

@@ -420,14 +420,14 @@ static void look_at_trips(struct peers *peers)
     routes->far_looks = 2 * trip_ns > timeout_ns(peers) ? routes->far_looks + 1 : 0;
     if (routes->far_looks == FAR_LOOKS) {
         const unsigned long long trip_ms = trip_ns / NS_PER_MS;
-        dgraft_base_log(
-            peers->base, DGRAFT_LOG_WARNING,
-            "it takes %llu ms until a majority of the members answers, which is too long for an election "
-            "timeout of %llu ms: there may be no leader, or none that lasts. Start all nodes with "
-            "%s %llu%s",
-            trip_ms, (unsigned long long)(timeout_ns(peers) / NS_PER_MS),
-            dgraft_remedy("`election_timeout_ns` set to", "`election_timeout_ms` set to", "--election-timeout"),
-            (TIMEOUT_TRIPS * trip_ms + 99) / 100 * 100, dgraft_remedy("000000", "", ""));
+        dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
+                        "it takes %llu ms until a majority of the members answers, which is too long for an election "
+                        "timeout of %llu ms: there may be no leader, or none that lasts. Start all nodes with "
+                        "%s%s %llu%s",
+                        trip_ms, (unsigned long long)(timeout_ns(peers) / NS_PER_MS),
+                        dgraft_remedy("`election_timeout_ns`", dgraft_words()->election_timeout, "--election-timeout"),
+                        dgraft_remedy(" set to", " set to", ""), (TIMEOUT_TRIPS * trip_ms + 99) / 100 * 100,
+                        dgraft_remedy("000000", "", ""));
     }
 }
 

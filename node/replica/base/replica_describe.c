@@ -25,7 +25,8 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
     status->term = node.core.term;
     status->stands_in = node.stands_in;
     status->majority_lacks_room = node.majority_lacks_room;
-    status->lacks_room = node.lacks_room || node.waits_for_room || node.health == DGRAFT_HEALTH_NOT_STORED ||
+    const bool log_lacks_room = node.waits_for_room ? node.poisoned_why.code == DGRAFT_STATUS_FULL : node.lacks_room;
+    status->lacks_room = log_lacks_room || node.health == DGRAFT_HEALTH_NOT_STORED ||
                          (node.health == DGRAFT_HEALTH_STATE_LOST && atomic_load(&replica->batch.lacks_room));
     status->version = node.version;
     status->states_differ = node.comparison.states.members != 0 || node.wrong_from != 0;

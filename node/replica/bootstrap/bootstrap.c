@@ -186,8 +186,8 @@ static enum dgraft_status make_directory(const struct dgraft_replica *replica, c
     }
     return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                           "member %u has run before, with another directory than %s: name that one. If it is lost for "
-                          "good, set `directory_lost` for one start",
-                          replica->id, target.directory);
+                          "good, set %s for one start",
+                          replica->id, target.directory, dgraft_words()->directory_lost);
 }
 
 static bool check_start(const struct dgraft_replica *replica, struct deadline *deadline, struct dgraft_why *why)

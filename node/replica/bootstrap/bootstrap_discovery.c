@@ -215,8 +215,8 @@ static void take_answer(struct discovery *discovery, struct discovery_peer *peer
     } else if (!from_peer) {
         peer->reason = REASON_ADDRESS;
         (void)snprintf(peer->reason_text, sizeof peer->reason_text,
-                       "member %u answers there: correct the list, or `id` or `listen` of that member",
-                       frame->header.from);
+                       "member %u answers there: correct the list, or %s or %s of that member", frame->header.from,
+                       dgraft_words()->id, dgraft_words()->listen);
     } else if (asks_to_join(discovery->kind)) {
         discovery->outcome = DISCOVERY_ACCEPTED;
         discovery->accepted_by = answer->index;
@@ -339,8 +339,8 @@ void dgraft_discovery_explain(const struct discovery *discovery, struct dgraft_w
                              subject, id, peer->name.result.why);
     } else {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                             "%s, and member %u does not answer at %.80s: start it, or correct its address in the "
-                             "list; %s",
+                             "%s, and member %u does not answer at %.80s: start it, correct its address in the list, "
+                             "or let UDP through the firewalls; %s",
                              subject, id, peer->member->address,
                              discovery->stray[0] != 0 ? discovery->stray
                                                       : "either all have the same key, or none has one");

@@ -36,6 +36,9 @@ static bool is_allowed(struct client_engine *client, uint32_t kind, const uint8_
     }
     const bool is_done = ask.fate == CLIENT_DONE;
     CHECK(is_done || strstr(ask.why, "a callers' key allows only") != NULL, "kind %#x: %s", kind, ask.why);
+    const bool names_monitors = strstr(ask.why, "use the monitors' key") != NULL;
+    CHECK(is_done || names_monitors == (request_traits_of(kind).key == REQUEST_KEY_MONITOR), "kind %#x: %s", kind,
+          ask.why);
     dgraft_client_clear(&ask);
     return is_done;
 }

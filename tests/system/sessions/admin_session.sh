@@ -43,6 +43,8 @@ until_says '^snapshot-0' ls m1
 cp m1/snapshot-0* backup
 
 # A new member, and a new disk for it.
+until_fails 'no node answers.*your program.*UDP' "$raftctl" member add "2=$(at 2)"
+grep -q 'raftd\|format' err && die "member add advises raftd or format"
 expect 0 "$raftctl" format m2 --node 2 --join "$(at 1)"
 grep -q raftd out && die "format advises raftd"
 run 2 m2 "$two" d
@@ -112,4 +114,5 @@ for command in 'put key value' 'get key' snapshot 'member remove 1' 'backup stol
     # shellcheck disable=SC2086 # the command has several words
     until_fails 'only status and metrics' "$raftctl" $command --key monitor.key
 done
+until_fails "use the callers' key" "$raftctl" submit command --key monitor.key
 echo ok

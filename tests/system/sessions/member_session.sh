@@ -81,6 +81,7 @@ expect 0 "$raftctl" member promote 2
 says out 'such a member already'
 expect 0 "$raftctl" member add "3=$(at 3)" --learner
 expect 0 "$raftctl" member demote 3
+healthy # a learner that stays one is not waited for
 until_fails 'learner already' "$raftctl" member add "3=$(at 3)"
 until_fails 'voter already' "$raftctl" member add "2=$(at 2)" --learner
 suspend_processes "${pids[3]}"
@@ -89,7 +90,7 @@ until_fails 'not come further for 2 seconds' "$raftctl" member promote 3 --timeo
 says err 'catching up'
 [ -z "$(uniq -d err)" ] || die "the same progress is printed more than once"
 kill -CONT "${pids[3]}"
-until_says '^   3 .* voter *$' "$raftctl" member list
+healthy
 expect 0 "$raftctl" member list
 [ "$(grep -c ':[0-9]*  *voter' out)" -eq 3 ] || die "three voters are wanted"
 expect 0 "$raftctl" member list x

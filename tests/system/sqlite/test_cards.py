@@ -39,7 +39,7 @@ class Cards(Case):
                                 ("create", {"id": 1, "mode": "rw"}), ("create", {"id": 1, "mode": "ro"}),
                                 ("nolock", {"id": 1, "nolock": 1}), ("immutable", {"id": 1, "immutable": 1}),
                                 ("empty", {"id": 1, "members": ""}), ("`id`", {"members": MEMBERS}),
-                                ("key new", {"id": 1, "key": "missing"}), ("one line", {"members": "a%0Akey=b"})]:
+                                ("the path", {"id": 1, "key": "missing"}), ("one line", {"members": "a%0Akey=b"})]:
             self.refused(words, **settings)
         self.assertEqual(list(Path().iterdir()), [])
 

@@ -22,6 +22,16 @@ class Serve(Case):
     def await_member(self, worker, process):
         until("the handover", lambda: worker.status()["pid"] == process.pid)
 
+    def test_a_failed_start_names_the_options_of_serve(self):
+        for name, options, advice in [
+                ("a", ["--members", member_list(3)], "Give --id"),
+                ("b", ["--id", 4, "--members", member_list(3)], "correct --id"),
+                ("c", ["--id", 1, "--members", "1=0.0.0.0:7001"], "with --listen"),
+                ("d", ["--id", 1, "--key", "missing.key"], "check the path"),
+                ("e", ["--id", 1, "--members", member_list(3), "--first-start-ms", 1], "UDP")]:
+            serve = self.spawn(TOOL, "serve", name, *options, log=Path(f"{name}.log"))
+            until(advice, lambda: advice in serve.log())
+
     def test_a_program_hands_over_under_load_and_no_statement_fails(self):
         program = self.alone()
         guest = self.worker().open(guest=1)

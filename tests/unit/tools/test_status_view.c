@@ -160,13 +160,14 @@ Test(status_verdict, names_what_a_disk_lacks)
     } rows[] = {
         {"\"disk\":{\"lacks_room\":true},\"since\":{\"disk_ms\":240000}",
          "the disk of node 3 is short of room for its log or its next snapshot (for 4 min): "
-         "free some space, but delete nothing in its directory"},
+         "free some space or inodes, but delete nothing in its directory"},
         {"\"snapshots\":{\"failed\":3,\"last_failed\":true}",
          "node 3 could not store its last snapshot: read its log, and free some space if its disk is full; it tries "
          "again by itself, or at once after `raftctl snapshot --servers h:3`"},
         {"\"disk\":{\"slow\":true}", "the disk of node 3 hangs in a write: check the disk and the path to it" FRAGILE},
         {"\"disk\":{\"waits_for_room\":true},\"poisoned\":\"no space\"",
-         "the disk of node 3 is full: free some space, but delete nothing in its directory" FRAGILE},
+         "the disk of node 3 is full or out of inodes: free some space or inodes, but delete nothing in its "
+         "directory" FRAGILE},
         {"\"disk\":{\"waits_for_room\":true,\"other_shortage\":true},\"poisoned\":\"too many open files\"",
          "node 3 takes no part: too many open files" FRAGILE},
     };

@@ -81,23 +81,43 @@ bool cli_card_find_replica(const char *path, char replica[PATH_MAX])
            access(replica, F_OK) == 0;
 }
 
+#define COMMAND_WORDS                                                                                                  \
+    .replace =                                                                                                         \
+        "`" CLI_CARD_PROGRAM " serve --as-owner --directory-lost CARD` (without the old " CLI_CARD_REPLICA_NAME "/)",  \
+    .rescue = "`" CLI_CARD_PROGRAM " restore CARD NEW --accept-loss`", .restore = "`" CLI_CARD_PROGRAM " restore`",    \
+    .restore_to = "`" CLI_CARD_PROGRAM " restore CARD NEW --to ",                                                      \
+    .restore_wrong = "give a `raftctl backup --force` to `" CLI_CARD_PROGRAM " restore --accept-suspect`",             \
+    .add_member = "`raftctl member add`", .accept_loss = "--accept-loss", .accept_suspect = "--accept-suspect",        \
+    .directory = "the path", .retry = ""
+
+static const struct dgraft_words setting_words = {COMMAND_WORDS,
+                                                  .timeout = "`wait_ms`",
+                                                  .key = "`key`",
+                                                  .id = "`id`",
+                                                  .members = "`members`",
+                                                  .listen = "`listen`",
+                                                  .election_timeout = "`election_timeout_ms`",
+                                                  .directory_lost = "directory_lost=1"};
+
+static const struct dgraft_words option_words = {COMMAND_WORDS,
+                                                 .timeout = "`wait_ms`",
+                                                 .key = "--key",
+                                                 .id = "--id",
+                                                 .members = "--members",
+                                                 .listen = "--listen",
+                                                 .election_timeout = "--election-timeout-ms",
+                                                 .directory_lost = "--directory-lost"};
+
 void cli_card_use_words(void)
 {
-    static const struct dgraft_words words = {
-        .replace = "`" CLI_CARD_PROGRAM
-                   " serve --as-owner --directory-lost CARD` (without the old " CLI_CARD_REPLICA_NAME "/)",
-        .rescue = "`" CLI_CARD_PROGRAM " restore CARD NEW --accept-loss`",
-        .restore = "`" CLI_CARD_PROGRAM " restore`",
-        .restore_to = "`" CLI_CARD_PROGRAM " restore CARD NEW --to ",
-        .restore_wrong = "give a `raftctl backup --force` to `" CLI_CARD_PROGRAM " restore --accept-suspect`",
-        .add_member = "`raftctl member add`",
-        .accept_loss = "--accept-loss",
-        .accept_suspect = "--accept-suspect",
-        .timeout = "`wait_ms`",
-        .key = "`key`",
-        .directory = "the path",
-        .retry = ""};
-    dgraft_use_words(&words);
+    if (dgraft_words() != &option_words) {
+        dgraft_use_words(&setting_words);
+    }
+}
+
+void cli_card_use_options(void)
+{
+    dgraft_use_words(&option_words);
 }
 
 void cli_card_note_program(const char *program)

@@ -34,7 +34,10 @@ bool cli_card_find_replica(const char *path, char replica[PATH_MAX]);
 /* From now on, this process's messages name the commands for an SQLite member. */
 void cli_card_use_words(void);
 
-/* Does that if `program`, from a status or a directory, is the name of SQLite's members. It may be NULL. */
+/* The same, but they name the options of dgraft-sqlite instead of the settings, even after cli_card_use_words. */
+void cli_card_use_options(void);
+
+/* Calls cli_card_use_words if `program`, from a status or a directory, is the name of SQLite's members. It may be NULL. */
 void cli_card_note_program(const char *program);
 
 #endif

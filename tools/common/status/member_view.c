@@ -66,6 +66,12 @@ void member_view_parse(const json_t *json, struct member_view *view)
     (void)cli_escape_text(status_string(json, "store", ""), view->store, sizeof(view->store));
 }
 
+/* replica.h gives all its clusters this name. */
+bool member_view_is_replica(const struct member_view *view)
+{
+    return !view->raftd && strcmp(view->cluster, "replica") == 0;
+}
+
 /* Parses a status and releases it. Returns false if no status arrived. */
 static bool consume_status(json_t *json, struct member_view *view)
 {

@@ -49,6 +49,9 @@ struct member_view {
 /* Reads a status, which may be NULL or contain anything. */
 void member_view_parse(const json_t *json, struct member_view *view);
 
+/* Returns whether the server is a program on replica.h. */
+bool member_view_is_replica(const struct member_view *view);
+
 /* Parses the answer to a DGRAFT_ADMIN_STATUS. Returns false if it is not valid. */
 bool member_view_read(const struct client_request *ask, struct member_view *view);
 

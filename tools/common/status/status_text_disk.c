@@ -43,7 +43,7 @@ void status_text_disk(struct line *line, const struct status_judgement *judged, 
         return;
     }
     line_add(line, "; the disk of node %" PRIu64 " %s", cause->node,
-             cause->kind == STATUS_CAUSE_DISK_FULL    ? "is full"
+             cause->kind == STATUS_CAUSE_DISK_FULL    ? "is full or out of inodes"
              : cause->kind == STATUS_CAUSE_DISK_SHORT ? "is short of room for its log or its next snapshot"
                                                       : "hangs in a write");
     line_add_since(line, cause->since_ms);

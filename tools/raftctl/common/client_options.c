@@ -136,7 +136,7 @@ struct client_engine *client_open(const char *program, const struct client_optio
     if (has_callers_key(client->key_file)) { /* members would refuse the status, as if `admin` were off */
         (void)fprintf(stderr,
                       "%s: %s has a callers' key, which allows only `raftctl submit` and `raftctl query`: give the "
-                      "clients' key\n",
+                      "monitors' key for the status, and the clients' key for anything else\n",
                       program, cli_escape_text(client->key_file, escaped, sizeof(escaped)));
         *exit_code = EXIT_MISUSE;
         return NULL;

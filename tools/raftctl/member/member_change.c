@@ -13,27 +13,47 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define FIREWALL_TEXT ". If it runs, check that firewalls let UDP through"
+
 static bool is_ipc(const char *address)
 {
     return strncmp(address, "ipc://", 6) == 0;
 }
 
-static const char *join_advice(void)
+static const char *join_advice(const struct member_view *cluster)
 {
-    return dgraft_words()->replace != NULL ? "; keep its files, and make a new member with `" CLI_CARD_PROGRAM " serve`"
-                                           : "; keep its directory, and make a new one with `raftctl format --join`";
+    if (dgraft_words()->replace != NULL) {
+        return "; keep its files, and make a new member with `" CLI_CARD_PROGRAM " serve`";
+    }
+    if (member_view_is_replica(cluster)) {
+        return "; keep its directory, and start it with a new one, and with the present members and itself in "
+               "`members`";
+    }
+    return "; keep its directory, and make a new one with `raftctl format --join`";
 }
 
 /* Prints how to start a new member at whose address nothing answers. */
-static void warn_silent(const char *program, const char *key_file, const struct member_change *change)
+static void warn_silent(const char *program, struct client_engine *client, const char *key_file,
+                        const struct member_change *change)
 {
     char shown[DGRAFT_ADDRESS_TEXT_BYTES];
     char key[1024 + 8];
+    struct member_view cluster;
+    const bool is_replica = member_view_of_any(client, &cluster) && member_view_is_replica(&cluster);
     (void)cli_escape_text(change->address, shown, sizeof(shown));
     if (dgraft_words()->replace != NULL) {
+        (void)fprintf(
+            stderr,
+            "%s: no node answers at %s; start it there with `" CLI_CARD_PROGRAM " serve CARD --id %" PRIu64
+            " --members LIST --key KEY`, whose list has the present members and this one, and no others" FIREWALL_TEXT
+            "\n",
+            program, shown, change->node);
+        return;
+    }
+    if (is_replica) {
         (void)fprintf(stderr,
-                      "%s: no node answers at %s; start it there with `" CLI_CARD_PROGRAM " serve CARD --id %" PRIu64
-                      " --members LIST --key KEY`, whose list has the present members and this one, and no others\n",
+                      "%s: no node answers at %s; start your program there with `id` %" PRIu64
+                      ", and with the present members and this one in `members`" FIREWALL_TEXT "\n",
                       program, shown, change->node);
         return;
     }
@@ -41,7 +61,7 @@ static void warn_silent(const char *program, const char *key_file, const struct 
         stderr,
         "%s: no node answers at %s; make its directory with `raftctl format DIR --node %" PRIu64
         " --join SERVERS`, and start it (raftd: `raftd DIR --listen %s%s%s`). If it has --listen-clients, add "
-        "that address to --servers\n",
+        "that address to --servers" FIREWALL_TEXT "\n",
         program, shown, change->node, shown, is_ipc(change->address) ? " --carrier bus --listen-clients HOST:PORT" : "",
         client_raftd_key(key_file, key, sizeof(key)));
 }
@@ -88,7 +108,7 @@ bool member_change_check_address(const char *program, struct client_engine *clie
         return false;
     }
     if (!change->answers && !change->apart) {
-        warn_silent(program, key_file, change);
+        warn_silent(program, client, key_file, change);
         return false;
     }
     if (change->answers && moves) { /* the leader itself may have moved there, where the other members do not know it */
@@ -105,13 +125,13 @@ bool member_change_check_address(const char *program, struct client_engine *clie
         (void)member_view_no_leader(program, client);
     } else if (strcmp(there.cluster_id, cluster.cluster_id) != 0) {
         (void)fprintf(stderr, "%s: node %" PRIu64 " at %s belongs to another cluster, %s%s\n", program, node, shown,
-                      there.cluster_id, moves ? "" : join_advice());
+                      there.cluster_id, moves ? "" : join_advice(&cluster));
     } else if (!moves && is_stranger(&there, &cluster)) {
         (void)fprintf(stderr,
                       "%s: node %" PRIu64
                       " at %s has the data of another cluster with the same name, or left this one long "
                       "ago%s\n",
-                      program, node, shown, join_advice());
+                      program, node, shown, join_advice(&cluster));
     } else if (!moves && there.understands < cluster.version) {
         (void)fprintf(stderr,
                       "%s: node %" PRIu64 " at %s is too old: it understands version %" PRIu64
@@ -126,7 +146,8 @@ bool member_change_check_address(const char *program, struct client_engine *clie
                       "%s: the disk at %s is not that of node %" PRIu64
                       "; stop it, keep its directory, and start a copy of the node's "
                       "directory there, or one made with %s\n",
-                      program, shown, node, DGRAFT_WORDED("", replace, "", usual));
+                      program, shown, node,
+                      DGRAFT_WORDED("", replace, "", member_view_is_replica(&cluster) ? "`directory_lost`" : usual));
     } else {
         change->store = moves ? 0 : strtoull(there.store, NULL, 16);
         return true;

@@ -9,7 +9,8 @@ const struct cli_subcommand member_subcommands[] = {
     {"add", "N=HOST:PORT", "lw",
      "Adds node N to a running cluster. It begins as a learner, and becomes a voter when it has caught up."
      "\vFirst make its directory with `raftctl format --join`, and start raftd or your program on it, with the "
-     "cluster's key if there is one. The command waits until the node votes, and gives up if it makes no progress for "
+     "cluster's key if there is one; with replica.h, only start it with itself added to `members`. The command waits "
+     "until the node votes, and gives up if it makes no progress for "
      "30 seconds, or for --timeout. To replace a member's lost disk, use `raftctl format --replace` instead.\n"
      "" CHANGE_EXIT_HELP "\n\n"
      "Examples:\n"

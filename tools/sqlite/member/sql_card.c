@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -134,15 +135,21 @@ unsigned sql_card_member_count(const struct sql_card *card)
 /* An empty value is usually an unset variable, and would make a database that is not replicated. */
 bool sql_card_check_new(const struct sql_card *card, struct sql_why *why)
 {
+    const struct dgraft_words *words = dgraft_words();
     const char *key = sql_card_text(card, SQL_SETTING_KEY);
     if (card->values[SQL_SETTING_MEMBERS] != NULL && sql_card_text(card, SQL_SETTING_MEMBERS) == NULL) {
-        return SQL_FAIL(why, false, "`members` is empty: list all members, or give only `id` for a single one");
+        return SQL_FAIL(why, false, "%s is empty: list all members, or give only %s for a single one", words->members,
+                        words->id);
     }
     if (sql_card_member_count(card) > 1 && sql_card_text(card, SQL_SETTING_ID) == NULL) {
-        return SQL_FAIL(why, false, "which of the members is this? Give `id`");
+        return SQL_FAIL(why, false, "which of the members is this? Give %s", words->id);
     }
-    return key == NULL || eaccess(key, R_OK) == 0 ||
-           SQL_FAIL(why, false, "cannot read the key %s: %s; `raftctl key new` makes one", key, strerror(errno));
+    if (key == NULL || eaccess(key, R_OK) == 0) {
+        return true;
+    }
+    const int error = errno;
+    return SQL_FAIL(why, false, "cannot read the key %s: %s; %s", key, strerror(error),
+                    error == EACCES ? "give this user access to it" : "check the path, or copy the members' key there");
 }
 
 void sql_card_warn(const struct sql_card *card, const char *path)

@@ -248,7 +248,7 @@ static void warn_of_risks(const struct sql_member *member, const struct sql_card
     if (sql_card_text(card, SQL_SETTING_MEMBERS) != NULL && sql_card_text(card, SQL_SETTING_KEY) == NULL) {
         sql_log(SQLITE_WARNING, member->path,
                 "there is no key, so anybody who reaches this member's port can read and change the database: give all "
-                "members one (`raftctl key new FILE`, and the setting `key`)");
+                "members one (`raftctl key new FILE`, and the setting `key` or --key)");
     }
 }
 

@@ -245,7 +245,7 @@ int main(int argc, char **argv)
     argp_program_version_hook = print_version;
     cli_parse(&argp, argc - 1, argv + 1, NULL);
     sql_log_to(print_line);
-    cli_card_use_words();
+    cli_card_use_options();
     if (!command->run(&arguments, &why)) {
         sql_log(SQLITE_ERROR, command->path_count > 0 ? arguments.paths[0] : command->name, why.text);
         return EXIT_FAILURE;

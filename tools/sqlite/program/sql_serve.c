@@ -128,7 +128,7 @@ static bool check_settings(const struct sql_start *start, struct sql_why *why)
     const unsigned id = sql_card_number(&corrected, SQL_SETTING_ID);
     const unsigned started_as = sql_card_number(&card, SQL_SETTING_STARTED);
     valid = valid && (started_as == 0 || started_as == id ||
-                      SQL_FAIL(why, false, "this is the database of member %u: correct `id`", started_as));
+                      SQL_FAIL(why, false, "this is the database of member %u: correct --id", started_as));
     valid =
         valid && (key == NULL || dgraft_keys_read(key, &keys[0], &keys[1], why->text, sizeof why->text) == DGRAFT_OK);
     valid = valid && (list == NULL || dgraft_members_parse(list, &members, why->text, sizeof why->text) == DGRAFT_OK);

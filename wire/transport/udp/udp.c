@@ -4,6 +4,7 @@
 
 #include <dgraft/advice.h>
 #include <errno.h>
+#include <remedies.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,11 +57,13 @@ void dgraft_udp_names_take(struct dgraft_udp *udp)
         if (id == udp->self) {
             dgraft_udp_listen_move(udp, &address);
         } else if (address.size == 0) {
-            report_family(udp, id,
-                          udp->family == AF_INET ? dgraft_advice("set this node's `listen` to [::]:PORT",
-                                                                 "start this node with --listen [::]:PORT")
-                                                 : dgraft_advice("set this node's `listen` to 0.0.0.0:PORT",
-                                                                 "start this node with --listen 0.0.0.0:PORT"));
+            report_family(
+                udp, id,
+                udp->family == AF_INET
+                    ? dgraft_advice(dgraft_join_words("set this node's ", dgraft_words()->listen, " to [::]:PORT"),
+                                    "start this node with --listen [::]:PORT")
+                    : dgraft_advice(dgraft_join_words("set this node's ", dgraft_words()->listen, " to 0.0.0.0:PORT"),
+                                    "start this node with --listen 0.0.0.0:PORT"));
         } else {
             place(udp, id, &address);
         }

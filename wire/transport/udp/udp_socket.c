@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/udp.h>
+#include <remedies.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -127,10 +128,11 @@ static void miss_address(struct dgraft_udp *udp)
                               "leads to an address of this host",
                               text, udp->listen_name);
         } else {
-            dgraft_udp_report(udp,
-                              "this host has lost the address %s, so nobody reaches this node: give the host that "
-                              "address again, or restart this node with %s",
-                              text, dgraft_advice("another `listen`", "--listen HOST:PORT"));
+            dgraft_udp_report(
+                udp,
+                "this host has lost the address %s, so nobody reaches this node: give the host that "
+                "address again, or restart this node with %s",
+                text, dgraft_advice(dgraft_join_words("another ", dgraft_words()->listen, ""), "--listen HOST:PORT"));
         }
     }
     if (udp->listen_name != NULL && udp->self != 0) {

@@ -174,6 +174,15 @@ Test(metrics, each_fault_has_its_own_sample)
     EXPECT(written("refused_frames_total", ",reason=\"KEY\""), 7);
 }
 
+Test(metrics, a_lack_of_descriptors_is_no_full_disk)
+{
+    status.poisoned = status.lacks_room = status.waits_for_room = true;
+    status.poisoned_why.code = DGRAFT_STATUS_IO;
+    EXPECT(written("fault", ",fault=\"disk_full\""), 0);
+    status.poisoned_why.code = DGRAFT_STATUS_FULL;
+    EXPECT(written("fault", ",fault=\"disk_full\""), 1);
+}
+
 Test(metrics, both_majorities_of_a_joint_membership_must_survive)
 {
     status.identity.node = 1;
