@@ -56,6 +56,14 @@ stop KILL 2
 expect 0 "$raftctl" format m2b --node 2 --replace "$(at 1)"
 run 2 m2b "$two" e
 has 2 abcde
+
+# A member moves, as docs/members.md says: all start again with the corrected list.
+stop KILL 2
+run 2 m2b "$one,2=$(at 9)" ''
+stop KILL 1
+run 1 m1 "$one,2=$(at 9)" ''
+healthy
+until_says "^   2  $(at 9) " "$raftctl" member list
 expect 0 "$raftctl" member remove 2
 stop KILL 2
 stop KILL 1
