@@ -44,7 +44,7 @@ cp m1/snapshot-0* backup
 
 # A new member, and a new disk for it.
 until_fails 'no node answers.*your program.*UDP' "$raftctl" member add "2=$(at 2)"
-grep -q 'raftd\|format' err && die "member add advises raftd or format"
+grep -q raftd err && die "member add advises raftd"
 expect 0 "$raftctl" format m2 --node 2 --join "$(at 1)"
 grep -q raftd out && die "format advises raftd"
 run 2 m2 "$two" d

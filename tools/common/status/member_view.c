@@ -66,7 +66,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
     (void)cli_escape_text(status_string(json, "store", ""), view->store, sizeof(view->store));
 }
 
-/* replica.h gives all its clusters this name. */
+/* replica.h gives this name to every cluster that it makes. */
 bool member_view_is_replica(const struct member_view *view)
 {
     return !view->raftd && strcmp(view->cluster, "replica") == 0;

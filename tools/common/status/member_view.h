@@ -49,7 +49,7 @@ struct member_view {
 /* Reads a status, which may be NULL or contain anything. */
 void member_view_parse(const json_t *json, struct member_view *view);
 
-/* Returns whether the server is a program on replica.h. */
+/* Returns whether the server is known to be a program on replica.h. It is not if raftctl has named the cluster. */
 bool member_view_is_replica(const struct member_view *view);
 
 /* Parses the answer to a DGRAFT_ADMIN_STATUS. Returns false if it is not valid. */

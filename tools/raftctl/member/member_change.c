@@ -39,7 +39,7 @@ static void warn_silent(const char *program, struct client_engine *client, const
     char shown[DGRAFT_ADDRESS_TEXT_BYTES];
     char key[1024 + 8];
     struct member_view cluster;
-    const bool is_replica = member_view_of_any(client, &cluster) && member_view_is_replica(&cluster);
+    const bool is_program = member_view_of_any(client, &cluster) && !cluster.raftd;
     (void)cli_escape_text(change->address, shown, sizeof(shown));
     if (dgraft_words()->replace != NULL) {
         (void)fprintf(
@@ -50,11 +50,12 @@ static void warn_silent(const char *program, struct client_engine *client, const
             program, shown, change->node);
         return;
     }
-    if (is_replica) {
+    if (is_program) {
+        const char *node_h = " (replica.h), or on a directory from `raftctl format --join` (node.h)";
         (void)fprintf(stderr,
-                      "%s: no node answers at %s; start your program there with `id` %" PRIu64
-                      ", and with the present members and this one in `members`" FIREWALL_TEXT "\n",
-                      program, shown, change->node);
+                      "%s: no node answers at %s; start your program there as member %" PRIu64
+                      ", with the present members and this one in `members`%s" FIREWALL_TEXT "\n",
+                      program, shown, change->node, member_view_is_replica(&cluster) ? "" : node_h);
         return;
     }
     (void)fprintf(
