@@ -191,7 +191,8 @@ static bool make_core(struct host *host, dgraft_node_id id)
 {
     struct dgraft_config config;
     dgraft_config_defaults(&config, id);
-    config.seed = host->store.head.starts << 8 | id; /* differs between nodes, and is new at every start */
+    /* This differs between nodes, and is new at every start, even though a new disk counts its starts from 1 again. */
+    config.seed = (host->store.head.disk_id + host->store.head.starts) << 8 | id;
     config.members_max = HOST_MEMBERS_MAX;
     config.runs_max = LOG_ENTRIES_MAX + 1;
     config.inflight_max = 4;
@@ -246,13 +247,17 @@ void host_start(struct host *host, dgraft_node_id id, const struct host_program 
 {
     memset(host, 0, sizeof *host);
     host->program = *program;
-    if (!host_require(host, store_open(&host->store, medium), "the medium has failed, or is not formatted") ||
+    if (!host_require(host, store_open(&host->store, medium),
+                      "the medium has failed, is damaged, or is not formatted") ||
         !make_core(host, id)) {
         return;
     }
     if (host->store.head.snapshot.size > 0) {
         snapshots_load(host);
     }
+    /* Without room for a snapshot, each restart would add an election's entry to the log, until that is full. */
+    host_require(host, host->failure == NULL && store_write_draft(&host->store, 0, host->state_bytes, STATE_BYTES_MAX),
+                 "cannot write a snapshot: the medium has failed");
     step_start(host);
 }
 
@@ -292,6 +297,8 @@ void host_receive(struct host *host, const uint8_t *bytes, size_t size)
     host_step(host, (struct dgraft_event){.kind = DGRAFT_EVENT_RECEIVE, .u.receive = packet.message}, &packet);
     if (packet.message.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
         snapshots_adopt_if_complete(host, &packet.membership);
+    } else if (packet.message.type == DGRAFT_MESSAGE_SNAPSHOT_ACK) {
+        snapshots_note_ack(host);
     }
 }
 

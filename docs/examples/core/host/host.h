@@ -1,5 +1,5 @@
 /* A complete node around dgraft's core: elections, commands, linearizable reads, snapshots, changes of members, and
- * restart. It uses no heap, threads or C library. It does not repair damaged data.
+ * restart. It uses no heap, threads or C library. It detects damaged data, but does not repair it.
  *
  *     static struct host host;
  *     store_format(&host.store, &medium, random_disk_id, voters);   only before the first start
@@ -23,8 +23,9 @@
 
 enum host_outcome {
     HOST_DONE = 1, /* a command was just applied here, a change is committed, or the state may be read now */
-    HOST_NOT_DONE, /* it has had no effect, and never will: try again, or at `leader` */
-    HOST_UNKNOWN   /* it may have taken effect, or may still do so */
+    HOST_NOT_DONE, /* it has had no effect, and never will: try again, at `leader` or another member */
+    HOST_UNKNOWN,  /* it may have taken effect, or may still do so */
+    HOST_INVALID   /* no effect, and do not try again: the command is too large, or the change is impossible */
 };
 
 /* What your program supplies. None of these may call a function of the host. */
@@ -71,6 +72,8 @@ struct host {
     uint64_t unsynced_seq; /* of the newest write that the core does not know to be durable; 0: none */
     struct dgraft_snapshot receiving;
     uint64_t received_bytes;
+    dgraft_time_ns first_ack_ns;  /* of a SNAPSHOT_ACK since the last snapshot was made; 0: none */
+    dgraft_time_ns hold_until_ns; /* no snapshot is made before this time */
     struct request requests[REQUESTS_MAX];
     struct dgraft_event answers[ANSWERS_MAX]; /* a ring of the events that answer actions */
     uint32_t answers_queued;
@@ -80,7 +83,8 @@ struct host {
     _Alignas(max_align_t) uint8_t actions_memory[24 * 1024];
 };
 
-/* Starts node `id` from a formatted medium. This is also the way to go on after a failure. */
+/* Starts node `id` from a formatted medium. This is also the way to go on after a failure. If the medium is damaged,
+ * replace it as a lost disk. */
 void host_start(struct host *host, dgraft_node_id id, const struct host_program *program, const struct medium *medium);
 
 /* Handles a packet from another node. Invalid ones are ignored. */
@@ -96,7 +100,8 @@ void host_submit(struct host *host, uint64_t request_id, const void *command, si
 void host_read(struct host *host, uint64_t request_id);
 
 /* Adds a node that was formatted to join, with the disk id that it was given. It becomes a voter once it has caught up.
- * To replace a lost disk, remove the member, format the new disk, and add the member again. */
+ * To replace a lost disk, remove the member, format the new disk, and add the member again. After UNKNOWN, repeat the
+ * request: a change that has already been made is DONE. */
 void host_add_member(struct host *host, uint64_t request_id, dgraft_node_id id, uint64_t disk_id);
 void host_remove_member(struct host *host, uint64_t request_id, dgraft_node_id id);
 

@@ -1,8 +1,8 @@
 /* What the store needs from a disk: four areas, such as four files or four partitions of a flash chip.
  *
  * The store writes each byte at most once between two erases. Bytes that were not written since the last erase may read
- * as any constant. A crash may lose any part of the writes since the last sync, and may leave an erase half done. Synced
- * bytes must never change. Each function returns false if it failed; the node then stops. */
+ * as any constant. A crash may lose any part of the writes since the last sync, and may leave an erase half done. If
+ * synced bytes change, the node may refuse to start. Each function returns false if it failed; the node then stops. */
 #ifndef HOST_MEDIUM_H
 #define HOST_MEDIUM_H
 

@@ -18,6 +18,7 @@ void host_answer(struct host *host, struct dgraft_event event);
 /* host_snapshots.c */
 
 void snapshots_make_if_due(struct host *host);
+void snapshots_note_ack(struct host *host);
 void snapshots_load(struct host *host);
 bool snapshots_fill_chunk(struct host *host, struct packet *packet);
 void snapshots_store_chunk(struct host *host, const struct dgraft_action_snapshot_store *chunk, const uint8_t *bytes);

@@ -21,30 +21,26 @@ static struct request *find_request(struct host *host, uint64_t id)
     return NULL;
 }
 
-static void refuse_request(struct host *host, uint64_t id)
-{
-    host->program.finish(host->program.context, id, HOST_NOT_DONE);
-}
-
-/* Returns false, and refuses the request, if too many are under way. */
+/* Returns false, and refuses the request, if too many are under way, or if the log has no room for it. Half of the log
+ * is kept for the entries that leaders append by themselves. */
 static bool begin_request(struct host *host, uint64_t id, enum request_kind kind)
 {
+    const bool has_room = kind == REQUEST_READ || host->store.last - host->store.compacted.index < LOG_ENTRIES_MAX / 2;
     for (struct request *request = host->requests; request < host->requests + REQUESTS_MAX; request++) {
-        if (request->kind == REQUEST_FREE && host->failure == NULL) {
+        if (request->kind == REQUEST_FREE && has_room && host->failure == NULL) {
             const dgraft_time_ns now_ns = host->program.now_ns(host->program.context);
             *request = (struct request){.kind = kind, .id = id, .deadline_ns = now_ns + REQUEST_TIMEOUT_NS};
             return true;
         }
     }
-    refuse_request(host, id);
+    host->program.finish(host->program.context, id, HOST_NOT_DONE);
     return false;
 }
 
 void host_submit(struct host *host, uint64_t request_id, const void *command, size_t size)
 {
-    /* Half of the log is kept for the entries that leaders append by themselves. */
-    if (size > COMMAND_BYTES_MAX || host->store.last - host->store.compacted.index >= LOG_ENTRIES_MAX / 2) {
-        refuse_request(host, request_id);
+    if (size > COMMAND_BYTES_MAX) {
+        host->program.finish(host->program.context, request_id, HOST_INVALID);
         return;
     }
     struct packet packet = {.entries[0].head = {.kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = (uint32_t)size}};
@@ -74,18 +70,24 @@ static struct dgraft_membership members_without(const struct host *host, dgraft_
         .voters = now->voters & others, .learners = now->learners & others, .promote = now->promote & others};
 }
 
+static struct dgraft_membership members_with(const struct host *host, dgraft_node_id id, uint64_t disk_id)
+{
+    const struct dgraft_membership *now = dgraft_core_membership(host->core);
+    struct dgraft_membership target = {.voters = now->voters, .learners = now->learners, .promote = now->promote};
+    if (dgraft_node_id_valid(id) && !dgraft_node_set_has(dgraft_membership_all(now), id)) {
+        target.learners |= dgraft_node_set_of(id);
+        target.promote |= dgraft_node_set_of(id);
+        target.stores[dgraft_membership_slot(&target, id)] = disk_id;
+    } else if (!dgraft_node_id_valid(id) || dgraft_membership_store(now, id) != disk_id) {
+        target.voters = 0; /* no such id, or a member with another disk: the core of a leader answers INVALID */
+    }
+    return target;
+}
+
 void host_add_member(struct host *host, uint64_t request_id, dgraft_node_id id, uint64_t disk_id)
 {
-    if (host->failure != NULL || !dgraft_node_id_valid(id) ||
-        dgraft_node_set_has(dgraft_membership_all(dgraft_core_membership(host->core)), id)) {
-        refuse_request(host, request_id);
-        return;
-    }
-    struct dgraft_event_change change = {.id = request_id, .target = members_without(host, id)};
-    change.target.learners |= dgraft_node_set_of(id);
-    change.target.promote |= dgraft_node_set_of(id);
-    change.target.stores[dgraft_membership_slot(&change.target, id)] = disk_id;
     if (begin_request(host, request_id, REQUEST_CHANGE)) {
+        const struct dgraft_event_change change = {.id = request_id, .target = members_with(host, id, disk_id)};
         host_step(host, (struct dgraft_event){.kind = DGRAFT_EVENT_CHANGE, .u.change = change}, NULL);
     }
 }
@@ -119,6 +121,8 @@ void requests_take_outcome(struct host *host, const struct dgraft_action_outcome
     }
     if (outcome->outcome == DGRAFT_OUTCOME_DONE) {
         finish_request(host, request, HOST_DONE);
+    } else if (outcome->outcome == DGRAFT_OUTCOME_INVALID) {
+        finish_request(host, request, HOST_INVALID);
     } else if (is_open && request->kind == REQUEST_CHANGE) {
         finish_request(host, request, HOST_UNKNOWN);
     } else {

@@ -1,5 +1,5 @@
 /* One run for each seed: ten seconds of clients, changes of members and faults, and then a calm, in which every member
- * must catch up and answer. Time advances in steps of a millisecond. */
+ * must catch up and answer. At the end each disk is damaged. Time advances in steps of a millisecond. */
 #include "host_sim.h"
 
 #include <stdio.h>
@@ -33,6 +33,7 @@ static struct {
     dgraft_node_id removed;
     uint32_t calm_request; /* the first request in the calm; 0 before it */
     uint32_t final_read;   /* the first request after a command was done in the calm; 0 before that */
+    bool has_damage;
     uint32_t done[REQUEST_CHANGE + 1];
     uint32_t crashes;
     uint32_t installs;
@@ -50,7 +51,8 @@ uint32_t sim_random(uint32_t bound)
 void sim_require(bool condition, dgraft_node_id node, const char *rule)
 {
     if (!condition) {
-        printf("seed %lu, %lu ms, node %u: FAILED: %s\n", run.seed, (unsigned long)run.now_ms, (unsigned)node, rule);
+        printf("seed %lu, %lu ms, node %u: FAILED: %s%s\n", run.seed, (unsigned long)run.now_ms, (unsigned)node, rule,
+               run.has_damage ? ", after a bit has flipped on its disk" : "");
         exit(1);
     }
 }
@@ -175,7 +177,6 @@ static void start_node(struct node *node)
     node->is_running = true;
     node->started_ms = run.now_ms;
     host_start(&node->host, node->id, &program, &medium);
-    notice_failure(node);
 }
 
 /* Delivers the packets that are due, and polls most nodes. The others leave their writes unsynced a little longer. */
@@ -195,6 +196,7 @@ static void run_nodes(void)
         }
         if (!node->is_running && run.now_ms >= node->restart_ms) {
             start_node(node);
+            notice_failure(node);
         }
         if (node->is_running && sim_random(4) != 0) {
             host_poll(&node->host);
@@ -335,6 +337,12 @@ static void run_seed(unsigned long seed)
         sim_require(run.now_ms < STORM_MS + CALM_MS, 0, "after the faults, the cluster commits and every member reads");
         run_clients();
         run_nodes();
+    }
+    run.has_damage = true;
+    for (struct node *node = &nodes[1]; node <= &nodes[SIM_NODES]; node++) {
+        disk_crash(node->id);
+        disk_damage(node->id);
+        start_node(node); /* it may refuse to start; if it does start, the rules of a restart hold */
     }
     printf("seed %lu: %lu commands, %lu reads, %lu changes, %lu crashes, %lu snapshots sent, trace %08lx\n", seed,
            (unsigned long)run.done[REQUEST_COMMAND], (unsigned long)run.done[REQUEST_READ],

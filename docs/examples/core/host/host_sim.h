@@ -48,6 +48,9 @@ bool disk_has_failed(dgraft_node_id id);
 /* Loses some of the unsynced bytes. The disk then works again. */
 void disk_crash(dgraft_node_id id);
 
+/* Flips a bit in a byte that was written. */
+void disk_damage(dgraft_node_id id);
+
 /* host_sim_rules.c */
 
 void rules_reset(void);

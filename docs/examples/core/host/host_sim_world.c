@@ -161,6 +161,18 @@ void disk_crash(dgraft_node_id id)
     disk->has_failed = false;
 }
 
+void disk_damage(dgraft_node_id id)
+{
+    for (uint32_t tries = 0; tries < AREA_BYTES; tries++) {
+        uint8_t *area = disks[id].areas[sim_random(MEDIUM_AREAS)];
+        uint8_t *byte = &area[sim_random(AREA_BYTES)];
+        if (*byte != ERASED) {
+            *byte ^= 1;
+            return;
+        }
+    }
+}
+
 void disk_reset(dgraft_node_id id)
 {
     memset(&disks[id], 0, sizeof disks[id]);

@@ -5,11 +5,29 @@
 
 enum { SNAPSHOT_EVERY = LOG_ENTRIES_MAX / 8 }; /* entries */
 
+#define HOLD_NS         UINT64_C(300000000)
+#define TRANSFER_MAX_NS UINT64_C(2000000000)
+
+/* A new snapshot restarts every transfer, so under load none would end. A leader therefore puts it off while a follower
+ * acknowledges chunks, and a little longer for the entries after them. A full log refuses commands meanwhile. */
+void snapshots_note_ack(struct host *host)
+{
+    const dgraft_time_ns now_ns = host->program.now_ns(host->program.context);
+    if (host->first_ack_ns == 0) {
+        host->first_ack_ns = now_ns;
+    }
+    if (now_ns - host->first_ack_ns < TRANSFER_MAX_NS) {
+        host->hold_until_ns = now_ns + HOLD_NS;
+    }
+}
+
 void snapshots_make_if_due(struct host *host)
 {
-    if (host->failure != NULL || host->applied.index < host->store.head.snapshot.position.index + SNAPSHOT_EVERY) {
+    if (host->failure != NULL || host->applied.index < host->store.head.snapshot.position.index + SNAPSHOT_EVERY ||
+        host->program.now_ns(host->program.context) < host->hold_until_ns) {
         return;
     }
+    host->first_ack_ns = 0;
     const size_t size = host->program.save(host->program.context, host->state_bytes);
     if (!host_require(host, size >= 1 && size <= STATE_BYTES_MAX, "the state is empty, or above STATE_BYTES_MAX")) {
         return;

@@ -1,22 +1,23 @@
 /* A store that keeps the log in memory, and a journal of its changes on the medium.
  *
- * Areas 0 and 1 hold journals: a head with a generation, then records. Each record repeats one store_write. The journal
- * with the higher generation counts, and ends at the first record whose checksum is wrong. Areas 2 and 3 hold the
- * snapshot and the draft; the head says which is which.
+ * Areas 0 and 1 hold journals: a head with a generation, room for seals, then records. Each record repeats one
+ * store_write. The journal with the higher generation counts, and ends at the first record whose checksum is wrong.
+ * Areas 2 and 3 hold the snapshot and the draft; the head says which is which.
  *
  * A start, a snapshot or a full area begins the next journal in the other area. Its head is written last, so a crash
  * leaves either the old journal or the complete new one.
  *
- * Limit: a synced record or head that is damaged later looks like an unfinished write, and what follows it is lost. On
- * a medium that may damage data, add redundancy below the store. */
+ * A damaged record or head looks like an unfinished write. So each sync is followed by a seal, which says how much of
+ * the journal is durable, and by a second sync. The store does not open if it finds less than a seal says. */
 #include "host_store.h"
 
 #include "host_bytes.h"
 
 enum { HEAD_BYTES = 128 + 8 * HOST_MEMBERS_MAX, RECORD_BYTES_MAX = 64 + sizeof(((struct log_entry *)0)->payload) };
+enum { SEAL_BYTES = 16, SEALS_MAX = 64, RECORDS_OFFSET = HEAD_BYTES + SEALS_MAX * SEAL_BYTES };
 enum { SNAPSHOT_AREA_A = 2, SNAPSHOT_AREA_B = 3 };
 
-_Static_assert(HEAD_BYTES + (LOG_ENTRIES_MAX + 2) * RECORD_BYTES_MAX <= AREA_BYTES, "a full log must fit into an area");
+_Static_assert(RECORDS_OFFSET + (LOG_ENTRIES_MAX + 2) * RECORD_BYTES_MAX <= AREA_BYTES, "an area must hold a full log");
 _Static_assert((size_t)STATE_BYTES_MAX <= AREA_BYTES, "a snapshot must fit into an area");
 
 struct journal_head {
@@ -31,6 +32,11 @@ struct record {
     dgraft_index keep;
     bool has_entry;
     struct log_entry entry;
+};
+
+struct seal {
+    uint64_t generation;
+    uint32_t journal_bytes;
 };
 
 static bool pass_head(struct cursor *cursor, struct journal_head *journal)
@@ -58,6 +64,14 @@ static bool pass_record(struct cursor *cursor, struct record *record)
     if (record->has_entry) {
         pass_entry(cursor, &record->entry);
     }
+    pass_checksum(cursor);
+    return !cursor->failed;
+}
+
+static bool pass_seal(struct cursor *cursor, struct seal *seal)
+{
+    pass_u64(cursor, &seal->generation);
+    seal->journal_bytes = pass_number(cursor, seal->journal_bytes, AREA_BYTES);
     pass_checksum(cursor);
     return !cursor->failed;
 }
@@ -104,12 +118,27 @@ static bool append_record(struct store *store, struct record *record)
     return store->medium.write(store->medium.context, journal_area(store), offset, bytes, writer.at);
 }
 
+static bool sync_and_seal(struct store *store)
+{
+    const struct medium *medium = &store->medium;
+    uint8_t bytes[SEAL_BYTES];
+    struct cursor writer = {.out = bytes, .size = sizeof bytes};
+    struct seal seal = {store->generation, (uint32_t)store->journal_bytes};
+    const size_t offset = HEAD_BYTES + (size_t)store->seals * SEAL_BYTES;
+    store->seals++;
+    store->sealed_bytes = store->journal_bytes;
+    return medium->sync(medium->context) && pass_seal(&writer, &seal) &&
+           medium->write(medium->context, journal_area(store), offset, bytes, sizeof bytes) &&
+           medium->sync(medium->context);
+}
+
 /* Writes the head and the entries after the snapshot as the next journal, and syncs it. */
 static bool begin_journal(struct store *store)
 {
     const struct medium *medium = &store->medium;
     store->generation++;
-    store->journal_bytes = HEAD_BYTES;
+    store->journal_bytes = RECORDS_OFFSET;
+    store->seals = 0;
     if (!medium->erase(medium->context, journal_area(store))) {
         return false;
     }
@@ -122,8 +151,8 @@ static bool begin_journal(struct store *store)
     uint8_t bytes[HEAD_BYTES];
     struct cursor writer = {.out = bytes, .size = sizeof bytes};
     struct journal_head head = {store->generation, store->snapshot_area, store->head};
-    return store_sync(store) && pass_head(&writer, &head) &&
-           medium->write(medium->context, journal_area(store), 0, bytes, writer.at) && store_sync(store);
+    return medium->sync(medium->context) && pass_head(&writer, &head) &&
+           medium->write(medium->context, journal_area(store), 0, bytes, writer.at) && sync_and_seal(store);
 }
 
 /* Loads the newer of the two heads. Returns false if neither is intact. */
@@ -150,11 +179,13 @@ static bool replay_journal(struct store *store)
 {
     store->compacted = store->head.snapshot.position;
     store->last = store->compacted.index;
-    for (size_t offset = HEAD_BYTES; offset + RECORD_BYTES_MAX <= AREA_BYTES;) {
+    store->journal_bytes = RECORDS_OFFSET;
+    while (store->journal_bytes + RECORD_BYTES_MAX <= AREA_BYTES) {
         uint8_t bytes[RECORD_BYTES_MAX];
         struct cursor reader = {.in = bytes, .size = sizeof bytes};
         struct record record = {.has_entry = false};
-        if (!store->medium.read(store->medium.context, journal_area(store), offset, bytes, sizeof bytes)) {
+        if (!store->medium.read(store->medium.context, journal_area(store), store->journal_bytes, bytes,
+                                sizeof bytes)) {
             return false;
         }
         if (!pass_record(&reader, &record)) {
@@ -163,7 +194,27 @@ static bool replay_journal(struct store *store)
         if (!apply_record(store, &record)) {
             return false;
         }
-        offset += reader.at;
+        store->journal_bytes += reader.at;
+    }
+    return true;
+}
+
+/* Returns false if a seal in the area covers more than was replayed: a record, or the newer head, is damaged. */
+static bool check_seals(const struct store *store, uint32_t area)
+{
+    for (size_t offset = HEAD_BYTES; offset < RECORDS_OFFSET; offset += SEAL_BYTES) {
+        uint8_t bytes[SEAL_BYTES];
+        struct cursor reader = {.in = bytes, .size = sizeof bytes};
+        struct seal seal = {.generation = 0};
+        if (!store->medium.read(store->medium.context, area, offset, bytes, sizeof bytes)) {
+            return false;
+        }
+        if (!pass_seal(&reader, &seal) || seal.generation < store->generation) {
+            continue;
+        }
+        if (seal.generation > store->generation || seal.journal_bytes > store->journal_bytes) {
+            return false;
+        }
     }
     return true;
 }
@@ -188,7 +239,8 @@ bool store_open(struct store *store, const struct medium *medium)
 {
     store->medium = *medium;
     /* If only the process has died, the newest head may not be durable yet, and the older journal is about to go. */
-    if (!store_sync(store) || !load_head(store) || !replay_journal(store)) {
+    if (!medium->sync(medium->context) || !load_head(store) || !replay_journal(store) || !check_seals(store, 0) ||
+        !check_seals(store, 1)) {
         return false;
     }
     store->head.starts++;
@@ -210,7 +262,13 @@ bool store_write(struct store *store, dgraft_term term, dgraft_node_id vote, dgr
 
 bool store_sync(struct store *store)
 {
-    return store->medium.sync(store->medium.context);
+    if (store->journal_bytes == store->sealed_bytes) {
+        return store->medium.sync(store->medium.context); /* only the draft can have changed */
+    }
+    if (store->seals == SEALS_MAX) {
+        return begin_journal(store);
+    }
+    return sync_and_seal(store);
 }
 
 const struct log_entry *store_entry(const struct store *store, dgraft_index index)

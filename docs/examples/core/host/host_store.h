@@ -23,6 +23,8 @@ struct store {
     struct medium medium;
     uint64_t generation; /* of the journal */
     size_t journal_bytes;
+    size_t sealed_bytes;
+    uint32_t seals;
     uint32_t snapshot_area;
     struct log_entry log[LOG_ENTRIES_MAX]; /* a ring, by index */
 };
@@ -31,7 +33,8 @@ struct store {
  * later gives 0. `disk_id` is not 0, and differs each time that a node is formatted: use a random number. */
 bool store_format(struct store *store, const struct medium *medium, uint64_t disk_id, dgraft_node_set voters);
 
-/* Reads the store, and counts the start. All that it found is then durable. Fails if the medium is not formatted. */
+/* Reads the store, and counts the start. All that it found is then durable. Fails if the medium is not formatted, or if
+ * damage has cost it anything that was durable. */
 bool store_open(struct store *store, const struct medium *medium);
 
 /* Records term and vote, truncates the log after `keep`, and appends the entry unless it is NULL. */

@@ -8,6 +8,8 @@ enum {
     HOST_MEMBERS_MAX = 5,
     COMMAND_BYTES_MAX = 128,
     STATE_BYTES_MAX = 4096, /* of a snapshot */
+    /* Each election appends an entry. If half this many elections pass without a commit, or without a snapshot because
+     * `save` fails, the log may be full, and the node stops. Raise this limit and AREA_BYTES to go on. */
     LOG_ENTRIES_MAX = 128,
     PACKET_ENTRIES_MAX = 4,
     CHUNK_BYTES_MAX = 256,  /* of a snapshot, in one packet */
