@@ -12,53 +12,55 @@
 bool dgraft_client_check_is_due(const struct client_engine *client, const struct client_request *request,
                                 dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns own_at_ns = client->servers[request->sent_to].own_at_ns[request->sent_address];
-    const bool is_trusted = own_at_ns != 0 && (!kv_kind_is_command(request->kind) || now_ns < own_at_ns + TRUSTED_NS);
-    return !is_trusted && request->server == CLIENT_LEADER && !kv_kind_closes(request->kind) &&
-           dgraft_client_cluster_has_disks(&client->cluster);
+    const dgraft_time_ns own_at_ns = client->servers.items[request->attempt.server].own_at_ns[request->attempt.address];
+    if (request->server != CLIENT_LEADER || request->kind == client->face->close_kind) {
+        return false;
+    }
+    const bool is_trusted = own_at_ns != 0 && (!client_is_command(request) || now_ns < own_at_ns + TRUSTED_NS);
+    return !is_trusted && dgraft_client_cluster_has_disks(&client->cluster);
 }
 
 void dgraft_client_check_begin(struct client_engine *client, const struct client_request *request)
 {
     for (unsigned i = 0; i < client->request_count; i++) {
         const struct client_request *other = client->requests[i];
-        if (other != request && other->checks && other->awaiting && other->sent_to == request->sent_to &&
-            other->sent_address == request->sent_address &&
-            request->sent_at_ns < other->sent_at_ns + CLIENT_WAIT_FIRST_NS / 2) {
+        if (other != request && other->attempt.state == ATTEMPT_CHECKING &&
+            other->attempt.server == request->attempt.server && other->attempt.address == request->attempt.address &&
+            request->attempt.sent_at_ns < other->attempt.sent_at_ns + CLIENT_WAIT_FIRST_NS / 2) {
             return;
         }
     }
-    dgraft_client_status_poll_one(client, request->sent_to);
+    dgraft_client_status_poll_one(client, request->attempt.server);
 }
 
 /* A server with several addresses may answer from another one than it was asked at. */
 static void note_address(struct client_engine *client, const struct dgraft_frame *frame,
                          const struct dgraft_address *source, dgraft_time_ns own_at_ns)
 {
-    for (unsigned i = 0; i < client->server_count; i++) {
-        const int address = dgraft_client_server_address(&client->servers[i], source);
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        const int address = dgraft_client_server_address(&client->servers.items[i], source);
         if (address >= 0) {
-            client->servers[i].own_at_ns[address] = own_at_ns;
+            dgraft_client_server_trust(&client->servers.items[i], (unsigned)address, 0, own_at_ns);
         }
     }
+    if (!dgraft_client_status_poll_asked(client, &frame->answer)) {
+        return;
+    }
     unsigned asked = 0;
-    struct client_server *server = dgraft_client_status_poll_asked(client, &frame->answer)
-                                       ? dgraft_client_status_poll_server(client, frame->answer.sequence, &asked)
-                                       : NULL;
+    struct client_server *server = dgraft_client_status_poll_server(client, frame->answer.sequence, &asked);
     if (server != NULL) {
-        server->own_at_ns[asked] = own_at_ns;
-        server->nodes[asked] = own_at_ns != 0 ? frame->header.from : server->nodes[asked];
+        dgraft_client_server_trust(server, asked, own_at_ns != 0 ? frame->header.from : 0, own_at_ns);
     }
 }
 
 bool dgraft_client_check_again(struct client_engine *client, const struct dgraft_address *source, dgraft_node_id node)
 {
     bool is_new = false;
-    for (unsigned i = 0; i < client->server_count && dgraft_client_cluster_has_disks(&client->cluster); i++) {
-        struct client_server *server = &client->servers[i];
+    for (unsigned i = 0; i < client->servers.count && dgraft_client_cluster_has_disks(&client->cluster); i++) {
+        struct client_server *server = &client->servers.items[i];
         const int address = dgraft_client_server_address(server, source);
         if (address >= 0 && server->nodes[address] != 0 && server->nodes[address] != node) {
-            server->own_at_ns[address] = 0;
+            dgraft_client_server_trust(server, (unsigned)address, 0, 0);
             is_new = true;
         }
     }
@@ -75,7 +77,7 @@ static int checked_leader(const struct client_engine *client, const struct dgraf
         !dgraft_client_status_poll_asked(client, &frame->answer)) {
         return -1;
     }
-    const struct client_server *server = &client->servers[index];
+    const struct client_server *server = &client->servers.items[index];
     return now_ns >= server->own_at_ns[dgraft_client_server_address(server, source)] + TRUSTED_NS ? index : -1;
 }
 
@@ -86,18 +88,19 @@ void dgraft_client_check_take(struct client_engine *client, const struct dgraft_
         return;
     }
     const int leader = sender == CLIENT_SENDER_OWN ? checked_leader(client, frame, source, now_ns) : -1;
-    note_address(client, frame, source, sender == CLIENT_SENDER_OWN ? client->emptied_at_ns : 0);
+    note_address(client, frame, source, sender == CLIENT_SENDER_OWN ? client->socket.emptied_at_ns : 0);
     dgraft_client_status_poll_confirm(client);
     for (unsigned i = 0; i < client->request_count; i++) {
         struct client_request *request = client->requests[i];
-        const bool returns = leader >= 0 && request->server == CLIENT_LEADER && request->sent_to != (unsigned)leader &&
-                             (request->asked >> leader & 1) != 0;
-        if (returns || (request->checks && request->awaiting && !dgraft_client_check_is_due(client, request, now_ns))) {
-            client->target = returns ? (unsigned)leader : client->target;
-            request->may_be_done = request->may_be_done || (request->awaiting && !request->opens && !request->checks);
-            request->awaiting = false;
-            request->retry_at_ns = now_ns;
-            request->wait_ns = CLIENT_WAIT_FIRST_NS;
+        const bool returns = leader >= 0 && request->server == CLIENT_LEADER &&
+                             request->attempt.server != (unsigned)leader && (request->history.asked >> leader & 1) != 0;
+        if (returns) {
+            dgraft_client_search_aim(client, (unsigned)leader);
+        }
+        if (returns ||
+            (request->attempt.state == ATTEMPT_CHECKING && !dgraft_client_check_is_due(client, request, now_ns))) {
+            dgraft_client_attempt_abandon(request);
+            dgraft_client_attempt_restart(request, now_ns);
         }
     }
 }

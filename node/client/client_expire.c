@@ -7,14 +7,15 @@
 #include <string.h>
 
 #define RECENT_NS  (2 * NS_PER_S) /* servers are asked again more often than this */
-#define LIST_BYTES 150u           /* three such parts fit into a reason */
+#define DOUBT_TEXT " (the change may have been made all the same)"
+#define LIST_BYTES 150u /* three such parts fit into a reason */
 
 /* Returns the first given server whose last answer was for another cluster; NULL: none. */
 static const struct client_server *foreign_server(const struct client_engine *client)
 {
-    for (unsigned i = 0; i < client->given_count; i++) {
-        if (client->servers[i].foreign) {
-            return &client->servers[i];
+    for (unsigned i = 0; i < client->servers.given_count; i++) {
+        if (client->servers.items[i].foreign) {
+            return &client->servers.items[i];
         }
     }
     return NULL;
@@ -31,16 +32,16 @@ const char *dgraft_client_silence(const struct client_engine *client)
         return "a server runs, but does not answer raftctl: a program on replica.h needs dgraft "
                "0.2 or later, and its option `admin` must not be off";
     }
-    if (client->key.kind == DGRAFT_KEY_CALLERS) {
+    if (client->keys.current.kind == DGRAFT_KEY_CALLERS) {
         return "is a member running there, is the address right, do firewalls let UDP through, and is this callers' "
                "key made from its key? Members ignore such a key unless they have `accept` or `query`, and dgraft 0.5 "
                "or later";
     }
-    if (client->key.kind == DGRAFT_KEY_MONITORS) {
+    if (client->keys.current.kind == DGRAFT_KEY_MONITORS) {
         return "is a node running there, is the address right, do firewalls let UDP through, and is this monitors' key "
                "made from its key? Nodes before version 0.2 ignore such a key";
     }
-    if (client->transport->encrypted) {
+    if (client->socket.transport->encrypted) {
         return dgraft_advice("is raftd running there, is the address right, do firewalls let UDP through, and does the "
                              "cluster use this key, or none?",
                              "is a node running there that answers raftctl, is the address right, do firewalls let UDP "
@@ -59,8 +60,8 @@ bool dgraft_client_status_refused(const struct client_engine *client)
 
 bool dgraft_client_heard(const struct client_engine *client)
 {
-    for (unsigned i = 0; i < client->server_count; i++) {
-        if (client->servers[i].heard_at_ns != 0) {
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        if (client->servers.items[i].heard_at_ns != 0) {
             return true;
         }
     }
@@ -71,8 +72,9 @@ bool dgraft_client_heard(const struct client_engine *client)
 static uint64_t servers_without_address(const struct client_engine *client, const struct client_request *request)
 {
     uint64_t servers = 0;
-    for (unsigned i = 0; i < client->server_count; i++) {
-        if ((request->server == CLIENT_LEADER || request->server == (int)i) && client->servers[i].address_count == 0) {
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        if ((request->server == CLIENT_LEADER || request->server == (int)i) &&
+            client->servers.items[i].address_count == 0) {
             servers |= UINT64_C(1) << i;
         }
     }
@@ -83,8 +85,8 @@ static void list_servers(const struct client_engine *client, uint64_t servers, c
 {
     size_t used = 0;
     text[0] = '\0';
-    for (unsigned i = 0; i < client->server_count && used < bytes; i++) {
-        const struct client_server *server = &client->servers[i];
+    for (unsigned i = 0; i < client->servers.count && used < bytes; i++) {
+        const struct client_server *server = &client->servers.items[i];
         if ((servers >> i & 1) != 0) {
             used += (size_t)snprintf(text + used, bytes - used, "%s%s", used == 0 ? "" : ", ", server->text);
         }
@@ -95,8 +97,8 @@ static void list_servers(const struct client_engine *client, uint64_t servers, c
 static bool hidden_leader(const struct client_engine *client, const struct client_request *request, char *text,
                           size_t bytes)
 {
-    const struct client_leader *leader = &client->leader;
-    const struct client_server *server = leader->server >= 0 ? &client->servers[leader->server] : NULL;
+    const struct client_leader *leader = &client->search.leader;
+    const struct client_server *server = leader->server >= 0 ? &client->servers.items[leader->server] : NULL;
     const dgraft_time_ns recent_ns = request->deadline_ns - RECENT_NS;
     const bool found = server != NULL && server->address_count > 0;
     char node[24] = "another node";
@@ -106,21 +108,17 @@ static bool hidden_leader(const struct client_engine *client, const struct clien
     if (leader->node != 0) {
         (void)snprintf(node, sizeof node, "node %u", (unsigned)leader->node);
     }
-    (void)snprintf(text, bytes, "%s leads according to %s, but %s %s", node, client->servers[leader->by].text,
+    (void)snprintf(text, bytes, "%s leads according to %s, but %s %s", node, client->servers.items[leader->by].text,
                    found ? "has not answered this client at" : "this client finds no address for", leader->text);
     return true;
 }
 
 void dgraft_client_probe(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
-    request->probed = true;
-    for (unsigned i = 0; i < client->server_count; i++) {
-        if ((request->silent >> i & 1) != 0) {
-            struct client_request probe = {
-                .kind = DGRAFT_ADMIN_STATUS, .server = (int)i, .sequence = ++client->sequence};
-            dgraft_client_encode(client, &probe);
-            dgraft_client_send(client, &probe, now_ns);
-            client->transport->ops->flush(client->transport);
+    request->history.probed = true;
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        if ((request->history.silent >> i & 1) != 0) {
+            dgraft_client_send_once(client, DGRAFT_ADMIN_STATUS, (int)i, now_ns);
         }
     }
 }
@@ -130,9 +128,10 @@ void dgraft_client_probe(struct client_engine *client, struct client_request *re
 static bool stuck_server(const struct client_engine *client, const struct client_request *request, char *text,
                          size_t bytes)
 {
-    for (unsigned i = 0; i < client->server_count; i++) {
-        const struct client_server *server = &client->servers[i];
-        if (request->probed && (request->silent >> i & 1) != 0 && server->heard_at_ns >= request->probe_at_ns) {
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        const struct client_server *server = &client->servers.items[i];
+        if (request->history.probed && (request->history.silent >> i & 1) != 0 &&
+            server->heard_at_ns >= request->history.probe_at_ns) {
             (void)snprintf(text, bytes, "%s runs, but has not answered this request", server->text);
             return true;
         }
@@ -154,32 +153,32 @@ static bool other_cluster(const struct client_engine *client, char *text, size_t
 /* Repeats why a server has declined a caller's request. Returns false if none has. */
 static bool declining_server(const struct client_request *request, char *text, size_t bytes)
 {
-    if (request->declined_since_ns != 0) {
-        (void)snprintf(text, bytes, "%.300s", request->why);
+    if (request->history.declined_since_ns != 0) {
+        (void)snprintf(text, bytes, "%.300s", request->outcome.why);
     }
-    return request->declined_since_ns != 0;
+    return request->history.declined_since_ns != 0;
 }
 
 /* Returns the servers that have answered in the time of a request, without doing it. */
 static uint64_t servers_that_answered(const struct client_engine *client, const struct client_request *request)
 {
     uint64_t servers = 0;
-    for (unsigned i = 0; i < client->server_count; i++) {
-        const dgraft_time_ns served_at_ns = client->servers[i].served_at_ns;
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        const dgraft_time_ns served_at_ns = client->servers.items[i].served_at_ns;
         if (served_at_ns != 0 && served_at_ns + client->timeout_ns >= request->deadline_ns) {
             servers |= UINT64_C(1) << i;
         }
     }
-    return servers & request->tried;
+    return servers & request->history.tried;
 }
 
 /* Describes which servers have answered a request, what they have said, and which have not. */
 static void describe_answers(const struct client_engine *client, const struct client_request *request, char *text,
                              size_t bytes)
 {
-    const struct client_leader *leader = &client->leader;
+    const struct client_leader *leader = &client->search.leader;
     const uint64_t answered = servers_that_answered(client, request);
-    const uint64_t silent = request->tried & ~answered;
+    const uint64_t silent = request->history.tried & ~answered;
     const bool is_named = leader->at_ns != 0 && leader->at_ns + RECENT_NS >= request->deadline_ns;
     char servers[LIST_BYTES];
     char named[LIST_BYTES] = "";
@@ -189,9 +188,9 @@ static void describe_answers(const struct client_engine *client, const struct cl
     } else if (request->server == CLIENT_LEADER) {
         (void)snprintf(named, sizeof named, ", and no leader was named lately");
     }
-    /* Only an answer that does not send the request on to the leader counts as a rebuff. */
+    /* Only an answer that does not send the request on to the leader counts as a rejection. */
     const char *answer = "\"not the leader\"";
-    if (request->rejections > 0) {
+    if (request->history.rejections > 0) {
         answer = request->server == CLIENT_LEADER && (answered & (answered - 1)) != 0
                      ? "\"try again\" or \"not the leader\""
                      : "\"try again\"";
@@ -206,33 +205,38 @@ static void describe_answers(const struct client_engine *client, const struct cl
     }
 }
 
-static const char *silence_for(const struct client_engine *client, const struct client_request *request)
+static const char *explain_silence(const struct client_engine *client)
 {
-    const bool has_own_text = foreign_server(client) != NULL || client->key.kind == DGRAFT_KEY_CALLERS;
-    if (has_own_text || !caller_kind_is_known(request->kind)) {
+    const bool has_own_text = foreign_server(client) != NULL || client->keys.current.kind == DGRAFT_KEY_CALLERS;
+    if (has_own_text || client->face->silence == NULL) {
         return dgraft_client_silence(client);
     }
-    if (client->transport->encrypted) {
-        return "is a member running there, is the address right, do firewalls let UDP through, and does the cluster "
-               "use this key, or none?";
-    }
-    return "is a member running there, is the address right, and do firewalls let UDP through? If the cluster has a "
-           "key, give the caller its file";
+    return client->socket.transport->encrypted ? client->face->sealed_silence : client->face->silence;
 }
 
-/* Returns whether every try of a put was answered with BUSY or NOT_LEADER. */
-static bool is_put_turned_away(const struct client_request *request)
+/* Ends a request that some server has answered, or that a running server has left unanswered. */
+static void expire_heard(struct client_engine *client, struct client_request *request, const char *reason,
+                         double seconds)
 {
-    const bool last_is_unanswered = request->awaiting && !request->checks;
-    return kv_kind_puts(request->kind) && request->answered && !request->may_be_done && !last_is_unanswered;
+    const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");
+    if (!dgraft_client_is_in_doubt(request, ENDING_TIMEOUT)) {
+        dgraft_client_fail(client, request, ENDING_TIMEOUT, "not done within %g s: %s; %s", seconds, reason, look);
+    } else if (client->face->after_unknown == AFTER_UNKNOWN_LEAVE) {
+        dgraft_client_fail(client, request, ENDING_TIMEOUT,
+                           "not known to be done within %g s: %s; retry the command to find out", seconds, reason);
+    } else {
+        dgraft_client_fail(
+            client, request, ENDING_TIMEOUT,
+            "not known to be done within %g s%s: %s; find out whether it was before you repeat it, and %s", seconds,
+            DOUBT_TEXT, reason, look);
+    }
 }
 
 void dgraft_client_expire(struct client_engine *client, struct client_request *request)
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
     char reason[2 * DGRAFT_ADDRESS_TEXT_BYTES + 100];
-    request->timed_out = true;
-    list_servers(client, request->tried, asked, sizeof asked);
+    list_servers(client, request->history.tried, asked, sizeof asked);
     const bool stuck = stuck_server(client, request, reason, sizeof reason);
     const bool known = stuck || hidden_leader(client, request, reason, sizeof reason) ||
                        other_cluster(client, reason, sizeof reason) || declining_server(request, reason, sizeof reason);
@@ -243,33 +247,23 @@ void dgraft_client_expire(struct client_engine *client, struct client_request *r
         describe_answers(client, request, reason, sizeof reason);
     }
     const uint64_t unfound = servers_without_address(client, request);
-    double seconds = (double)client->timeout_ns / 1e9;
-    const bool is_sent_write = request->sent && request_traits_of(request->kind).effect == REQUEST_WRITES;
-    const bool may_be_done = is_sent_write && !is_put_turned_away(request);
-    const char *changes = may_be_done ? " (the change may have been made all the same)" : "";
-    const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");
-    if (is_sent_write) {
-        client->sequence += KV_SESSION_WINDOW; /* so far behind that the next change ends it */
+    const double seconds = (double)client->timeout_ns / 1e9;
+    const char *doubt = dgraft_client_is_in_doubt(request, ENDING_NO_ANSWER) ? DOUBT_TEXT : "";
+    if (request->sent && request->class_ != CLASS_READ) {
+        dgraft_client_session_skip(client); /* even if it is NOT_DONE, the network may hold a copy */
     }
-    if (request->tried == 0 && unfound != 0) {
+    if (request->history.tried == 0 && unfound != 0) {
         list_servers(client, unfound, asked, sizeof asked);
-        dgraft_client_finish(client, request, CLIENT_UNREACHABLE, "no address was found within %g s for %s", seconds,
-                             asked);
-    } else if (request->tried == 0) { /* names were being looked up again, or the server that was asked has left */
-        dgraft_client_finish(client, request, CLIENT_UNREACHABLE,
-                             "no answer within %g s%s: check the servers and their names", seconds, changes);
-    } else if (!request->answered && !stuck) {
-        dgraft_client_finish(client, request, CLIENT_UNREACHABLE, "no answer within %g s from %s%s: %s", seconds, asked,
-                             changes, silence_for(client, request));
-    } else if (may_be_done && request->kind == CALLER_SUBMIT) {
-        dgraft_client_finish(client, request, CLIENT_UNKNOWN,
-                             "not known to be done within %g s: %s; retry the command to find out", seconds, reason);
-    } else if (may_be_done) {
-        dgraft_client_finish(
-            client, request, CLIENT_UNKNOWN,
-            "not known to be done within %g s%s: %s; find out whether it was before you repeat it, and %s", seconds,
-            changes, reason, look);
+        dgraft_client_fail(client, request, ENDING_NO_ANSWER, "no address was found within %g s for %s", seconds,
+                           asked);
+    } else if (request->history.tried ==
+               0) { /* names were being looked up again, or the server that was asked has left */
+        dgraft_client_fail(client, request, ENDING_NO_ANSWER,
+                           "no answer within %g s%s: check the servers and their names", seconds, doubt);
+    } else if (!request->history.answered && !stuck) {
+        dgraft_client_fail(client, request, ENDING_NO_ANSWER, "no answer within %g s from %s%s: %s", seconds, asked,
+                           doubt, explain_silence(client));
     } else {
-        dgraft_client_finish(client, request, CLIENT_NOT_DONE, "not done within %g s: %s; %s", seconds, reason, look);
+        expire_heard(client, request, reason, seconds);
     }
 }

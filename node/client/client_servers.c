@@ -8,72 +8,56 @@
 #include <string.h>
 #include <time.h>
 
-#define SILENT_NS   (500 * NS_PER_MS)
 #define REFRESH_NS  NS_PER_S /* the longest that requests wait for a name that has an address */
 #define PATIENCE_NS (50 * NS_PER_MS)
 
 unsigned dgraft_client_server_count(const struct client_engine *client)
 {
-    return client->server_count;
+    return client->servers.count;
 }
 
 const char *dgraft_client_server(const struct client_engine *client, unsigned index)
 {
-    return client->servers[index].text;
+    return client->servers.items[index].text;
 }
 
 bool dgraft_client_server_found(const struct client_engine *client, unsigned index)
 {
-    return client->servers[index].address_count > 0;
+    return client->servers.items[index].address_count > 0;
 }
 
 dgraft_time_ns dgraft_client_fragment_at(const struct client_engine *client, unsigned index)
 {
-    return client->servers[index].fragment_at_ns;
-}
-
-int dgraft_client_server_address(const struct client_server *server, const struct dgraft_address *address)
-{
-    for (unsigned i = 0; i < server->address_count; i++) {
-        if (dgraft_address_equal(&server->addresses[i], address)) {
-            return (int)i;
-        }
-    }
-    return -1;
+    return client->servers.items[index].fragment_at_ns;
 }
 
 int dgraft_client_server_at(const struct client_engine *client, const struct dgraft_address *address)
 {
-    for (unsigned i = 0; i < client->server_count; i++) {
-        if (dgraft_client_server_address(&client->servers[i], address) >= 0) {
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        if (dgraft_client_server_address(&client->servers.items[i], address) >= 0) {
             return (int)i;
         }
     }
     return -1;
-}
-
-/* Returns how good a choice a server is: the larger, the better. */
-static unsigned server_rank(const struct client_server *server, dgraft_time_ns now_ns)
-{
-    return server->address_count == 0 ? 0 : server->silent_until_ns > now_ns ? 1 : server->doubted ? 2 : 3;
 }
 
 /* Compares a server with an earlier one of the same node. A given one is preferred, unless it does not answer. */
 static bool is_better(const struct client_engine *client, unsigned index, unsigned earlier, dgraft_time_ns now_ns)
 {
-    const struct client_server *server = &client->servers[index];
-    const struct client_server *other = &client->servers[earlier];
-    if (server_rank(server, now_ns) != server_rank(other, now_ns)) {
-        return server_rank(server, now_ns) > server_rank(other, now_ns);
+    const struct client_server *server = &client->servers.items[index];
+    const struct client_server *other = &client->servers.items[earlier];
+    if (dgraft_client_server_rank(server, now_ns) != dgraft_client_server_rank(other, now_ns)) {
+        return dgraft_client_server_rank(server, now_ns) > dgraft_client_server_rank(other, now_ns);
     }
-    return (index < client->given_count || earlier >= client->given_count) && server->heard_at_ns > other->heard_at_ns;
+    return (index < client->servers.given_count || earlier >= client->servers.given_count) &&
+           server->heard_at_ns > other->heard_at_ns;
 }
 
 int dgraft_client_server_of(struct client_engine *client, dgraft_node_id node, dgraft_time_ns now_ns)
 {
     int best = -1;
-    for (unsigned i = 0; i < client->server_count && node != 0; i++) {
-        struct client_server *server = &client->servers[i];
+    for (unsigned i = 0; i < client->servers.count && node != 0; i++) {
+        struct client_server *server = &client->servers.items[i];
         for (unsigned j = 0; j < server->address_count; j++) {
             if (server->nodes[j] == node && (best < 0 || is_better(client, i, (unsigned)best, now_ns))) {
                 server->address = j;
@@ -86,8 +70,8 @@ int dgraft_client_server_of(struct client_engine *client, dgraft_node_id node, d
 
 static int server_named(const struct client_engine *client, const char *text)
 {
-    for (unsigned i = 0; i < client->server_count; i++) {
-        if (client->servers[i].is_name && strcmp(client->servers[i].text, text) == 0) {
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        if (client->servers.items[i].is_name && strcmp(client->servers.items[i].text, text) == 0) {
             return (int)i;
         }
     }
@@ -143,7 +127,7 @@ static void take_lookup(struct client_engine *client, struct client_server *serv
     memcpy(server->lookup_why, found.why, sizeof found.why);
     if (found.count > 0 && has_changed(server, &found)) {
         for (unsigned i = 0; i < client->request_count && server->address_count > 0; i++) {
-            client->requests[i]->name_moved = true;
+            client->requests[i]->history.name_moved = true;
         }
         replace_addresses(server, &found);
         dgraft_client_status_poll_void(client);
@@ -167,12 +151,12 @@ void dgraft_client_look_up(struct client_engine *client, struct client_server *s
 void dgraft_client_servers_refresh(struct client_engine *client, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns wait_ns = client->timeout_ns / 2 < REFRESH_NS ? client->timeout_ns / 2 : REFRESH_NS;
-    for (unsigned i = 0; i < client->given_count && client->mode == CLIENT_LASTING && client->cluster.number == 0;
-         i++) {
-        struct client_server *server = &client->servers[i];
+    for (unsigned i = 0;
+         i < client->servers.given_count && client->mode == CLIENT_LASTING && client->cluster.number == 0; i++) {
+        struct client_server *server = &client->servers.items[i];
         if (server->is_name && now_ns >= server->looked_up_at_ns + CLIENT_NAME_DOUBTED_NS) {
             take_lookup(client, server, server->looked_up_at_ns);
-            client->names_until_ns = server->lookup == NULL ? now_ns + wait_ns : client->names_until_ns;
+            client->servers.names_until_ns = server->lookup == NULL ? now_ns + wait_ns : client->servers.names_until_ns;
             dgraft_client_look_up(client, server, 0, now_ns);
         }
     }
@@ -180,8 +164,8 @@ void dgraft_client_servers_refresh(struct client_engine *client, dgraft_time_ns 
 
 void dgraft_client_servers_wake(struct client_engine *client, dgraft_time_ns now_ns)
 {
-    for (unsigned i = 0; i < client->server_count; i++) {
-        struct client_server *server = &client->servers[i];
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        struct client_server *server = &client->servers.items[i];
         const bool is_missed = server->address_count == 0 && client->mode != CLIENT_LASTING; /* or polls look for it */
         take_lookup(client, server, now_ns);
         dgraft_client_look_up(client, server, is_missed ? CLIENT_NAME_DOUBTED_NS : CLIENT_NAME_TRUSTED_NS, now_ns);
@@ -190,45 +174,18 @@ void dgraft_client_servers_wake(struct client_engine *client, dgraft_time_ns now
 
 void dgraft_client_servers_clear(struct client_engine *client)
 {
-    for (unsigned i = 0; i < client->server_count; i++) {
-        release_lookup(client, &client->servers[i]);
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        release_lookup(client, &client->servers.items[i]);
     }
-}
-
-/* Returns a set of servers after `last` has taken the index `freed`. */
-static uint64_t set_after_move(uint64_t set, unsigned last, unsigned freed)
-{
-    const uint64_t moved = (set & ~(UINT64_C(1) << freed)) | (set >> last & 1) << freed;
-    return moved & ~(UINT64_C(1) << last);
-}
-
-/* The same for one index. That of the removed server becomes 0, which is a given one. */
-static unsigned index_after_move(unsigned index, unsigned last, unsigned freed)
-{
-    return index == freed ? 0 : index == last ? freed : index;
 }
 
 void dgraft_client_server_remove(struct client_engine *client, unsigned index)
 {
-    assert(index >= client->given_count && index < client->server_count);
-    const unsigned last = --client->server_count;
-    release_lookup(client, &client->servers[index]);
-    client->servers[index] = client->servers[last];
-    client->target = index_after_move(client->target, last, index);
-    client->last_in_order = index_after_move(client->last_in_order, last, index);
-    client->not_leading = set_after_move(client->not_leading, last, index);
-    client->leader = (struct client_leader){.server = -1};
-    for (unsigned i = 0; i < client->request_count; i++) {
-        struct client_request *request = client->requests[i];
-        if (request->sent_to == index && request->awaiting) {
-            request->may_be_done = request->may_be_done || (!request->opens && !request->checks);
-            request->awaiting = false;
-        }
-        request->sent_to = index_after_move(request->sent_to, last, index);
-        request->asked = set_after_move(request->asked, last, index);
-        request->tried = set_after_move(request->tried, last, index);
-        request->silent = set_after_move(request->silent, last, index);
-    }
+    assert(index >= client->servers.given_count && index < client->servers.count);
+    const unsigned last = --client->servers.count;
+    release_lookup(client, &client->servers.items[index]);
+    client->servers.items[index] = client->servers.items[last];
+    dgraft_client_search_renumber(client, last, index);
 }
 
 static void sleep_moment(void)
@@ -243,13 +200,13 @@ static void await_name(struct client_engine *client, struct client_server *serve
     const dgraft_time_ns begun_ns = client_now(client);
     dgraft_time_ns now_ns = begun_ns;
     take_lookup(client, server, now_ns);
-    while (server->lookup != NULL && now_ns - begun_ns < client->patience_ns) {
+    while (server->lookup != NULL && now_ns - begun_ns < client->servers.patience_ns) {
         sleep_moment();
         now_ns = client_now(client);
         take_lookup(client, server, now_ns);
     }
     const dgraft_time_ns waited_ns = now_ns - begun_ns;
-    client->patience_ns = waited_ns < client->patience_ns ? client->patience_ns - waited_ns : 0;
+    client->servers.patience_ns = waited_ns < client->servers.patience_ns ? client->servers.patience_ns - waited_ns : 0;
 }
 
 /* Returns whether a name may stand for several hosts: it has two addresses of one family, which lookups list together.
@@ -269,8 +226,8 @@ static bool is_shared_name(const struct client_server *server)
 static int server_like(const struct client_engine *client, const struct client_server *server)
 {
     for (unsigned i = 0; i < server->address_count; i++) {
-        for (unsigned index = 0; index < client->server_count; index++) {
-            const struct client_server *known = &client->servers[index];
+        for (unsigned index = 0; index < client->servers.count; index++) {
+            const struct client_server *known = &client->servers.items[index];
             if (dgraft_client_server_address(known, &server->addresses[i]) >= 0 && !is_shared_name(known)) {
                 return (int)index;
             }
@@ -294,56 +251,57 @@ static int find_or_add(struct client_engine *client, const char *text)
     server.is_name = status == DGRAFT_STATUS_NOT_FOUND;
     server.address_count = server.found_count = server.is_name ? 0 : 1;
     const int known = server.is_name ? server_named(client, text) : server_like(client, &server);
-    if (known >= 0 || client->server_count == CLIENT_SERVERS_MAX) {
+    if (known >= 0 || client->servers.count == CLIENT_SERVERS_MAX) {
         return known;
     }
     memcpy(server.text, text, size);
-    client->servers[client->server_count] = server;
-    return (int)client->server_count++;
+    client->servers.items[client->servers.count] = server;
+    return (int)client->servers.count++;
 }
 
 int dgraft_client_server_begin(struct client_engine *client, const char *text)
 {
-    const unsigned count = client->server_count;
+    const unsigned count = client->servers.count;
     const int index = find_or_add(client, text);
-    if (client->server_count > count) {
-        struct client_server *server = &client->servers[count];
+    if (client->servers.count > count) {
+        struct client_server *server = &client->servers.items[count];
         dgraft_client_look_up(client, server, 0, client_now(client));
         if (server->is_name && server->lookup == NULL) {
             (void)snprintf(server->lookup_why, sizeof server->lookup_why, "the host in %.80s is unknown: %s", text,
                            gai_strerror(EAI_MEMORY));
         }
-    } else if (index >= 0 && client->servers[index].address_count == 0) {
-        dgraft_client_look_up(client, &client->servers[index], CLIENT_NAME_DOUBTED_NS, client_now(client));
+    } else if (index >= 0 && client->servers.items[index].address_count == 0) {
+        dgraft_client_look_up(client, &client->servers.items[index], CLIENT_NAME_DOUBTED_NS, client_now(client));
     }
     return index;
 }
 
 int dgraft_client_server_note(struct client_engine *client, const char *text)
 {
-    const unsigned count = client->server_count;
+    const unsigned count = client->servers.count;
     const int index = find_or_add(client, text);
-    if (client->server_count > count) {
+    if (client->servers.count > count) {
         const dgraft_time_ns now_ns = client_now(client);
-        client->servers[count].doubted = true;
-        client->servers[count].looked_up_at_ns = now_ns > CLIENT_NAME_DOUBTED_NS ? now_ns - CLIENT_NAME_DOUBTED_NS : 0;
+        client->servers.items[count].doubted = true;
+        client->servers.items[count].looked_up_at_ns =
+            now_ns > CLIENT_NAME_DOUBTED_NS ? now_ns - CLIENT_NAME_DOUBTED_NS : 0;
     }
     return index;
 }
 
 int dgraft_client_server_add(struct client_engine *client, const char *text)
 {
-    const unsigned count = client->server_count;
+    const unsigned count = client->servers.count;
     const int index = dgraft_client_server_begin(client, text);
-    if (client->server_count == count || client->servers[index].lookup == NULL) {
+    if (client->servers.count == count || client->servers.items[index].lookup == NULL) {
         return index;
     }
-    struct client_server *server = &client->servers[index];
+    struct client_server *server = &client->servers.items[index];
     await_name(client, server);
-    client->server_count = count; /* the new one is the last: look for its addresses among the others */
+    client->servers.count = count; /* the new one is the last: look for its addresses among the others */
     const int known = server_like(client, server);
     if (known < 0 && (server->lookup != NULL || server->address_count > 0)) {
-        client->server_count++;
+        client->servers.count++;
         return index;
     }
     return known;
@@ -359,16 +317,16 @@ int dgraft_client_member_add(struct client_engine *client, uint32_t node, const 
 {
     struct dgraft_address address;
     char why[1];
-    const unsigned count = client->server_count;
+    const unsigned count = client->servers.count;
     const int known = dgraft_client_server_of(client, node, client_now(client));
-    if (known < 0 || !stands_for_member(&client->servers[known]) ||
+    if (known < 0 || !stands_for_member(&client->servers.items[known]) ||
         dgraft_client_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
         return dgraft_client_server_add(client, text);
     }
-    const int index = client->patience_ns > 0 ? dgraft_client_server_add(client, text) : known;
-    if (index >= (int)count && client->servers[index].address_count == 0) {
-        release_lookup(client, &client->servers[index]);
-        client->server_count = count;
+    const int index = client->servers.patience_ns > 0 ? dgraft_client_server_add(client, text) : known;
+    if (index >= (int)count && client->servers.items[index].address_count == 0) {
+        release_lookup(client, &client->servers.items[index]);
+        client->servers.count = count;
         return known;
     }
     return index >= 0 ? index : known;
@@ -377,14 +335,14 @@ int dgraft_client_member_add(struct client_engine *client, uint32_t node, const 
 /* Removes the servers whose names do not exist, and those that have the address of an earlier one. */
 static void remove_unknown_and_duplicate_servers(struct client_engine *client)
 {
-    const unsigned count = client->server_count;
-    client->server_count = 0;
+    const unsigned count = client->servers.count;
+    client->servers.count = 0;
     for (unsigned i = 0; i < count; i++) {
-        const struct client_server *server = &client->servers[i];
+        const struct client_server *server = &client->servers.items[i];
         if (server->lookup != NULL || (server->address_count > 0 && server_like(client, server) < 0)) {
-            client->servers[client->server_count++] = *server;
+            client->servers.items[client->servers.count++] = *server;
         } else if (server->address_count == 0) {
-            client->unknown_count++;
+            client->servers.unknown_count++;
         }
     }
 }
@@ -392,14 +350,14 @@ static void remove_unknown_and_duplicate_servers(struct client_engine *client)
 enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgraft_time_ns begun_ns, char *why,
                                                size_t why_bytes)
 {
-    const struct client_server *first = &client->servers[0];
+    const struct client_server *first = &client->servers.items[0];
     unsigned found;
     unsigned looking;
     while (true) {
         found = 0;
         looking = 0;
-        for (unsigned i = 0; i < client->server_count; i++) {
-            struct client_server *server = &client->servers[i];
+        for (unsigned i = 0; i < client->servers.count; i++) {
+            struct client_server *server = &client->servers.items[i];
             take_lookup(client, server, begun_ns + client->waited_ns);
             looking += server->lookup != NULL ? 1 : 0;
             found += server->address_count > 0 ? 1 : 0;
@@ -420,77 +378,8 @@ enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgr
     if (client->mode !=
         CLIENT_LASTING) { /* otherwise every name may matter later, and no call waits for another's name */
         remove_unknown_and_duplicate_servers(client);
-        client->patience_ns = PATIENCE_NS;
+        client->servers.patience_ns = PATIENCE_NS;
     }
-    client->given_count = client->server_count;
+    client->servers.given_count = client->servers.count;
     return DGRAFT_OK;
-}
-
-void dgraft_client_server_heard(struct client_engine *client, const struct dgraft_address *source, dgraft_node_id node,
-                                dgraft_time_ns now_ns)
-{
-    for (unsigned i = 0; i < client->server_count; i++) {
-        struct client_server *server = &client->servers[i];
-        const int address = dgraft_client_server_address(server, source);
-        if (address >= 0) {
-            server->nodes[address] = node;
-            server->unanswered_since_ns[address] = 0;
-            server->doubted = false;
-            server->foreign = false;
-            server->heard_at_ns = now_ns;
-            server->silent_until_ns = 0;
-            server->silent_addresses = 0;
-        }
-    }
-}
-
-void dgraft_client_server_learn(struct client_server *server, const struct dgraft_address *source, dgraft_node_id node,
-                                dgraft_time_ns now_ns)
-{
-    server->unanswered_since_ns[server->address] = 0;
-    if (server->address_count < NAME_ADDRESSES_MAX) {
-        server->address_count++;
-    }
-    server->address = server->address_count - 1;
-    server->addresses[server->address] = *source;
-    server->nodes[server->address] = node;
-    server->own_at_ns[server->address] = 0;
-    server->unanswered_since_ns[server->address] = 0;
-    server->heard_at_ns = now_ns;
-    server->silent_until_ns = 0;
-    server->silent_addresses = 0;
-}
-
-bool dgraft_client_server_silent(struct client_server *server, unsigned address, dgraft_time_ns now_ns)
-{
-    if (address != server->address) {
-        return true; /* another request has moved on to the next address already */
-    }
-    server->address = (server->address + 1) % server->address_count;
-    server->silent_addresses++;
-    if (server->silent_addresses < server->address_count) {
-        return true;
-    }
-    server->silent_addresses = 0;
-    server->silent_until_ns = now_ns + SILENT_NS;
-    return false;
-}
-
-void dgraft_client_aim_next(struct client_engine *client, dgraft_time_ns now_ns)
-{
-    assert(client->server_count > 0);
-    const unsigned left = client->target;
-    unsigned best = left;
-    unsigned best_rank = server_rank(&client->servers[left], now_ns);
-    for (unsigned i = 1; i <= client->server_count; i++) {
-        const unsigned next = (client->last_in_order + i) % client->server_count;
-        const unsigned next_rank = server_rank(&client->servers[next], now_ns);
-        if (next != left && (next_rank > best_rank || (next_rank == best_rank && best == left))) {
-            best = next;
-            best_rank = next_rank;
-        }
-    }
-    client->last_in_order = best;
-    client->target = best;
-    client->not_leading = 0;
 }

@@ -1,38 +1,21 @@
-/* A client's socket and keys, and how it replaces them while it stays open.
- *
- * A key from the file is only a candidate until the client's cluster has answered with it. So a file that is replaced too
- * early, or by the wrong key, does not lock the client out. After that answer the old key is forgotten, because it may
- * have been changed for a reason. */
+/* A client's socket: sends and receives, watches the leader's port, and is replaced if it is stuck. */
 #include "client_state.h"
-#include "time_units.h"
+
+#include "min_max.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#define MESSAGE_BYTES_MAX (KV_VALUE_BYTES_MAX + KV_KEY_BYTES_MAX + 4096u)
-#define MEMORY_BYTES_MAX  (32u * 1024 * 1024)
-#define KEY_READ_NS       NS_PER_S
-#define STUCK_NS          (5 * NS_PER_S)
+#define MEMORY_BYTES_MAX (32u * 1024 * 1024)
+#define BATCH            32u
+#define WATCHED          1u               /* the transport's id for `watched` */
+#define LATE_NS          (10 * NS_PER_MS) /* an answer is late after this, and two round trips */
+#define STUCK_NS         (5 * NS_PER_S)
 
 static struct dgraft_seal_options seal_options(const struct client_engine *client)
 {
     return (struct dgraft_seal_options){
-        .side = DGRAFT_SIDE_CLIENT, .key = &client->key, .other_key = &client->next_key};
-}
-
-/* Keeps no more than a client needs, even if the file has the cluster's key. */
-static enum dgraft_status read_key(const struct client_engine *client, const char *path, struct dgraft_key *out,
-                                   char *why, size_t why_bytes)
-{
-    struct dgraft_key key;
-    const enum dgraft_status status = client->host->read_key(client->host->context, path, &key, why, why_bytes);
-    if (status == DGRAFT_OK) {
-        dgraft_key_for_clients(&key, out);
-    }
-    explicit_bzero(&key, sizeof key);
-    return status;
+        .side = DGRAFT_SIDE_CLIENT, .key = &client->keys.current, .other_key = &client->keys.next};
 }
 
 /* Opens a socket, seals it and adds fragments. After an error nothing is open. */
@@ -41,7 +24,7 @@ static enum dgraft_status open_layers(const struct client_engine *client, struct
 {
     const struct client_host *host = client->host;
     const struct dgraft_seal_options sealing = seal_options(client);
-    struct dgraft_fragments_options options = {.message_bytes_max = MESSAGE_BYTES_MAX,
+    struct dgraft_fragments_options options = {.message_bytes_max = CLIENT_MESSAGE_BYTES_MAX,
                                                .incoming_bytes_max = MEMORY_BYTES_MAX,
                                                .outgoing_bytes_max = MEMORY_BYTES_MAX};
     struct dgraft_transport *top = NULL;
@@ -54,7 +37,7 @@ static enum dgraft_status open_layers(const struct client_engine *client, struct
         return status;
     }
     struct dgraft_transport *sealed = top;
-    if (client->key.kind != 0 && (status = dgraft_sealed_open(top, &sealing, &sealed)) != DGRAFT_OK) {
+    if (client->keys.current.kind != 0 && (status = dgraft_sealed_open(top, &sealing, &sealed)) != DGRAFT_OK) {
         (void)snprintf(why, why_bytes, "datagrams cannot be sealed: %s", dgraft_status_text(status));
         top->ops->close(top);
         return status;
@@ -69,34 +52,142 @@ static enum dgraft_status open_layers(const struct client_engine *client, struct
     return DGRAFT_OK;
 }
 
-static void close_layers(struct client_engine *client)
-{
-    if (client->transport != NULL) {
-        dgraft_fragments_close(client->fragments);
-        client->transport->ops->close(client->transport);
-    }
-}
-
-enum dgraft_status dgraft_client_socket_open(struct client_engine *client, const char *key_file, char *why,
-                                             size_t why_bytes)
-{
-    if (key_file != NULL) {
-        const enum dgraft_status status = read_key(client, key_file, &client->key, why, why_bytes);
-        if (status != DGRAFT_OK) {
-            return status;
-        }
-        client->key_file = client->host->lasting_path(client->host->context, key_file);
-        client->key_read_at_ns = client_now(client);
-    }
-    return open_layers(client, &client->transport, &client->fragments, why, why_bytes);
-}
-
 void dgraft_client_socket_close(struct client_engine *client)
 {
-    close_layers(client);
-    free(client->key_file);
-    explicit_bzero(&client->key, sizeof client->key);
-    explicit_bzero(&client->next_key, sizeof client->next_key);
+    if (client->socket.transport != NULL) {
+        dgraft_fragments_close(client->socket.fragments);
+        client->socket.transport->ops->close(client->socket.transport);
+    }
+}
+
+enum dgraft_status dgraft_client_socket_open(struct client_engine *client, dgraft_time_ns now_ns, char *why,
+                                             size_t why_bytes)
+{
+    client->socket.emptied_at_ns = now_ns;
+    return open_layers(client, &client->socket.transport, &client->socket.fragments, why, why_bytes);
+}
+
+bool dgraft_client_socket_fragments(const struct client_engine *client, const struct client_request *request)
+{
+    const size_t bytes = request->head_bytes + request->payload_bytes + request->padding;
+    return request->phase == PHASE_MAIN && bytes > client->socket.transport->datagram_bytes_max;
+}
+
+bool dgraft_client_socket_send(struct client_engine *client, const struct client_request *request,
+                               const struct dgraft_address *to, dgraft_time_ns now_ns)
+{
+    static const uint8_t zeros[8];
+    struct client_socket *socket = &client->socket;
+    const struct iovec pieces[3] = {{(void *)(uintptr_t)request->head, request->head_bytes},
+                                    {(void *)(uintptr_t)request->payload, client_sent_bytes(client, request)},
+                                    {(void *)(uintptr_t)zeros, request->padding}};
+    if (dgraft_client_socket_fragments(client, request)) {
+        socket->fragments_at_ns = 0;
+        return dgraft_fragments_send(socket->fragments, now_ns, to, request->sequence, pieces, 3) == DGRAFT_OK;
+    }
+    struct dgraft_outgoing outgoing = {
+        .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 3};
+    return socket->transport->ops->send(socket->transport, &outgoing) == DGRAFT_OK;
+}
+
+void dgraft_client_flush(struct client_engine *client)
+{
+    client->socket.transport->ops->flush(client->socket.transport);
+}
+
+void dgraft_client_socket_cancel(struct client_engine *client, const struct client_request *ended)
+{
+    uint64_t unused = dgraft_client_socket_fragments(client, ended) ? ended->history.asked : 0;
+    for (unsigned i = 0; i < client->request_count && unused != 0; i++) {
+        if (dgraft_client_socket_fragments(client, client->requests[i])) {
+            unused &= ~client->requests[i]->history.asked;
+        }
+    }
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        const struct client_server *server = &client->servers.items[i];
+        for (unsigned j = 0; (unused >> i & 1) != 0 && j < server->address_count; j++) {
+            dgraft_fragments_cancel(client->socket.fragments, &server->addresses[j]);
+        }
+    }
+}
+
+dgraft_time_ns dgraft_client_socket_wake(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    struct client_socket *socket = &client->socket;
+    if (now_ns >= socket->fragments_at_ns) {
+        socket->fragments_at_ns = dgraft_fragments_wake(socket->fragments, now_ns);
+    }
+    dgraft_client_flush(client);
+    return socket->fragments_at_ns;
+}
+
+static void take_datagram(struct client_engine *client, const struct dgraft_datagram *datagram, dgraft_time_ns now_ns)
+{
+    struct dgraft_datagram message;
+    if (!dgraft_fragments_claims(datagram->bytes, datagram->size)) {
+        dgraft_client_take_message(client, datagram, now_ns);
+        return;
+    }
+    client->socket.fragments_at_ns = 0;
+    dgraft_client_servers_hear_fragment(&client->servers, &datagram->source, now_ns);
+    if (dgraft_fragments_receive(client->socket.fragments, now_ns, datagram, &message, NULL)) {
+        dgraft_client_take_message(client, &message, now_ns);
+        dgraft_buffer_release(message.buffer);
+    }
+}
+
+void dgraft_client_socket_receive(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    struct dgraft_datagram batch[BATCH];
+    size_t count;
+    do {
+        count = client->socket.transport->ops->receive(client->socket.transport, batch, BATCH);
+        for (size_t i = 0; i < count; i++) {
+            take_datagram(client, &batch[i], now_ns);
+            dgraft_buffer_release(batch[i].buffer);
+        }
+    } while (count == BATCH);
+    client->socket.emptied_at_ns = now_ns;
+}
+
+void dgraft_client_socket_watch(struct client_engine *client, const struct dgraft_address *address)
+{
+    char text[DGRAFT_ADDRESS_TEXT_BYTES];
+    struct client_socket *socket = &client->socket;
+    const struct dgraft_transport_ops *ops = socket->transport->ops;
+    if (ops->port_report == NULL || dgraft_address_equal(&socket->watched, address)) {
+        return;
+    }
+    dgraft_address_text(address, text, sizeof text);
+    (void)ops->port_report(socket->transport, 0); /* forgets the news about the last address */
+    if (ops->peer_add(socket->transport, WATCHED, text) == DGRAFT_OK) {
+        socket->watched = *address;
+    }
+}
+
+bool dgraft_client_socket_sees_closed_port(struct client_engine *client)
+{
+    struct dgraft_transport *transport = client->socket.transport;
+    return client->socket.watched.size != 0 && transport->ops->port_report(transport, WATCHED) != DGRAFT_PORT_NO_NEWS;
+}
+
+/* A process that dies with a request in hand causes no report about its port: only another datagram does. */
+dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, const struct client_attempt *attempt,
+                                              dgraft_time_ns now_ns)
+{
+    struct client_socket *socket = &client->socket;
+    if (client->mode != CLIENT_LASTING || socket->watched.size == 0 || attempt->state == ATTEMPT_IDLE ||
+        socket->port_tested_at_ns >= attempt->sent_at_ns + LATE_NS) {
+        return UINT64_MAX;
+    }
+    const dgraft_time_ns due_ns =
+        dgraft_max(attempt->sent_at_ns + 2 * client->rtt_ns, socket->port_tested_at_ns) + LATE_NS;
+    if (now_ns < due_ns) {
+        return due_ns;
+    }
+    socket->port_tested_at_ns = now_ns;
+    dgraft_client_status_poll_port(client, &socket->watched);
+    return UINT64_MAX;
 }
 
 static bool is_recent(dgraft_time_ns at_ns, dgraft_time_ns now_ns)
@@ -116,16 +207,17 @@ static bool is_transferring(const struct client_engine *client, const struct cli
 static bool is_in_use(const struct client_engine *client, dgraft_time_ns now_ns)
 {
     struct dgraft_fragments_stats stats;
-    dgraft_fragments_stats(client->fragments, &stats);
-    for (unsigned i = 0; i < client->server_count && stats.incoming_bytes + stats.outgoing_bytes > 0; i++) {
-        if (is_transferring(client, &client->servers[i], now_ns)) {
+    dgraft_fragments_stats(client->socket.fragments, &stats);
+    for (unsigned i = 0; i < client->servers.count && stats.incoming_bytes + stats.outgoing_bytes > 0; i++) {
+        if (is_transferring(client, &client->servers.items[i], now_ns)) {
             return true;
         }
     }
     for (unsigned i = 0; i < client->request_count; i++) {
         const struct client_request *request = client->requests[i];
-        const dgraft_time_ns heard_at_ns = client->servers[request->sent_to].heard_at_ns;
-        if (request->server != CLIENT_LEADER && request->awaiting && is_recent(heard_at_ns, now_ns)) {
+        const dgraft_time_ns heard_at_ns = client->servers.items[request->attempt.server].heard_at_ns;
+        if (request->server != CLIENT_LEADER && request->attempt.state != ATTEMPT_IDLE &&
+            is_recent(heard_at_ns, now_ns)) {
             return true;
         }
     }
@@ -136,89 +228,22 @@ static bool is_in_use(const struct client_engine *client, dgraft_time_ns now_ns)
 bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
                                 dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns since_ns = client->servers[request->sent_to].unanswered_since_ns[request->sent_address];
+    const dgraft_time_ns since_ns =
+        client->servers.items[request->attempt.server].unanswered_since_ns[request->attempt.address];
     struct dgraft_transport *transport = NULL;
     struct dgraft_fragments *fragments = NULL;
     char why[1];
-    if (client->mode == CLIENT_BRIEF || !request->awaiting || since_ns == 0 || now_ns - since_ns < STUCK_NS ||
-        is_in_use(client, now_ns)) {
+    if (client->mode == CLIENT_BRIEF || request->attempt.state == ATTEMPT_IDLE || since_ns == 0 ||
+        now_ns - since_ns < STUCK_NS || is_in_use(client, now_ns)) {
         return false;
     }
-    for (unsigned i = 0; i < client->server_count; i++) {
-        memset(client->servers[i].unanswered_since_ns, 0, sizeof client->servers[i].unanswered_since_ns);
-    }
+    dgraft_client_servers_forget_waits(&client->servers);
     if (open_layers(client, &transport, &fragments, why, sizeof why) != DGRAFT_OK) {
         return false;
     }
-    close_layers(client);
-    client->transport = transport;
-    client->fragments = fragments;
-    client->watched.size = 0;
+    dgraft_client_socket_close(client);
+    client->socket.transport = transport;
+    client->socket.fragments = fragments;
+    client->socket.watched.size = 0;
     return true;
-}
-
-static bool is_same_key(const struct dgraft_key *key, const struct dgraft_key *other)
-{
-    return key->kind == other->kind && memcmp(key->bytes, other->bytes, sizeof key->bytes) == 0;
-}
-
-/* Makes the transport use these keys. Returns false, and changes nothing, if it cannot. */
-static bool use_keys(struct client_engine *client, const struct dgraft_key *key, const struct dgraft_key *next)
-{
-    const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_CLIENT, .key = key, .other_key = next};
-    if (dgraft_sealed_change_keys(client->transport, &options) != DGRAFT_OK) {
-        return false;
-    }
-    client->key = *key;
-    client->next_key = *next;
-    return true;
-}
-
-/* Considers a key from the file. Returns whether it has become the candidate. */
-static bool offer_key(struct client_engine *client, const struct dgraft_key *key)
-{
-    static const struct dgraft_key none;
-    const bool allows_less = key->kind == DGRAFT_KEY_MONITORS && client->key.kind != DGRAFT_KEY_MONITORS;
-    if (is_same_key(key, client->next_key.kind != 0 ? &client->next_key : &client->key)) {
-        return false;
-    }
-    /* A derived key has the name of its clients' key, so the transport cannot try one beside the other. */
-    if (dgraft_key_name(key) == client->transport->keys[0]) {
-        const bool has_all_rights = client->key.kind == DGRAFT_KEY_CLUSTER || client->key.kind == DGRAFT_KEY_CLIENTS;
-        const bool keeps_key = allows_less || (has_all_rights && key->kind == DGRAFT_KEY_CALLERS);
-        (void)use_keys(client, keeps_key ? &client->key : key, &none);
-        return false;
-    }
-    return (!allows_less || client->mode == CLIENT_WATCHING) && use_keys(client, &client->key, key);
-}
-
-bool dgraft_client_key_reread(struct client_engine *client, dgraft_time_ns now_ns)
-{
-    struct dgraft_key key = {.kind = 0};
-    char why[1];
-    if (client->key_file == NULL || now_ns - client->key_read_at_ns < KEY_READ_NS) {
-        return false;
-    }
-    client->key_read_at_ns = now_ns;
-    /* A file that is missing, half written or open to others changes nothing. */
-    const bool is_candidate =
-        read_key(client, client->key_file, &key, why, sizeof why) == DGRAFT_OK && offer_key(client, &key);
-    explicit_bzero(&key, sizeof key);
-    return is_candidate;
-}
-
-void dgraft_client_key_inherit(struct client_engine *client, const struct client_engine *before)
-{
-    struct dgraft_key from_file = client->key;
-    if (from_file.kind != 0 && before->key.kind != 0 && use_keys(client, &before->key, &before->next_key)) {
-        (void)offer_key(client, &from_file);
-    }
-    explicit_bzero(&from_file, sizeof from_file);
-}
-
-bool dgraft_client_key_confirm(struct client_engine *client, const struct dgraft_address *source)
-{
-    static const struct dgraft_key none;
-    return client->next_key.kind != 0 && source->key == client->transport->keys[1] &&
-           use_keys(client, &client->next_key, &none);
 }

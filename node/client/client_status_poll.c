@@ -7,6 +7,7 @@
 #include "client_state.h"
 #include "time_units.h"
 
+#include <dgraft/record.h>
 #include <string.h>
 
 #define MEMBERS_EVERY_NS (2000 * NS_PER_MS)
@@ -54,14 +55,14 @@ static void send_status_request(struct client_engine *client, const struct dgraf
         .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
     outgoing.address.key = key_name;
     expect_answer(client);
-    (void)client->transport->ops->send(client->transport, &outgoing);
+    (void)client->socket.transport->ops->send(client->socket.transport, &outgoing);
 }
 
 static void request_status(struct client_engine *client, unsigned index, unsigned address, uint32_t key_name)
 {
     const uint64_t sequence =
         client->status_poll.round * SEQUENCES_PER_ROUND + (uint64_t)index * NAME_ADDRESSES_MAX + address;
-    send_status_request(client, &client->servers[index].addresses[address], sequence, key_name);
+    send_status_request(client, &client->servers.items[index].addresses[address], sequence, key_name);
 }
 
 void dgraft_client_status_poll_port(struct client_engine *client, const struct dgraft_address *address)
@@ -87,7 +88,7 @@ void dgraft_client_status_poll_one(struct client_engine *client, unsigned index)
     if (client->status_poll.round == 0) {
         next_round(&client->status_poll);
     }
-    request_status(client, index, client->servers[index].address, 0);
+    request_status(client, index, client->servers.items[index].address, 0);
 }
 
 static dgraft_time_ns answer_due_ns(const struct client_engine *client, dgraft_time_ns now_ns)
@@ -117,15 +118,14 @@ static void poll_all(struct client_engine *client, dgraft_time_ns now_ns)
     status_poll->all_at_ns = now_ns;
     status_poll->leader_at_ns = now_ns;
     status_poll->judge_at_ns = answer_due_ns(client, now_ns);
-    for (unsigned i = 0; i < client->server_count; i++) {
-        struct client_server *server = &client->servers[i];
-        server->doubted = i >= client->given_count;
-        memset(server->other_clusters, 0, sizeof server->other_clusters);
+    dgraft_client_servers_begin_poll(&client->servers);
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        struct client_server *server = &client->servers.items[i];
         dgraft_client_look_up(client, server, CLIENT_NAME_DOUBTED_NS, now_ns);
         for (unsigned j = 0; j < server->address_count; j++) {
             request_status(client, i, j, 0);
-            if (client->next_key.kind != 0) {
-                request_status(client, i, j, client->transport->keys[1]);
+            if (client->keys.next.kind != 0) {
+                request_status(client, i, j, client->socket.transport->keys[1]);
             }
         }
     }
@@ -148,19 +148,19 @@ static bool answers_for(const struct client_server *server, uint64_t number)
 static bool most_answer_for(const struct client_engine *client, uint64_t number, dgraft_time_ns found_since_ns)
 {
     unsigned count = 0;
-    for (const struct client_server *server = client->servers; server < client->servers + client->given_count;
-         server++) {
+    for (const struct client_server *server = client->servers.items;
+         server < client->servers.items + client->servers.given_count; server++) {
         count += answers_for(server, number) && (!server->is_name || server->found_at_ns >= found_since_ns) ? 1 : 0;
     }
-    return 2 * count > client->given_count + client->unknown_count;
+    return 2 * count > client->servers.given_count + client->servers.unknown_count;
 }
 
 /* Returns the number of the other cluster for which most of the given servers have answered, or 0. */
 static uint64_t successor(const struct client_engine *client)
 {
-    for (unsigned i = 0; i < client->given_count; i++) {
-        for (unsigned j = 0; j < client->servers[i].found_count; j++) {
-            const uint64_t number = client->servers[i].other_clusters[j];
+    for (unsigned i = 0; i < client->servers.given_count; i++) {
+        for (unsigned j = 0; j < client->servers.items[i].found_count; j++) {
+            const uint64_t number = client->servers.items[i].other_clusters[j];
             if (number != 0 && most_answer_for(client, number, 0)) {
                 return number;
             }
@@ -172,13 +172,13 @@ static uint64_t successor(const struct client_engine *client)
 /* Removes the learned servers that are not in `kept`, which has a bit for each server. */
 static void forget_servers(struct client_engine *client, uint64_t kept)
 {
-    const unsigned count = client->server_count;
-    for (unsigned i = count; i-- > client->given_count && client->mode == CLIENT_LASTING;) {
+    const unsigned count = client->servers.count;
+    for (unsigned i = count; i-- > client->servers.given_count && client->mode == CLIENT_LASTING;) {
         if ((kept >> i & 1) == 0) {
             dgraft_client_server_remove(client, i);
         }
     }
-    if (client->server_count != count) {
+    if (client->servers.count != count) {
         dgraft_client_status_poll_void(client);
     }
 }
@@ -187,12 +187,7 @@ static void forget_cluster(struct client_engine *client)
 {
     client->cluster = (struct client_cluster){.number = 0};
     client->status_poll.all_at_ns = 0;
-    for (struct client_server *server = client->servers; server < client->servers + client->server_count; server++) {
-        memset(server->nodes, 0, sizeof server->nodes);
-        memset(server->own_at_ns, 0, sizeof server->own_at_ns);
-        server->silent_until_ns = 0;
-        server->foreign = false;
-    }
+    dgraft_client_servers_forget_cluster(&client->servers);
 }
 
 static void repeat_checks(struct client_engine *client, dgraft_time_ns now_ns)
@@ -200,9 +195,9 @@ static void repeat_checks(struct client_engine *client, dgraft_time_ns now_ns)
     client->status_poll.has_undecided = false;
     for (unsigned i = 0; i < client->request_count; i++) {
         struct client_request *request = client->requests[i];
-        if (request->checks && request->awaiting) {
-            request->awaiting = false;
-            request->retry_at_ns = now_ns;
+        if (request->attempt.state == ATTEMPT_CHECKING) {
+            dgraft_client_attempt_abandon(request);
+            request->attempt.retry_at_ns = now_ns;
         }
     }
 }
@@ -223,27 +218,27 @@ static void withdraw_meeting(struct client_engine *client, dgraft_time_ns now_ns
 static void change_cluster(struct client_engine *client, uint64_t number, dgraft_time_ns now_ns)
 {
     client->status_poll.is_confirmed = true;
-    client->session = 0;
-    client->leader.at_ns = 0;
+    dgraft_client_session_leave(client, client->session);
+    dgraft_client_search_forget_leader(client);
     end_search(&client->status_poll);
     forget_servers(client, 0);
-    for (unsigned i = 0; i < client->server_count; i++) {
-        client->target = answers_for(&client->servers[i], number) ? i : client->target;
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        if (answers_for(&client->servers.items[i], number)) {
+            dgraft_client_search_aim(client, i);
+        }
     }
     forget_cluster(client);
-    const struct dgraft_frame_header *stranger = &client->servers[client->target].stranger;
+    const struct dgraft_frame_header *stranger = &client->servers.items[client->search.target].stranger;
     client->cluster.number = stranger->cluster == number ? 0 : number;
     dgraft_client_cluster_meet(&client->cluster, stranger);
     for (unsigned i = client->request_count; i-- > 0;) {
         struct client_request *request = client->requests[i];
-        if (kv_kind_is_command(request->kind) && !request->opens) {
-            dgraft_client_finish(
-                client, request, request->sent ? CLIENT_UNKNOWN : CLIENT_NOT_DONE,
-                "%s: another cluster has taken the place of the one that was asked, as after a restore; "
-                "%s",
-                request->sent ? "not known to be done" : "not done",
-                request->kind == CALLER_SUBMIT ? "look at the state before you submit it again"
-                                               : "read the key, and try again");
+        if (client_is_command(request) && request->phase == PHASE_MAIN) {
+            dgraft_client_fail(
+                client, request, ENDING_OTHER_CLUSTER,
+                "%s: another cluster has taken the place of the one that was asked, as after a restore; %s",
+                dgraft_client_is_in_doubt(request, ENDING_OTHER_CLUSTER) ? "not known to be done" : "not done",
+                client->face->after_restore);
         }
     }
     dgraft_client_resend(client, now_ns);
@@ -254,8 +249,8 @@ static void change_cluster(struct client_engine *client, uint64_t number, dgraft
 static bool may_be_astray(const struct client_engine *client)
 {
     bool has_foreign = false;
-    for (unsigned i = 0; i < client->given_count; i++) {
-        has_foreign = has_foreign || client->servers[i].foreign;
+    for (unsigned i = 0; i < client->servers.given_count; i++) {
+        has_foreign = has_foreign || client->servers.items[i].foreign;
     }
     return has_foreign && client->mode == CLIENT_WATCHING && !client->status_poll.is_confirmed;
 }
@@ -263,12 +258,12 @@ static bool may_be_astray(const struct client_engine *client)
 void dgraft_client_status_poll_confirm(struct client_engine *client)
 {
     unsigned count = 0;
-    for (const struct client_server *server = client->servers; server < client->servers + client->given_count;
-         server++) {
+    for (const struct client_server *server = client->servers.items;
+         server < client->servers.items + client->servers.given_count; server++) {
         count += server->address_count > 0 && server->own_at_ns[server->address] != 0 ? 1 : 0;
     }
     client->status_poll.is_confirmed =
-        client->status_poll.is_confirmed || count > (client->given_count + client->unknown_count) / 2;
+        client->status_poll.is_confirmed || count > (client->servers.given_count + client->servers.unknown_count) / 2;
 }
 
 /* If all disks were replaced while the client was idle, no status names a known one. But a disk made by `format
@@ -342,7 +337,7 @@ static dgraft_time_ns all_due_ns(const struct client_engine *client)
     const struct client_status_poll *status_poll = &client->status_poll;
     const dgraft_time_ns next_ns = status_poll->all_at_ns != 0 ? status_poll->all_at_ns + SEARCH_EVERY_NS : 0;
     const bool is_new = client->cluster.number != 0 && status_poll->all_at_ns == 0;
-    if (is_new || client->next_key.kind != 0 || may_be_astray(client)) {
+    if (is_new || client->keys.next.kind != 0 || may_be_astray(client)) {
         return next_ns;
     }
     if (status_poll->leaderless_since_ns == 0) {
@@ -409,14 +404,14 @@ void dgraft_client_status_poll_leader(struct client_engine *client, dgraft_node_
         poll_all(client, now_ns); /* now, because the program may not call again before this server dies */
     } else if (is_new || now_ns - status_poll->leader_at_ns >= MEMBERS_EVERY_NS) {
         status_poll->leader_at_ns = now_ns;
-        dgraft_client_status_poll_one(client, client->target);
+        dgraft_client_status_poll_one(client, client->search.target);
     }
 }
 
 /* Adds the members' addresses. Only the leader's list is recent enough to remove others. */
 static void learn_members(struct client_engine *client, const struct client_report *report, dgraft_node_id sender)
 {
-    uint64_t listed = UINT64_C(1) << client->target;
+    uint64_t listed = UINT64_C(1) << client->search.target;
     for (unsigned i = 0; i < report->member_count && !report->clients_apart; i++) {
         char text[DGRAFT_ADDRESS_TEXT_BYTES] = "";
         memcpy(text, report->members[i].address, report->members[i].address_bytes);
@@ -433,8 +428,8 @@ struct client_server *dgraft_client_status_poll_server(struct client_engine *cli
 {
     const unsigned index = (unsigned)(sequence % SEQUENCES_PER_ROUND / NAME_ADDRESSES_MAX);
     *address = (unsigned)(sequence % NAME_ADDRESSES_MAX);
-    return sequence / SEQUENCES_PER_ROUND > client->status_poll.void_round && index < client->server_count
-               ? &client->servers[index]
+    return sequence / SEQUENCES_PER_ROUND > client->status_poll.void_round && index < client->servers.count
+               ? &client->servers.items[index]
                : NULL;
 }
 
@@ -446,12 +441,7 @@ static void note_polled(struct client_engine *client, const struct dgraft_frame 
     if (server == NULL || frame->answer.sequence / SEQUENCES_PER_ROUND != client->status_poll.round) {
         return;
     }
-    server->other_clusters[address] = is_own ? 0 : frame->header.cluster;
-    server->nodes[address] = is_own ? frame->header.from : 0;
-    server->unanswered_since_ns[address] = 0;
-    server->doubted = server->doubted && !is_own;
-    server->foreign = !is_own;
-    server->stranger = is_own ? server->stranger : frame->header;
+    dgraft_client_server_polled(server, address, &frame->header, is_own ? CLIENT_SENDER_OWN : CLIENT_SENDER_OTHER);
 }
 
 bool dgraft_client_status_poll_asked(const struct client_engine *client, const struct dgraft_client_answer *answer)
@@ -483,12 +473,15 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     }
     const bool is_of_first =
         client->status_poll.list_until_ns != 0 && dgraft_client_cluster_knows(&client->cluster, &frame->header);
-    client->status_poll.list_until_ns = is_of_first ? 0 : client->status_poll.list_until_ns;
+    if (is_of_first) {
+        client->status_poll.list_until_ns = 0;
+    }
     if (is_of_first && client->status_poll.has_undecided) {
         repeat_checks(client, now_ns);
     }
-    client->status_poll.unanswered -=
-        client->status_poll.unanswered > 0 && dgraft_client_status_poll_asked(client, answer) ? 1 : 0;
+    if (client->status_poll.unanswered > 0 && dgraft_client_status_poll_asked(client, answer)) {
+        client->status_poll.unanswered--;
+    }
     if (answer->result != DGRAFT_CLIENT_OK ||
         !dgraft_client_report_read(answer->payload, answer->payload_bytes, &report)) {
         return judge_header(client, frame);
@@ -518,7 +511,10 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     if (is_own && client->mode == CLIENT_LASTING && (client->cluster.number != 0 || client->was_declined)) {
         learn_members(client, &report, frame->header.from);
     }
-    return !is_own ? CLIENT_SENDER_OTHER : client->cluster.number != 0 ? CLIENT_SENDER_OWN : CLIENT_SENDER_LIKELY;
+    if (!is_own) {
+        return CLIENT_SENDER_OTHER;
+    }
+    return client->cluster.number != 0 ? CLIENT_SENDER_OWN : CLIENT_SENDER_LIKELY;
 }
 
 /* An address at which the client's cluster has answered counts when most of a name's addresses must agree. */
@@ -527,8 +523,9 @@ static void inherit_addresses(struct client_server *server, const struct client_
     for (unsigned i = 0; i < server->address_count; i++) {
         const int index = dgraft_client_server_at(before, &server->addresses[i]);
         if (index >= 0) {
-            const struct client_server *known = &before->servers[index];
-            server->own_at_ns[i] = known->own_at_ns[dgraft_client_server_address(known, &server->addresses[i])];
+            const struct client_server *known = &before->servers.items[index];
+            const int address = dgraft_client_server_address(known, &server->addresses[i]);
+            dgraft_client_server_trust(server, i, 0, known->own_at_ns[address]);
         }
     }
 }
@@ -543,8 +540,8 @@ void dgraft_client_watch(struct client_engine *client, const struct client_engin
         client->status_poll.leaderless_since_ns = before->status_poll.leaderless_since_ns;
         client->status_poll.asking_at_ns = before->status_poll.asking_at_ns;
         client->status_poll.successor_since_ns = before->status_poll.successor_since_ns;
-        for (unsigned i = 0; i < client->server_count; i++) {
-            inherit_addresses(&client->servers[i], before);
+        for (unsigned i = 0; i < client->servers.count; i++) {
+            inherit_addresses(&client->servers.items[i], before);
         }
     }
 }

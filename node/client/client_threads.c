@@ -1,11 +1,13 @@
 /* Shares one client between threads (client_threads.h).
  *
- * One of the callers, the *runner*, uses the client: it begins all calls that have arrived, waits for the network, and
- * wakes the callers whose requests have ended. When its own has ended, it hands its job to a caller that still waits.
+ * One of the threads, the *runner*, uses the client: it begins all calls that have arrived, waits for the network, and
+ * wakes the threads whose requests have ended. When its own has ended, it hands its job to a thread that still waits.
  * So a single thread never waits for another one, and the requests of many share their system calls. */
 #include "client_threads.h"
 
+#include "admin_escape.h"
 #include "fork_count.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -16,12 +18,14 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#define TIMEOUT_DEFAULT_MS 10000u
+
 struct call_list {
     struct client_call *first;
     struct client_call *last;
 };
 
-struct dgraft_kv {
+struct shared_client {
     dgraft_time_ns timeout_ns;
     unsigned forks;    /* when it was opened */
     int interrupt;     /* an eventfd that ends the runner's wait */
@@ -55,180 +59,216 @@ static void list_move(struct call_list *from, struct call_list *to)
     }
 }
 
-struct dgraft_kv *dgraft_client_share(struct client_engine *client, dgraft_time_ns timeout_ns)
+/* Transfers the client. Returns NULL and sets errno on failure. */
+static struct shared_client *share_client(struct client_engine *client, dgraft_time_ns timeout_ns)
 {
     (void)dgraft_fork_count_start();
-    struct dgraft_kv *kv = calloc(1, sizeof *kv);
-    const int interrupt = kv != NULL ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
+    struct shared_client *shared = calloc(1, sizeof *shared);
+    const int interrupt = shared != NULL ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
     if (interrupt < 0) {
         const int error = errno;
         dgraft_client_close(client);
-        free(kv);
+        free(shared);
         errno = error;
         return NULL;
     }
-    kv->timeout_ns = timeout_ns;
-    kv->forks = dgraft_fork_count();
-    kv->interrupt = interrupt;
-    kv->client = client;
-    atomic_init(&kv->users, 1);
-    (void)pthread_mutex_init(&kv->lock, NULL);
+    shared->timeout_ns = timeout_ns;
+    shared->forks = dgraft_fork_count();
+    shared->interrupt = interrupt;
+    shared->client = client;
+    atomic_init(&shared->users, 1);
+    (void)pthread_mutex_init(&shared->lock, NULL);
     dgraft_client_interrupt_by(client, interrupt);
-    return kv;
+    return shared;
 }
 
-bool dgraft_client_enter(struct dgraft_kv *kv)
+struct shared_client *dgraft_client_open_shared(const struct client_face *face, const char *servers,
+                                                const char *key_file, unsigned timeout_ms, char why[CLIENT_WHY_BYTES])
 {
-    if (kv->forks != dgraft_fork_count()) {
+    const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : TIMEOUT_DEFAULT_MS) * NS_PER_MS;
+    const struct client_config config = {servers != NULL ? servers : "", key_file, timeout_ns, CLIENT_LASTING,
+                                         dgraft_client_system_host(),    face};
+    char text[CLIENT_WHY_BYTES] = "";
+    struct client_engine *client = NULL;
+    struct shared_client *shared = NULL;
+    int cancel;
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
+    if (dgraft_client_open_with(&config, &client, text, sizeof text) == DGRAFT_OK) {
+        shared = share_client(client, timeout_ns);
+        if (shared == NULL) {
+            (void)snprintf(text, sizeof text, "cannot open a client: %s", strerror(errno));
+        }
+    }
+    (void)pthread_setcancelstate(cancel, NULL);
+    dgraft_escape(text, strlen(text), why, CLIENT_WHY_BYTES);
+    return shared;
+}
+
+bool dgraft_client_enter(struct shared_client *shared)
+{
+    if (shared->forks != dgraft_fork_count()) {
         return false;
     }
-    atomic_fetch_add(&kv->users, 1);
+    atomic_fetch_add(&shared->users, 1);
     return true;
 }
 
-void dgraft_client_leave(struct dgraft_kv *kv)
+void dgraft_client_leave(struct shared_client *shared)
 {
-    if (atomic_fetch_sub(&kv->users, 1) == 1) {
-        dgraft_client_linger(kv->client);
-        dgraft_client_close(kv->client);
-        (void)close(kv->interrupt);
-        (void)pthread_mutex_destroy(&kv->lock);
-        free(kv);
+    if (atomic_fetch_sub(&shared->users, 1) == 1) {
+        dgraft_client_linger(shared->client);
+        dgraft_client_close(shared->client);
+        (void)close(shared->interrupt);
+        (void)pthread_mutex_destroy(&shared->lock);
+        free(shared);
     }
 }
 
 /* Releases the lock, and makes the runner look at what has changed. */
-static void unlock_and_interrupt(struct dgraft_kv *kv)
+static void unlock_and_interrupt(struct shared_client *shared)
 {
-    const bool waits = kv->runner_waits;
-    kv->runner_waits = false;
-    (void)pthread_mutex_unlock(&kv->lock);
+    const bool waits = shared->runner_waits;
+    shared->runner_waits = false;
+    (void)pthread_mutex_unlock(&shared->lock);
     if (waits) {
-        (void)eventfd_write(kv->interrupt, 1);
+        (void)eventfd_write(shared->interrupt, 1);
     }
 }
 
-void dgraft_client_stop(struct dgraft_kv *kv)
+void dgraft_client_stop(struct shared_client *shared)
 {
-    (void)pthread_mutex_lock(&kv->lock);
-    kv->stopped = true;
-    unlock_and_interrupt(kv);
+    int cancel;
+    if (shared == NULL || !dgraft_client_enter(shared)) {
+        return;
+    }
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
+    (void)pthread_mutex_lock(&shared->lock);
+    shared->stopped = true;
+    unlock_and_interrupt(shared);
+    dgraft_client_leave(shared);
+    (void)pthread_setcancelstate(cancel, NULL);
 }
 
-static void refuse_call(struct client_call *call, const char *why)
+void dgraft_client_close_shared(struct shared_client *shared)
 {
-    call->request.fate = CLIENT_NOT_DONE;
-    (void)snprintf(call->request.why, sizeof call->request.why, "%s", why);
+    int cancel;
+    if (shared == NULL || shared->forks != dgraft_fork_count()) {
+        return;
+    }
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
+    dgraft_client_stop(shared);
+    dgraft_client_leave(shared); /* for the program */
+    (void)pthread_setcancelstate(cancel, NULL);
 }
 
 /* Begins the queued calls in order, while the client has room. */
-static void begin_queued(struct dgraft_kv *kv, bool stopped, struct call_list *ended)
+static void begin_queued(struct shared_client *shared, bool stopped, struct call_list *ended)
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();
-    while (kv->queued.first != NULL) {
-        struct client_call *call = kv->queued.first;
+    while (shared->queued.first != NULL) {
+        struct client_call *call = shared->queued.first;
         if (stopped) {
             call->was_stopped = true;
-            refuse_call(call, "the client was stopped or closed");
+            dgraft_client_refuse(&call->request, "the client was stopped or closed");
         } else if (now_ns >= call->request.until_ns) {
-            refuse_call(call, "the time was up before the request was sent, because earlier ones had no answer yet");
-        } else if (!dgraft_client_begin(kv->client, &call->request)) {
+            dgraft_client_refuse(&call->request,
+                                 "the time was up before the request was sent, because earlier ones had no answer yet");
+        } else if (!dgraft_client_begin(shared->client, &call->request)) {
             return;
         }
-        kv->queued.first = call->next;
-        list_add(call->request.fate == CLIENT_UNDER_WAY ? &kv->begun : ended, call);
+        shared->queued.first = call->next;
+        list_add(call->request.outcome.state == CLIENT_UNDER_WAY ? &shared->begun : ended, call);
     }
 }
 
-static void drop_begun(struct dgraft_kv *kv)
+static void drop_begun(struct shared_client *shared)
 {
-    for (struct client_call *call = kv->begun.first; call != NULL; call = call->next) {
-        dgraft_client_drop(kv->client, &call->request);
-        (void)snprintf(call->request.why, sizeof call->request.why,
+    for (struct client_call *call = shared->begun.first; call != NULL; call = call->next) {
+        dgraft_client_drop(shared->client, &call->request);
+        (void)snprintf(call->request.outcome.why, sizeof call->request.outcome.why,
                        "the client was stopped or closed before the answer came");
     }
 }
 
-/* Answers share buffers whose references only the runner may count, so each caller gets a copy. */
+/* Answers share buffers whose references only the runner may count, so each thread gets a copy. */
 static void copy_answer(struct client_call *call)
 {
-    call->answer_bytes = call->request.answer_bytes;
+    call->answer_bytes = call->request.outcome.answer_bytes;
     call->answer = call->answer_bytes > 0 ? malloc(call->answer_bytes + 1) : NULL;
     if (call->answer != NULL) {
-        memcpy(call->answer, call->request.answer, call->answer_bytes);
+        memcpy(call->answer, call->request.outcome.answer, call->answer_bytes);
         call->answer[call->answer_bytes] = 0;
     }
     dgraft_client_clear(&call->request);
 }
 
-static void collect_ended(struct dgraft_kv *kv, struct call_list *ended)
+static void collect_ended(struct shared_client *shared, struct call_list *ended)
 {
     struct call_list again = {.first = NULL};
-    struct client_call *next = kv->begun.first;
-    kv->begun.first = NULL;
+    struct client_call *next = shared->begun.first;
+    shared->begun.first = NULL;
     while (next != NULL) {
         struct client_call *call = next;
         next = call->next;
-        if (call->request.fate == CLIENT_UNDER_WAY) {
-            list_add(&kv->begun, call);
+        if (call->request.outcome.state == CLIENT_UNDER_WAY) {
+            list_add(&shared->begun, call);
         } else if (dgraft_client_repeats(&call->request)) {
-            call->request.fate = CLIENT_UNDER_WAY;
+            call->request.outcome.state = CLIENT_UNDER_WAY;
             list_add(&again, call);
         } else {
             copy_answer(call);
             list_add(ended, call);
         }
     }
-    list_move(&kv->queued, &again); /* these are younger */
-    list_move(&again, &kv->queued);
+    list_move(&shared->queued, &again); /* these are younger */
+    list_move(&again, &shared->queued);
 }
 
 /* Returns how long the runner may wait. A call that begins again may have to wait for younger ones. */
-static dgraft_time_ns wait_ns(const struct dgraft_kv *kv)
+static dgraft_time_ns wait_ns(const struct shared_client *shared)
 {
-    if (kv->queued.first == NULL) {
+    if (shared->queued.first == NULL) {
         return UINT64_MAX;
     }
     const dgraft_time_ns now_ns = dgraft_client_clock();
-    return kv->queued.first->request.until_ns > now_ns ? kv->queued.first->request.until_ns - now_ns : 0;
+    return shared->queued.first->request.until_ns > now_ns ? shared->queued.first->request.until_ns - now_ns : 0;
 }
 
 /* Runs the client until at least one call has ended. */
-static void run_client(struct dgraft_kv *kv, struct call_list *ended)
+static void run_client(struct shared_client *shared, struct call_list *ended)
 {
     while (ended->first == NULL) {
-        (void)pthread_mutex_lock(&kv->lock);
-        list_move(&kv->arrived, &kv->queued);
-        const bool stopped = kv->stopped;
-        kv->runner_waits = true;
-        (void)pthread_mutex_unlock(&kv->lock);
-        begin_queued(kv, stopped, ended);
+        (void)pthread_mutex_lock(&shared->lock);
+        list_move(&shared->arrived, &shared->queued);
+        const bool stopped = shared->stopped;
+        shared->runner_waits = true;
+        (void)pthread_mutex_unlock(&shared->lock);
+        begin_queued(shared, stopped, ended);
         if (stopped) {
-            drop_begun(kv);
+            drop_begun(shared);
         } else {
-            dgraft_client_turn(kv->client, ended->first == NULL ? wait_ns(kv) : 0);
+            dgraft_client_turn(shared->client, ended->first == NULL ? wait_ns(shared) : 0);
         }
-        collect_ended(kv, ended);
+        collect_ended(shared, ended);
     }
 }
 
-/* Wakes the next runner: the newest caller, which will probably keep the job longest. */
-static void hand_over(struct dgraft_kv *kv)
+/* Wakes the next runner: the newest thread, which will probably keep the job longest. */
+static void hand_over(struct shared_client *shared)
 {
-    (void)pthread_mutex_lock(&kv->lock);
-    list_move(&kv->arrived, &kv->queued);
-    struct client_call *next = kv->queued.first != NULL  ? kv->queued.last
-                               : kv->begun.first != NULL ? kv->begun.last
-                                                         : NULL;
-    kv->has_runner = next != NULL;
-    kv->runner_waits = false;
-    (void)pthread_mutex_unlock(&kv->lock);
+    (void)pthread_mutex_lock(&shared->lock);
+    list_move(&shared->arrived, &shared->queued);
+    const struct call_list *waiting = shared->queued.first != NULL ? &shared->queued : &shared->begun;
+    struct client_call *next = waiting->first != NULL ? waiting->last : NULL;
+    shared->has_runner = next != NULL;
+    shared->runner_waits = false;
+    (void)pthread_mutex_unlock(&shared->lock);
     if (next != NULL) {
         (void)sem_post(&next->woken);
     }
 }
 
-/* Wakes the callers other than the runner. A call may be gone as soon as its thread is woken. */
+/* Wakes the threads other than the runner. A call may be gone as soon as its thread is woken. */
 static void wake_ended(const struct call_list *ended, const struct client_call *own)
 {
     for (struct client_call *next = ended->first; next != NULL;) {
@@ -241,32 +281,32 @@ static void wake_ended(const struct call_list *ended, const struct client_call *
     }
 }
 
-static void be_runner(struct dgraft_kv *kv, struct client_call *own)
+static void be_runner(struct shared_client *shared, struct client_call *own)
 {
     while (!own->ended) {
         struct call_list ended = {.first = NULL};
-        run_client(kv, &ended);
-        own->ended = own->request.fate != CLIENT_UNDER_WAY;
+        run_client(shared, &ended);
+        own->ended = own->request.outcome.state != CLIENT_UNDER_WAY;
         wake_ended(&ended, own);
     }
-    hand_over(kv);
+    hand_over(shared);
 }
 
-void dgraft_client_perform(struct dgraft_kv *kv, struct client_call *call)
+void dgraft_client_perform(struct shared_client *shared, struct client_call *call)
 {
     call->request.server = CLIENT_LEADER;
-    call->request.fate = CLIENT_UNDER_WAY;
+    call->request.outcome.state = CLIENT_UNDER_WAY;
     (void)sem_init(&call->woken, 0, 0);
-    (void)pthread_mutex_lock(&kv->lock);
-    call->request.until_ns = dgraft_client_clock() + kv->timeout_ns;
-    list_add(&kv->arrived, call);
-    const bool waits = kv->has_runner;
-    kv->has_runner = true;
-    unlock_and_interrupt(kv);
+    (void)pthread_mutex_lock(&shared->lock);
+    call->request.until_ns = dgraft_client_clock() + shared->timeout_ns;
+    list_add(&shared->arrived, call);
+    const bool waits = shared->has_runner;
+    shared->has_runner = true;
+    unlock_and_interrupt(shared);
     while (waits && sem_wait(&call->woken) != 0) { /* a signal has interrupted it */
     }
     if (!call->ended) {
-        be_runner(kv, call);
+        be_runner(shared, call);
     }
     (void)sem_destroy(&call->woken);
 }

@@ -8,7 +8,7 @@
 
 /* A request of a thread that waits for it. */
 struct client_call {
-    struct client_request request; /* the caller sets kind and payload; afterwards it has fate and why, but no answer */
+    struct client_request request; /* the thread sets kind and payload; afterwards it has its outcome, but no answer */
     uint8_t
         *answer; /* CLIENT_DONE: a copy with a zero byte after it, transferred; NULL if it is empty or has no memory */
     size_t answer_bytes;
@@ -19,19 +19,23 @@ struct client_call {
     bool ended; /* otherwise the thread was woken to run the client */
 };
 
-/* Makes a client for threads out of one that was just opened, which is transferred. Returns NULL and sets errno on
- * failure. */
-struct dgraft_kv *dgraft_client_share(struct client_engine *client, dgraft_time_ns timeout_ns);
+struct shared_client; /* opaque */
+
+/* Opens a LASTING client on the system's host. `timeout_ms` 0: ten seconds. Returns NULL and a sentence on failure. */
+struct shared_client *dgraft_client_open_shared(const struct client_face *face, const char *servers,
+                                                const char *key_file, unsigned timeout_ms, char why[CLIENT_WHY_BYTES]);
 
 /* Keeps the client from being freed until dgraft_client_leave. Returns false, and keeps nothing, in a child made by
  * fork. */
-bool dgraft_client_enter(struct dgraft_kv *kv);
-void dgraft_client_leave(struct dgraft_kv *kv);
+bool dgraft_client_enter(struct shared_client *shared);
+void dgraft_client_leave(struct shared_client *shared);
 
 /* Sends a request and waits until it has ended. The thread must have entered, and must not be cancelled meanwhile. */
-void dgraft_client_perform(struct dgraft_kv *kv, struct client_call *call);
+void dgraft_client_perform(struct shared_client *shared, struct client_call *call);
 
-/* Ends all calls, present and future. The thread must have entered. */
-void dgraft_client_stop(struct dgraft_kv *kv);
+/* Both end all calls, present and future. After the second, the last thread to leave frees the client. They do nothing
+ * with NULL, or in a child made by fork. */
+void dgraft_client_stop(struct shared_client *shared);
+void dgraft_client_close_shared(struct shared_client *shared);
 
 #endif

@@ -3,7 +3,7 @@
 # keep their order.
 #   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
-#   - No file assigns to a field of another of the driver's modules.
+#   - No file assigns to a field of another of the driver's modules, or of the client's.
 #   - Tools include exactly the private headers that private_headers.txt lists. Everybody may use wire/posix.
 # The options add a fault, for the test of this check.
 set -euo pipefail
@@ -96,4 +96,17 @@ owners='(base|jobs|log|peers|sender|requests|forwarder|applier'
 owners+='|compactor|quarantine|snapshotter|scrubber|assessor)'
 complain < <(grep -nE "(driver->$owners\.|[a-z]->$owners->)[][a-z_.>-]+( [-+|&]?= |\+\+|--;)" "${sources[@]}" |
     sed 's/$/  <- assigns to another module/')
+
+# PART OWNERS: only these files of the client assign to that part of it.
+while read -r part owners; do
+    complain < <(grep -nE "${part}[][a-z_.>-]*( [-+|&]?= |\+\+|--;)" node/client/{,*/}*.c | grep -vE "/client_($owners)\.c:" |
+        sed 's/$/  <- assigns to another module/')
+done <<'END'
+(client->servers\.|[^.>]server->) servers?
+client->socket\. socket
+client->keys\. keys
+client->search\. search
+client->status_poll\. status_poll
+(attempt(->|\.)state|may_be_done) attempt|request
+END
 exit $status

@@ -19,6 +19,7 @@
 #include <dgraft/record.h>
 #include <dgraft/session_entry.h>
 #include <kv_command.h>
+#include <kv_face.h>
 
 #include <netdb.h>
 #include <stdlib.h>
@@ -106,16 +107,19 @@ static void check(const struct scene *scene)
         if (!scene->begun[i]) {
             continue;
         }
-        under_way += ask->fate == CLIENT_UNDER_WAY ? 1 : 0;
-        require(memchr(ask->why, 0, sizeof ask->why) != NULL && (ask->fate != CLIENT_DONE || ask->why[0] == '\0'));
-        require(ask->buffer == NULL || ask->fate == CLIENT_DONE);
-        if (ask->buffer != NULL && ask->answer != NULL) {
-            const size_t at = (size_t)(ask->answer - ask->buffer->bytes);
-            require(at <= ask->buffer->capacity && ask->answer_bytes <= ask->buffer->capacity - at);
+        under_way += ask->outcome.state == CLIENT_UNDER_WAY ? 1 : 0;
+        require(memchr(ask->outcome.why, 0, sizeof ask->outcome.why) != NULL &&
+                (ask->outcome.state != CLIENT_DONE || ask->outcome.why[0] == '\0'));
+        require(ask->outcome.buffer == NULL || ask->outcome.state == CLIENT_DONE);
+        if (ask->outcome.buffer != NULL && ask->outcome.answer != NULL) {
+            const size_t at = (size_t)(ask->outcome.answer - ask->outcome.buffer->bytes);
+            require(at <= ask->outcome.buffer->capacity &&
+                    ask->outcome.answer_bytes <= ask->outcome.buffer->capacity - at);
         }
     }
     require(under_way == scene->client->request_count);
-    require(scene->client->server_count <= CLIENT_SERVERS_MAX && scene->client->target < scene->client->server_count);
+    require(scene->client->servers.count <= CLIENT_SERVERS_MAX &&
+            scene->client->search.target < scene->client->servers.count);
 }
 
 /* Gives the client one datagram. */
@@ -165,7 +169,8 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
                                               .index = refuses_call ? data[2] % 4u : 9,
                                               .payload = bytes + DGRAFT_FRAME_HEAD_MAX,
                                               .payload_bytes = (uint32_t)length,
-                                              .kind = polled ? DGRAFT_ADMIN_STATUS : client_sent_kind(ask),
+                                              .kind =
+                                                  polled ? DGRAFT_ADMIN_STATUS : client_sent_kind(scene->client, ask),
                                               .result = result,
                                               .leader = data[2] % (DGRAFT_NODE_ID_MAX + 1)};
     const size_t head = dgraft_frame_encode_answer(&header, &made, bytes, &padding);
@@ -192,16 +197,16 @@ static void prepare_call(struct scene *scene, unsigned slot, unsigned which)
 static void report_call(const struct client_request *ask)
 {
     struct dgraft_replica_result result;
-    uint8_t *copy = ask->answer_bytes > 0 ? calloc(1, ask->answer_bytes + 1) : NULL;
+    uint8_t *copy = ask->outcome.answer_bytes > 0 ? calloc(1, ask->outcome.answer_bytes + 1) : NULL;
     if (copy != NULL) {
-        memcpy(copy, ask->answer, ask->answer_bytes);
+        memcpy(copy, ask->outcome.answer, ask->outcome.answer_bytes);
     }
-    const enum dgraft_replica_end end = dgraft_client_call_report(ask, copy, ask->answer_bytes, &result);
-    require((end == DGRAFT_REPLICA_DONE) == (ask->fate == CLIENT_DONE));
+    const enum dgraft_replica_end end = dgraft_client_call_report(ask, copy, ask->outcome.answer_bytes, &result);
+    require((end == DGRAFT_REPLICA_DONE) == (ask->outcome.state == CLIENT_DONE));
     require(ask->kind == CALLER_SUBMIT || end == DGRAFT_REPLICA_DONE || end == DGRAFT_REPLICA_NOT_DONE);
     require(end != DGRAFT_REPLICA_UNKNOWN ||
             dgraft_client_ticket_is_valid(&(struct client_ticket){result.session, result.sequence, result.token}));
-    require(result.size <= sizeof result.bytes && result.size + result.reply_size <= ask->answer_bytes);
+    require(result.size <= sizeof result.bytes && result.size + result.reply_size <= ask->outcome.answer_bytes);
     require(result.reply == NULL ? result.reply_size == 0 : ((const char *)result.reply)[result.reply_size] == 0);
     for (const char *at = result.why; *at != 0; at++) {
         require((uint8_t)*at >= ' ');
@@ -218,8 +223,8 @@ static void begin(struct scene *scene, unsigned which)
         if (!scene->begun[i]) {
             scene->asks[i] = (struct client_request){.kind = kind, .payload = payload, .payload_bytes = bytes};
             const bool by_index = (which & 4) != 0 && scene->client->life != CLIENT_LASTING;
-            scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->server_count : CLIENT_LEADER;
-            if (which / 16 == 14) {
+            scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->servers.count : CLIENT_LEADER;
+            if (scene->client->face == dgraft_client_caller_face()) {
                 prepare_call(scene, i, which);
             }
             scene->begun[i] = dgraft_client_begin(scene->client, &scene->asks[i]);
@@ -237,7 +242,7 @@ static void pass(struct scene *scene, unsigned which)
 static void take(struct scene *scene, unsigned which)
 {
     struct client_request *ask = &scene->asks[which % ASKS];
-    if (scene->begun[which % ASKS] && ask->fate != CLIENT_UNDER_WAY) {
+    if (scene->begun[which % ASKS] && ask->outcome.state != CLIENT_UNDER_WAY) {
         if (caller_kind_is_known(ask->kind)) {
             report_call(ask);
         }
@@ -285,9 +290,9 @@ static void release_lookup(void *context, void *lookup)
     require(lookup == context);
 }
 
-static void scene_begin(struct scene *scene, enum client_mode life)
+static void scene_begin(struct scene *scene, enum client_mode life, const struct client_face *face)
 {
-    const struct client_config options = {"127.0.0.1:7001,127.0.0.1:7002", NULL, 5000 * MS, life, &scene->host};
+    const struct client_config options = {"127.0.0.1:7001,127.0.0.1:7002", NULL, 5000 * MS, life, &scene->host, face};
     char why[CLIENT_WHY_BYTES];
     memset(scene, 0, sizeof *scene);
     scene->transport = (struct dgraft_transport){.ops = &ops, .datagram_bytes_max = DATAGRAM_BYTES};
@@ -302,7 +307,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct scene scene;
-    scene_begin(&scene, (enum client_mode)(size % 3));
+    scene_begin(&scene, (enum client_mode)(size % 3),
+                size % 2 == 0 ? dgraft_client_kv_face() : dgraft_client_caller_face());
     require(numeric_hosts_count() > 0);
     for (size_t at = 0; size - at >= 2; check(&scene)) {
         const unsigned what = data[at] % 7u;

@@ -1,8 +1,8 @@
 /* Answers requests from a script (scripted_client.h). */
 #include "scripted_client.h"
 
-#include <client_engine.h>
 #include <dgraft/membership.h>
+#include <kv_face.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -118,21 +118,20 @@ static void answer(struct client_engine *client, struct client_request *ask)
     payload = how >= 128 ? last_long : payload;
     last_long = payload.left > LONG_BYTES ? payload : last_long;
     now_ns += (how >> 2 & 3) * SECOND_NS;
-    ask->fate = (enum client_outcome_state)(CLIENT_DONE + (how & 3));
-    ask->index = how >> 4 & 3;
-    ask->leader = ask->node = how >> 6 & 1;
-    ask->sent_to = ask->server >= 0 ? (unsigned)ask->server : 0;
-    ask->timed_out = ask->fate == CLIENT_UNREACHABLE;
-    client->heard = client->heard || !ask->timed_out;
-    if (ask->fate != CLIENT_DONE) {
-        (void)snprintf(ask->why, sizeof ask->why, "%.*s", (int)payload.left, (const char *)payload.at);
+    ask->outcome.state = (enum client_outcome_state)(CLIENT_DONE + (how & 3));
+    ask->outcome.index = how >> 4 & 3;
+    ask->outcome.leader = ask->outcome.node = how >> 6 & 1;
+    ask->attempt.server = ask->server >= 0 ? (unsigned)ask->server : 0;
+    client->heard = client->heard || ask->outcome.state != CLIENT_UNREACHABLE;
+    if (ask->outcome.state != CLIENT_DONE) {
+        (void)snprintf(ask->outcome.why, sizeof ask->outcome.why, "%.*s", (int)payload.left, (const char *)payload.at);
         return;
     }
-    ask->buffer = dgraft_buffer_new(payload.left);
-    require(ask->buffer != NULL);
-    memcpy(ask->buffer->bytes, payload.at, payload.left);
-    ask->answer = ask->buffer->bytes;
-    ask->answer_bytes = payload.left;
+    ask->outcome.buffer = dgraft_buffer_new(payload.left);
+    require(ask->outcome.buffer != NULL);
+    memcpy(ask->outcome.buffer->bytes, payload.at, payload.left);
+    ask->outcome.answer = ask->outcome.buffer->bytes;
+    ask->outcome.answer_bytes = payload.left;
 }
 
 /* Answers the oldest request, so others stay under way for a while. */
@@ -150,7 +149,7 @@ void dgraft_client_turn(struct client_engine *client, dgraft_time_ns wait_ns)
 void dgraft_client_call(struct client_engine *client, struct client_request *ask)
 {
     (void)dgraft_client_begin(client, ask);
-    while (ask->fate == CLIENT_UNDER_WAY) {
+    while (ask->outcome.state == CLIENT_UNDER_WAY) {
         dgraft_client_turn(client, 0);
     }
 }
@@ -178,15 +177,15 @@ void dgraft_client_flush(struct client_engine *client)
 
 void dgraft_client_clear(struct client_request *ask)
 {
-    dgraft_buffer_release(ask->buffer);
-    ask->buffer = NULL;
-    ask->answer = NULL;
-    ask->answer_bytes = 0;
+    dgraft_buffer_release(ask->outcome.buffer);
+    ask->outcome.buffer = NULL;
+    ask->outcome.answer = NULL;
+    ask->outcome.answer_bytes = 0;
 }
 
 bool dgraft_client_timed_out(const struct client_request *ask)
 {
-    return ask->timed_out;
+    return ask->outcome.state == CLIENT_UNREACHABLE;
 }
 
 bool dgraft_client_heard(const struct client_engine *client)

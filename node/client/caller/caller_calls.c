@@ -1,4 +1,4 @@
-/* The calls of dgraft/caller.h. A caller is a client of kv.h that sends other kinds of requests (caller_request.h). */
+/* The calls of dgraft/caller.h: a shared client with the face of caller_face.c. */
 #include "caller_request.h"
 #include "client_threads.h"
 
@@ -7,17 +7,18 @@
 #include <stdlib.h>
 
 struct dgraft_caller {
-    struct dgraft_kv *client;
+    struct shared_client *client;
     uint32_t program;
 };
 
 struct dgraft_caller *dgraft_caller_open(const struct dgraft_caller_options *options, char *why, size_t why_bytes)
 {
-    char text[DGRAFT_KV_WHY_BYTES] = "out of memory";
+    char text[CLIENT_WHY_BYTES] = "out of memory";
     struct dgraft_caller *caller = malloc(sizeof *caller);
     if (caller != NULL) {
         caller->program = caller_program_sum(options->program);
-        caller->client = dgraft_kv_open(options->servers, options->key_file, options->timeout_ms, text);
+        caller->client = dgraft_client_open_shared(dgraft_client_caller_face(), options->servers, options->key_file,
+                                                   options->timeout_ms, text);
         if (caller->client != NULL) {
             return caller;
         }
@@ -65,8 +66,7 @@ static enum dgraft_replica_end make_call(struct dgraft_caller *caller, struct cl
     struct dgraft_replica_result unread = {.reply = NULL};
     const char *fault = perform(caller, call, bytes, size);
     if (fault != NULL) {
-        call->request.fate = CLIENT_NOT_DONE;
-        (void)snprintf(call->request.why, sizeof call->request.why, "%s", fault);
+        dgraft_client_refuse(&call->request, fault);
     }
     const enum dgraft_replica_end end =
         dgraft_client_call_report(&call->request, call->answer, call->answer_bytes, result != NULL ? result : &unread);
@@ -113,14 +113,14 @@ enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const 
 void dgraft_caller_stop(struct dgraft_caller *caller)
 {
     if (caller != NULL) {
-        dgraft_kv_stop(caller->client);
+        dgraft_client_stop(caller->client);
     }
 }
 
 void dgraft_caller_close(struct dgraft_caller *caller)
 {
     if (caller != NULL) {
-        dgraft_kv_close(caller->client);
+        dgraft_client_close_shared(caller->client);
         free(caller);
     }
 }

@@ -61,34 +61,34 @@ static void read_result(uint8_t *answer, size_t answer_bytes, struct dgraft_repl
 
 static enum dgraft_replica_end end_without_result(const struct client_request *request)
 {
-    if (request->kind == CALLER_QUERY || request->verdict == CLIENT_VERDICT_REJECTED ||
-        request->verdict == CLIENT_VERDICT_OUTDATED) {
+    const enum client_ending ending = request->outcome.ending;
+    if (!request->outcome.may_have_effect) {
         return DGRAFT_REPLICA_NOT_DONE;
     }
-    if (request->retried.session != 0) { /* whatever has become of this try, an earlier one may be done */
-        return request->verdict == CLIENT_VERDICT_NO_SESSION ? DGRAFT_REPLICA_GIVEN_UP : DGRAFT_REPLICA_UNKNOWN;
+    if (request->retried.session != 0 && (ending == ENDING_NO_SESSION || ending == ENDING_NO_SESSION_PROMPT)) {
+        return DGRAFT_REPLICA_GIVEN_UP; /* no further retry can find out */
     }
-    return dgraft_client_kv_end(request) == DGRAFT_KV_UNKNOWN ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
+    return DGRAFT_REPLICA_UNKNOWN;
 }
 
 enum dgraft_replica_end dgraft_client_call_report(const struct client_request *request, uint8_t *answer,
                                                   size_t answer_bytes, struct dgraft_replica_result *result)
 {
     memset(result, 0, offsetof(struct dgraft_replica_result, reply_size) + sizeof result->reply_size);
-    if (request->fate == CLIENT_DONE && request->kind == CALLER_SUBMIT) {
+    if (request->outcome.state == CLIENT_DONE && request->kind == CALLER_SUBMIT) {
         read_result(answer, answer_bytes, result);
         return DGRAFT_REPLICA_DONE;
     }
-    if (request->fate == CLIENT_DONE && answer == NULL && answer_bytes > 0) {
+    if (request->outcome.state == CLIENT_DONE && answer == NULL && answer_bytes > 0) {
         (void)snprintf(result->why, sizeof result->why, "out of memory for the answer");
         return DGRAFT_REPLICA_NOT_DONE;
     }
-    if (request->fate == CLIENT_DONE) {
+    if (request->outcome.state == CLIENT_DONE) {
         keep_reply(answer, answer_bytes, 0, result);
         return DGRAFT_REPLICA_DONE;
     }
     const enum dgraft_replica_end end = end_without_result(request);
-    dgraft_escape(request->why, strlen(request->why), result->why, sizeof result->why);
+    dgraft_escape(request->outcome.why, strlen(request->outcome.why), result->why, sizeof result->why);
     if (end != DGRAFT_REPLICA_NOT_DONE) {
         const struct client_ticket ticket = dgraft_client_ticket(request);
         result->session = ticket.session;
@@ -96,20 +96,4 @@ enum dgraft_replica_end dgraft_client_call_report(const struct client_request *r
         result->token = ticket.version;
     }
     return end;
-}
-
-bool dgraft_client_repeats(const struct client_request *request)
-{
-    if (request->retried.session != 0) {
-        return false; /* it would get another ticket, and a second retry with the old one would be applied, too */
-    }
-    return request->verdict == CLIENT_VERDICT_OUTDATED ||
-           (request->verdict == CLIENT_VERDICT_NO_SESSION && request->fate == CLIENT_NOT_DONE);
-}
-
-struct client_ticket dgraft_client_ticket(const struct client_request *request)
-{
-    return request->retried.session != 0
-               ? request->retried
-               : (struct client_ticket){request->session, request->sequence, request->version};
 }

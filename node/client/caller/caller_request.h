@@ -5,6 +5,8 @@
 #include "caller_protocol.h"
 #include "client_engine.h"
 
+const struct client_face *dgraft_client_caller_face(void);
+
 /* Gives a SUBMIT or QUERY its payload. `program` is from caller_program_sum, and `size` is within the limit. Returns the
  * payload, transferred; NULL if there is no memory. */
 uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t program, const void *bytes, size_t size);

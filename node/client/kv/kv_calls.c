@@ -1,18 +1,17 @@
 /* The calls of dgraft/kv.h: checks their arguments, makes requests of them, and reads the answers. */
 #include "admin_escape.h"
 #include "client_threads.h"
+#include "kv_face.h"
 #include "kv_page.h"
 #include "kv_request.h"
 
-#include <errno.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define TIMEOUT_DEFAULT_MS 10000u
-#define NONSENSE           "a server's answer is invalid: check that the addresses are those of raftd"
+#define NONSENSE "a server's answer is invalid: check that the addresses are those of raftd"
 
 /* Writes a sentence, which may quote a server or a file, and returns `end`. */
 __attribute__((format(printf, 3, 4))) static enum dgraft_kv_end say(enum dgraft_kv_end end, char *why,
@@ -29,23 +28,21 @@ __attribute__((format(printf, 3, 4))) static enum dgraft_kv_end say(enum dgraft_
     return end;
 }
 
+/* The public type is another name for a shared client. */
+static struct shared_client *shared_of(struct dgraft_kv *kv)
+{
+    return (struct shared_client *)kv;
+}
+
 struct dgraft_kv *dgraft_kv_open(const char *servers, const char *key_file, unsigned timeout_ms, char *why)
 {
-    const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : TIMEOUT_DEFAULT_MS) * UINT64_C(1000000);
-    const struct client_config options = {servers != NULL ? servers : "", key_file, timeout_ns, CLIENT_LASTING,
-                                          dgraft_client_system_host()};
-    char text[CLIENT_WHY_BYTES] = "";
-    struct client_engine *client = NULL;
-    struct dgraft_kv *kv = NULL;
-    int cancel;
-    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
-    if (dgraft_client_open_with(&options, &client, text, sizeof text) != DGRAFT_OK) {
-        say(DGRAFT_KV_NOT_DONE, why, "%s", text);
-    } else if ((kv = dgraft_client_share(client, timeout_ns)) == NULL) {
-        say(DGRAFT_KV_NOT_DONE, why, "cannot open a client: %s", strerror(errno));
+    char text[CLIENT_WHY_BYTES];
+    struct shared_client *shared =
+        dgraft_client_open_shared(dgraft_client_kv_face(), servers, key_file, timeout_ms, text);
+    if (shared == NULL && why != NULL) {
+        (void)snprintf(why, DGRAFT_KV_WHY_BYTES, "%s", text);
     }
-    (void)pthread_setcancelstate(cancel, NULL);
-    return kv;
+    return (struct dgraft_kv *)shared;
 }
 
 /* Begins a call. If it returns true, `leave` must follow. */
@@ -55,7 +52,7 @@ static bool enter(struct dgraft_kv *kv, int *cancel, char *why)
         say(DGRAFT_KV_NOT_DONE, why, "the client is NULL: check what dgraft_kv_open has returned");
         return false;
     }
-    if (!dgraft_client_enter(kv)) {
+    if (!dgraft_client_enter(shared_of(kv))) {
         say(DGRAFT_KV_NOT_DONE, why, "the client belongs to the parent process: open another one after fork");
         return false;
     }
@@ -65,7 +62,7 @@ static bool enter(struct dgraft_kv *kv, int *cancel, char *why)
 
 static void leave(struct dgraft_kv *kv, int cancel)
 {
-    dgraft_client_leave(kv);
+    dgraft_client_leave(shared_of(kv));
     (void)pthread_setcancelstate(cancel, NULL);
 }
 
@@ -92,23 +89,25 @@ static bool is_valid(const struct kv_request *request, char *why)
 }
 
 /* Sends a request and waits for it. After DONE, the caller frees call->answer. */
-static enum dgraft_kv_end ask(struct dgraft_kv *kv, const struct kv_request *request, struct client_call *call,
-                              char *why)
+static enum dgraft_kv_end perform(struct dgraft_kv *kv, const struct kv_request *request, struct client_call *call,
+                                  char *why)
 {
     int cancel;
     if (!is_valid(request, why) || !enter(kv, &cancel, why)) {
         return DGRAFT_KV_NOT_DONE;
     }
-    *call = (struct client_call){.request = {.kind = request->kind, .fate = CLIENT_NOT_DONE, .why = "out of memory"}};
+    *call = (struct client_call){.request.kind = request->kind};
     uint8_t *payload = dgraft_client_kv_encode(request, &call->request.payload_bytes);
     if (payload != NULL) {
         call->request.payload = payload;
-        dgraft_client_perform(kv, call);
+        dgraft_client_perform(shared_of(kv), call);
         free(payload);
+    } else {
+        dgraft_client_refuse(&call->request, "out of memory");
     }
     leave(kv, cancel);
-    if (call->request.fate != CLIENT_DONE) {
-        return say(dgraft_client_kv_end(&call->request), why, "%s", call->request.why);
+    if (call->request.outcome.state != CLIENT_DONE) {
+        return say(dgraft_client_kv_end(&call->request), why, "%s", call->request.outcome.why);
     }
     if (call->answer == NULL && call->answer_bytes > 0) {
         return say(kv_kind_changes(request->kind) ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE, why,
@@ -122,7 +121,7 @@ enum dgraft_kv_end dgraft_kv_get(struct dgraft_kv *kv, const void *key, size_t k
 {
     struct client_call call = {.answer = NULL};
     enum dgraft_kv_end end =
-        ask(kv, &(struct kv_request){.kind = KV_GET, .key = key, .key_bytes = key_size}, &call, why);
+        perform(kv, &(struct kv_request){.kind = KV_GET, .key = key, .key_bytes = key_size}, &call, why);
     if (end == DGRAFT_KV_DONE && (call.answer_bytes < KV_FOUND_HEAD_BYTES || call.answer[0] > 1)) {
         end = say(DGRAFT_KV_NOT_DONE, why, NONSENSE);
     } else if (end == DGRAFT_KV_DONE && call.answer[0] == 0) {
@@ -150,7 +149,7 @@ void dgraft_kv_free(void *value)
 static enum dgraft_kv_end change(struct dgraft_kv *kv, const struct kv_request *request, char *why)
 {
     struct client_call call;
-    const enum dgraft_kv_end end = ask(kv, request, &call, why);
+    const enum dgraft_kv_end end = perform(kv, request, &call, why);
     if (end != DGRAFT_KV_DONE) {
         return end;
     }
@@ -244,7 +243,7 @@ static enum dgraft_kv_end list(struct dgraft_kv *kv, const struct kv_request *re
     listing.request.value = listing.from;
     while (end == DGRAFT_KV_DONE && listing.more) {
         struct client_call call = {.answer = NULL};
-        end = ask(kv, &listing.request, &call, why);
+        end = perform(kv, &listing.request, &call, why);
         if (end == DGRAFT_KV_DONE && !visit_page(&listing, call.answer, call.answer_bytes)) {
             end = say(DGRAFT_KV_NOT_DONE, why, NONSENSE);
         }
@@ -270,19 +269,10 @@ enum dgraft_kv_end dgraft_kv_list_keys(struct dgraft_kv *kv, const void *prefix,
 
 void dgraft_kv_stop(struct dgraft_kv *kv)
 {
-    int cancel;
-    if (enter(kv, &cancel, NULL)) {
-        dgraft_client_stop(kv);
-        leave(kv, cancel);
-    }
+    dgraft_client_stop(shared_of(kv));
 }
 
 void dgraft_kv_close(struct dgraft_kv *kv)
 {
-    int cancel;
-    if (enter(kv, &cancel, NULL)) {
-        dgraft_client_stop(kv);
-        dgraft_client_leave(kv); /* for the program */
-        leave(kv, cancel);
-    }
+    dgraft_client_close_shared(shared_of(kv));
 }

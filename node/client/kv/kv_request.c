@@ -1,8 +1,6 @@
 /* Writes the payloads of requests for keys, and reads the outcomes of changes (kv_request.h). */
 #include "kv_request.h"
 
-#include "client_engine.h"
-
 #include <dgraft/record.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,11 +38,4 @@ const char *dgraft_client_condition_failure(uint32_t kind)
 {
     return kind == KV_PUT_IF_ABSENT ? "the key exists already, so nothing was changed"
                                     : "the key is missing or has another value, so nothing was changed";
-}
-
-enum dgraft_kv_end dgraft_client_kv_end(const struct client_request *request)
-{
-    const bool may_have_changed =
-        kv_kind_is_command(request->kind) && request->sent && request->fate != CLIENT_NOT_DONE;
-    return request->fate == CLIENT_DONE ? DGRAFT_KV_DONE : may_have_changed ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE;
 }

@@ -2,9 +2,9 @@
  *
  *     caller_keys make NAME        writes NAME.cluster and NAME.callers
  *     caller_keys try FILE SERVER  checks that, of the requests that are not calls, the key allows the brief status only */
-#include <client_engine.h>
 #include <dgraft/sealing.h>
 #include <harness.h>
+#include <kv_face.h>
 #include <request_kinds.h>
 #include <string.h>
 
@@ -31,14 +31,15 @@ static bool is_allowed(struct client_engine *client, uint32_t kind, const uint8_
 {
     struct client_request ask = {.kind = kind, .payload = payload, .payload_bytes = payload_bytes, .server = 0};
     CHECK(dgraft_client_begin(client, &ask), "cannot begin a request");
-    while (ask.fate == CLIENT_UNDER_WAY) {
+    while (ask.outcome.state == CLIENT_UNDER_WAY) {
         dgraft_client_turn(client, UINT64_C(100000000));
     }
-    const bool is_done = ask.fate == CLIENT_DONE;
-    CHECK(is_done || strstr(ask.why, "a callers' key allows only") != NULL, "kind %#x: %s", kind, ask.why);
-    const bool names_monitors = strstr(ask.why, "use the monitors' key") != NULL;
+    const bool is_done = ask.outcome.state == CLIENT_DONE;
+    CHECK(is_done || strstr(ask.outcome.why, "a callers' key allows only") != NULL, "kind %#x: %s", kind,
+          ask.outcome.why);
+    const bool names_monitors = strstr(ask.outcome.why, "use the monitors' key") != NULL;
     CHECK(is_done || names_monitors == (request_traits_of(kind).key == REQUEST_KEY_MONITOR), "kind %#x: %s", kind,
-          ask.why);
+          ask.outcome.why);
     dgraft_client_clear(&ask);
     return is_done;
 }

@@ -9,7 +9,7 @@
  */
 #include "harness.h"
 
-#include <client_engine.h>
+#include <kv_face.h>
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -63,14 +63,14 @@ static uint64_t value_read(const struct client_request *ask)
 {
     char text[25] = "";
     uint8_t expected[VALUE_BYTES];
-    CHECK(ask->answer_bytes >= 8, "an answer of %zu bytes", ask->answer_bytes);
-    if (ask->answer[0] == 0) {
+    CHECK(ask->outcome.answer_bytes >= 8, "an answer of %zu bytes", ask->outcome.answer_bytes);
+    if (ask->outcome.answer[0] == 0) {
         return 0;
     }
-    const size_t bytes = ask->answer_bytes - 8;
-    memcpy(text, ask->answer + 8, bytes < 24 ? bytes : 24);
+    const size_t bytes = ask->outcome.answer_bytes - 8;
+    memcpy(text, ask->outcome.answer + 8, bytes < 24 ? bytes : 24);
     const uint64_t value = strtoull(text, NULL, 10);
-    CHECK(value != 0 && value_write(value, expected) == bytes && memcmp(expected, ask->answer + 8, bytes) == 0,
+    CHECK(value != 0 && value_write(value, expected) == bytes && memcmp(expected, ask->outcome.answer + 8, bytes) == 0,
           "a value came back changed: %s, %zu bytes", text, bytes);
     return value;
 }
@@ -101,10 +101,10 @@ static void operate(struct client *client)
                                                     : CLIENT_LEADER};
     const uint64_t begin = dgraft_client_clock();
     dgraft_client_call(client->kv, &ask);
-    if (ask.fate == CLIENT_NOT_DONE) {
+    if (ask.outcome.state == CLIENT_NOT_DONE) {
         return;
     }
-    if (ask.fate == CLIENT_DONE) {
+    if (ask.outcome.state == CLIENT_DONE) {
         (void)snprintf(end, sizeof end, "%" PRIu64, dgraft_client_clock());
         value = kind == KV_GET ? value_read(&ask) : value;
     }

@@ -3,9 +3,9 @@
 #include "harness.h"
 #include "harness_nodes.h"
 
-#include <client_engine.h>
 #include <dgraft/kv.h>
 #include <kv_command.h>
+#include <kv_face.h>
 #include <kv_service.h>
 
 #include <pthread.h>
@@ -71,7 +71,7 @@ static void upgrade(void)
     dgraft_put_u64(payload + 8, three_nodes_status(&three, 0).identity.cluster);
     CHECK(dgraft_client_open(servers, NULL, PATIENCE_MS * UINT64_C(1000000), &client, why, sizeof why) == DGRAFT_OK,
           "%s", why);
-    for (dgraft_client_call(client, &ask); ask.fate != CLIENT_DONE; dgraft_client_call(client, &ask)) {
+    for (dgraft_client_call(client, &ask); ask.outcome.state != CLIENT_DONE; dgraft_client_call(client, &ask)) {
         nap_ms(50); /* not all members have reported their versions yet */
     }
     dgraft_client_clear(&ask);

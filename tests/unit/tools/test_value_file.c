@@ -1,8 +1,8 @@
 /* Files as values: whole, up to the bound, and compared to the byte. */
 #include <value_file.h>
 
-#include <client_engine.h>
 #include <criterion/criterion.h>
+#include <kv_face.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -113,11 +113,11 @@ static void add_node_metrics(struct http_watch *watch, const struct status_view 
         count += ask->server >= 0 && dgraft_client_begin(watch->client, ask) ? 1 : 0;
     }
     for (struct client_request *ask = watch->asks; ask < watch->asks + count; ask++) {
-        while (ask->fate == CLIENT_UNDER_WAY) {
+        while (ask->outcome.state == CLIENT_UNDER_WAY) {
             dgraft_client_turn(watch->client, UINT64_MAX);
         }
-        if (ask->fate == CLIENT_DONE) {
-            (void)http_metrics_add(families, (const char *)ask->answer, ask->answer_bytes);
+        if (ask->outcome.state == CLIENT_DONE) {
+            (void)http_metrics_add(families, (const char *)ask->outcome.answer, ask->outcome.answer_bytes);
         }
         dgraft_client_clear(ask);
     }

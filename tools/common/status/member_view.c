@@ -193,9 +193,10 @@ bool member_view_of_node(struct client_engine *client, uint64_t node, struct mem
 bool member_view_ask_again(const struct client_request *ask, bool *unnamed)
 {
     /* A server that understands a request and refuses it names the leader. */
-    const bool not_understood = ask->fate == CLIENT_NOT_DONE && ask->index == 0 && ask->leader == 0 && !*unnamed;
+    const bool not_understood =
+        ask->outcome.state == CLIENT_NOT_DONE && ask->outcome.index == 0 && ask->outcome.leader == 0 && !*unnamed;
     *unnamed = *unnamed || not_understood;
-    return not_understood || (ask->fate == CLIENT_NOT_DONE && ask->index != 0);
+    return not_understood || (ask->outcome.state == CLIENT_NOT_DONE && ask->outcome.index != 0);
 }
 
 /* Returns whether the leader continues to hear the node. A node that has just stopped counts as reachable for an

@@ -61,8 +61,8 @@ static bool ask_servers(struct client_engine *client, unsigned end, dgraft_node_
         for (const struct client_request *ask; (ask = status_round_take(&round)) != NULL;) {
             struct status_row *row = &view->rows[ask->server];
             row->json = answer_object(ask);
-            row->refused = ask->fate == CLIENT_NOT_DONE;
-            row->foreign = row->json == NULL && ask->foreign;
+            row->refused = ask->outcome.state == CLIENT_NOT_DONE;
+            row->foreign = row->json == NULL && ask->outcome.foreign;
             status_row_read(row);
             found = node != 0 && row->node == node && status_row_judges_itself(row) ? row : found;
         }

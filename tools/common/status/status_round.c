@@ -21,7 +21,7 @@ void status_round_ask(struct status_round *round, unsigned end, dgraft_time_ns u
 const struct client_request *status_round_take(struct status_round *round)
 {
     for (unsigned i = 0; i < round->next; i++) {
-        if ((round->waiting >> i & 1) != 0 && round->asks[i].fate != CLIENT_UNDER_WAY) {
+        if ((round->waiting >> i & 1) != 0 && round->asks[i].outcome.state != CLIENT_UNDER_WAY) {
             round->waiting &= ~(UINT64_C(1) << i);
             return &round->asks[i];
         }
@@ -41,8 +41,9 @@ void status_round_end(struct status_round *round)
 
 json_t *status_parse(const struct client_request *ask, size_t flags)
 {
-    json_t *json =
-        ask->fate == CLIENT_DONE ? json_loadb((const char *)ask->answer, ask->answer_bytes, flags, NULL) : NULL;
+    json_t *json = ask->outcome.state == CLIENT_DONE
+                       ? json_loadb((const char *)ask->outcome.answer, ask->outcome.answer_bytes, flags, NULL)
+                       : NULL;
     cli_card_note_program(json_string_value(json_object_get(json, "program")));
     return json;
 }

@@ -2,8 +2,8 @@
 #ifndef STATUS_ROUND_H
 #define STATUS_ROUND_H
 
-#include <client_engine.h>
 #include <jansson.h>
+#include <kv_face.h>
 
 /* The caller sets `client` and `asks`, and calls dgraft_client_turn while `waiting` is not 0. */
 struct status_round {

@@ -181,8 +181,8 @@ static void take_old_look(struct source *source, dgraft_time_ns now_ns)
 
 static bool write_piece(struct source *source, int file, size_t head_bytes)
 {
-    const size_t size = source->ask.answer_bytes - head_bytes;
-    if (!dgraft_write_all_at(file, source->ask.answer + head_bytes, size, source->offset)) {
+    const size_t size = source->ask.outcome.answer_bytes - head_bytes;
+    if (!dgraft_write_all_at(file, source->ask.outcome.answer + head_bytes, size, source->offset)) {
         return false;
     }
     if (size > 0) {
@@ -194,7 +194,7 @@ static bool write_piece(struct source *source, int file, size_t head_bytes)
 
 static bool take_old_piece(struct source *source, int file)
 {
-    const dgraft_index index = dgraft_get_u64(source->ask.answer);
+    const dgraft_index index = dgraft_get_u64(source->ask.outcome.answer);
     if (index < source->index || (index > source->index && ++source->old_restarts >= OLD_RESTARTS_MAX)) {
         source->failures = SOURCE_FAILURES_MAX - 1;
         source_fail(source, "newer snapshots replace the one that is copied: upgrade it, or try again when fewer "
@@ -206,7 +206,7 @@ static bool take_old_piece(struct source *source, int file)
         source->offset = source->file_bytes = 0;
         return ftruncate(file, 0) == 0;
     }
-    if (source->ask.answer_bytes < DGRAFT_ADMIN_BACKUP_HEAD_BYTES + DGRAFT_ADMIN_BACKUP_BYTES_MAX) {
+    if (source->ask.outcome.answer_bytes < DGRAFT_ADMIN_BACKUP_HEAD_BYTES + DGRAFT_ADMIN_BACKUP_BYTES_MAX) {
         source->stage = SOURCE_DONE;
     }
     return write_piece(source, file, DGRAFT_ADMIN_BACKUP_HEAD_BYTES);
@@ -215,7 +215,7 @@ static bool take_old_piece(struct source *source, int file)
 static bool take_piece(struct source *source, int file, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns took_ns = now_ns - source->asked_ns;
-    if (dgraft_get_u64(source->ask.answer) != source->index) {
+    if (dgraft_get_u64(source->ask.outcome.answer) != source->index) {
         source_fail(source, "its backup has changed while it was copied");
         return true;
     }
@@ -226,10 +226,10 @@ static bool take_piece(struct source *source, int file, dgraft_time_ns now_ns)
     if (!write_piece(source, file, BACKUP_ANSWER_BYTES)) {
         return false;
     }
-    source->file_bytes = dgraft_get_u64(source->ask.answer + 8);
+    source->file_bytes = dgraft_get_u64(source->ask.outcome.answer + 8);
     if (source->stage == SOURCE_COPY && source->file_bytes != 0 && source->offset >= source->file_bytes) {
         source->stage = SOURCE_HEADER;
-    } else if (source->ask.answer_bytes == BACKUP_ANSWER_BYTES) { /* the program pauses */
+    } else if (source->ask.outcome.answer_bytes == BACKUP_ANSWER_BYTES) { /* the program pauses */
         source->ask_at_ns = now_ns + POLL_NS;
     } else if (took_ns < PIECE_FAST_NS && source->piece_bytes < DGRAFT_ADMIN_BACKUP_BYTES_MAX) {
         source->piece_bytes *= 2;
@@ -241,9 +241,9 @@ static bool take_piece(struct source *source, int file, dgraft_time_ns now_ns)
 
 static void take_preparation(struct source *source, dgraft_time_ns now_ns)
 {
-    const uint64_t progress = dgraft_get_u64(source->ask.answer + 16);
-    source->index = dgraft_get_u64(source->ask.answer);
-    source->file_bytes = dgraft_get_u64(source->ask.answer + 8);
+    const uint64_t progress = dgraft_get_u64(source->ask.outcome.answer + 16);
+    source->index = dgraft_get_u64(source->ask.outcome.answer);
+    source->file_bytes = dgraft_get_u64(source->ask.outcome.answer + 8);
     source->advanced_ns = progress != source->progress || source->index != 0 ? now_ns : source->advanced_ns;
     source->progress = progress;
     source->stage = source->index != 0 ? SOURCE_READY : SOURCE_PREPARE;
@@ -253,8 +253,9 @@ static void take_preparation(struct source *source, dgraft_time_ns now_ns)
 static void take_refusal(struct source *source)
 {
     char why[CLIENT_WHY_BYTES];
-    const uint64_t refusal = source->ask.fate == CLIENT_NOT_DONE ? source->ask.index : BACKUP_REFUSAL_NOT_NOW;
-    memcpy(why, source->ask.why, sizeof why);
+    const uint64_t refusal =
+        source->ask.outcome.state == CLIENT_NOT_DONE ? source->ask.outcome.index : BACKUP_REFUSAL_NOT_NOW;
+    memcpy(why, source->ask.outcome.why, sizeof why);
     const bool old = refusal == 0 && source->stage == SOURCE_TICKET;
     if (old && source->method != BACKUP_LAST_COPY) {
         enter(source, SOURCE_OLD_READ);
@@ -271,7 +272,7 @@ static bool take_answer(struct source *source, int file, dgraft_time_ns now_ns)
 {
     const bool old = source->ticket == 0 && source->stage == SOURCE_COPY;
     if (source->ask.kind == DGRAFT_ADMIN_BACKUP &&
-        source->ask.answer_bytes < (old ? DGRAFT_ADMIN_BACKUP_HEAD_BYTES : BACKUP_ANSWER_BYTES)) {
+        source->ask.outcome.answer_bytes < (old ? DGRAFT_ADMIN_BACKUP_HEAD_BYTES : BACKUP_ANSWER_BYTES)) {
         source_fail(source, "its answer is invalid");
         return true;
     }
@@ -281,7 +282,7 @@ static bool take_answer(struct source *source, int file, dgraft_time_ns now_ns)
         take_status(source);
         break;
     case SOURCE_TICKET:
-        source->ticket = dgraft_get_u64(source->ask.answer + 24);
+        source->ticket = dgraft_get_u64(source->ask.outcome.answer + 24);
         source->stage = SOURCE_PREPARE;
         break;
     case SOURCE_PREPARE:
@@ -315,21 +316,21 @@ static void watch_request(struct source *source, dgraft_time_ns now_ns)
         now_ns - source->asked_ns < PIECE_LIMIT_NS) {
         source->advanced_ns = fragment_ns;
     }
-    if (source->ask.kind == DGRAFT_ADMIN_BACKUP && source->ask.rejections != source->busy_answers) {
-        source->busy_answers = source->ask.rejections;
+    if (source->ask.kind == DGRAFT_ADMIN_BACKUP && source->ask.history.rejections != source->busy_answers) {
+        source->busy_answers = source->ask.history.rejections;
         source->advanced_ns = now_ns;
     }
 }
 
 bool source_step(struct source *source, int file, dgraft_time_ns now_ns)
 {
-    if (source->asks && source->ask.fate == CLIENT_UNDER_WAY) {
+    if (source->asks && source->ask.outcome.state == CLIENT_UNDER_WAY) {
         watch_request(source, now_ns);
         return true;
     }
     if (source->asks) {
         source->asks = false;
-        if (source->ask.fate != CLIENT_DONE) {
+        if (source->ask.outcome.state != CLIENT_DONE) {
             take_refusal(source);
         } else if (!take_answer(source, file, now_ns)) {
             return false;

@@ -62,14 +62,14 @@ static void request_snapshot(struct status_round *round, const struct client_req
 
 static bool has_begun(const struct client_request *ask)
 {
-    return ask->kind == DGRAFT_ADMIN_SNAPSHOT && ask->fate == CLIENT_DONE;
+    return ask->kind == DGRAFT_ADMIN_SNAPSHOT && ask->outcome.state == CLIENT_DONE;
 }
 
 static json_t *answer_json(const char *server, const struct client_request *ask, const struct part *part)
 {
-    const char *failure = ask->fate == CLIENT_NOT_DONE ? "refused" : "no_answer";
+    const char *failure = ask->outcome.state == CLIENT_NOT_DONE ? "refused" : "no_answer";
     const char *result = part->needless != NULL ? "not_needed" : has_begun(ask) ? "begun" : failure;
-    const char *why = part->needless != NULL ? part->needless : ask->why;
+    const char *why = part->needless != NULL ? part->needless : ask->outcome.why;
     return json_pack("{so ss so}", "server", output_text(server), "result", result, "why",
                      has_begun(ask) ? json_null() : output_text(why));
 }
@@ -79,10 +79,10 @@ static json_t *answer_json(const char *server, const struct client_request *ask,
 static int report_failure(const char *program, const struct client_engine *client, const struct client_request *ask)
 {
     const unsigned index = (unsigned)ask->server;
-    if (ask->fate == CLIENT_NOT_DONE) {
-        char escaped[4 * sizeof ask->why];
+    if (ask->outcome.state == CLIENT_NOT_DONE) {
+        char escaped[4 * sizeof ask->outcome.why];
         (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, index),
-                      cli_escape_text(ask->why, escaped, sizeof escaped));
+                      cli_escape_text(ask->outcome.why, escaped, sizeof escaped));
         return EXIT_FAILURE;
     }
     const int exit_code = client_failed(program, ask);

@@ -154,8 +154,8 @@ struct client_engine *client_open(const char *program, const struct client_optio
 int client_failed(const char *program, const struct client_request *ask)
 {
     char escaped[2 * CLIENT_WHY_BYTES];
-    (void)fprintf(stderr, "%s: %s%s\n", program, ask->fate == CLIENT_NOT_DONE ? "refused: " : "",
-                  cli_escape_text(ask->why, escaped, sizeof(escaped)));
+    (void)fprintf(stderr, "%s: %s%s\n", program, ask->outcome.state == CLIENT_NOT_DONE ? "refused: " : "",
+                  cli_escape_text(ask->outcome.why, escaped, sizeof(escaped)));
     return EXIT_FAILURE;
 }
 

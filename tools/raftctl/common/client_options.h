@@ -3,7 +3,7 @@
 #define RAFTCTL_CLIENT_OPTIONS_H
 
 #include <argp.h>
-#include <client_engine.h>
+#include <kv_face.h>
 
 #define EXIT_MISUSE 2
 

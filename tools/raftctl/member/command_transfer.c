@@ -82,10 +82,10 @@ static int transfer(const char *program, struct client_engine *client, uint64_t 
         if (dgraft_client_clock() < deadline_ns && member_view_ask_again(&ask, &unnamed)) {
             continue;
         }
-        if (ask.fate == CLIENT_DONE) {
-            print_leader(program, &leader, ask.leader);
+        if (ask.outcome.state == CLIENT_DONE) {
+            print_leader(program, &leader, ask.outcome.leader);
         }
-        const int exit_code = ask.fate == CLIENT_DONE ? EXIT_SUCCESS : client_failed(program, &ask);
+        const int exit_code = ask.outcome.state == CLIENT_DONE ? EXIT_SUCCESS : client_failed(program, &ask);
         dgraft_client_clear(&ask);
         return exit_code;
     }

@@ -80,11 +80,11 @@ static int upgrade(const char *program, struct client_engine *client, const stru
             return EXIT_SUCCESS;
         }
         const struct client_request ask = request(client, &leader, version);
-        if (ask.fate == CLIENT_DONE) {
+        if (ask.outcome.state == CLIENT_DONE) {
             (void)printf("the cluster uses version %" PRIu64 " of the commands now\n", version);
             return EXIT_SUCCESS;
         }
-        if (ask.fate != CLIENT_NOT_DONE || final) {
+        if (ask.outcome.state != CLIENT_NOT_DONE || final) {
             return client_failed(program, &ask);
         }
     }

@@ -187,7 +187,7 @@ static bool is_in_force(struct client_engine *client, const struct member_change
                                  .server = CLIENT_LEADER};
     dgraft_client_call(client, &ask);
     dgraft_client_clear(&ask);
-    return ask.fate == CLIENT_DONE;
+    return ask.outcome.state == CLIENT_DONE;
 }
 
 /* `leader` has the members from before the change, which was valid only for these. */
@@ -220,25 +220,29 @@ int member_change_request(const char *program, struct client_engine *client, dou
                                      .payload_bytes = encode(change, &leader, change->force, payload),
                                      .server = CLIENT_LEADER};
         dgraft_client_call(client, &ask);
-        may_be_made = may_be_made || (ask.fate == CLIENT_NOT_DONE && ask.index != 0 && ask.may_be_done);
+        may_be_made =
+            may_be_made || (ask.outcome.state == CLIENT_NOT_DONE && ask.outcome.index != 0 && ask.may_be_done);
         if (dgraft_client_clock() < deadline && member_view_ask_again(&ask, &unnamed)) {
             continue;
         }
-        if (ask.fate == CLIENT_NOT_DONE && ask.leader == 0 && change->kind == DGRAFT_CHANGE_MOVE) {
-            (void)snprintf(ask.why, sizeof(ask.why),
+        if (ask.outcome.state == CLIENT_NOT_DONE && ask.outcome.leader == 0 && change->kind == DGRAFT_CHANGE_MOVE) {
+            (void)snprintf(ask.outcome.why, sizeof(ask.outcome.why),
                            "node %" PRIu64 ", which leads, is of a version that moves no members: update it first",
                            leader.node);
         }
-        *already = ask.fate == CLIENT_NOT_DONE && ask.leader != 0 && is_in_force(client, change, &leader);
-        if (ask.fate == CLIENT_NOT_DONE && may_be_made) {
-            const size_t used = strlen(ask.why);
-            (void)snprintf(ask.why + used, sizeof(ask.why) - used, " (an earlier try may have made the change)");
-            ask.fate = CLIENT_UNKNOWN;
+        *already =
+            ask.outcome.state == CLIENT_NOT_DONE && ask.outcome.leader != 0 && is_in_force(client, change, &leader);
+        if (ask.outcome.state == CLIENT_NOT_DONE && may_be_made) {
+            const size_t used = strlen(ask.outcome.why);
+            (void)snprintf(ask.outcome.why + used, sizeof(ask.outcome.why) - used,
+                           " (an earlier try may have made the change)");
+            ask.outcome.state = CLIENT_UNKNOWN;
         }
-        if (ask.fate == CLIENT_DONE) {
+        if (ask.outcome.state == CLIENT_DONE) {
             warn_of_few_voters(change, &leader);
         }
-        const int exit_code = ask.fate == CLIENT_DONE || *already ? EXIT_SUCCESS : client_failed(program, &ask);
+        const int exit_code =
+            ask.outcome.state == CLIENT_DONE || *already ? EXIT_SUCCESS : client_failed(program, &ask);
         dgraft_client_clear(&ask);
         return exit_code;
     }

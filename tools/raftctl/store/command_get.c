@@ -119,22 +119,23 @@ static int write_result(const char *program, const struct arguments *arguments, 
 static int take_answer(const char *program, const struct arguments *arguments, const struct client_request *ask)
 {
     char escaped[256];
-    if (ask->fate != CLIENT_DONE) {
+    if (ask->outcome.state != CLIENT_DONE) {
         return store_read_failed(program, arguments->scope, ask);
     }
-    if (ask->answer_bytes < KV_FOUND_HEAD_BYTES || ask->answer[0] > 1) {
+    if (ask->outcome.answer_bytes < KV_FOUND_HEAD_BYTES || ask->outcome.answer[0] > 1) {
         (void)fprintf(stderr, "%s: a server's answer makes no sense: is it of another version?\n", program);
         return EXIT_FAILURE;
     }
-    if (ask->answer[0] == 0 && arguments->fallback != NULL) {
+    if (ask->outcome.answer[0] == 0 && arguments->fallback != NULL) {
         return write_result(program, arguments, (const uint8_t *)arguments->fallback, strlen(arguments->fallback));
     }
-    if (ask->answer[0] == 0) {
+    if (ask->outcome.answer[0] == 0) {
         (void)fprintf(stderr, "%s: there is no key %s\n", program,
                       cli_escape_text(arguments->key, escaped, sizeof(escaped)));
         return EXIT_FAILURE;
     }
-    return write_result(program, arguments, ask->answer + KV_FOUND_HEAD_BYTES, ask->answer_bytes - KV_FOUND_HEAD_BYTES);
+    return write_result(program, arguments, ask->outcome.answer + KV_FOUND_HEAD_BYTES,
+                        ask->outcome.answer_bytes - KV_FOUND_HEAD_BYTES);
 }
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};

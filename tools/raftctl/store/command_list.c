@@ -143,10 +143,11 @@ static bool ask_page(const char *program, struct client_engine *client, struct l
     const enum read_scope scope = listing->arguments->scope;
     struct client_request ask = store_read_request(listing->kind, scope, listing->payload, listing->payload_end);
     dgraft_client_call(client, &ask);
-    if (ask.fate != CLIENT_DONE) {
+    if (ask.outcome.state != CLIENT_DONE) {
         (void)store_read_failed(program, scope, &ask);
     }
-    const bool taken = ask.fate == CLIENT_DONE && take_page(program, listing, ask.answer, ask.answer_bytes, more);
+    const bool taken = ask.outcome.state == CLIENT_DONE &&
+                       take_page(program, listing, ask.outcome.answer, ask.outcome.answer_bytes, more);
     dgraft_client_clear(&ask);
     return taken;
 }

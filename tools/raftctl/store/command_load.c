@@ -284,22 +284,23 @@ static bool compare(struct load *load, struct lane *lane)
 {
     const struct client_request *ask = &lane->ask;
     char text[128];
-    if (ask->answer_bytes < FOUND_BYTES || ask->answer[0] > 1) {
+    if (ask->outcome.answer_bytes < FOUND_BYTES || ask->outcome.answer[0] > 1) {
         print_failed(load, lane->path, "a server's answer makes no sense: is it of another version?");
         return false;
     }
-    if (ask->answer[0] == 0) {
+    if (ask->outcome.answer[0] == 0) {
         load->differ++;
         say(load, lane->path, "is not stored");
         return false;
     }
-    const int64_t offset = find_difference(load, lane, ask->answer + FOUND_BYTES, ask->answer_bytes - FOUND_BYTES);
+    const int64_t offset =
+        find_difference(load, lane, ask->outcome.answer + FOUND_BYTES, ask->outcome.answer_bytes - FOUND_BYTES);
     if (offset == -2) {
         print_failed(load, lane->path, strerror(errno));
     } else if (offset != -1) {
         load->differ++;
         (void)snprintf(text, sizeof(text), "differs from byte %" PRId64 " on: %" PRIu64 " bytes here, %zu stored",
-                       offset, lane->file_bytes, ask->answer_bytes - FOUND_BYTES);
+                       offset, lane->file_bytes, ask->outcome.answer_bytes - FOUND_BYTES);
         say(load, lane->path, text);
     }
     return offset == -1;
@@ -309,16 +310,17 @@ static bool compare(struct load *load, struct lane *lane)
 static void lane_end(struct load *load, struct lane *lane)
 {
     char escaped[2 * CLIENT_WHY_BYTES];
-    if (lane->ask.fate != CLIENT_DONE) {
+    if (lane->ask.outcome.state != CLIENT_DONE) {
         bool known = load->stopped && dgraft_client_timed_out(&lane->ask); /* the whole sentence was printed before */
-        (void)cli_escape_text(lane->ask.why, escaped, sizeof(escaped));
+        (void)cli_escape_text(lane->ask.outcome.why, escaped, sizeof(escaped));
         print_failed(load, lane->path,
-                     !known                              ? escaped
-                     : lane->ask.fate == CLIENT_NOT_DONE ? "not done"
-                                                         : "not known to be done");
+                     !known                                       ? escaped
+                     : lane->ask.outcome.state == CLIENT_NOT_DONE ? "not done"
+                                                                  : "not known to be done");
         /* If no server answers, or there is no leader, the other files would fail in the same way, after as long a
          * wait. */
-        load->stopped = load->stopped || lane->ask.fate != CLIENT_NOT_DONE || dgraft_client_timed_out(&lane->ask);
+        load->stopped =
+            load->stopped || lane->ask.outcome.state != CLIENT_NOT_DONE || dgraft_client_timed_out(&lane->ask);
         load->ended = load->ended || load->stopped;
     } else if (!load->check || compare(load, lane)) {
         load->progress.files++;
@@ -398,7 +400,7 @@ static void run(struct load *load)
         dgraft_client_turn(load->client, TURN_NS);
         for (unsigned i = 0; i < LANES; i++) {
             struct lane *lane = &load->lanes[i];
-            if (lane->begun && lane->ask.fate != CLIENT_UNDER_WAY) {
+            if (lane->begun && lane->ask.outcome.state != CLIENT_UNDER_WAY) {
                 lane_end(load, lane);
             }
         }

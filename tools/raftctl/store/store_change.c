@@ -8,10 +8,10 @@
 
 static int take_answer(const char *program, const struct client_request *ask)
 {
-    if (ask->fate != CLIENT_DONE) {
+    if (ask->outcome.state != CLIENT_DONE) {
         return client_failed(program, ask);
     }
-    switch (dgraft_client_outcome_read(ask->kind, ask->answer, ask->answer_bytes)) {
+    switch (dgraft_client_outcome_read(ask->kind, ask->outcome.answer, ask->outcome.answer_bytes)) {
     case KV_CONDITION_HELD:
         return EXIT_SUCCESS;
     case KV_CONDITION_FAILED:
@@ -44,7 +44,7 @@ int store_change(const char *program, const struct client_options *options, cons
         ask.payload = payload;
         dgraft_client_call(client, &ask);
         exit_code = take_answer(program, &ask);
-        *index = ask.index;
+        *index = ask.outcome.index;
         dgraft_client_clear(&ask);
         dgraft_client_close(client);
     }

@@ -21,12 +21,13 @@ struct client_request store_read_request(uint32_t kind, enum read_scope scope, u
 int store_read_failed(const char *program, enum read_scope scope, const struct client_request *ask)
 {
     char escaped[2 * CLIENT_WHY_BYTES];
-    const bool is_unknown = ask->fate == CLIENT_NOT_DONE && !dgraft_client_timed_out(ask) && ask->index == 0;
+    const bool is_unknown =
+        ask->outcome.state == CLIENT_NOT_DONE && !dgraft_client_timed_out(ask) && ask->outcome.index == 0;
     if (!is_unknown || (scope == READ_CLUSTER && ask->kind == KV_GET)) {
         return client_failed(program, ask);
     }
     (void)fprintf(stderr, "%s: the server cannot %s, because it is an older raftd or another program. It says: %s\n",
                   program, scope == READ_LOCAL ? "read with --local" : "list keys",
-                  cli_escape_text(ask->why, escaped, sizeof(escaped)));
+                  cli_escape_text(ask->outcome.why, escaped, sizeof(escaped)));
     return EXIT_FAILURE;
 }

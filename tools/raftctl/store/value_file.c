@@ -1,8 +1,8 @@
 /* Reads values from files, and compares them (value_file.h). */
 #include "value_file.h"
 
-#include <client_engine.h>
 #include <errno.h>
+#include <kv_face.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

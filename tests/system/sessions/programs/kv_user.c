@@ -67,8 +67,8 @@ static uint64_t send_condition(struct client_engine *client, uint32_t kind, enum
     struct client_request ask = {
         .kind = kind, .payload = payload, .payload_bytes = sizeof payload, .server = CLIENT_LEADER};
     dgraft_client_call(client, &ask);
-    must(ask.fate == CLIENT_DONE, ask.why);
-    must(dgraft_client_outcome_read(kind, ask.answer, ask.answer_bytes) == outcome,
+    must(ask.outcome.state == CLIENT_DONE, ask.outcome.why);
+    must(dgraft_client_outcome_read(kind, ask.outcome.answer, ask.outcome.answer_bytes) == outcome,
          "a condition has the wrong outcome");
     dgraft_client_clear(&ask);
     return ask.sequence;

@@ -1,7 +1,7 @@
 /* recorded_put SERVERS FILE KEY VALUE: puts a value, and leaves the datagram that asked for it in FILE, as somebody on
  * the way could. The session stays open, as that of a client that died.
  */
-#include <client_engine.h>
+#include <kv_face.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,7 +28,7 @@ int main(int argc, char **argv)
     struct client_request ask = {
         .kind = KV_PUT, .payload = payload, .payload_bytes = (uint32_t)bytes, .server = CLIENT_LEADER};
     dgraft_client_call(client, &ask);
-    require(ask.fate == CLIENT_DONE, ask.why);
+    require(ask.outcome.state == CLIENT_DONE, ask.outcome.why);
     static const uint8_t zeros[8];
     FILE *file = fopen(argv[2], "wb");
     require(file != NULL, "the file cannot be written");

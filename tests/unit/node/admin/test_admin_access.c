@@ -1,11 +1,11 @@
 /* Who may ask what: the options that turn the answers to raftctl on, and the monitors' key. */
 #include "harness.h"
 
-#include <client_engine.h>
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
 #include <ftw.h>
+#include <kv_face.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,7 +46,7 @@ static enum client_outcome_state ask(const char *key_file, uint32_t kind, dgraft
     struct client_request request = {.kind = kind, .server = 0};
     cr_assert_eq(dgraft_client_open(address, key_file, timeout_ns, &client, why, sizeof why), DGRAFT_OK, "%s", why);
     dgraft_client_call(client, &request);
-    const enum client_outcome_state fate = request.fate;
+    const enum client_outcome_state fate = request.outcome.state;
     dgraft_client_clear(&request);
     dgraft_client_close(client);
     return fate;
@@ -255,7 +255,7 @@ Test(access, a_monitor_sends_neither_answers_nor_fragments)
     struct client_request request = {.kind = DGRAFT_ADMIN_STATUS, .payload = large, .payload_bytes = sizeof large};
     cr_assert_eq(dgraft_client_open(address, "monitor", SILENCE_NS, &client, why, sizeof why), DGRAFT_OK);
     dgraft_client_call(client, &request);
-    cr_assert_neq(request.fate, CLIENT_DONE);
+    cr_assert_neq(request.outcome.state, CLIENT_DONE);
     dgraft_client_clear(&request);
     dgraft_client_close(client);
     dgraft_node_close(node);

@@ -274,7 +274,8 @@ void open_client(const char *servers, dgraft_time_ns timeout_ns, enum client_mod
 {
     static const struct client_host host = {NULL,     read_clock, read_clock,   draw_number,   open_socket,
                                             read_key, copy_path,  begin_lookup, lookup_result, release_lookup};
-    const struct client_config options = {servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &host};
+    const struct client_config options = {
+        servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &host, dgraft_client_kv_face()};
     char why[CLIENT_WHY_BYTES] = "";
     cr_assert_eq(dgraft_client_open_with(&options, &world.client, why, sizeof why), DGRAFT_OK, "%s", why);
 }
@@ -317,7 +318,7 @@ void use_keys(uint8_t first, uint8_t second)
 
 void finish(struct client_request *ask)
 {
-    while (ask->fate == CLIENT_UNDER_WAY) {
+    while (ask->outcome.state == CLIENT_UNDER_WAY) {
         (void)dgraft_client_step(world.client);
         serve_all();
         world.now_ns += 5 * MS;
@@ -338,6 +339,6 @@ enum dgraft_kv_end call(uint32_t kind)
 void keep_reading(dgraft_time_ns duration_ns)
 {
     for (const dgraft_time_ns end_ns = world.now_ns + duration_ns; world.now_ns < end_ns; world.now_ns += 100 * MS) {
-        cr_assert_eq(call(KV_GET), DGRAFT_KV_DONE, "%s", last.why);
+        cr_assert_eq(call(KV_GET), DGRAFT_KV_DONE, "%s", last.outcome.why);
     }
 }

@@ -3,8 +3,8 @@
 #ifndef CLIENT_WORLD_H
 #define CLIENT_WORLD_H
 
-#include <client_engine.h>
 #include <dgraft/fragment.h>
+#include <kv_face.h>
 
 #define MS     UINT64_C(1000000)
 #define SECOND (1000 * MS)

@@ -30,7 +30,8 @@ struct client_host *fake_host(void)
 
 struct client_engine *open_client_of(const char *servers, dgraft_time_ns timeout_ns)
 {
-    const struct client_config options = {servers, NULL, timeout_ns, CLIENT_BRIEF, fake_host()};
+    const struct client_config options = {servers,      NULL,        timeout_ns,
+                                          CLIENT_BRIEF, fake_host(), dgraft_client_kv_face()};
     struct client_engine *client = NULL;
     char why[200] = "";
     cr_assert_eq(dgraft_client_open_with(&options, &client, why, sizeof why), DGRAFT_OK, "%s", why);
@@ -246,7 +247,7 @@ void turn_all(struct client_engine *client, unsigned count)
 void run(struct client_engine *client, unsigned count, struct client_request *ask)
 {
     cr_assert(dgraft_client_begin(client, ask));
-    while (ask->fate == CLIENT_UNDER_WAY) {
+    while (ask->outcome.state == CLIENT_UNDER_WAY) {
         turn_all(client, count);
     }
 }
@@ -265,7 +266,7 @@ struct client_engine *open_all(unsigned count, unsigned known, dgraft_time_ns ti
     struct client_engine *client = open_new(count, known, timeout_ns);
     struct client_request first = put_ask();
     run(client, count, &first);
-    cr_assert_eq(first.fate, CLIENT_DONE, "%s", first.why);
+    cr_assert_eq(first.outcome.state, CLIENT_DONE, "%s", first.outcome.why);
     dgraft_client_clear(&first);
     fakes[0].requests = 0;
     return client;

@@ -3,9 +3,9 @@
 #ifndef FAKE_SERVERS_H
 #define FAKE_SERVERS_H
 
-#include <client_engine.h>
 #include <client_host.h>
 #include <dgraft/fragment.h>
+#include <kv_face.h>
 
 #define SERVERS_MAX 4
 #define MS          UINT64_C(1000000)

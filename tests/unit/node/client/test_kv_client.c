@@ -21,11 +21,11 @@ Test(kv_client, opens_a_session_with_its_first_change_and_closes_it_at_the_end)
     cr_assert_eq(fakes[0].last_kind, KV_OPEN);
     cr_assert_eq(fakes[0].last_payload_bytes, 0);
     cr_assert_geq(fakes[0].last_client, UINT64_C(1) << 63);
-    while (ask.fate == CLIENT_UNDER_WAY) {
+    while (ask.outcome.state == CLIENT_UNDER_WAY) {
         turn_all(client, 1);
     }
-    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
-    cr_assert_eq(ask.index, 77);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE, "%s", ask.outcome.why);
+    cr_assert_eq(ask.outcome.index, 77);
     cr_assert_eq(fakes[0].last_kind, KV_PUT);
     cr_assert_eq(fakes[0].last_client, 5);
     run(client, 1, &other);
@@ -48,11 +48,11 @@ Test(kv_client, is_in_doubt_when_its_session_ended_and_opens_another)
     fakes[0].session = 6;
     struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, CLIENT_UNKNOWN);
+    cr_assert_eq(ask.outcome.state, CLIENT_UNKNOWN);
     cr_assert_not(dgraft_client_timed_out(&ask));
     fakes[0].manner = ANSWERS;
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE, "%s", ask.outcome.why);
     cr_assert_eq(fakes[0].last_client, 6);
     dgraft_client_clear(&ask);
     close_all(client, 1);
@@ -63,7 +63,7 @@ static uint64_t token_of_change(struct client_engine *client, enum client_outcom
 {
     struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, fate, "%s", ask.why);
+    cr_assert_eq(ask.outcome.state, fate, "%s", ask.outcome.why);
     dgraft_client_clear(&ask);
     return dgraft_session_token(fakes[0].last_sequence);
 }
@@ -115,12 +115,12 @@ Test(kv_client, leaves_a_change_in_doubt_a_window_behind)
     fakes[0].manner = IS_SILENT;
     struct client_request lost = put_ask();
     run(client, 1, &lost);
-    cr_assert_eq(lost.fate, CLIENT_UNREACHABLE);
+    cr_assert_eq(lost.outcome.state, CLIENT_UNREACHABLE);
     fakes[0].manner = ANSWERS;
     struct client_request later = put_ask();
     run(client, 1, &later);
-    cr_assert_eq(later.fate, CLIENT_DONE);
-    cr_assert_eq(later.name, lost.name, "in the same session");
+    cr_assert_eq(later.outcome.state, CLIENT_DONE);
+    cr_assert_eq(later.session, lost.session, "in the same session");
     cr_assert_geq(later.sequence, lost.sequence + 64);
     dgraft_client_clear(&later);
     close_all(client, 1);
@@ -131,8 +131,8 @@ Test(kv_client, gets_an_answer_from_the_leader)
     struct client_engine *client = open_all(1, 1, 5000 * MS);
     struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, CLIENT_DONE);
-    cr_assert_eq(ask.index, 77);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE);
+    cr_assert_eq(ask.outcome.index, 77);
     cr_assert_eq(fakes[0].requests, 1);
     cr_assert_eq(fakes[0].last_payload_bytes, 16);
     static const uint8_t expected[16] = {3, 0, 0, 0, 0, 0, 0, 0, 'k', 'e', 'y', 'v', 'a', 'l', 'u', 'e'};
@@ -149,7 +149,7 @@ Test(kv_client, follows_a_pointer_to_a_leader_it_did_not_know_and_stays_there)
     for (int i = 0; i < 5; i++) {
         struct client_request ask = put_ask();
         run(client, 3, &ask);
-        cr_assert_eq(ask.fate, CLIENT_DONE);
+        cr_assert_eq(ask.outcome.state, CLIENT_DONE);
         dgraft_client_clear(&ask);
     }
     cr_assert_eq(fakes[0].requests, 1, "only the first time");
@@ -165,7 +165,7 @@ Test(kv_client, moves_from_a_silent_server_to_the_next_with_the_same_sequence)
     fakes[1].manner = KNOWS_NOBODY;
     struct client_request ask = put_ask();
     run(client, 3, &ask);
-    cr_assert_eq(ask.fate, CLIENT_DONE);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE);
     cr_assert_eq(fakes[0].last_sequence, ask.sequence);
     cr_assert_eq(fakes[1].last_sequence, ask.sequence);
     cr_assert_eq(fakes[2].last_sequence, ask.sequence);
@@ -185,13 +185,13 @@ Test(kv_client, knows_which_server_sent_a_late_answer)
         turn_client(client);
         fake_turn(&fakes[1]);
     }
-    while (ask.fate == CLIENT_UNDER_WAY) {
+    while (ask.outcome.state == CLIENT_UNDER_WAY) {
         fake_turn(&fakes[0]);
         turn_client(client);
     }
-    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
-    cr_assert_eq(ask.sent_to, 0);
-    cr_assert_eq(ask.node, 3);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE, "%s", ask.outcome.why);
+    cr_assert_eq(ask.attempt.server, 0);
+    cr_assert_eq(ask.outcome.node, 3);
     dgraft_client_clear(&ask);
     const unsigned before = fakes[1].requests;
     run(client, 2, &ask);
@@ -211,7 +211,7 @@ Test(kv_client, asks_all_servers_although_others_name_the_wrong_leader)
         fakes[2].points_to = fakes[0].address;
         struct client_request ask = put_ask();
         run(client, 3, &ask);
-        cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
+        cr_assert_eq(ask.outcome.state, CLIENT_DONE, "%s", ask.outcome.why);
         cr_assert_leq(fakes[0].requests, 1);
         dgraft_client_clear(&ask);
         close_all(client, 3);
@@ -229,7 +229,7 @@ Test(kv_client, waits_through_an_election_in_which_servers_point_at_each_other)
     dgraft_time_ns begun = fake_now_ns;
     struct client_request ask = put_ask();
     run(client, 2, &ask);
-    cr_assert_eq(ask.fate, CLIENT_DONE);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE);
     cr_assert_leq(fakes[0].requests + fakes[1].requests, 10, "it backs off");
     cr_assert_geq(fake_now_ns - begun, 6 * MS, "it pauses");
     dgraft_client_clear(&ask);
@@ -243,11 +243,11 @@ Test(kv_client, pauses_for_a_small_part_of_the_time_without_a_leader)
     const dgraft_time_ns begun = fake_now_ns;
     struct client_request ask = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
-    while (fake_now_ns - begun < 300 * MS || ask.awaiting) {
+    while (fake_now_ns - begun < 300 * MS || ask.attempt.state != ATTEMPT_IDLE) {
         turn_all(client, 2);
     }
     const dgraft_time_ns now = fake_now_ns;
-    cr_assert_leq(ask.retry_at_ns, now + 3 * MS + (now - begun) / 16);
+    cr_assert_leq(ask.attempt.retry_at_ns, now + 3 * MS + (now - begun) / 16);
     cr_assert_leq(fakes[0].requests + fakes[1].requests, 70);
     dgraft_client_drop(client, &ask);
     close_all(client, 2);
@@ -259,14 +259,14 @@ Test(kv_client, does_not_wait_for_a_server_whose_port_is_closed)
     dgraft_udp_close_sockets(fakes[0].transport);
     struct client_request ask = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
-    const dgraft_time_ns usual_ns = ask.retry_at_ns;
+    const dgraft_time_ns usual_ns = ask.attempt.retry_at_ns;
     dgraft_client_turn(client, 1000 * MS); /* ends with the report of the closed port */
-    cr_assert_lt(ask.retry_at_ns, usual_ns);
-    while (ask.fate == CLIENT_UNDER_WAY) {
+    cr_assert_lt(ask.attempt.retry_at_ns, usual_ns);
+    while (ask.outcome.state == CLIENT_UNDER_WAY) {
         turn_client(client);
         fake_turn(&fakes[1]);
     }
-    cr_assert_eq(ask.fate, CLIENT_DONE);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE);
     dgraft_client_clear(&ask);
     close_all(client, 2);
 }
@@ -281,7 +281,7 @@ Test(kv_client, asks_again_when_the_server_is_busy_or_does_not_know)
         fakes[0].later = ANSWERS;
         struct client_request ask = put_ask();
         run(client, 1, &ask);
-        cr_assert_eq(ask.fate, CLIENT_DONE);
+        cr_assert_eq(ask.outcome.state, CLIENT_DONE);
         cr_assert_eq(fakes[0].requests, 4);
         dgraft_client_clear(&ask);
         close_all(client, 1);
@@ -294,8 +294,8 @@ Test(kv_client, takes_a_refusal_as_final_and_repeats_the_reason)
     fakes[0].manner = REFUSES;
     struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, CLIENT_NOT_DONE);
-    cr_assert_str_eq(ask.why, "because of the weather");
+    cr_assert_eq(ask.outcome.state, CLIENT_NOT_DONE);
+    cr_assert_str_eq(ask.outcome.why, "because of the weather");
     cr_assert_not(dgraft_client_timed_out(&ask));
     close_all(client, 1);
 }
@@ -307,7 +307,7 @@ Test(kv_client, a_refusal_of_the_change_that_opened_the_session_is_final)
     fakes[0].later = REFUSES;
     struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, CLIENT_NOT_DONE);
+    cr_assert_eq(ask.outcome.state, CLIENT_NOT_DONE);
     close_all(client, 1);
 }
 
@@ -322,8 +322,8 @@ Test(kv_client, a_refusal_leaves_in_doubt_what_an_earlier_try_may_have_done)
         fakes[0].later = REFUSES;
         struct client_request ask = put_ask();
         run(client, 1, &ask);
-        cr_assert_eq(ask.fate, CLIENT_UNKNOWN);
-        cr_assert_str_eq(ask.why, "because of the weather");
+        cr_assert_eq(ask.outcome.state, CLIENT_UNKNOWN);
+        cr_assert_str_eq(ask.outcome.why, "because of the weather");
         close_all(client, 1);
     }
 }
@@ -350,10 +350,10 @@ Test(kv_client, tells_unreachable_in_doubt_and_not_done_apart)
         dgraft_time_ns begun = fake_now_ns;
         struct client_request ask = put_ask();
         run(client, 1, &ask);
-        cr_assert_eq(ask.fate, cases[i].fate, "case %zu: %d, %s", i, (int)ask.fate, ask.why);
-        cr_assert_not_null(strstr(ask.why, fakes[0].address), "%s", ask.why);
-        cr_assert_eq(strstr(ask.why, "\"try again\"") != NULL, cases[i].later == IS_BUSY || cases[i].later == IS_UNSURE,
-                     "%s", ask.why);
+        cr_assert_eq(ask.outcome.state, cases[i].fate, "case %zu: %d, %s", i, (int)ask.outcome.state, ask.outcome.why);
+        cr_assert_not_null(strstr(ask.outcome.why, fakes[0].address), "%s", ask.outcome.why);
+        cr_assert_eq(strstr(ask.outcome.why, "\"try again\"") != NULL,
+                     cases[i].later == IS_BUSY || cases[i].later == IS_UNSURE, "%s", ask.outcome.why);
         cr_assert(dgraft_client_timed_out(&ask));
         cr_assert_geq(fake_now_ns - begun, 700 * MS);
         close_all(client, 1);
@@ -370,7 +370,7 @@ Test(kv_client, is_in_doubt_about_a_put_if_one_try_was_not_answered_and_skips_it
         struct client_request ask = put_ask();
         run(client, 1, &ask);
         cr_assert_eq(dgraft_client_kv_end(&ask), unanswered > 0 ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE, "%s",
-                     ask.why);
+                     ask.outcome.why);
         cr_assert_geq(client->sequence, ask.sequence + KV_SESSION_WINDOW);
         close_all(client, 1);
     }
@@ -385,8 +385,8 @@ Test(kv_client, names_the_leader_that_others_hear_but_not_this_client)
     fakes[1].manner = IS_SILENT;
     struct client_request ask = put_ask();
     run(client, 2, &ask);
-    cr_assert_eq(ask.fate, CLIENT_UNKNOWN);
-    cr_assert_not_null(strstr(ask.why, "node 2"), "%s", ask.why);
+    cr_assert_eq(ask.outcome.state, CLIENT_UNKNOWN);
+    cr_assert_not_null(strstr(ask.outcome.why, "node 2"), "%s", ask.outcome.why);
     close_all(client, 2);
 }
 
@@ -402,11 +402,11 @@ Test(kv_client, tells_a_leader_that_cannot_commit_from_one_that_does_not_answer)
         fakes[1].manner = named ? IS_STUCK : IS_SILENT;
         struct client_request ask = put_ask();
         run(client, 2, &ask);
-        cr_assert_eq(ask.fate, i == 0 ? CLIENT_NOT_DONE : CLIENT_UNKNOWN, "%d: %s", i, ask.why);
-        const char *runs = strstr(ask.why, " runs");
-        cr_assert_not_null(runs, "%s", ask.why);
+        cr_assert_eq(ask.outcome.state, i == 0 ? CLIENT_NOT_DONE : CLIENT_UNKNOWN, "%d: %s", i, ask.outcome.why);
+        const char *runs = strstr(ask.outcome.why, " runs");
+        cr_assert_not_null(runs, "%s", ask.outcome.why);
         const char *address = fakes[named].address;
-        cr_assert_eq(strncmp(runs - strlen(address), address, strlen(address)), 0, "%s", ask.why);
+        cr_assert_eq(strncmp(runs - strlen(address), address, strlen(address)), 0, "%s", ask.outcome.why);
         cr_assert(dgraft_client_timed_out(&ask));
         close_all(client, 2);
     }
@@ -425,16 +425,16 @@ static void carry_a_megabyte(struct client_engine *client, unsigned count, struc
                                  .payload_bytes = (uint32_t)(head + KV_VALUE_BYTES_MAX),
                                  .server = CLIENT_LEADER};
     run(client, count, &put);
-    cr_assert_eq(put.fate, CLIENT_DONE, "%s", put.why);
+    cr_assert_eq(put.outcome.state, CLIENT_DONE, "%s", put.outcome.why);
     cr_assert_eq(fake->last_payload_bytes, put.payload_bytes);
     cr_assert_eq(memcmp(fake->last_payload, payload, put.payload_bytes), 0);
     fake->value_bytes = KV_VALUE_BYTES_MAX;
     struct client_request get = {
         .kind = KV_GET, .payload = payload, .payload_bytes = (uint32_t)head, .server = CLIENT_LEADER};
     run(client, count, &get);
-    cr_assert_eq(get.fate, CLIENT_DONE, "%s", get.why);
-    cr_assert_eq(get.answer_bytes, 8 + KV_VALUE_BYTES_MAX);
-    cr_assert_eq(memcmp(get.answer + 8, payload + head, KV_VALUE_BYTES_MAX), 0);
+    cr_assert_eq(get.outcome.state, CLIENT_DONE, "%s", get.outcome.why);
+    cr_assert_eq(get.outcome.answer_bytes, 8 + KV_VALUE_BYTES_MAX);
+    cr_assert_eq(memcmp(get.outcome.answer + 8, payload + head, KV_VALUE_BYTES_MAX), 0);
     dgraft_client_clear(&put);
     dgraft_client_clear(&get);
     free(payload);
@@ -492,7 +492,7 @@ Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_tha
             begun++;
         }
         unsigned oldest = 0;
-        while (oldest < begun && asks[oldest].fate == CLIENT_DONE) {
+        while (oldest < begun && asks[oldest].outcome.state == CLIENT_DONE) {
             oldest++;
         }
         cr_assert_lt(begun - oldest, REMEMBERED);
@@ -500,8 +500,9 @@ Test(kv_client, has_many_requests_under_way_but_keeps_the_oldest_among_those_tha
         turn_all(client, 2);
         done = 0;
         for (unsigned i = 0; i < begun; i++) {
-            done += asks[i].fate == CLIENT_DONE ? 1 : 0;
-            cr_assert(asks[i].fate == CLIENT_DONE || asks[i].fate == CLIENT_UNDER_WAY, "%s", asks[i].why);
+            done += asks[i].outcome.state == CLIENT_DONE ? 1 : 0;
+            cr_assert(asks[i].outcome.state == CLIENT_DONE || asks[i].outcome.state == CLIENT_UNDER_WAY, "%s",
+                      asks[i].outcome.why);
         }
     }
     cr_assert_gt(most, 16);
@@ -519,7 +520,7 @@ Test(kv_client, is_not_moved_by_answers_to_others_nor_by_garbage)
     fakes[0].wrong_answers = 30;
     struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE, "%s", ask.outcome.why);
     dgraft_client_clear(&ask);
     /* Garbage to the very port of the client: what a fake heard from is where it sends to. */
     fakes[0].manner = IS_SILENT;
@@ -541,14 +542,14 @@ Test(kv_client, is_not_moved_by_answers_to_others_nor_by_garbage)
         cr_assert_eq(fakes[0].transport->ops->send(fakes[0].transport, &outgoing), DGRAFT_OK);
         fakes[0].transport->ops->flush(fakes[0].transport);
         dgraft_client_turn(client, 0);
-        cr_assert_eq(second.fate, CLIENT_UNDER_WAY);
+        cr_assert_eq(second.outcome.state, CLIENT_UNDER_WAY);
     }
     dgraft_buffer_release(question.buffer);
     fakes[0].manner = ANSWERS;
-    while (second.fate == CLIENT_UNDER_WAY) {
+    while (second.outcome.state == CLIENT_UNDER_WAY) {
         turn_all(client, 1);
     }
-    cr_assert_eq(second.fate, CLIENT_DONE);
+    cr_assert_eq(second.outcome.state, CLIENT_DONE);
     dgraft_client_clear(&second);
     close_all(client, 1);
 }
@@ -561,12 +562,12 @@ Test(kv_client, asks_one_server_only_when_it_is_told_to)
     struct client_request second = {.kind = DGRAFT_ADMIN_STATUS, .server = 1};
     cr_assert(dgraft_client_begin(client, &first));
     cr_assert(dgraft_client_begin(client, &second));
-    while (first.fate == CLIENT_UNDER_WAY || second.fate == CLIENT_UNDER_WAY) {
+    while (first.outcome.state == CLIENT_UNDER_WAY || second.outcome.state == CLIENT_UNDER_WAY) {
         turn_all(client, 2);
     }
-    cr_assert_eq(first.fate, CLIENT_DONE);
-    cr_assert_eq(second.fate, CLIENT_UNREACHABLE);
-    cr_assert_null(strstr(second.why, fakes[0].address), "%s", second.why);
+    cr_assert_eq(first.outcome.state, CLIENT_DONE);
+    cr_assert_eq(second.outcome.state, CLIENT_UNREACHABLE);
+    cr_assert_null(strstr(second.outcome.why, fakes[0].address), "%s", second.outcome.why);
     cr_assert_eq(fakes[0].requests, 1);
     cr_assert_geq(fakes[1].requests, 2);
     dgraft_client_clear(&first);
@@ -609,7 +610,7 @@ Test(kv_client, opens_another_session_after_a_long_idle_time)
     fakes[0].session = client->session + 1;
     client->used_at_ns -= KV_SESSION_TIMEOUT_NS;
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, CLIENT_DONE);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE);
     cr_assert_eq(fakes[0].last_client, fakes[0].session);
     dgraft_client_clear(&ask);
     close_all(client, 1);
@@ -622,8 +623,8 @@ Test(kv_client, says_what_to_do_if_a_server_does_not_know_conditions)
     ask.kind = KV_PUT_IF_ABSENT;
     fakes[0].manner = REFUSES;
     run(client, 1, &ask);
-    cr_assert_neq(ask.fate, CLIENT_DONE);
-    cr_assert_not_null(strstr(ask.why, "raftctl upgrade"), "%s", ask.why);
+    cr_assert_neq(ask.outcome.state, CLIENT_DONE);
+    cr_assert_not_null(strstr(ask.outcome.why, "raftctl upgrade"), "%s", ask.outcome.why);
     close_all(client, 1);
 }
 

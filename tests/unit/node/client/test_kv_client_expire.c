@@ -6,13 +6,13 @@
 
 #define ALL "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"
 
-#define SAYS(words)     cr_assert_not_null(strstr(last.why, words), "%s", last.why)
-#define SAYS_NOT(words) cr_assert_null(strstr(last.why, words), "%s", last.why)
+#define SAYS(words)     cr_assert_not_null(strstr(last.outcome.why, words), "%s", last.outcome.why)
+#define SAYS_NOT(words) cr_assert_null(strstr(last.outcome.why, words), "%s", last.outcome.why)
 
 TestSuite(expire, .init = world_begin, .fini = world_end);
 
 /* Node 4 has replaced node 1, which still runs, and still names the leader that it last heard. Node 3 is down. */
-static void expect_put_past_removed_node(enum kv_life life)
+static void expect_put_past_removed_node(enum client_mode life)
 {
     world.members[1] = NULL;
     world.members[4] = "10.0.0.4:7001";
@@ -22,26 +22,26 @@ static void expect_put_past_removed_node(enum kv_life life)
     world.servers[1].heard_ms = 7000;
     open_client(ALL, 6 * SECOND, life);
     const dgraft_time_ns begun_ns = world.now_ns;
-    cr_assert_eq(call(KV_PUT), DGRAFT_KV_DONE, "%s", last.why);
+    cr_assert_eq(call(KV_PUT), DGRAFT_KV_DONE, "%s", last.outcome.why);
     cr_assert_lt(world.now_ns - begun_ns, 100 * MS);
     cr_assert_eq(world.servers[2].puts, 1);
 }
 
 Test(expire, a_removed_node_hides_no_leader_from_a_brief_client)
 {
-    expect_put_past_removed_node(KV_BRIEF);
+    expect_put_past_removed_node(CLIENT_BRIEF);
 }
 
 Test(expire, a_removed_node_hides_no_leader_from_a_lasting_client)
 {
-    expect_put_past_removed_node(KV_LASTING);
+    expect_put_past_removed_node(CLIENT_LASTING);
 }
 
 Test(expire, calls_no_server_the_leader_because_it_runs)
 {
     elect(2);
     world.servers[1].is_stuck = true;
-    open_client("10.0.0.1:7001", 2 * SECOND, KV_BRIEF);
+    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_BRIEF);
     cr_assert_eq(call(KV_PUT), DGRAFT_KV_NOT_DONE);
     SAYS("10.0.0.1:7001 runs");
     SAYS_NOT("leader at");
@@ -52,7 +52,7 @@ Test(expire, names_only_the_servers_that_were_asked)
 {
     world.servers[1].is_down = true;
     elect(2);
-    open_client(ALL, 10 * MS, KV_BRIEF);
+    open_client(ALL, 10 * MS, CLIENT_BRIEF);
     cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
     cr_assert_eq(world.servers[2].requests + world.servers[3].requests, 0);
     SAYS("10.0.0.1:7001");
@@ -62,7 +62,7 @@ Test(expire, names_only_the_servers_that_were_asked)
 Test(expire, names_all_servers_that_were_asked)
 {
     elect(0);
-    open_client(ALL, 2 * SECOND, KV_BRIEF);
+    open_client(ALL, 2 * SECOND, CLIENT_BRIEF);
     cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
     SAYS("10.0.0.1:7001, 10.0.0.2:7001, 10.0.0.3:7001");
 }
@@ -71,7 +71,7 @@ Test(expire, says_who_answered_what_and_who_did_not)
 {
     world.servers[2].is_down = true;
     elect(0);
-    open_client(ALL, 2 * SECOND, KV_BRIEF);
+    open_client(ALL, 2 * SECOND, CLIENT_BRIEF);
     cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
     SAYS("10.0.0.1:7001, 10.0.0.3:7001 answered \"not the leader\", and no leader was named");
     SAYS("; 10.0.0.2:7001 did not answer");

@@ -10,7 +10,7 @@
 #define ALL   "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"
 #define NAMES "db1:7001,db2:7001,db3:7001"
 
-#define SUCCEEDS(kind) cr_assert_eq(call(kind), DGRAFT_KV_DONE, "%s", last.why)
+#define SUCCEEDS(kind) cr_assert_eq(call(kind), DGRAFT_KV_DONE, "%s", last.outcome.why)
 
 TestSuite(lasting, .init = world_begin, .fini = world_end);
 
@@ -188,7 +188,7 @@ Test(lasting, stays_if_only_half_of_the_given_servers_answer_for_another_cluster
     restore_at(1, OTHER);
     start_other(3, OTHER); /* a learned one */
     cr_assert_geq(time_to_succeed(), 60 * SECOND);
-    cr_assert_not_null(strstr(last.why, "another cluster"), "%s", last.why);
+    cr_assert_not_null(strstr(last.outcome.why, "another cluster"), "%s", last.outcome.why);
 }
 
 /* The name server fails just when the member moves. */
@@ -244,7 +244,7 @@ Test(lasting, keeps_its_session_if_its_own_cluster_returns)
 {
     open_client(ALL, 4 * SECOND, CLIENT_LASTING);
     SUCCEEDS(KV_PUT);
-    const uint64_t session = last.name;
+    const uint64_t session = last.session;
     stop_members();
     start_other(1, OTHER);
     start_other(2, OTHER);
@@ -252,7 +252,7 @@ Test(lasting, keeps_its_session_if_its_own_cluster_returns)
     world.servers[3].is_down = false;
     elect(3);
     SUCCEEDS(KV_PUT);
-    cr_assert_eq(last.name, session);
+    cr_assert_eq(last.session, session);
 }
 
 Test(lasting, a_command_of_raftctl_follows_no_redirect_into_another_cluster)
@@ -273,7 +273,7 @@ static bool watch_once(void)
     dgraft_client_close(before);
     cr_assert(dgraft_client_begin(world.client, &ask));
     finish(&ask);
-    return ask.fate == CLIENT_DONE;
+    return ask.outcome.state == CLIENT_DONE;
 }
 
 Test(lasting, a_watch_keeps_its_cluster_for_ten_seconds)
@@ -459,7 +459,7 @@ static unsigned foreign_servers(unsigned count)
     }
     for (unsigned i = 0; i < count; i++) {
         finish(&asks[i]);
-        foreign |= asks[i].fate != CLIENT_DONE && asks[i].foreign ? 1u << i : 0;
+        foreign |= asks[i].outcome.state != CLIENT_DONE && asks[i].outcome.foreign ? 1u << i : 0;
     }
     return foreign;
 }
@@ -665,17 +665,17 @@ static void put_while_acknowledged_by(unsigned index)
     keep_reading(SECOND);
     stop_members();
     cr_assert(dgraft_client_begin(world.client, &ask));
-    for (struct client_server *server = &world.client->servers[index]; ask.fate == CLIENT_UNDER_WAY;
+    for (struct client_server *server = &world.client->servers.items[index]; ask.outcome.state == CLIENT_UNDER_WAY;
          world.now_ns += 5 * MS) {
         server->fragment_at_ns = world.now_ns;
-        server->heard_at_ns = ask.sent_at_ns - 1;
-        if (ask.sent_to != 0) { /* a follower names the leader */
-            world.client->target = 0;
+        server->heard_at_ns = ask.attempt.sent_at_ns - 1;
+        if (ask.attempt.server != 0) { /* a follower names the leader */
+            world.client->search.target = 0;
             dgraft_client_send(world.client, &ask, world.now_ns);
         }
-        cr_assert_eq(
-            dgraft_fragments_send(world.client->fragments, world.now_ns, server->addresses, ask.sequence, &piece, 1),
-            DGRAFT_OK);
+        cr_assert_eq(dgraft_fragments_send(world.client->socket.fragments, world.now_ns, server->addresses,
+                                           ask.sequence, &piece, 1),
+                     DGRAFT_OK);
         (void)dgraft_client_step(world.client);
     }
 }
@@ -703,7 +703,7 @@ Test(lasting, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
         cr_assert(dgraft_client_begin(world.client, &asks[0]) && dgraft_client_begin(world.client, &asks[1]));
         finish(&asks[0]);
         finish(&asks[1]);
-        cr_assert_eq(asks[0].fate, CLIENT_DONE, "%u: %s", i, asks[0].why);
+        cr_assert_eq(asks[0].outcome.state, CLIENT_DONE, "%u: %s", i, asks[0].outcome.why);
         world.now_ns += 150 * MS;
     }
     cr_assert_gt(world.sockets, 1);

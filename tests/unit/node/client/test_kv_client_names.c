@@ -83,7 +83,7 @@ static void put(struct client_engine *client, unsigned count)
 {
     struct client_request ask = put_ask();
     run(client, count, &ask);
-    cr_assert_eq(ask.fate, CLIENT_DONE, "%s", ask.why);
+    cr_assert_eq(ask.outcome.state, CLIENT_DONE, "%s", ask.outcome.why);
     dgraft_client_clear(&ask);
 }
 
@@ -127,8 +127,8 @@ Test(kv_client_names, says_that_the_leader_has_an_unknown_name)
     fakes[0].points_to = "silent.example:7001";
     struct client_request ask = put_ask();
     run(client, 1, &ask);
-    cr_assert_eq(ask.fate, CLIENT_NOT_DONE);
-    cr_assert_not_null(strstr(ask.why, fakes[0].points_to), "%s", ask.why);
+    cr_assert_eq(ask.outcome.state, CLIENT_NOT_DONE);
+    cr_assert_not_null(strstr(ask.outcome.why, fakes[0].points_to), "%s", ask.outcome.why);
     close_all(client, 1);
 }
 
@@ -148,7 +148,8 @@ Test(kv_client_names, waits_for_a_name_no_longer_than_for_an_answer)
     cr_assert_eq(dgraft_client_open("silent:7001", NULL, 100 * MS, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "silent:7001"), "%s", why);
     const dgraft_time_ns begun = fake_now_ns;
-    const struct client_config missing = {"missing:7001", NULL, 60000 * MS, CLIENT_BRIEF, fake_host()};
+    const struct client_config missing = {"missing:7001", NULL,        60000 * MS,
+                                          CLIENT_BRIEF,   fake_host(), dgraft_client_kv_face()};
     cr_assert_eq(dgraft_client_open_with(&missing, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "missing:7001"), "%s", why);
     cr_assert_lt(fake_now_ns - begun, 100 * MS, "a name that does not exist is reported at once");
@@ -175,7 +176,7 @@ Test(kv_client_names, tries_every_address_of_a_name)
     struct client_engine *client = open_list(1, "two%s", 5000 * MS);
     struct client_request look = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
     run(client, 1, &look);
-    cr_assert_eq(look.fate, CLIENT_DONE, "%s", look.why);
+    cr_assert_eq(look.outcome.state, CLIENT_DONE, "%s", look.outcome.why);
     dgraft_client_clear(&look);
     put(client, 1);
     close_all(client, 1);

@@ -6,7 +6,7 @@
 
 #define ALL "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"
 
-#define SUCCEEDS(kind) cr_assert_eq(call(kind), DGRAFT_KV_DONE, "%s", last.why)
+#define SUCCEEDS(kind) cr_assert_eq(call(kind), DGRAFT_KV_DONE, "%s", last.outcome.why)
 
 TestSuite(search, .init = world_begin, .fini = world_end);
 
@@ -20,7 +20,7 @@ static void meet_leader(dgraft_time_ns timeout_ns)
 static void expect_put_within(unsigned calls)
 {
     while (call(KV_PUT) != DGRAFT_KV_DONE) {
-        cr_assert_gt(--calls, 0, "%s", last.why);
+        cr_assert_gt(--calls, 0, "%s", last.outcome.why);
     }
 }
 
@@ -68,7 +68,7 @@ Test(search, a_large_value_crosses_a_slow_link_once)
     for (unsigned i = 0; i < 4; i++) {
         world.round_trip_ns = 40 * MS * i;
         world.sent_bytes = 0;
-        cr_assert_eq(put_bytes(KV_VALUE_BYTES_MAX), DGRAFT_KV_DONE, "%u: %s", i, last.why);
+        cr_assert_eq(put_bytes(KV_VALUE_BYTES_MAX), DGRAFT_KV_DONE, "%u: %s", i, last.outcome.why);
         cr_assert_lt(world.sent_bytes, KV_VALUE_BYTES_MAX * 11 / 10, "%u: %zu", i, world.sent_bytes);
     }
 }
@@ -78,7 +78,7 @@ Test(search, leaves_a_server_that_only_acknowledges_fragments)
     meet_leader(SECOND);
     world.servers[1].is_stuck = true;
     elect(3);
-    cr_assert_eq(put_bytes(5000), DGRAFT_KV_DONE, "%s", last.why);
+    cr_assert_eq(put_bytes(5000), DGRAFT_KV_DONE, "%s", last.outcome.why);
 }
 
 Test(search, a_transfer_ends_with_its_call)
@@ -96,7 +96,7 @@ Test(search, a_large_value_reaches_a_leader_that_needs_a_new_socket)
     meet_leader(10 * SECOND);
     world.byte_ns = TWO_MBIT_BYTE_NS;
     world.stuck_socket = world.stuck_server = 1;
-    cr_assert_eq(put_bytes(100000), DGRAFT_KV_DONE, "%s", last.why);
+    cr_assert_eq(put_bytes(100000), DGRAFT_KV_DONE, "%s", last.outcome.why);
 }
 
 /* The members' own addresses lead nowhere, so only the name can be used. */
@@ -137,8 +137,8 @@ Test(search, a_change_that_was_never_sent_is_not_done)
             start_other(server, OTHER);
             world.servers[server].is_down = i == 0;
         }
-        cr_assert_eq(call(KV_PUT), DGRAFT_KV_NOT_DONE, "%u: %s", i, last.why);
-        cr_assert_neq(last.fate, CLIENT_UNKNOWN, "%u", i);
+        cr_assert_eq(call(KV_PUT), DGRAFT_KV_NOT_DONE, "%u: %s", i, last.outcome.why);
+        cr_assert_neq(last.outcome.state, CLIENT_UNKNOWN, "%u", i);
         cr_assert_eq(world.servers[1].puts + world.servers[2].puts + world.servers[3].puts, 0);
         world_end();
         world_begin();
@@ -169,7 +169,7 @@ static uint32_t node_at(int server)
     struct client_request ask = {.kind = DGRAFT_ADMIN_STATUS, .server = server};
     cr_assert(server >= 0 && dgraft_client_begin(world.client, &ask));
     finish(&ask);
-    return ask.node;
+    return ask.outcome.node;
 }
 
 Test(search, a_watch_forgets_the_old_address_of_a_name_although_it_answers)
@@ -187,7 +187,7 @@ Test(search, a_watch_looks_up_the_name_of_a_member_that_has_fallen_silent)
 {
     open_client(ALL, SECOND, CLIENT_WATCHING);
     cr_assert_eq(node_at(1), 2);
-    world.client->patience_ns = 0;
+    world.client->servers.patience_ns = 0;
     world.servers[2].is_down = true;
     world.servers[4].is_down = false;
     world.servers[4].node = 2;

@@ -64,10 +64,10 @@ void sim_kv_check_applied(struct sim_kv_node *node, const struct dgraft_applied 
 static void check_read(struct sim_kv *world, const struct sim_kv_call *call)
 {
     const struct client_request *ask = &call->ask;
-    const bool is_found = ask->answer_bytes > KV_FOUND_HEAD_BYTES && ask->answer[0] == 1;
-    const struct sim_kv_call *put =
-        is_found ? call_of_value(world, ask->answer + KV_FOUND_HEAD_BYTES, ask->answer_bytes - KV_FOUND_HEAD_BYTES)
-                 : NULL;
+    const bool is_found = ask->outcome.answer_bytes > KV_FOUND_HEAD_BYTES && ask->outcome.answer[0] == 1;
+    const struct sim_kv_call *put = is_found ? call_of_value(world, ask->outcome.answer + KV_FOUND_HEAD_BYTES,
+                                                             ask->outcome.answer_bytes - KV_FOUND_HEAD_BYTES)
+                                             : NULL;
     if (is_found && (put == NULL || put->key != call->key || put->applied == 0)) {
         FAIL(world, "I-KV-READ", call, "returns a value that its key never had");
     } else if (call->begun_in == world->generation && (put != NULL ? put->applied : 0) < call->must) {
@@ -80,7 +80,7 @@ static void check_done(struct sim_kv *world, const struct sim_kv_call *call)
     /* The client's ten seconds begin with a request that it may have sent just before the old cluster ended. */
     const uint64_t early_ns = 4 * (world->network.rates.delay_max_ns + world->run->plan.sync_max_ns);
     const bool is_restored = world->generation > 0 && call->begun_in == world->generation;
-    if (call->ask.node == SIM_KV_STRANGER) {
+    if (call->ask.outcome.node == SIM_KV_STRANGER) {
         FAIL(world, "I-KV-CLUSTER", call, "is answered by another cluster");
     } else if (is_restored && world->now_ns + early_ns < world->restored_ns + SIM_KV_RESTORE_NS) {
         FAIL(world, "I-KV-CLUSTER", call, "is answered by the restored cluster within ten seconds");
@@ -95,7 +95,8 @@ void sim_kv_check_ended(struct sim_kv *world, struct sim_kv_call *call)
 {
     const struct client_request *ask = &call->ask;
     const bool timed_out = dgraft_client_timed_out(ask);
-    const bool is_turned_away = ask->fate == CLIENT_NOT_DONE && (timed_out ? ask->sent : world->store_bytes_max != 0);
+    const bool is_turned_away =
+        ask->outcome.state == CLIENT_NOT_DONE && (timed_out ? ask->sent : world->store_bytes_max != 0);
     call->ended = true;
     call->end = dgraft_client_kv_end(ask);
     call->ended_after = world->call_count;
@@ -104,7 +105,7 @@ void sim_kv_check_ended(struct sim_kv *world, struct sim_kv_call *call)
     sim_trace_event(&world->run->trace, 0, SIM_EVENT_ANSWER, shown, sizeof shown);
     sim_trace_line(&world->run->trace, 0, "kv: call %llu of client %u, a %s, ends with %d: %s",
                    (unsigned long long)call->number, call->client, ask->kind == KV_PUT ? "put" : "get", (int)call->end,
-                   ask->why);
+                   ask->outcome.why);
     if (call->end == DGRAFT_KV_DONE) {
         check_done(world, call);
     }
@@ -115,7 +116,7 @@ bool sim_kv_check_history(struct sim_kv *world)
 {
     for (uint64_t i = 0; i < world->call_count; i++) {
         const struct sim_kv_call *call = world->calls[i];
-        if (call->ended && (dgraft_client_kv_end(&call->ask) != call->end || call->ask.buffer != NULL)) {
+        if (call->ended && (dgraft_client_kv_end(&call->ask) != call->end || call->ask.outcome.buffer != NULL)) {
             sim_check_drop_stall(&world->run->check);
             return FAIL(world, "I-KV-END", call, "ends twice");
         }

@@ -117,6 +117,7 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
                                      .due_ns = UINT64_MAX};
     list_given(world, list, sizeof list);
     const struct client_config options = {.servers = list,
+                                          .face = dgraft_client_kv_face(),
                                           .key_file = world->key_file.kind != 0 ? "client.key" : NULL,
                                           .timeout_ns = timeouts_ms[sim_random_below(world->random, 3)] * NS_PER_MS,
                                           .mode = CLIENT_LASTING,
@@ -227,7 +228,7 @@ void sim_kv_client_step(struct sim_kv_client *client)
     }
     uint64_t due_ns = is_called ? dgraft_client_step(client->client) : UINT64_MAX;
     for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
-        if (client->calls[thread] != NULL && client->calls[thread]->ask.fate != CLIENT_UNDER_WAY) {
+        if (client->calls[thread] != NULL && client->calls[thread]->ask.outcome.state != CLIENT_UNDER_WAY) {
             end_call(client, thread);
         }
         const struct sim_kv_call *call = client->calls[thread];

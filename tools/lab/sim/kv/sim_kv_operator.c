@@ -18,7 +18,7 @@ static bool ask_leader(struct sim_kv *world, uint32_t kind, size_t size)
         .kind = kind, .payload = world->operating.payload, .payload_bytes = (uint32_t)size, .server = CLIENT_LEADER};
     world->operating.waits = dgraft_client_begin(client->client, ask);
     sim_kv_client_wake(client, world->now_ns);
-    while (world->operating.waits && ask->fate == CLIENT_UNDER_WAY) {
+    while (world->operating.waits && ask->outcome.state == CLIENT_UNDER_WAY) {
         if (world->now_ns > ask->deadline_ns + POLL_NS) {
             return sim_check_fail(&world->run->check, "I-KV-END: a request of kind %u goes on after its timeout", kind);
         }
@@ -27,8 +27,9 @@ static bool ask_leader(struct sim_kv *world, uint32_t kind, size_t size)
         }
     }
     world->operating.waits = false;
-    world->run->counts.of[SIM_COUNT_KV_OPERATED] += ask->fate == CLIENT_DONE;
-    sim_trace_line(&world->run->trace, 0, "kv: a request of kind %u ends as %d: %s", kind, (int)ask->fate, ask->why);
+    world->run->counts.of[SIM_COUNT_KV_OPERATED] += ask->outcome.state == CLIENT_DONE;
+    sim_trace_line(&world->run->trace, 0, "kv: a request of kind %u ends as %d: %s", kind, (int)ask->outcome.state,
+                   ask->outcome.why);
     return true;
 }
 
@@ -81,7 +82,7 @@ bool sim_kv_ask_change(struct sim_kv *world, const struct sim_kv_node *leader, e
     if (!ask_leader(world, DGRAFT_ADMIN_CHANGE, dgraft_change_payload_encode(&change, operating->payload))) {
         return false;
     }
-    return operating->ask.fate != CLIENT_DONE ||
+    return operating->ask.outcome.state != CLIENT_DONE ||
            dgraft_node_set_has(dgraft_membership_all(&operating->members), member->id) == adds ||
            sim_check_fail(&world->run->check, "I-KV-OPERATE: change %d of node %u is done, and not in force", (int)kind,
                           member->id);
@@ -96,7 +97,7 @@ bool sim_kv_ask_transfer(struct sim_kv *world, const struct sim_kv_node *leader,
     const struct transfer_payload transfer = {.target = target, .term = status.core.term};
     operating->leaders = dgraft_node_set_of(leader->id);
     return ask_leader(world, DGRAFT_ADMIN_TRANSFER, dgraft_transfer_payload_encode(&transfer, operating->payload)) &&
-           (operating->ask.fate != CLIENT_DONE || dgraft_node_set_has(operating->leaders, target) ||
+           (operating->ask.outcome.state != CLIENT_DONE || dgraft_node_set_has(operating->leaders, target) ||
             sim_check_fail(&world->run->check, "I-KV-OPERATE: a transfer to node %u is done, which has not led",
                            target));
 }
@@ -111,11 +112,11 @@ bool sim_kv_ask_upgrade(struct sim_kv *world)
     if (!ask_leader(world, DGRAFT_ADMIN_UPGRADE, dgraft_upgrade_payload_encode(&upgrade, operating->payload))) {
         return false;
     }
-    if (operating->ask.fate == CLIENT_NOT_DONE && operating->version == KV_VERSION) {
+    if (operating->ask.outcome.state == CLIENT_NOT_DONE && operating->version == KV_VERSION) {
         return sim_check_fail(&world->run->check, "I-KV-OPERATE: an upgrade is refused, and in force");
     }
-    operating->may_upgrade = might_before || operating->ask.fate != CLIENT_NOT_DONE || operating->ask.may_be_done ||
-                             world->doubled != doubled;
-    return operating->ask.fate != CLIENT_DONE || operating->version == KV_VERSION ||
+    operating->may_upgrade = might_before || operating->ask.outcome.state != CLIENT_NOT_DONE ||
+                             operating->ask.may_be_done || world->doubled != doubled;
+    return operating->ask.outcome.state != CLIENT_DONE || operating->version == KV_VERSION ||
            sim_check_fail(&world->run->check, "I-KV-OPERATE: an upgrade is done, and not in force");
 }

@@ -110,10 +110,10 @@ static void prepare_try(struct sim_callers_client *client, struct sim_callers_ca
 
 static enum dgraft_replica_end report_try(struct sim_callers_call *call, struct dgraft_replica_result *result)
 {
-    const size_t answer_bytes = call->ask.answer_bytes;
+    const size_t answer_bytes = call->ask.outcome.answer_bytes;
     uint8_t *answer = answer_bytes > 0 ? calloc(1, answer_bytes + 1) : NULL;
     if (answer != NULL) {
-        memcpy(answer, call->ask.answer, answer_bytes);
+        memcpy(answer, call->ask.outcome.answer, answer_bytes);
     }
     dgraft_client_clear(&call->ask);
     free(call->payload);
@@ -154,8 +154,7 @@ static void end_try(struct sim_callers_client *client, struct sim_callers_call *
 
 static void end_unsent_try(struct sim_callers_client *client, struct sim_callers_call *call)
 {
-    call->ask.fate = CLIENT_NOT_DONE;
-    (void)snprintf(call->ask.why, sizeof call->ask.why, "it was not sent");
+    dgraft_client_refuse(&call->ask, "it was not sent");
     end_try(client, call);
 }
 
@@ -185,24 +184,26 @@ static bool collect_try(struct sim_callers_client *client, struct sim_callers_ca
     if (!call->is_begun) {
         return false;
     }
-    if (call->ask.fate == CLIENT_UNDER_WAY) {
+    if (call->ask.outcome.state == CLIENT_UNDER_WAY) {
         if (world->now_ns > call->ask.until_ns) {
             sim_check_fail(&world->run->check, "L-CALL: call %u goes on after its timeout", call->number);
         }
         return false;
     }
-    if (call->ask.declined_since_ns != 0) {
+    if (call->ask.history.declined_since_ns != 0) {
         sim_callers_count(world, SIM_COUNT_CALLERS_DECLINED);
     }
-    if (call->ask.verdict == CLIENT_VERDICT_OUTDATED) {
+    if (call->ask.outcome.ending == ENDING_OUTDATED) {
         sim_callers_count(world, SIM_COUNT_CALLERS_OUTDATED);
     }
-    if (call->ask.verdict == CLIENT_VERDICT_NO_SESSION && world->callers->has_met_crowd) {
+    const enum client_ending ending = call->ask.outcome.ending;
+    if ((ending == ENDING_NO_SESSION || ending == ENDING_NO_SESSION_PROMPT) && world->callers->has_met_crowd) {
         sim_callers_count(world, SIM_COUNT_CALLERS_CROWD);
     }
     if (dgraft_client_repeats(&call->ask)) {
-        sim_trace_line(&world->run->trace, 0, "callers: command %u begins again: %s", call->number, call->ask.why);
-        call->ask.fate = CLIENT_UNDER_WAY;
+        sim_trace_line(&world->run->trace, 0, "callers: command %u begins again: %s", call->number,
+                       call->ask.outcome.why);
+        call->ask.outcome.state = CLIENT_UNDER_WAY;
         call->is_begun = false;
     } else {
         end_try(client, call);
@@ -278,8 +279,11 @@ void sim_callers_reopen(struct sim_callers_client *client)
     client->host =
         (struct client_host){client, read_clock, read_clock, draw_number, open_socket, NULL, NULL, NULL, NULL, NULL};
     sim_trace_line(&world->run->trace, 0, "callers: caller %u opens with %s", index_of(client), list);
-    const struct client_config options = {
-        .servers = list, .timeout_ns = client->timeout_ns, .mode = CLIENT_LASTING, .host = &client->host};
+    const struct client_config options = {.servers = list,
+                                          .timeout_ns = client->timeout_ns,
+                                          .mode = CLIENT_LASTING,
+                                          .host = &client->host,
+                                          .face = dgraft_client_caller_face()};
     if (dgraft_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {
         sim_check_fail(&world->run->check, "callers: a caller does not open: %s", why);
         return;

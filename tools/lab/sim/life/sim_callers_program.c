@@ -154,7 +154,7 @@ static void check_done(struct sim_life_world *world, const struct sim_callers_ca
                        const struct dgraft_replica_result *result)
 {
     const uint32_t place = world->places[call->number];
-    const bool may_forget = world->callers->replaced_ns[call->ask.node] >= call->begun_ns;
+    const bool may_forget = world->callers->replaced_ns[call->ask.outcome.node] >= call->begun_ns;
     const bool is_too_large = call->reply_bytes > DGRAFT_CALLER_BYTES_MAX;
     const bool has_own_result = result->size == 8 && dgraft_get_u32(result->bytes) == place &&
                                 dgraft_get_u32(result->bytes + 4) == call->number;
@@ -183,7 +183,7 @@ static void check_not_done(struct sim_life_world *world, const struct sim_caller
     known->is_not_done = true;
     if (world->places[call->number] != 0) {
         FAIL(world, "I-CALL-NEVER", call, "is NOT_DONE, and was applied");
-    } else if (call->ask.verdict != CLIENT_VERDICT_REJECTED) {
+    } else if (call->ask.outcome.ending != ENDING_REJECTED) {
         return;
     } else if (!known->is_refused || strcmp(result->why, words[call->rule]) != 0) {
         FAIL(world, "I-CALL-ACCEPT", call, "is refused, but not for the program's reason");

@@ -54,17 +54,6 @@ static inline bool kv_kind_changes(uint32_t kind)
     return kind == KV_PUT || kind == KV_DELETE || kv_kind_has_condition(kind);
 }
 
-/* The same for raftd's requests and for callers'. */
-static inline bool kv_kind_is_command(uint32_t kind)
-{
-    return kv_kind_changes(kind) || kind == CALLER_SUBMIT;
-}
-
-static inline bool kv_kind_closes(uint32_t kind)
-{
-    return kind == KV_CLOSE || kind == CALLER_CLOSE;
-}
-
 struct kv_pair {
     const uint8_t *key;
     const uint8_t *value;

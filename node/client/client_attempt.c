@@ -1,0 +1,194 @@
+/* Sends a request's attempts, and decides when and where the next one goes (client_attempt.h). Only this file changes
+ * an attempt's state, and what is known about earlier ones. */
+#include "client_state.h"
+
+#include "min_max.h"
+
+#define NAME_WAIT_NS          (5 * NS_PER_MS) /* how often to look whether a server's name has been found */
+#define WAIT_PER_BYTE_NS      125u            /* 8 MB/s: additional time for a large value */
+#define SEARCH_MIN_NS         (2 * NS_PER_MS)
+#define SEARCH_MAX_NS         (320 * NS_PER_MS)
+#define SEARCH_PER_REQUEST_NS (NS_PER_MS / 10)
+#define BACK_OFF_NS           (20 * NS_PER_MS) /* after the first rejection; it doubles each time */
+#define DOUBLINGS_MAX         4u               /* 320 ms */
+
+static dgraft_time_ns transfer_ns(const struct client_request *request)
+{
+    return (dgraft_time_ns)request->payload_bytes * WAIT_PER_BYTE_NS;
+}
+
+void dgraft_client_attempt_doubt(struct client_request *request)
+{
+    request->may_be_done = true;
+}
+
+void dgraft_client_attempt_answered(struct client_request *request)
+{
+    request->attempt.state = ATTEMPT_IDLE;
+}
+
+void dgraft_client_attempt_abandon(struct client_request *request)
+{
+    if (request->attempt.state == ATTEMPT_SENT && request->phase == PHASE_MAIN) {
+        dgraft_client_attempt_doubt(request);
+    }
+    request->attempt.state = ATTEMPT_IDLE;
+}
+
+void dgraft_client_attempt_restart(struct client_request *request, dgraft_time_ns at_ns)
+{
+    request->attempt.retry_at_ns = at_ns;
+    request->attempt.wait_ns = CLIENT_WAIT_FIRST_NS;
+}
+
+void dgraft_client_attempt_back_off(struct client_request *request, dgraft_time_ns now_ns)
+{
+    const uint64_t doublings = dgraft_min(request->history.rejections++, DOUBLINGS_MAX);
+    request->attempt.retry_at_ns = now_ns + (BACK_OFF_NS << doublings);
+}
+
+/* The pause is a sixteenth of the search so far, so a request goes on soon after an election of any length, and a
+ * cluster without a leader is not flooded. Many or large requests pause longer. */
+dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, struct client_request *request,
+                                       dgraft_time_ns now_ns)
+{
+    if (request->history.searching_since_ns == 0) {
+        request->history.searching_since_ns = now_ns;
+    }
+    const dgraft_time_ns load_ns = client->request_count * (SEARCH_PER_REQUEST_NS + transfer_ns(request));
+    const dgraft_time_ns share_ns = (now_ns - request->history.searching_since_ns) / 16;
+    return now_ns + dgraft_min(dgraft_max(share_ns, SEARCH_MIN_NS + load_ns), SEARCH_MAX_NS);
+}
+
+/* Returns false if the attempt must wait for its server's name. */
+static bool choose_address(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+{
+    struct client_attempt *attempt = &request->attempt;
+    if (client->servers.items[client->search.target].address_count == 0) {
+        dgraft_client_search_next(client, now_ns);
+    }
+    attempt->server = request->server == CLIENT_LEADER ? client->search.target : (unsigned)request->server;
+    attempt->sent_at_ns = now_ns;
+    const struct client_server *server = client_server_of(client, request);
+    if (server->address_count == 0 || (server->lookup != NULL && now_ns < client->servers.names_until_ns)) {
+        return false;
+    }
+    attempt->address = server->address;
+    return true;
+}
+
+static void note_sent(const struct client_engine *client, struct client_request *request)
+{
+    if (!request->history.probed) {
+        request->history.silent |= UINT64_C(1) << request->attempt.server;
+    }
+    if (!request->sent && client_is_command(request)) {
+        request->first_sent_at_ns = client_session_now(client);
+    }
+    if (request->phase == PHASE_MAIN) {
+        request->sent = true;
+    }
+}
+
+void dgraft_client_send(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+{
+    struct client_attempt *attempt = &request->attempt;
+    dgraft_client_attempt_abandon(request);
+    if (!choose_address(client, request, now_ns)) {
+        attempt->retry_at_ns = now_ns + NAME_WAIT_NS;
+        return;
+    }
+    struct client_server *server = client_server_of(client, request);
+    dgraft_client_server_asked(server, now_ns);
+    request->history.asked |= UINT64_C(1) << attempt->server;
+    request->history.tried |= request->history.asked;
+    attempt->retry_at_ns = now_ns + attempt->wait_ns + transfer_ns(request);
+    attempt->wait_ns = dgraft_min(2 * attempt->wait_ns, CLIENT_WAIT_MAX_NS);
+    if (request->server == CLIENT_LEADER) {
+        dgraft_client_socket_watch(client, &server->addresses[attempt->address]);
+    }
+    if (dgraft_client_check_is_due(client, request, now_ns)) {
+        dgraft_client_check_begin(client, request);
+        attempt->state = ATTEMPT_CHECKING;
+        return;
+    }
+    note_sent(client, request);
+    if (dgraft_client_socket_send(client, request, &server->addresses[attempt->address], now_ns)) {
+        attempt->state = ATTEMPT_SENT; /* otherwise the next attempt comes anyway */
+    }
+}
+
+void dgraft_client_resend(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    for (unsigned i = 0; i < client->request_count; i++) {
+        struct client_request *request = client->requests[i];
+        if (request->session == client->id) { /* a command stays in its session */
+            dgraft_client_encode(client, request);
+        }
+        dgraft_client_attempt_restart(request, now_ns);
+        dgraft_client_send(client, request, now_ns);
+    }
+}
+
+/* If the server has sent nothing since the attempt, moves on to its next address, or to another server. A server that
+ * is alive, but slow, is asked again. */
+static void leave_silent_address(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+{
+    struct client_attempt *attempt = &request->attempt;
+    struct client_server *server = client_server_of(client, request);
+    if (attempt->state == ATTEMPT_IDLE || server->heard_at_ns >= attempt->sent_at_ns) {
+        return;
+    }
+    dgraft_client_look_up(client, server, CLIENT_NAME_DOUBTED_NS, now_ns);
+    if (dgraft_client_server_silent(server, attempt->address, now_ns)) {
+        attempt->wait_ns = CLIENT_WAIT_FIRST_NS;
+    } else if (request->server == CLIENT_LEADER) {
+        attempt->wait_ns = CLIENT_WAIT_FIRST_NS;
+        if (attempt->server == client->search.target) { /* otherwise another request has already changed the target */
+            dgraft_client_search_next(client, now_ns);
+        }
+    }
+}
+
+/* On a slow link, a server cannot answer before a transfer has ended, so its silence counts from the last fragment. A
+ * large request is not repeated meanwhile: acknowledgements of its copies would hide a server that never answers. */
+void dgraft_client_attempt_retry(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+{
+    struct client_attempt *attempt = &request->attempt;
+    const struct client_server *server = client_server_of(client, request);
+    const dgraft_time_ns silent_at_ns = server->fragment_at_ns + CLIENT_WAIT_FIRST_NS + transfer_ns(request);
+    if (now_ns >= silent_at_ns) {
+        leave_silent_address(client, request, now_ns);
+    } else if (attempt->state == ATTEMPT_SENT && dgraft_client_socket_fragments(client, request) &&
+               server->heard_at_ns <= attempt->sent_at_ns) {
+        attempt->retry_at_ns = silent_at_ns;
+        return;
+    }
+    dgraft_client_send(client, request, now_ns);
+}
+
+/* Calls may be too short for a second attempt, so their silence adds up, and the next call begins at another server. An
+ * attempt that was sent just before its deadline says nothing about the server. */
+void dgraft_client_attempt_expire(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+{
+    const struct client_server *server = client_server_of(client, request);
+    const dgraft_time_ns since_ns = server->unanswered_since_ns[request->attempt.address];
+    if (server->foreign || (since_ns != 0 && now_ns - since_ns >= CLIENT_WAIT_FIRST_NS)) {
+        leave_silent_address(client, request, now_ns);
+    }
+}
+
+/* The report may be forged, so it changes only when the next server is tried: an answer still counts. */
+void dgraft_client_leave_closed_port(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    for (unsigned i = 0; i < client->request_count; i++) {
+        struct client_request *request = client->requests[i];
+        struct client_attempt *attempt = &request->attempt;
+        struct client_server *server = client_server_of(client, request);
+        if (attempt->state != ATTEMPT_IDLE && request->server == CLIENT_LEADER &&
+            dgraft_client_server_address(server, &client->socket.watched) == (int)attempt->address) {
+            attempt->retry_at_ns = dgraft_min(attempt->retry_at_ns, dgraft_client_search_at(client, request, now_ns));
+            dgraft_client_server_closed(server);
+        }
+    }
+}

@@ -1,0 +1,197 @@
+/* The life of a request: it begins, is encoded for its session, and ends with an outcome. */
+#include "client_state.h"
+
+#include "min_max.h"
+
+#include <assert.h>
+#include <dgraft/record.h>
+#include <stdarg.h>
+#include <string.h>
+
+#define PROBE_NS (500 * NS_PER_MS) /* how long before the deadline silent servers are probed */
+
+/* Gives the fields that belong to the client their first values. */
+static void reset_request(const struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+{
+    const bool is_retry = request->retried.session != 0;
+    request->outcome.state = CLIENT_UNDER_WAY;
+    request->outcome.ending = ENDING_NONE;
+    request->outcome.may_have_effect = false;
+    request->outcome.answer = NULL;
+    request->outcome.answer_bytes = 0;
+    request->outcome.buffer = NULL;
+    request->outcome.foreign = false;
+    request->attempt = (struct client_attempt){.state = ATTEMPT_IDLE, .wait_ns = CLIENT_WAIT_FIRST_NS};
+    request->history = (struct request_history){.probed = request->kind == DGRAFT_ADMIN_STATUS};
+    request->sent = is_retry;
+    request->may_be_done = is_retry;
+    request->deadline_ns = request->until_ns;
+    if (request->deadline_ns == 0) {
+        request->deadline_ns = now_ns + client->timeout_ns - client->waited_ns;
+    }
+    const dgraft_time_ns left_ns = dgraft_sub_or_zero(request->deadline_ns, now_ns);
+    request->history.probe_at_ns = now_ns + left_ns / 2;
+    if (request->history.probe_at_ns + PROBE_NS < request->deadline_ns) {
+        request->history.probe_at_ns = request->deadline_ns - PROBE_NS;
+    }
+}
+
+bool dgraft_client_begin(struct client_engine *client, struct client_request *request)
+{
+    const dgraft_time_ns now_ns = client_now(client);
+    const bool is_retry = request->retried.session != 0;
+    request->class_ = client->face->classify(request->kind);
+    if (client->request_count == CLIENT_REQUESTS_MAX) {
+        return false;
+    }
+    if (client_is_command(request) && !is_retry && !dgraft_client_session_has_room(client)) {
+        return false;
+    }
+    if (client->request_count == 0 && now_ns - client->socket.emptied_at_ns > CLIENT_WAIT_MAX_NS) {
+        dgraft_client_socket_receive(client, now_ns); /* old answers, so that new ones count as fresh */
+    }
+    if (is_retry) {
+        request->session = request->retried.session;
+        request->sequence = request->retried.sequence;
+        request->version = (uint32_t)request->retried.version;
+        request->phase = PHASE_MAIN;
+    } else {
+        dgraft_client_session_number(client, request);
+    }
+    if (request->version_field != NULL) {
+        dgraft_put_u32(request->version_field, request->version);
+    }
+    reset_request(client, request, now_ns);
+    dgraft_client_encode(client, request);
+    dgraft_client_status_poll_resume(client, now_ns);
+    client->requests[client->request_count++] = request;
+    if (request->kind == DGRAFT_ADMIN_STATUS) {
+        dgraft_client_status_poll_expect(client, now_ns);
+    }
+    dgraft_client_servers_refresh(client, now_ns);
+    dgraft_client_send(client, request, now_ns);
+    return true;
+}
+
+void dgraft_client_encode(const struct client_engine *client, struct client_request *request)
+{
+    /* A server drops a request that names another cluster. */
+    const struct dgraft_frame_header header = {.cluster =
+                                                   request->server == CLIENT_LEADER ? client->cluster.number : 0};
+    dgraft_client_session_choose(client, request);
+    const struct dgraft_client_request wire = {.client = request->session,
+                                               .sequence = request->sequence,
+                                               .payload = request->payload,
+                                               .payload_bytes = client_sent_bytes(client, request),
+                                               .kind = client_sent_kind(client, request)};
+    request->head_bytes = dgraft_frame_encode_request(&header, &wire, request->head, &request->padding);
+}
+
+void dgraft_client_send_once(struct client_engine *client, uint32_t kind, int server, dgraft_time_ns now_ns)
+{
+    struct client_request request = {.kind = kind, .server = server, .sequence = ++client->sequence};
+    dgraft_client_encode(client, &request);
+    dgraft_client_send(client, &request, now_ns);
+    dgraft_client_flush(client);
+}
+
+bool dgraft_client_is_in_doubt(const struct client_request *request, enum client_ending ending)
+{
+    const struct outcome_facts facts = {.ending = ending,
+                                        .class_ = request->class_,
+                                        .sent = request->sent,
+                                        .may_be_done = request->may_be_done,
+                                        .is_outstanding = request->attempt.state == ATTEMPT_SENT};
+    return dgraft_client_decide(&facts) == CLIENT_UNKNOWN;
+}
+
+static void set_outcome(struct client_request *request, enum client_ending ending)
+{
+    struct client_outcome *outcome = &request->outcome;
+    outcome->ending = ending;
+    outcome->may_have_effect = dgraft_client_is_in_doubt(request, ending);
+    if (ending == ENDING_NO_ANSWER || ending == ENDING_NO_ADDRESS) {
+        outcome->state = CLIENT_UNREACHABLE;
+    } else {
+        outcome->state = outcome->may_have_effect ? CLIENT_UNKNOWN : CLIENT_NOT_DONE;
+    }
+}
+
+static void remove_request(struct client_engine *client, const struct client_request *request)
+{
+    unsigned index = 0;
+    while (index < client->request_count && client->requests[index] != request) {
+        index++;
+    }
+    assert(index < client->request_count);
+    client->request_count--;
+    memmove(&client->requests[index], &client->requests[index + 1],
+            (client->request_count - index) * sizeof client->requests[0]);
+    dgraft_client_socket_cancel(client, request);
+}
+
+void dgraft_client_complete(struct client_engine *client, struct client_request *request)
+{
+    remove_request(client, request);
+    request->outcome.state = CLIENT_DONE;
+    request->outcome.why[0] = '\0';
+}
+
+void dgraft_client_fail(struct client_engine *client, struct client_request *request, enum client_ending ending,
+                        const char *format, ...)
+{
+    va_list arguments;
+    remove_request(client, request);
+    set_outcome(request, ending);
+    if (request->outcome.may_have_effect && client->face->after_unknown == AFTER_UNKNOWN_LEAVE) {
+        dgraft_client_session_leave(client, request->session); /* it stays open for the retries */
+    }
+    va_start(arguments, format);
+    (void)vsnprintf(request->outcome.why, sizeof request->outcome.why, format, arguments);
+    va_end(arguments);
+}
+
+void dgraft_client_refuse(struct client_request *request, const char *why)
+{
+    request->class_ = CLASS_COMMAND; /* it matters only for a retry */
+    request->sent = request->retried.session != 0;
+    set_outcome(request, ENDING_NOT_BEGUN);
+    (void)snprintf(request->outcome.why, sizeof request->outcome.why, "%s", why);
+}
+
+void dgraft_client_drop(struct client_engine *client, struct client_request *request)
+{
+    if (request->outcome.state == CLIENT_UNDER_WAY) {
+        dgraft_client_fail(client, request, ENDING_DROPPED, "given up");
+    }
+}
+
+bool dgraft_client_timed_out(const struct client_request *request)
+{
+    return request->outcome.ending == ENDING_TIMEOUT || request->outcome.ending == ENDING_NO_ANSWER;
+}
+
+bool dgraft_client_repeats(const struct client_request *request)
+{
+    if (request->retried.session != 0) {
+        return false; /* it would get another ticket, and a second retry with the old one would be applied, too */
+    }
+    const enum client_ending ending = request->outcome.ending;
+    return request->outcome.state == CLIENT_NOT_DONE &&
+           (ending == ENDING_OUTDATED || ending == ENDING_NO_SESSION_PROMPT);
+}
+
+struct client_ticket dgraft_client_ticket(const struct client_request *request)
+{
+    if (request->retried.session != 0) {
+        return request->retried;
+    }
+    return (struct client_ticket){request->session, request->sequence, request->version};
+}
+
+void dgraft_client_clear(struct client_request *request)
+{
+    dgraft_buffer_release(request->outcome.buffer);
+    request->outcome.buffer = NULL;
+    request->outcome.answer = NULL;
+}

@@ -1,0 +1,73 @@
+/* A client's socket, which only client_socket.c changes, and its keys, which only client_keys.c does. */
+#ifndef CLIENT_SOCKET_H
+#define CLIENT_SOCKET_H
+
+#include "client_engine.h"
+
+#include <dgraft/fragment.h>
+
+struct client_socket {
+    struct dgraft_transport *transport;
+    struct dgraft_fragments *fragments;
+    dgraft_time_ns fragments_at_ns;   /* when dgraft_fragments_wake must be called */
+    dgraft_time_ns emptied_at_ns;     /* when the socket was last empty: what it holds has arrived since */
+    struct dgraft_address watched;    /* the leader's presumed address; the transport reports if its port is closed */
+    dgraft_time_ns port_tested_at_ns; /* when a datagram was last sent there only to cause such a report */
+};
+
+struct client_keys {
+    struct dgraft_key current; /* kind 0: none */
+    struct dgraft_key next;    /* from the file, until a server has answered with it; kind 0: none */
+    char *file;                /* NULL: it cannot be read again */
+    dgraft_time_ns read_at_ns;
+};
+
+/* Opening returns as dgraft_client_open_with does. Closing is allowed after it has failed. */
+enum dgraft_status dgraft_client_socket_open(struct client_engine *client, dgraft_time_ns now_ns, char *why,
+                                             size_t why_bytes);
+void dgraft_client_socket_close(struct client_engine *client);
+
+/* Returns whether a request's attempts are too large for one datagram. */
+bool dgraft_client_socket_fragments(const struct client_engine *client, const struct client_request *request);
+
+/* Returns false if nothing was sent. */
+bool dgraft_client_socket_send(struct client_engine *client, const struct client_request *request,
+                               const struct dgraft_address *to, dgraft_time_ns now_ns);
+
+/* Stops sending a request that has ended, except to servers to which another one may be under way. */
+void dgraft_client_socket_cancel(struct client_engine *client, const struct client_request *ended);
+
+/* Sends what is queued or due. Returns when more is due. */
+dgraft_time_ns dgraft_client_socket_wake(struct client_engine *client, dgraft_time_ns now_ns);
+
+/* Receives and handles messages. */
+void dgraft_client_socket_receive(struct client_engine *client, dgraft_time_ns now_ns);
+
+/* The first makes the transport report if the port at this address is closed, and the second takes that report. */
+void dgraft_client_socket_watch(struct client_engine *client, const struct dgraft_address *address);
+bool dgraft_client_socket_sees_closed_port(struct client_engine *client);
+
+/* If the answer to a lasting client's attempt is late, sends a datagram to that port. Returns when that is due. */
+dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, const struct client_attempt *attempt,
+                                              dgraft_time_ns now_ns);
+
+/* Takes a new socket if the address of a request without an answer has been silent for five seconds, unless other
+ * servers are using the old one. Returns whether it did. */
+bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
+                                dgraft_time_ns now_ns);
+
+/* Reads the key file, unless that is NULL. Returns as dgraft_key_read does. */
+enum dgraft_status dgraft_client_keys_open(struct client_engine *client, const char *key_file, char *why,
+                                           size_t why_bytes);
+void dgraft_client_keys_close(struct client_keys *keys);
+
+/* Reads the key file, at most once a second. Returns whether it has a new key, which servers must confirm. */
+bool dgraft_client_key_reread(struct client_engine *client, dgraft_time_ns now_ns);
+
+/* Goes on with the keys of the client that this one replaces. The key from the file becomes a candidate. */
+void dgraft_client_key_inherit(struct client_engine *client, const struct client_engine *before);
+
+/* Changes to the new key if an answer of the client's cluster was sealed with it. Returns whether it did. */
+bool dgraft_client_key_confirm(struct client_engine *client, const struct dgraft_address *source);
+
+#endif

@@ -1,0 +1,145 @@
+/* Runs a client: does what is due, waits for the network, and receives. */
+#include "client_state.h"
+
+#include "min_max.h"
+
+#include <assert.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+
+#define POLL_MAX_MS 60000u
+
+/* Ends a request to a server whose name does not exist. Returns whether it has ended. */
+static bool end_nameless(struct client_engine *client, struct client_request *request)
+{
+    if (request->server == CLIENT_LEADER) {
+        return false;
+    }
+    const struct client_server *server = &client->servers.items[request->server];
+    if (server->address_count > 0 || server->lookup_why[0] == '\0') {
+        return false;
+    }
+    dgraft_client_fail(client, request, ENDING_NO_ADDRESS, "%s", server->lookup_why);
+    return true;
+}
+
+/* Does what is due for a request whose time is not up. Returns when the next thing is. */
+static dgraft_time_ns continue_request(struct client_engine *client, struct client_request *request,
+                                       dgraft_time_ns now_ns)
+{
+    if (!request->history.probed && now_ns >= request->history.probe_at_ns) {
+        dgraft_client_probe(client, request, now_ns);
+    }
+    if (now_ns >= request->attempt.retry_at_ns) {
+        dgraft_client_attempt_retry(client, request, now_ns);
+    }
+    const dgraft_time_ns test_ns = dgraft_client_socket_test_port(client, &request->attempt, now_ns);
+    const dgraft_time_ns end_ns = request->history.probed ? request->deadline_ns : request->history.probe_at_ns;
+    return dgraft_min(dgraft_min(test_ns, request->attempt.retry_at_ns), end_ns);
+}
+
+/* Ends requests whose time is up, and repeats those that are due. Returns when the next one is due. */
+static dgraft_time_ns wake_requests(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    dgraft_time_ns next_ns = UINT64_MAX;
+    for (unsigned i = 0; i < client->request_count;) { /* a request that ends leaves the list */
+        struct client_request *request = client->requests[i];
+        const bool is_due = now_ns >= request->attempt.retry_at_ns || now_ns >= request->deadline_ns;
+        if (is_due && dgraft_client_socket_renew(client, request, now_ns)) {
+            dgraft_client_resend(client, now_ns);
+            next_ns = now_ns;
+        }
+        if (now_ns >= request->deadline_ns) {
+            dgraft_client_attempt_expire(client, request, now_ns);
+            dgraft_client_expire(client, request);
+        } else if (!end_nameless(client, request)) {
+            next_ns = dgraft_min(next_ns, continue_request(client, request, now_ns));
+            i++;
+        }
+    }
+    return next_ns;
+}
+
+/* Does everything that is due. Returns when the next thing is. */
+static dgraft_time_ns send_due(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    client->waited_ns = 0;
+    dgraft_client_servers_wake(client, now_ns);
+    const dgraft_time_ns status_poll_ns = dgraft_client_status_poll_wake(client, now_ns);
+    const dgraft_time_ns requests_ns = wake_requests(client, now_ns);
+    const dgraft_time_ns socket_ns = dgraft_client_socket_wake(client, now_ns);
+    return dgraft_min(dgraft_min(status_poll_ns, requests_ns), socket_ns);
+}
+
+static void receive_all(struct client_engine *client)
+{
+    const dgraft_time_ns now_ns = client_now(client);
+    dgraft_client_socket_receive(client, now_ns);
+    if (dgraft_client_socket_sees_closed_port(client)) {
+        dgraft_client_leave_closed_port(client, now_ns);
+    }
+    dgraft_client_flush(client); /* acknowledgements of fragments */
+}
+
+dgraft_time_ns dgraft_client_step(struct client_engine *client)
+{
+    receive_all(client);
+    return send_due(client, client_now(client));
+}
+
+static struct pollfd poll_for_socket(const struct client_engine *client)
+{
+    struct dgraft_transport *transport = client->socket.transport;
+    return (struct pollfd){.fd = transport->ops->descriptor(transport), .events = POLLIN};
+}
+
+static int poll_ms(dgraft_time_ns wait_ns)
+{
+    return (int)((dgraft_min(wait_ns, POLL_MAX_MS * NS_PER_MS) + NS_PER_MS - 1) / NS_PER_MS);
+}
+
+void dgraft_client_turn(struct client_engine *client, dgraft_time_ns wait_ns)
+{
+    const dgraft_time_ns now_ns = client_now(client);
+    const unsigned under_way = client->request_count;
+    const dgraft_time_ns due_ns = send_due(client, now_ns);
+    if (client->request_count == 0) {
+        return;
+    }
+    const bool waits = due_ns > now_ns && client->request_count == under_way;
+    struct pollfd ready[2] = {poll_for_socket(client), {.fd = client->interrupt, .events = POLLIN}};
+    (void)poll(ready, 2, waits ? poll_ms(dgraft_min(due_ns - now_ns, wait_ns)) : 0);
+    if (ready[1].revents != 0) {
+        eventfd_t count;
+        (void)eventfd_read(client->interrupt, &count);
+    }
+    receive_all(client);
+}
+
+void dgraft_client_linger(struct client_engine *client)
+{
+    const struct client_status_poll *status_poll = &client->status_poll;
+    struct pollfd ready = poll_for_socket(client);
+    dgraft_time_ns now_ns = client_now(client);
+    while (status_poll->unanswered > 0 && now_ns < status_poll->answered_by_ns) {
+        (void)poll(&ready, 1, poll_ms(status_poll->answered_by_ns - now_ns));
+        now_ns = client_now(client);
+        dgraft_client_socket_receive(client, now_ns);
+        (void)dgraft_client_socket_wake(client, now_ns);
+    }
+}
+
+void dgraft_client_interrupt_by(struct client_engine *client, int descriptor)
+{
+    client->interrupt = descriptor;
+}
+
+void dgraft_client_call(struct client_engine *client, struct client_request *request)
+{
+    const bool begun = dgraft_client_begin(client, request);
+    assert(begun); /* no other request is under way */
+    (void)begun;
+    while (request->outcome.state == CLIENT_UNDER_WAY) {
+        dgraft_client_turn(client, UINT64_MAX);
+    }
+}
