@@ -87,7 +87,7 @@ static bool collect(void *context, struct dgraft_driver *driver)
         return false;
     }
     dgraft_callers_collect(&replica->pool->callers, driver);
-    return replica->pool->callers.ready.first != NULL;
+    return dgraft_callers_has_ready(&replica->pool->callers);
 }
 
 static void call_program(void *replica)

@@ -48,7 +48,8 @@ struct caller_request {
     dgraft_time_ns heard_at_ns; /* when it last arrived */
     struct dgraft_proposal proposal;
     struct dgraft_read read;
-    struct caller_request *next; /* in the one list that holds it */
+    struct caller_request *next;     /* in the one list that holds it */
+    struct caller_request *previous; /* there, unless it is the first */
     struct caller_request *next_in_bucket;
 };
 
@@ -68,12 +69,13 @@ struct callers {
     dgraft_index aged;             /* an entry that was applied at least CALLER_EVICT_AFTER_NS ago */
     dgraft_index aging;            /* the next one, */
     dgraft_time_ns aging_since_ns; /* which was applied by then */
-    struct caller_list ready;      /* for `accept` or `query` */
+    struct caller_list ready;      /* for `accept` */
+    struct caller_list questions;  /* for `query`, by age: a question that waits here for long signals an overload */
     struct caller_list answered;   /* by `query` */
     struct caller_list held;
     size_t held_bytes;
     dgraft_time_ns swept_at_ns; /* when that list was last searched for requests that nobody repeats */
-    dgraft_term term; /* in which this member led at the last collection that found a request ready; 0: it did not */
+    dgraft_term term; /* in which this member led at the last collection that found a command ready; 0: it did not */
     struct caller_replies replies;
 };
 
@@ -91,6 +93,12 @@ static inline bool dgraft_callers_may_use(const struct caller_users *users, dgra
 static inline bool dgraft_callers_is_eviction(const struct caller_request *request)
 {
     return request->to.to.size == 0;
+}
+
+/* Returns whether dgraft_callers_deliver has work. */
+static inline bool dgraft_callers_has_ready(const struct callers *callers)
+{
+    return callers->ready.first != NULL || callers->questions.first != NULL;
 }
 
 static inline bool dgraft_replica_takes_calls(const struct dgraft_replica_options *program)
@@ -161,8 +169,9 @@ void dgraft_callers_list_users(const struct callers *callers, struct caller_user
 /* Returns the request that is a proposal's context; NULL if that is something else. */
 struct caller_request *dgraft_callers_request_of(const struct callers *callers, void *context);
 void dgraft_callers_push(struct caller_list *list, struct caller_request *request);
-/* Returns NULL if the list is empty. */
+/* These return NULL if the list is empty. */
 struct caller_request *dgraft_callers_pop(struct caller_list *list);
+struct caller_request *dgraft_callers_pop_last(struct caller_list *list);
 /* Frees everything, after the node has closed. */
 void dgraft_callers_free(struct callers *callers);
 

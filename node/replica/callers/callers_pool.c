@@ -138,6 +138,7 @@ void dgraft_callers_push(struct caller_list *list, struct caller_request *reques
         list->first = request;
     } else {
         list->last->next = request;
+        request->previous = list->last;
     }
     list->last = request;
 }
@@ -148,6 +149,17 @@ struct caller_request *dgraft_callers_pop(struct caller_list *list)
     if (request != NULL) {
         list->first = request->next;
     }
+    return request;
+}
+
+struct caller_request *dgraft_callers_pop_last(struct caller_list *list)
+{
+    struct caller_request *request = list->last;
+    if (list->first == NULL || list->first == request) {
+        return dgraft_callers_pop(list);
+    }
+    list->last = request->previous;
+    list->last->next = NULL;
     return request;
 }
 

@@ -2,7 +2,8 @@
 #include "callers.h"
 
 #define REASON_BYTES_MAX 400u
-#define DELIVER_NS       (10 * NS_PER_MS) /* then commands are applied again, and answers are sent */
+#define DELIVER_NS       (10 * NS_PER_MS)   /* then commands are applied again, and answers are sent */
+#define OVERDUE_NS       (2500 * NS_PER_MS) /* a waiting caller is back by then, even if it asks other members */
 
 void dgraft_callers_reject(struct caller_request *request, const char *reason)
 {
@@ -26,29 +27,61 @@ static void call_accept(struct caller_request *request)
     dgraft_callers_confirm(request);
 }
 
-void dgraft_callers_deliver(struct dgraft_replica *replica, void (*query)(struct caller_request *request))
+static void deliver_commands(struct dgraft_replica *replica)
 {
     struct caller_list *ready = &replica->callers->ready;
     const dgraft_time_ns began_ns = ready->first != NULL ? dgraft_replica_clock_ns(replica) : 0;
-    size_t answered_bytes = 0;
-    while (ready->first != NULL && answered_bytes < CALLER_REPLIES_BYTES_MAX &&
-           dgraft_replica_clock_ns(replica) - began_ns < DELIVER_NS) {
+    while (ready->first != NULL && dgraft_replica_clock_ns(replica) - began_ns < DELIVER_NS) {
         struct caller_request *request = dgraft_callers_pop(ready);
-        if (began_ns - request->heard_at_ns > CALLER_ABANDONED_NS) { /* or an overload would outlast its callers */
+        if (began_ns > request->heard_at_ns + CALLER_ABANDONED_NS) { /* or an overload would outlast its callers */
             dgraft_callers_release(request);
-        } else if (request->to.answer.kind == CALLER_QUERY) {
-            /* The answer waits for the next turn. The repetitions that have arrived meanwhile then find the request
-             * under way, and do not make a slow `query` run again. */
-            query(request);
-            dgraft_callers_push(&replica->callers->answered, request);
-            answered_bytes += request->reply.size;
-        } else if (request->term != replica->callers->term) {
-            dgraft_callers_answer_plainly(request,
-                                          DGRAFT_CLIENT_BUSY); /* another leader may have refused it meanwhile */
+        } else if (request->term != replica->callers->term) { /* another leader may have refused it meanwhile */
+            dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
         } else {
             call_accept(request);
         }
     }
+}
+
+/* Questions run in order while the oldest one is still repeated. Otherwise the queue is longer than callers wait, and
+ * the newest one is most likely to be of use. The oldest one then stays in place, as the sign that the overload lasts.
+ * Returns NULL if no question is left. */
+static struct caller_request *pop_next_question(struct caller_list *questions, dgraft_time_ns now_ns)
+{
+    while (questions->first != NULL && now_ns > questions->first->heard_at_ns + CALLER_ABANDONED_NS) {
+        dgraft_callers_release(dgraft_callers_pop(questions));
+    }
+    if (questions->first != NULL && now_ns > questions->first->heard_at_ns + OVERDUE_NS) {
+        return dgraft_callers_pop_last(questions);
+    }
+    return dgraft_callers_pop(questions);
+}
+
+static void deliver_questions(struct dgraft_replica *replica, void (*query)(struct caller_request *request))
+{
+    struct callers *callers = replica->callers;
+    if (callers->questions.first == NULL) {
+        return;
+    }
+    const dgraft_time_ns began_ns = dgraft_replica_clock_ns(replica);
+    size_t answered_bytes = 0;
+    do {
+        struct caller_request *request = pop_next_question(&callers->questions, began_ns);
+        if (request == NULL) {
+            return;
+        }
+        /* The answer waits for the next turn. The repetitions that have arrived meanwhile then find the request under
+         * way, and do not make a slow `query` run again. */
+        query(request);
+        dgraft_callers_push(&callers->answered, request);
+        answered_bytes += request->reply.size;
+    } while (answered_bytes < CALLER_REPLIES_BYTES_MAX && dgraft_replica_clock_ns(replica) - began_ns < DELIVER_NS);
+}
+
+void dgraft_callers_deliver(struct dgraft_replica *replica, void (*query)(struct caller_request *request))
+{
+    deliver_commands(replica);
+    deliver_questions(replica, query);
 }
 
 void dgraft_callers_collect(struct callers *callers, const struct dgraft_driver *driver)

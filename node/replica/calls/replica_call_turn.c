@@ -193,8 +193,8 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
     }
     dgraft_calls_wake(pool);
     dgraft_callers_collect(&pool->callers, driver);
-    return dgraft_replica_note_leader(replica) || pool->ready.first != NULL || pool->callers.ready.first != NULL ||
-           expiry_due_in_ns(replica) == 0;
+    return dgraft_replica_note_leader(replica) || pool->ready.first != NULL ||
+           dgraft_callers_has_ready(&pool->callers) || expiry_due_in_ns(replica) == 0;
 }
 
 static dgraft_time_ns due_in_ns(void *context)
@@ -202,7 +202,7 @@ static dgraft_time_ns due_in_ns(void *context)
     struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
     if (atomic_load(&pool->incoming) != NULL || atomic_load(&pool->withdrawn) || pool->ready.first != NULL ||
-        pool->callers.ready.first != NULL || pool->callers.answered.first != NULL || pool->ended != 0 ||
+        dgraft_callers_has_ready(&pool->callers) || pool->callers.answered.first != NULL || pool->ended != 0 ||
         dgraft_replica_has_new_leader(replica)) {
         return 0;
     }
