@@ -41,9 +41,9 @@ node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_bound
 node_folder(driver/scrub scrubber.c)
 node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_standing.c assessor_stop.c
     assessor_watch.c)
-node_folder(driver driver.c driver_actions.c driver_calls.c driver_check.c driver_fitness.c driver_flight.c
-    driver_forward.c driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c driver_reorder.c
-    driver_rest.c driver_start.c driver_status.c driver_step.c driver_turn.c options_check.c)
+node_folder(driver driver.c driver_actions.c driver_calls.c driver_check.c driver_crowd.c driver_fitness.c
+    driver_flight.c driver_forward.c driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c
+    driver_reorder.c driver_rest.c driver_start.c driver_status.c driver_step.c driver_turn.c options_check.c)
 node_folder(restore node_format.c restore.c restore_source.c restore_state.c stored_base.c stored_refusal.c
     stored_state.c verdict.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c

@@ -11,6 +11,7 @@
  *   driver_turn.c     the order of a turn, and when the next one is due
  *   driver_rest.c     when an idle node skips most of a turn
  *   driver_receive.c  turns datagrams into events and clients' requests
+ *   driver_crowd.c    when clients' requests are dropped, so that the members hear each other
  *   driver_reorder.c  keeps appends and forwarded commands that come early
  *   driver_forward.c  steps forwarded commands, and serves the layer above the node
  *   driver_jobs.c     the order of the jobs on files
@@ -53,6 +54,20 @@ struct driver_reorder {
     dgraft_node_set senders; /* those whose frames may hold memory */
     struct early_frames from[DGRAFT_NODE_ID_MAX + 1];
     dgraft_time_ns reorders_until_ns[DGRAFT_NODE_ID_MAX + 1];
+};
+
+/* Clients' requests on the socket that the members use, too. */
+struct driver_crowd {
+    bool is_crowded;         /* in the last turn, they kept the socket from being emptied */
+    dgraft_time_ns since_ns; /* and in every turn since then */
+    size_t requests;         /* in this turn */
+    bool drops;              /* in this turn */
+};
+
+/* For each transport, the datagrams that a turn has received if a limit has stopped it; 0: it has emptied its queue. */
+struct driver_intake {
+    size_t socket;
+    size_t clients; /* only with a key */
 };
 
 struct driver_event_queue {
@@ -124,6 +139,7 @@ struct dgraft_driver {
     struct driver_event_queue events;
     struct driver_recorder recorder;
     struct driver_scratch scratch;
+    struct driver_crowd crowd;
     struct driver_reorder reorder;
     struct driver_reopening reopening;
     struct driver_counts counts;
@@ -205,6 +221,14 @@ enum dgraft_refusal dgraft_driver_prepare_message(struct dgraft_driver *driver, 
 /* Steps the message that was prepared last. Its records are in `buffer`. */
 void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraft_frame *frame,
                                 struct dgraft_buffer *buffer);
+
+/* driver_crowd.c */
+
+/* Call these before and after a turn's receiving, unless clients have a socket of their own. */
+void dgraft_driver_crowd_begin(struct dgraft_driver *driver);
+void dgraft_driver_crowd_end(struct driver_crowd *crowd, struct driver_intake intake, dgraft_time_ns now_ns);
+/* Counts a request. Returns false if it is to be dropped, as if it were lost. */
+bool dgraft_driver_crowd_admit(struct driver_crowd *crowd, const struct dgraft_client_request *request);
 
 /* driver_reorder.c */
 
