@@ -17,6 +17,11 @@ static dgraft_time_ns transfer_ns(const struct client_request *request)
     return (dgraft_time_ns)request->payload_bytes * WAIT_PER_BYTE_NS;
 }
 
+static dgraft_time_ns age_ns(const struct client_request *request, dgraft_time_ns now_ns)
+{
+    return dgraft_sub_or_zero(now_ns, request->begun_ns);
+}
+
 void dgraft_client_attempt_doubt(struct client_request *request)
 {
     request->may_be_done = true;
@@ -47,17 +52,13 @@ void dgraft_client_attempt_back_off(struct client_request *request, dgraft_time_
     request->attempt.retry_at_ns = now_ns + (BACK_OFF_NS << doublings);
 }
 
-/* The pause is a sixteenth of the search so far, so a request goes on soon after an election of any length, and a
- * cluster without a leader is not flooded. Many or large requests pause longer. */
-dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, struct client_request *request,
+/* The pause is a quarter of the request's age, so a request goes on soon after a short election, and waiting clients do
+ * not flood a cluster without a leader. Many or large requests pause longer. */
+dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, const struct client_request *request,
                                        dgraft_time_ns now_ns)
 {
-    if (request->history.searching_since_ns == 0) {
-        request->history.searching_since_ns = now_ns;
-    }
     const dgraft_time_ns load_ns = client->request_count * (SEARCH_PER_REQUEST_NS + transfer_ns(request));
-    const dgraft_time_ns share_ns = (now_ns - request->history.searching_since_ns) / 16;
-    return now_ns + dgraft_min(dgraft_max(share_ns, SEARCH_MIN_NS + load_ns), SEARCH_MAX_NS);
+    return now_ns + dgraft_min(dgraft_max(age_ns(request, now_ns) / 4, SEARCH_MIN_NS + load_ns), SEARCH_MAX_NS);
 }
 
 /* Returns false if the attempt must wait for its server's name. */
@@ -102,6 +103,8 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
     dgraft_client_server_asked(server, now_ns);
     request->history.asked |= UINT64_C(1) << attempt->server;
     request->history.tried |= request->history.asked;
+    /* Another server does not reset the back-off: they may all be overloaded. */
+    attempt->wait_ns = dgraft_min(dgraft_max(attempt->wait_ns, age_ns(request, now_ns) / 2), CLIENT_WAIT_MAX_NS);
     attempt->retry_at_ns = now_ns + attempt->wait_ns + transfer_ns(request);
     attempt->wait_ns = dgraft_min(2 * attempt->wait_ns, CLIENT_WAIT_MAX_NS);
     if (request->server == CLIENT_LEADER) {

@@ -38,13 +38,12 @@ enum request_phase {
 
 /* What a request's attempts have met so far. The sets have a bit for each server. */
 struct request_history {
-    uint64_t asked;                    /* those that it was sent to */
-    uint64_t tried;                    /* the same, but its OPEN counts, too */
-    uint64_t silent;                   /* those that had not answered when the servers were probed, nor since */
-    dgraft_time_ns probe_at_ns;        /* when to ask silent servers whether they run */
-    dgraft_time_ns searching_since_ns; /* when it first missed the leader; 0: it has not */
-    dgraft_time_ns declined_since_ns;  /* when a server first declined it; `why` has the last reason. 0: none has */
-    unsigned rejections;               /* answers that neither carried it out nor sent it on to the leader */
+    uint64_t asked;                   /* those that it was sent to */
+    uint64_t tried;                   /* the same, but its OPEN counts, too */
+    uint64_t silent;                  /* those that had not answered when the servers were probed, nor since */
+    dgraft_time_ns probe_at_ns;       /* when to ask silent servers whether they run */
+    dgraft_time_ns declined_since_ns; /* when a server first declined it; `why` has the last reason. 0: none has */
+    unsigned rejections;              /* answers that neither carried it out nor sent it on to the leader */
     bool probed;
     bool answered;   /* some server has answered at all */
     bool name_moved; /* an answer from an unknown address may come from a name's old one */
@@ -70,6 +69,7 @@ struct client_request {
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t head_bytes;
     size_t padding;
+    dgraft_time_ns begun_ns;
     dgraft_time_ns deadline_ns;
     dgraft_time_ns first_sent_at_ns; /* of a new command, on the host's session_clock */
     bool sent;                       /* the request itself has left, not only a check or an OPEN */

@@ -38,6 +38,7 @@ struct client_face {
     uint32_t close_kind;
     uint32_t open_bytes;            /* an OPEN carries so many of the first bytes of the command that needs it */
     dgraft_time_ns session_idle_ns; /* a session that was unused for longer is not used again */
+    dgraft_time_ns evictable_ns;    /* after so long, the next command closes it and opens another; 0: never */
     dgraft_time_ns prompt_ns;       /* NO_SESSION within this time of the first attempt is prompt; 0: never */
     enum after_unknown after_unknown;
     enum request_class (*classify)(uint32_t kind);

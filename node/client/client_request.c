@@ -25,6 +25,7 @@ static void reset_request(const struct client_engine *client, struct client_requ
     request->history = (struct request_history){.probed = request->kind == DGRAFT_ADMIN_STATUS};
     request->sent = is_retry;
     request->may_be_done = is_retry;
+    request->begun_ns = now_ns;
     request->deadline_ns = request->until_ns;
     if (request->deadline_ns == 0) {
         request->deadline_ns = now_ns + client->timeout_ns - client->waited_ns;
@@ -50,6 +51,7 @@ bool dgraft_client_begin(struct client_engine *client, struct client_request *re
     if (client->request_count == 0 && now_ns - client->socket.emptied_at_ns > CLIENT_WAIT_MAX_NS) {
         dgraft_client_socket_receive(client, now_ns); /* old answers, so that new ones count as fresh */
     }
+    (void)dgraft_client_socket_shed(client, now_ns);
     if (is_retry) {
         request->session = request->retried.session;
         request->sequence = request->retried.sequence;
@@ -89,7 +91,8 @@ void dgraft_client_encode(const struct client_engine *client, struct client_requ
 
 void dgraft_client_send_once(struct client_engine *client, uint32_t kind, int server, dgraft_time_ns now_ns)
 {
-    struct client_request request = {.kind = kind, .server = server, .sequence = ++client->sequence};
+    struct client_request request = {
+        .kind = kind, .server = server, .sequence = ++client->sequence, .begun_ns = now_ns};
     dgraft_client_encode(client, &request);
     dgraft_client_send(client, &request, now_ns);
     dgraft_client_flush(client);

@@ -75,12 +75,27 @@ static void note_leader(struct client_engine *client, const struct client_reques
     leader->text[answer->payload_bytes] = 0;
 }
 
+/* Silence may be one lost datagram. So a silent server that followers still name as leader gets one more attempt, and
+ * another whenever it is named anew, as after a restart. */
+static void forgive_silence(struct client_engine *client, dgraft_node_id leader, int index, dgraft_time_ns now_ns)
+{
+    struct client_search *search = &client->search;
+    if (leader != search->forgiven) {
+        search->forgiven = 0;
+    }
+    if (index >= 0 && search->forgiven == 0 && client->servers.items[index].silent_until_ns > now_ns) {
+        search->forgiven = leader;
+        dgraft_client_server_forgive(&client->servers.items[index]);
+    }
+}
+
 bool dgraft_client_search_follow(struct client_engine *client, const struct client_request *request,
                                  const struct dgraft_client_answer *answer, dgraft_time_ns now_ns)
 {
     struct client_search *search = &client->search;
     const int index = leader_named(client, answer, now_ns);
     note_leader(client, request, answer, index, now_ns);
+    forgive_silence(client, answer->leader, index, now_ns);
     dgraft_client_look_up(client, client_server_of(client, request), CLIENT_NAME_DOUBTED_NS, now_ns);
     search->not_leading |= UINT64_C(1) << request->attempt.server;
     /* Two servers may name each other until a leader is elected, but then the second one does not lead on. */
@@ -100,6 +115,7 @@ int dgraft_client_search_end(struct client_engine *client, const struct dgraft_a
 {
     const int index = dgraft_client_server_at(client, source);
     client->search.not_leading = 0;
+    client->search.forgiven = 0;
     if (client->mode == CLIENT_LASTING) {
         client->search.last_in_order = client->servers.count - 1; /* the given servers come next */
     }

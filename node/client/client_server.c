@@ -38,6 +38,11 @@ void dgraft_client_server_asked(struct client_server *server, dgraft_time_ns now
     }
 }
 
+void dgraft_client_server_forgive(struct client_server *server)
+{
+    server->silent_until_ns = 0;
+}
+
 void dgraft_client_server_closed(struct client_server *server)
 {
     server->fragment_at_ns = 0;

@@ -111,6 +111,9 @@ void dgraft_client_server_closed(struct client_server *server);
 void dgraft_client_server_declined(struct client_server *server, dgraft_time_ns now_ns);
 void dgraft_client_server_served(struct client_server *server, dgraft_time_ns now_ns);
 
+/* Lets a server be asked again at once, although it was silent. */
+void dgraft_client_server_forgive(struct client_server *server);
+
 /* Notes when the client's cluster has answered at an address; 0: it must be checked. `node` 0: as before. */
 void dgraft_client_server_trust(struct client_server *server, unsigned address, dgraft_node_id node,
                                 dgraft_time_ns at_ns);

@@ -19,9 +19,39 @@ bool dgraft_client_session_has_room(const struct client_engine *client)
     return true;
 }
 
+static bool is_session_in_use(const struct client_engine *client)
+{
+    for (unsigned i = 0; i < client->request_count; i++) {
+        if (client->requests[i]->session == client->session) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A leader may have evicted an idle session, and a command that learns this late stays UNKNOWN for good. So the command
+ * opens another session. The old one is closed, or a few slow clients would fill the table.
+ *
+ * No command of it is UNKNOWN, or it would have been left. None may be under way either:
+ *   1. Another thread's command is applied, and the answer is lost.
+ *   2. This thread closes the session, and a duplicate of that command gets NO_SESSION promptly.
+ *   3. The other thread submits the command again, and it is applied twice. */
+static void replace_idle_session(struct client_engine *client, dgraft_time_ns idle_ns)
+{
+    const dgraft_time_ns limit_ns = client->face->evictable_ns;
+    if (limit_ns != 0 && idle_ns > limit_ns && client->session != 0 && !is_session_in_use(client)) {
+        dgraft_client_session_close(client);
+        client->session = 0;
+    }
+}
+
 void dgraft_client_session_number(struct client_engine *client, struct client_request *request)
 {
-    if (client_session_now(client) - client->used_at_ns > client->face->session_idle_ns) {
+    const dgraft_time_ns idle_ns = client_session_now(client) - client->used_at_ns;
+    if (client_is_command(request)) {
+        replace_idle_session(client, idle_ns);
+    }
+    if (idle_ns > client->face->session_idle_ns) {
         client->session = 0; /* it may end at any time, and its answers with it */
     }
     const bool has_session = client->session != 0 && dgraft_session_token(client->sequence + 1) == client->token;

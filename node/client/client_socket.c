@@ -131,6 +131,7 @@ static void take_datagram(struct client_engine *client, const struct dgraft_data
     client->socket.fragments_at_ns = 0;
     dgraft_client_servers_hear_fragment(&client->servers, &datagram->source, now_ns);
     if (dgraft_fragments_receive(client->socket.fragments, now_ns, datagram, &message, NULL)) {
+        client->socket.assembled_at_ns = now_ns;
         dgraft_client_take_message(client, &message, now_ns);
         dgraft_buffer_release(message.buffer);
     }
@@ -224,20 +225,13 @@ static bool is_in_use(const struct client_engine *client, dgraft_time_ns now_ns)
     return false;
 }
 
-/* A firewall or a translator may keep dropping the datagrams of one pair of ports, even if other servers answer. */
-bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
-                                dgraft_time_ns now_ns)
+static bool replace_socket(struct client_engine *client)
 {
-    const dgraft_time_ns since_ns =
-        client->servers.items[request->attempt.server].unanswered_since_ns[request->attempt.address];
     struct dgraft_transport *transport = NULL;
     struct dgraft_fragments *fragments = NULL;
     char why[1];
-    if (client->mode == CLIENT_BRIEF || request->attempt.state == ATTEMPT_IDLE || since_ns == 0 ||
-        now_ns - since_ns < STUCK_NS || is_in_use(client, now_ns)) {
-        return false;
-    }
     dgraft_client_servers_forget_waits(&client->servers);
+    client->socket.abandoned_at_ns = 0;
     if (open_layers(client, &transport, &fragments, why, sizeof why) != DGRAFT_OK) {
         return false;
     }
@@ -245,5 +239,48 @@ bool dgraft_client_socket_renew(struct client_engine *client, const struct clien
     client->socket.transport = transport;
     client->socket.fragments = fragments;
     client->socket.watched.size = 0;
+    return true;
+}
+
+/* A firewall or a translator may keep dropping the datagrams of one pair of ports, even if other servers answer. */
+bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
+                                dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns since_ns = client_server_of(client, request)->unanswered_since_ns[request->attempt.address];
+    if (client->mode == CLIENT_BRIEF || request->attempt.state == ATTEMPT_IDLE || since_ns == 0 ||
+        now_ns - since_ns < STUCK_NS || is_in_use(client, now_ns)) {
+        return false;
+    }
+    return replace_socket(client);
+}
+
+void dgraft_client_socket_abandon(struct client_engine *client, const struct client_request *request,
+                                  dgraft_time_ns now_ns)
+{
+    struct client_socket *socket = &client->socket;
+    struct dgraft_fragments_stats stats;
+    dgraft_fragments_stats(socket->fragments, &stats);
+    const bool saw_large_answers = stats.incoming_bytes > 0 || socket->assembled_at_ns > request->begun_ns;
+    if (saw_large_answers && socket->abandoned_at_ns == 0) {
+        socket->abandoned_at_ns = now_ns;
+    }
+}
+
+/* A server sends a large answer for as long as its fragments are acknowledged, and later answers wait behind it. Only a
+ * new address ends that. But it also restarts every other transfer, so each request suffers this at most once. */
+bool dgraft_client_socket_shed(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    if (client->socket.abandoned_at_ns == 0) {
+        return false;
+    }
+    for (unsigned i = 0; i < client->request_count; i++) {
+        if (client->requests[i]->begun_ns < client->socket.abandoned_at_ns) {
+            return false;
+        }
+    }
+    if (!replace_socket(client)) {
+        return false;
+    }
+    dgraft_client_resend(client, now_ns);
     return true;
 }

@@ -9,9 +9,12 @@
 struct client_socket {
     struct dgraft_transport *transport;
     struct dgraft_fragments *fragments;
-    dgraft_time_ns fragments_at_ns;   /* when dgraft_fragments_wake must be called */
-    dgraft_time_ns emptied_at_ns;     /* when the socket was last empty: what it holds has arrived since */
-    struct dgraft_address watched;    /* the leader's presumed address; the transport reports if its port is closed */
+    dgraft_time_ns fragments_at_ns; /* when dgraft_fragments_wake must be called */
+    dgraft_time_ns emptied_at_ns;   /* when the socket was last empty: what it holds has arrived since */
+    dgraft_time_ns assembled_at_ns; /* when the last answer in fragments was complete */
+    dgraft_time_ns
+        abandoned_at_ns;           /* when a request first timed out whose answer may still be sent here; 0: none has */
+    struct dgraft_address watched; /* the leader's presumed address; the transport reports if its port is closed */
     dgraft_time_ns port_tested_at_ns; /* when a datagram was last sent there only to cause such a report */
 };
 
@@ -55,6 +58,13 @@ dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, cons
  * servers are using the old one. Returns whether it did. */
 bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
                                 dgraft_time_ns now_ns);
+
+/* Notes that a request's time is up. If large answers were arriving, its own may be among them. */
+void dgraft_client_socket_abandon(struct client_engine *client, const struct client_request *request,
+                                  dgraft_time_ns now_ns);
+
+/* After that, once all older requests have ended: takes a new socket, and sends the others again. Returns whether it did. */
+bool dgraft_client_socket_shed(struct client_engine *client, dgraft_time_ns now_ns);
 
 /* Reads the key file, unless that is NULL. Returns as dgraft_key_read does. */
 enum dgraft_status dgraft_client_keys_open(struct client_engine *client, const char *key_file, char *why,

@@ -27,6 +27,7 @@ struct client_search {
     unsigned last_in_order; /* the last server that was asked because it was next, not because another named it */
     uint64_t not_leading;   /* a bit for each server that has said since then that it does not lead */
     struct client_leader leader;
+    dgraft_node_id forgiven; /* its silence was excused, and no answer has named another leader, or none, since */
 };
 
 struct client_engine {
@@ -136,7 +137,7 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
 void dgraft_client_resend(struct client_engine *client, dgraft_time_ns now_ns);
 
 /* Returns when a request that has missed the leader should try the next server. */
-dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, struct client_request *request,
+dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, const struct client_request *request,
                                        dgraft_time_ns now_ns);
 
 /* End the last attempt: with an answer, or without one. */

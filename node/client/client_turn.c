@@ -44,20 +44,23 @@ static dgraft_time_ns wake_requests(struct client_engine *client, dgraft_time_ns
     dgraft_time_ns next_ns = UINT64_MAX;
     for (unsigned i = 0; i < client->request_count;) { /* a request that ends leaves the list */
         struct client_request *request = client->requests[i];
-        const bool is_due = now_ns >= request->attempt.retry_at_ns || now_ns >= request->deadline_ns;
-        if (is_due && dgraft_client_socket_renew(client, request, now_ns)) {
+        const dgraft_time_ns late_ns =
+            dgraft_min(request->attempt.retry_at_ns, request->attempt.sent_at_ns + CLIENT_WAIT_FIRST_NS);
+        if (now_ns >= dgraft_min(late_ns, request->deadline_ns) &&
+            dgraft_client_socket_renew(client, request, now_ns)) {
             dgraft_client_resend(client, now_ns);
             next_ns = now_ns;
         }
         if (now_ns >= request->deadline_ns) {
             dgraft_client_attempt_expire(client, request, now_ns);
+            dgraft_client_socket_abandon(client, request, now_ns);
             dgraft_client_expire(client, request);
         } else if (!end_nameless(client, request)) {
             next_ns = dgraft_min(next_ns, continue_request(client, request, now_ns));
             i++;
         }
     }
-    return next_ns;
+    return dgraft_client_socket_shed(client, now_ns) ? now_ns : next_ns;
 }
 
 /* Does everything that is due. Returns when the next thing is. */

@@ -37,6 +37,7 @@ const struct client_face *dgraft_client_caller_face(void)
         .close_kind = CALLER_CLOSE,
         .open_bytes = CALLER_HEAD_BYTES,          /* it names the program */
         .session_idle_ns = CALLER_SESSION_NS / 3, /* so that a retry has five minutes after the call's own timeout */
+        .evictable_ns = 5 * NS_PER_S,
         .prompt_ns = CALLER_PROMPT_NS,
         .after_unknown = AFTER_UNKNOWN_LEAVE,
         .classify = classify_kind,

@@ -115,6 +115,9 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
         write_status(server, text, sizeof text);
     } else if (server->is_stuck || source->monitor) {
         return;
+    } else if (server->lost_requests > 0) {
+        server->lost_requests--;
+        return;
     } else if (server->busy_answers > 0) {
         server->busy_answers--;
         answer.result = DGRAFT_CLIENT_BUSY;
@@ -316,12 +319,18 @@ void use_keys(uint8_t first, uint8_t second)
     }
 }
 
+void run_for(dgraft_time_ns duration_ns)
+{
+    for (const dgraft_time_ns end_ns = world.now_ns + duration_ns; world.now_ns < end_ns; world.now_ns += 5 * MS) {
+        (void)dgraft_client_step(world.client);
+        serve_all();
+    }
+}
+
 void finish(struct client_request *ask)
 {
     while (ask->outcome.state == CLIENT_UNDER_WAY) {
-        (void)dgraft_client_step(world.client);
-        serve_all();
-        world.now_ns += 5 * MS;
+        run_for(5 * MS);
     }
     dgraft_client_clear(ask);
 }

@@ -22,13 +22,14 @@ struct server {
     uint64_t cluster;
     dgraft_node_id node;
     uint64_t disk;
-    uint64_t fingerprint;  /* 0: its status has none */
-    uint32_t generation;   /* not 0: its disk replaces another */
-    dgraft_node_id leader; /* 0: it knows none */
-    unsigned heard_ms;     /* how long it has not heard the other members */
-    unsigned busy_answers; /* it answers so many more requests with BUSY */
-    unsigned requests;     /* that it has accepted, except for its status */
-    unsigned puts;         /* that it has carried out */
+    uint64_t fingerprint;   /* 0: its status has none */
+    uint32_t generation;    /* not 0: its disk replaces another */
+    dgraft_node_id leader;  /* 0: it knows none */
+    unsigned heard_ms;      /* how long it has not heard the other members */
+    unsigned lost_requests; /* it ignores so many more, except for its status */
+    unsigned busy_answers;  /* it answers so many more requests with BUSY */
+    unsigned requests;      /* that it has accepted, except for its status */
+    unsigned puts;          /* that it has carried out */
 };
 
 struct world {
@@ -69,6 +70,8 @@ void start_other(unsigned server, uint64_t cluster);
 /* Makes all servers accept these keys, each of which is 32 times the same byte; 0: none. */
 void use_keys(uint8_t first, uint8_t second);
 struct dgraft_key key_of(uint8_t byte);
+
+void run_for(dgraft_time_ns duration_ns);
 
 /* Runs the client and the servers until a request has ended. */
 void finish(struct client_request *ask);

@@ -236,7 +236,7 @@ Test(kv_client, waits_through_an_election_in_which_servers_point_at_each_other)
     close_all(client, 2);
 }
 
-Test(kv_client, pauses_for_a_small_part_of_the_time_without_a_leader)
+Test(kv_client, pauses_for_a_quarter_of_the_time_without_a_leader)
 {
     struct client_engine *client = open_all(2, 2, 10000 * MS);
     fakes[0].manner = fakes[1].manner = KNOWS_NOBODY;
@@ -247,8 +247,8 @@ Test(kv_client, pauses_for_a_small_part_of_the_time_without_a_leader)
         turn_all(client, 2);
     }
     const dgraft_time_ns now = fake_now_ns;
-    cr_assert_leq(ask.attempt.retry_at_ns, now + 3 * MS + (now - begun) / 16);
-    cr_assert_leq(fakes[0].requests + fakes[1].requests, 70);
+    cr_assert_leq(ask.attempt.retry_at_ns, now + 3 * MS + (now - begun) / 4);
+    cr_assert_leq(fakes[0].requests + fakes[1].requests, 30);
     dgraft_client_drop(client, &ask);
     close_all(client, 2);
 }

@@ -61,7 +61,7 @@ Test(lasting, loses_no_time_at_learned_addresses_that_it_cannot_reach)
     keep_reading(SECOND);
     elect(0);
     cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
-    cr_assert_gt(world.servers[2].requests, 15, "each unreachable address would cost 150 ms");
+    cr_assert_eq(last.history.tried, 7, "each unreachable address would cost 150 ms");
     elect(3);
     const dgraft_time_ns begun_ns = world.now_ns;
     SUCCEEDS(KV_GET);

@@ -196,3 +196,52 @@ Test(search, a_watch_looks_up_the_name_of_a_member_that_has_fallen_silent)
     cr_assert_eq(node_at(1), 0);
     cr_assert_eq(node_at(dgraft_client_member_add(world.client, 2, "db2:7001")), 2);
 }
+
+static dgraft_time_ns time_put(void)
+{
+    const dgraft_time_ns begun_ns = world.now_ns;
+    SUCCEEDS(KV_PUT);
+    return world.now_ns - begun_ns;
+}
+
+Test(search, each_lost_datagram_costs_less_than_200_ms)
+{
+    meet_leader(10 * SECOND);
+    for (unsigned i = 0; i < 3; i++) {
+        world.servers[1].lost_requests = 1;
+        cr_assert_lt(time_put(), 200 * MS);
+    }
+}
+
+Test(search, a_leader_that_hangs_gets_one_more_attempt_and_another_when_it_is_named_anew)
+{
+    meet_leader(10 * SECOND);
+    struct client_request get = last;
+    world.servers[1].is_stuck = true;
+    world.servers[1].requests = 0;
+    cr_assert(dgraft_client_begin(world.client, &get));
+    run_for(400 * MS);
+    cr_assert_eq(world.servers[1].requests, 2);
+    world.servers[1].is_stuck = false;
+    elect(0);
+    run_for(125 * MS);
+    elect(1);
+    run_for(175 * MS); /* its silence would last another 100 ms */
+    cr_assert_eq(get.outcome.state, CLIENT_DONE);
+    dgraft_client_clear(&get);
+}
+
+Test(search, a_request_that_gets_no_answer_is_repeated_ever_more_rarely)
+{
+    meet_leader(10 * SECOND);
+    unsigned requests = 0;
+    for (unsigned i = 1; i <= 3; i++) {
+        world.servers[i].is_stuck = true;
+        world.servers[i].requests = 0;
+    }
+    cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
+    for (unsigned i = 1; i <= 3; i++) {
+        requests += world.servers[i].requests;
+    }
+    cr_assert_leq(requests, 17);
+}
