@@ -1,10 +1,12 @@
 """The class Caller, and the methods that serve it."""
 
 import asyncio
+import json
 import os
 import pickle
 import re
 import signal
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -15,6 +17,7 @@ from harness import PATIENCE, TOP, address, until
 from support import Case, Notes, make_leader, member, notes_of
 
 SERVER = address(1)
+RAFTCTL = f'{os.environ["DGRAFT_BUILD"]}/tools/raftctl/raftctl'
 
 
 class Service(Notes, dgraft.Accepting, dgraft.Queryable):
@@ -153,6 +156,20 @@ class Caller(ServiceCase):
             caller.submit(b'x')
         ''')
         self.assertRegex(self.ends(process, -signal.SIGINT)[1], '(?s)forked.*KeyboardInterrupt')
+
+    def test_a_process_that_exits_without_close_ends_its_session(self) -> None:
+        def sessions() -> Any:
+            command = [RAFTCTL, 'status', '--json', '--servers', SERVER, '--timeout', str(PATIENCE)]
+            return json.loads(subprocess.check_output(command))['servers'][0]['status']['sessions']
+
+        self.serve()
+        for closed, last in enumerate(['pass', 'with contextlib.suppress(dgraft.NotDone): caller.submit(b"no")'], 1):
+            self.ends(self.program(f'''
+                caller = dgraft.Caller({SERVER!r}, timeout=PATIENCE)
+                caller.submit(b'x')
+                {last}
+            ''', first='import contextlib'), 0)
+            until('the end of the session', lambda: sessions()['closed'] == closed)
 
     def test_the_example_of_the_guide(self) -> None:
         blocks = re.findall(r'^```python\n(.*?)^```', (TOP / 'docs/python.md').read_text(), re.M | re.S)

@@ -10,9 +10,7 @@ from typing import Any
 
 from harness import PATIENCE, address, until
 from support import notes_of
-from test_caller import SERVER, ServiceCase
-
-RAFTCTL = f'{os.environ["DGRAFT_BUILD"]}/tools/raftctl/raftctl'
+from test_caller import RAFTCTL, SERVER, ServiceCase
 
 
 class Raftctl(ServiceCase):

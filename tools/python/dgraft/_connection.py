@@ -3,6 +3,7 @@ for the main thread (_threads.py says why)."""
 
 import asyncio
 import atexit
+import gc
 import os
 import threading
 import weakref
@@ -24,6 +25,7 @@ class Connection:
     def __init__(self, handle: int, stop: Callable[[int], None], close: Callable[[int], None], workers: int) -> None:
         self.handle = handle
         self.stop = stop
+        _connections.add(self)
         self.workers = Workers(workers)
         self.main_workers = Workers(GREENLETS_MAX)  # calls of the main thread must not queue behind the `_async` ones
         for finalizer in (weakref.finalize(self, close, handle), weakref.finalize(self, self.workers.end),
@@ -86,11 +88,20 @@ async def await_for(request: Request[T], connection: Connection) -> T:
     return await asyncio.wrap_future(connection.workers.submit(lambda: request(connection)))
 
 
+_connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 _owners: weakref.WeakSet[Connected] = weakref.WeakSet()
+
+# The first finalizer registers weakref's exit hook, which disables all finalizers. Hooks run in reverse order, so this
+# one lets _close_all come before it.
+weakref.finalize(_owners, int).detach()
 
 
 @atexit.register
 def _close_all() -> None:
-    """A listing must not call back once the interpreter is being taken apart."""
+    """A listing must not call back once the interpreter is being taken apart.
+
+    A connection's finalizer ends its session, unless a daemon thread still uses it."""
     for owner in list(_owners):
         owner.close()
+    if _connections:
+        gc.collect()  # the exception of a failed call refers to its connection, in a cycle
