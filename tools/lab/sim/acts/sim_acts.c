@@ -81,7 +81,7 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
     if (sim_manner_lacks_usual_cluster(manner) && !is_of_stored && !is_of_life && !is_of_callers) {
         return false;
     }
-    if (!manner->told && (count == SIM_COUNT_CALLERS_CROWD || count == SIM_COUNT_CALLERS_GIVEN_UP)) {
+    if (!manner->told && count >= SIM_COUNT_CALLERS_OVERLOAD && count <= SIM_COUNT_CALLERS_GIVEN_UP) {
         return false; /* a few in a thousand seeds have them */
     }
     if (count >= SIM_COUNT_EARLY_FORWARD && count <= SIM_COUNT_EARLY_NAT) {

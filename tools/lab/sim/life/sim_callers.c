@@ -261,6 +261,8 @@ static bool serves_callers(struct sim_life_world *world)
         holds = calls_succeed(world) && survives_crowd(world);
     } else if (holds && ending < 7) {
         holds = sim_life_wait(world, NS_PER_S) && survives_pause(world);
+    } else if (holds && ending >= 95) {
+        holds = calls_succeed(world) && sim_callers_survive_overload(world, find_leader(world));
     }
     /* Late copies of requests arrive within this wait. */
     holds = holds && calls_succeed(world) && sim_life_wait(world, callers->copy_late_ns);

@@ -5,6 +5,7 @@
  *
  *   sim_callers.c          what a seed draws, the operator, and the crowd
  *   sim_callers_clients.c  the callers, their host and their retries
+ *   sim_callers_overload.c more questions than a slow `query` can answer
  *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
  *
  * The state is the list of its commands, and I-ONCE holds for the callers' too. With I-CALL-DONE and I-CALL-READ, that
@@ -18,6 +19,8 @@
  *   I-CALL-READ     A query sees all commands that were applied anywhere when it began, and only committed ones.
  *   I-CALL-GIVEN-UP A retry is given up only after a crowd, or five minutes after the command ended as UNKNOWN.
  *   I-CALL-CROWD    A crowd stays within its share of the sessions, and ends no session of a member.
+ *   I-CALL-ORDER    No question times out behind newer ones while the queue is shorter than its timeout.
+ *   L-CALL-OVERLOAD Under overload, most runs of `query` are for a caller that still waits.
  *   L-CALL          Each try ends within its timeout. Soon after the faults, every command has an outcome and new calls
  *                   succeed, if the leader has the callbacks. */
 #ifndef SIM_CALLERS_H
@@ -84,6 +87,7 @@ struct sim_callers {
     bool may_lack;
     bool may_upgrade;
     bool has_met_crowd;
+    struct sim_overload *overload;                  /* NULL: none is under way */
     uint64_t replaced_ns[SIM_LIFE_MEMBERS_MAX + 1]; /* when each member last started or loaded a state */
     struct dgraft_replica_options plain;            /* the program of the act "life" */
     struct sim_callers_command commands[SIM_LIFE_COMMANDS_MAX + 1];
@@ -107,6 +111,12 @@ void sim_callers_wake(struct sim_callers_client *client, uint64_t at_ns);
 void sim_callers_step(struct sim_callers_client *client);
 void sim_callers_deliver(struct sim_life_world *world, dgraft_node_id from, const struct dgraft_address *to,
                          const uint8_t *bytes, size_t size);
+
+/* sim_callers_overload.c */
+/* Call it after the faults. It does nothing without a leader that has the callbacks. Returns false after a finding. */
+bool sim_callers_survive_overload(struct sim_life_world *world, const struct sim_life_member *leader);
+/* In `query`: keeps the member busy if this is one of the slow questions. */
+void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *question, size_t size);
 
 /* sim_callers_program.c */
 /* Adds the callbacks to the options of a member that starts. */

@@ -79,6 +79,7 @@ static void answer_question(void *state, const void *question, size_t size)
     dgraft_put_u32(head + 4, data->count > 0 ? data->numbers[data->count - 1] : 0);
     dgraft_replica_reply(head, sizeof head);
     write_reply(question, size);
+    sim_callers_spend_time(state, question, size);
 }
 
 static size_t apply_command(void *state, const void *command, size_t size, void *result)

@@ -86,7 +86,8 @@ struct sim_life_process {
     struct dgraft_driver *driver;   /* NULL until its node is open */
     struct sim_task task;           /* the open, a restore, or a call of the operator */
     uint64_t resume_ns;
-    uint64_t skipped_ns; /* by the waits of a process whose power has failed */
+    uint64_t skipped_ns;    /* by the waits of a process whose power has failed */
+    uint64_t busy_until_ns; /* a slow callback has moved its clock there, and it has no turn before */
     int is_cancelled;
     uint64_t turn_ns;
     uint64_t spare_ns;
@@ -176,6 +177,12 @@ enum sim_life_event {
 static inline bool sim_life_is_dead(const struct sim_life_member *member)
 {
     return member->disk->crashed;
+}
+
+static inline uint64_t sim_life_clock_ns(const struct sim_life_member *member)
+{
+    const uint64_t now_ns = member->world->now_ns + member->process.skipped_ns;
+    return now_ns > member->process.busy_until_ns ? now_ns : member->process.busy_until_ns;
 }
 
 /* sim_life.c. These return false after a finding. */

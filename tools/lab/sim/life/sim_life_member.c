@@ -69,6 +69,7 @@ void sim_life_spawn(struct sim_life_member *member, void (*run)(void *member))
 
 static void plan_turn(struct sim_life_member *member, uint64_t at_ns)
 {
+    at_ns = at_ns > member->process.busy_until_ns ? at_ns : member->process.busy_until_ns;
     if (member->process.driver != NULL && at_ns < member->process.turn_ns) {
         member->process.turn_ns = at_ns;
         sim_life_later(member->world, at_ns - member->world->now_ns, SIM_LIFE_TURN, member->id);

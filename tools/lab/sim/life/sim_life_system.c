@@ -14,8 +14,7 @@ void sim_life_address(dgraft_node_id id, char text[SIM_LIFE_TEXT_BYTES])
 
 static dgraft_time_ns read_clock(void *context)
 {
-    const struct sim_life_member *member = context;
-    return member->world->now_ns + member->process.skipped_ns;
+    return sim_life_clock_ns(context);
 }
 
 static bool draw_number(void *context, uint64_t *number)
@@ -50,7 +49,7 @@ static void await_event(void *context, dgraft_time_ns until_ns)
     }
     if (process->resume_ns <= now_ns || until_ns < process->resume_ns) {
         process->resume_ns = until_ns;
-        sim_life_later(member->world, until_ns - now_ns, SIM_LIFE_RESUME, member->id);
+        sim_life_later(member->world, until_ns - member->world->now_ns, SIM_LIFE_RESUME, member->id);
     }
     sim_task_yield(&process->task);
 }
