@@ -19,7 +19,7 @@ static struct dgraft_address address_of(unsigned server)
     return address;
 }
 
-/* A datagram on its way to a server. */
+/* A datagram on its way: to a server in `delayed`, and from one in `answers`. */
 static struct delayed {
     dgraft_time_ns until_ns;
     struct dgraft_address from;
@@ -27,6 +27,38 @@ static struct delayed {
     size_t size; /* 0: this place is free */
     uint8_t bytes[1400];
 } delayed[512];
+
+/* The servers' link. It keeps the order, and drops what does not fit into its queue. */
+enum { QUEUE_MAX = 64 };
+static struct {
+    struct delayed queue[QUEUE_MAX];
+    size_t taken;
+    size_t released;
+    dgraft_time_ns free_at_ns;
+} answers;
+
+static void queue_answer(const struct dgraft_address *from, const struct dgraft_address *to, const uint8_t *bytes,
+                         size_t size)
+{
+    if (answers.taken - answers.released == QUEUE_MAX) {
+        return;
+    }
+    if (answers.free_at_ns < world.now_ns) {
+        answers.free_at_ns = world.now_ns;
+    }
+    answers.free_at_ns += size * world.answer_byte_ns;
+    struct delayed *item = &answers.queue[answers.taken++ % QUEUE_MAX];
+    *item = (struct delayed){answers.free_at_ns, *from, *to, size, {0}};
+    memcpy(item->bytes, bytes, size);
+}
+
+static void release_answers(void)
+{
+    while (answers.released < answers.taken && world.now_ns >= answers.queue[answers.released % QUEUE_MAX].until_ns) {
+        const struct delayed *item = &answers.queue[answers.released++ % QUEUE_MAX];
+        dgraft_memory_hub_inject(world.hub, &item->from, &item->to, item->bytes, item->size);
+    }
+}
 
 static void delay(const struct dgraft_address *from, const struct dgraft_address *to, const uint8_t *bytes, size_t size)
 {
@@ -59,7 +91,8 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
     (void)context;
     if (from->bytes[0] == 's') {
         const struct dgraft_address source = address_of(number);
-        dgraft_memory_hub_inject(world.hub, &source, to, bytes, size);
+        queue_answer(&source, to, bytes, size);
+        release_answers();
         return;
     }
     for (unsigned i = 1; i < SERVERS; i++) {
@@ -92,19 +125,49 @@ static void write_status(const struct server *server, char *text, size_t text_by
     (void)snprintf(text + used, text_bytes - used, "]}");
 }
 
+static struct dgraft_fragments *fragments_of(struct server *server)
+{
+    static const struct dgraft_fragments_options options = {
+        .message_bytes_max = 2u << 20, .incoming_bytes_max = 32u << 20, .outgoing_bytes_max = 32u << 20};
+    if (server->fragments == NULL) {
+        cr_assert_eq(dgraft_fragments_open(&options, server->transport, &server->fragments), DGRAFT_OK);
+    }
+    return server->fragments;
+}
+
+static void send_answer(struct server *server, const struct dgraft_client_answer *answer,
+                        const struct dgraft_address *to)
+{
+    static const uint8_t zeros[8];
+    const struct dgraft_frame_header header = {
+        .cluster = server->cluster, .from = server->node, .store = server->disk, .generation = server->generation};
+    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+    size_t padding = 0;
+    const size_t head_bytes = dgraft_frame_encode_answer(&header, answer, head, &padding);
+    const struct iovec pieces[3] = {{head, head_bytes},
+                                    {(void *)(uintptr_t)answer->payload, answer->payload_bytes},
+                                    {(void *)(uintptr_t)zeros, padding}};
+    if (head_bytes + answer->payload_bytes + padding > server->transport->datagram_bytes_max) {
+        const enum dgraft_status status =
+            dgraft_fragments_send(fragments_of(server), world.now_ns, to, answer->sequence, pieces, 3);
+        cr_assert(status == DGRAFT_OK || status == DGRAFT_STATUS_BUSY);
+    } else {
+        const struct dgraft_outgoing outgoing = {
+            .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 3};
+        cr_assert_eq(server->transport->ops->send(server->transport, &outgoing), DGRAFT_OK);
+    }
+    server->transport->ops->flush(server->transport);
+}
+
 static void serve(struct server *server, const struct dgraft_frame *frame, const struct dgraft_address *source)
 {
     const struct dgraft_client_request *request = &frame->request;
-    const struct dgraft_frame_header header = {
-        .cluster = server->cluster, .from = server->node, .store = server->disk, .generation = server->generation};
     struct dgraft_client_answer answer = {.client = request->client,
                                           .sequence = request->sequence,
                                           .kind = request->kind,
                                           .result = DGRAFT_CLIENT_OK,
                                           .index = 5 + server->requests};
     char text[1000] = "";
-    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
-    size_t padding = 0;
     if (frame->header.cluster != 0 && frame->header.cluster != server->cluster) {
         return;
     }
@@ -127,17 +190,31 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
         (void)snprintf(text, sizeof text, "%s", server->leader != 0 ? world.members[server->leader] : "");
     } else if (server->is_refusing) {
         answer.result = DGRAFT_CLIENT_REFUSED;
+    } else if (world.carry_out != NULL) {
+        if (world.carry_out(request, &answer)) {
+            send_answer(server, &answer, source);
+        }
+        return;
     } else {
         server->puts += request->kind == KV_PUT ? 1 : 0;
     }
     answer.payload = (const uint8_t *)text;
     answer.payload_bytes = (uint32_t)strlen(text);
-    const size_t head_bytes = dgraft_frame_encode_answer(&header, &answer, head, &padding);
-    const struct iovec pieces[2] = {{head, head_bytes}, {text, answer.payload_bytes + padding}};
-    const struct dgraft_outgoing outgoing = {
-        .address = *source, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
-    cr_assert_eq(server->transport->ops->send(server->transport, &outgoing), DGRAFT_OK);
-    server->transport->ops->flush(server->transport);
+    send_answer(server, &answer, source);
+}
+
+void deliver_duplicate(unsigned server, const struct client_request *request)
+{
+    const struct dgraft_frame frame = {.request = {.client = request->session,
+                                                   .sequence = request->sequence,
+                                                   .kind = request->kind,
+                                                   .payload = request->payload,
+                                                   .payload_bytes = request->payload_bytes}};
+    struct dgraft_address source;
+    char name[16];
+    (void)snprintf(name, sizeof name, "c%u", world.sockets);
+    dgraft_memory_address(name, &source);
+    serve(&world.servers[server], &frame, &source);
 }
 
 static void serve_message(struct server *server, const struct dgraft_datagram *message)
@@ -150,13 +227,8 @@ static void serve_message(struct server *server, const struct dgraft_datagram *m
 
 static void serve_fragment(struct server *server, const struct dgraft_datagram *datagram)
 {
-    static const struct dgraft_fragments_options options = {
-        .message_bytes_max = 2u << 20, .incoming_bytes_max = 32u << 20, .outgoing_bytes_max = 32u << 20};
     struct dgraft_datagram message;
-    if (server->fragments == NULL) {
-        cr_assert_eq(dgraft_fragments_open(&options, server->transport, &server->fragments), DGRAFT_OK);
-    }
-    if (dgraft_fragments_receive(server->fragments, world.now_ns, datagram, &message, NULL)) {
+    if (dgraft_fragments_receive(fragments_of(server), world.now_ns, datagram, &message, NULL)) {
         serve_message(server, &message);
         dgraft_buffer_release(message.buffer);
     }
@@ -168,6 +240,7 @@ static void serve_all(void)
 {
     struct dgraft_datagram datagram;
     release_delayed();
+    release_answers();
     for (struct server *server = world.servers + 1; server < world.servers + SERVERS; server++) {
         while (server->transport->ops->receive(server->transport, &datagram, 1) == 1) {
             if (dgraft_fragments_claims(datagram.bytes, datagram.size)) {
@@ -176,6 +249,10 @@ static void serve_all(void)
                 serve_message(server, &datagram);
             }
             dgraft_buffer_release(datagram.buffer);
+        }
+        if (server->fragments != NULL) {
+            (void)dgraft_fragments_wake(server->fragments, world.now_ns);
+            server->transport->ops->flush(server->transport);
         }
     }
 }
@@ -250,8 +327,10 @@ static void release_lookup(void *context, void *lookup)
 void world_begin(void)
 {
     memset(delayed, 0, sizeof delayed);
+    memset(&answers, 0, sizeof answers);
     world = (struct world){.members = {NULL, "10.0.0.1:7001", "10.0.0.2:7001", "10.0.0.3:7001"},
                            .names = {0, 1, 2, 3},
+                           .face = dgraft_client_kv_face(),
                            .now_ns = 1000 * SECOND,
                            .hub = dgraft_memory_hub_open(deliver, NULL)};
     for (unsigned i = 1; i < SERVERS; i++) {
@@ -277,8 +356,8 @@ void open_client(const char *servers, dgraft_time_ns timeout_ns, enum client_mod
 {
     static const struct client_host host = {NULL,     read_clock, read_clock,   draw_number,   open_socket,
                                             read_key, copy_path,  begin_lookup, lookup_result, release_lookup};
-    const struct client_config options = {
-        servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &host, dgraft_client_kv_face()};
+    const struct client_config options = {servers,   world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &host,
+                                          world.face};
     char why[CLIENT_WHY_BYTES] = "";
     cr_assert_eq(dgraft_client_open_with(&options, &world.client, why, sizeof why), DGRAFT_OK, "%s", why);
 }

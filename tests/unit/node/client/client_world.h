@@ -1,4 +1,4 @@
-/* A client of kv.h on a virtual clock, with servers, names and a key file that a test controls. Server N listens at
+/* A client on a virtual clock, with servers, names and a key file that a test controls. Server N listens at
  * 10.0.0.N:7001, and is node N of cluster OWN unless the test says otherwise. */
 #ifndef CLIENT_WORLD_H
 #define CLIENT_WORLD_H
@@ -13,7 +13,7 @@ enum { SERVERS = 8, OWN = 100, OTHER = 200 };
 
 struct server {
     struct dgraft_transport *transport;
-    struct dgraft_fragments *fragments; /* NULL until it receives one */
+    struct dgraft_fragments *fragments; /* NULL until it receives or sends one */
     bool is_down;
     bool is_stuck; /* it answers only requests for its status */
     bool is_refusing;
@@ -46,7 +46,11 @@ struct world {
     dgraft_time_ns round_trip_ns; /* how long datagrams to the servers are under way */
     dgraft_time_ns byte_ns;       /* how long each byte to the servers occupies the link */
     dgraft_time_ns link_free_at_ns;
-    size_t sent_bytes; /* to servers that run */
+    size_t sent_bytes;              /* to servers that run */
+    dgraft_time_ns answer_byte_ns;  /* how long each byte from the servers occupies their link; 0: there is none */
+    const struct client_face *face; /* of the clients that are opened; at first that of kv.h */
+    /* A leader calls this, unless it is NULL, and it may change the answer. It returns false if that is lost. */
+    bool (*carry_out)(const struct dgraft_client_request *request, struct dgraft_client_answer *answer);
     dgraft_time_ns now_ns;
     struct dgraft_memory_hub *hub;
     struct client_engine *client;
@@ -72,6 +76,9 @@ void use_keys(uint8_t first, uint8_t second);
 struct dgraft_key key_of(uint8_t byte);
 
 void run_for(dgraft_time_ns duration_ns);
+
+/* Gives a server another copy of a request's last attempt, as if it came from the newest socket. */
+void deliver_duplicate(unsigned server, const struct client_request *request);
 
 /* Runs the client and the servers until a request has ended. */
 void finish(struct client_request *ask);
