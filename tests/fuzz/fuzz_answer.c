@@ -8,8 +8,8 @@
  *            a status poll, and `request` is its server and address. Bits 2 to 6 of the source choose the cluster, the
  *            node and its disk
  *
- * The kinds of request from 224 to 239 are those of a caller. `leader` also chooses the reason for their refusals.
- * The size of the input chooses the life of the client.
+ * If the kind of the first request is from 224 to 239, the client is a caller. `leader` also chooses the reason for the
+ * refusals of calls. The size of the input chooses the client's mode.
  * What a request ends with is what its kind allows, and everything that is kept of an answer lies within it.
  */
 #include "numeric_hosts.h"
@@ -38,6 +38,7 @@ struct scene {
     struct client_engine *client;
     struct client_request asks[ASKS];
     bool begun[ASKS];
+    bool has_face;           /* the first request has chosen it */
     uint8_t *payloads[ASKS]; /* of a caller's requests */
     dgraft_time_ns now_ns;
 };
@@ -130,7 +131,7 @@ static void arrive(struct scene *scene, unsigned which, const uint8_t *bytes, si
     memcpy(buffer->bytes, bytes, size);
     scene->arriving =
         (struct dgraft_datagram){.bytes = buffer->bytes, .size = size, .buffer = buffer, .source = source_of(which)};
-    dgraft_client_receive(scene->client, scene->now_ns);
+    dgraft_client_socket_receive(scene->client, scene->now_ns);
     require(scene->arriving.buffer == NULL);
 }
 
@@ -219,10 +220,14 @@ static void begin(struct scene *scene, unsigned which)
     static const uint8_t payload[MESSAGE_BYTES_MAX / 8] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
     const uint32_t kind = which >= 240 ? KV_PUT_IF_ABSENT + which % 3 : 1 + which % 4;
     const uint32_t bytes = kind == DGRAFT_ADMIN_STATUS ? 0 : kind == KV_PUT ? sizeof payload : KV_KEY_HEAD_BYTES + 1;
+    if (!scene->has_face && which / 16 == 14) {
+        scene->client->face = dgraft_client_caller_face();
+    }
+    scene->has_face = true;
     for (unsigned i = 0; i < ASKS; i++) {
         if (!scene->begun[i]) {
             scene->asks[i] = (struct client_request){.kind = kind, .payload = payload, .payload_bytes = bytes};
-            const bool by_index = (which & 4) != 0 && scene->client->life != CLIENT_LASTING;
+            const bool by_index = (which & 4) != 0 && scene->client->mode != CLIENT_LASTING;
             scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->servers.count : CLIENT_LEADER;
             if (scene->client->face == dgraft_client_caller_face()) {
                 prepare_call(scene, i, which);
@@ -290,9 +295,10 @@ static void release_lookup(void *context, void *lookup)
     require(lookup == context);
 }
 
-static void scene_begin(struct scene *scene, enum client_mode life, const struct client_face *face)
+static void scene_begin(struct scene *scene, enum client_mode mode)
 {
-    const struct client_config options = {"127.0.0.1:7001,127.0.0.1:7002", NULL, 5000 * MS, life, &scene->host, face};
+    const struct client_config options = {"127.0.0.1:7001,127.0.0.1:7002", NULL, 5000 * MS, mode, &scene->host,
+                                          dgraft_client_kv_face()};
     char why[CLIENT_WHY_BYTES];
     memset(scene, 0, sizeof *scene);
     scene->transport = (struct dgraft_transport){.ops = &ops, .datagram_bytes_max = DATAGRAM_BYTES};
@@ -307,8 +313,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct scene scene;
-    scene_begin(&scene, (enum client_mode)(size % 3),
-                size % 2 == 0 ? dgraft_client_kv_face() : dgraft_client_caller_face());
+    scene_begin(&scene, (enum client_mode)(size % 3));
     require(numeric_hosts_count() > 0);
     for (size_t at = 0; size - at >= 2; check(&scene)) {
         const unsigned what = data[at] % 7u;

@@ -165,6 +165,28 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *options, 
     return dgraft_client_open(options->servers, options->key_file, options->timeout_ns, out, why, why_bytes);
 }
 
+const struct client_face *dgraft_client_kv_face(void)
+{
+    return NULL;
+}
+
+enum dgraft_kv_end dgraft_client_kv_end(const struct client_request *ask)
+{
+    return ask->outcome.state == CLIENT_UNKNOWN ? DGRAFT_KV_UNKNOWN : DGRAFT_KV_NOT_DONE; /* never asked after DONE */
+}
+
+void dgraft_client_refuse(struct client_request *ask, const char *why)
+{
+    ask->outcome.state = CLIENT_NOT_DONE;
+    (void)snprintf(ask->outcome.why, sizeof ask->outcome.why, "%s", why);
+}
+
+bool dgraft_client_repeats(const struct client_request *ask)
+{
+    (void)ask;
+    return false;
+}
+
 void dgraft_client_interrupt_by(struct client_engine *client, int descriptor)
 {
     (void)client, (void)descriptor;
