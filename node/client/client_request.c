@@ -104,7 +104,8 @@ bool dgraft_client_is_in_doubt(const struct client_request *request, enum client
                                         .class_ = request->class_,
                                         .sent = request->sent,
                                         .may_be_done = request->may_be_done,
-                                        .is_outstanding = request->attempt.state == ATTEMPT_SENT};
+                                        .is_outstanding =
+                                            request->attempt.state == ATTEMPT_SENT || !request->history.answered};
     return dgraft_client_decide(&facts) == CLIENT_UNKNOWN;
 }
 

@@ -412,6 +412,30 @@ Test(kv_client, tells_a_leader_that_cannot_commit_from_one_that_does_not_answer)
     }
 }
 
+static const struct dgraft_transport_ops *socket_ops;
+
+static enum dgraft_status send_only_heads(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
+{
+    if (outgoing->piece_count == 3 && outgoing->pieces[1].iov_len > 0) {
+        return DGRAFT_STATUS_BUSY;
+    }
+    return socket_ops->send(transport, outgoing);
+}
+
+Test(kv_client, a_put_without_any_answer_is_unknown_even_if_the_socket_has_reported_errors)
+{
+    struct client_engine *client = open_all(1, 1, 700 * MS);
+    socket_ops = client->socket.transport->ops;
+    struct dgraft_transport_ops failing = *socket_ops;
+    failing.send = send_only_heads;
+    client->socket.transport->ops = &failing;
+    struct client_request ask = put_ask();
+    run(client, 1, &ask);
+    client->socket.transport->ops = socket_ops;
+    cr_assert_eq(ask.outcome.state, CLIENT_UNKNOWN, "%s", ask.outcome.why);
+    close_all(client, 1);
+}
+
 static void carry_a_megabyte(struct client_engine *client, unsigned count, struct fake *fake)
 {
     uint8_t *payload = malloc(16 + KV_VALUE_BYTES_MAX);
