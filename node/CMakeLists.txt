@@ -59,7 +59,7 @@ node_folder(runtime background_thread.c forks.c listen_default.c node.c node_cal
 node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
     replica_replies.c replica_unsettled.c)
 node_folder(replica/callers callers.c callers_answers.c callers_decisions.c callers_pool.c callers_program.c
-    callers_replies.c callers_sessions.c)
+    callers_replies.c callers_sessions.c callers_waiting.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c
     replica_call_apply.c replica_call_patience.c replica_call_wait.c replica_submit.c)
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)

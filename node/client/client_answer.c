@@ -199,11 +199,26 @@ static void take_decline(struct client_engine *client, struct client_request *re
     dgraft_client_attempt_restart(request, dgraft_client_search_at(client, request, now_ns));
 }
 
+/* A late answer counts, too: on a slow link every one is late. */
+static void take_postponement(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+{
+    if (!client_is_waiter(request) && client->waiter_count == CLIENT_WAITERS_MAX) {
+        dgraft_client_fail(client, request, ENDING_TOO_MANY,
+                           "it has no answer yet, and %u questions of this caller wait already: ask it later",
+                           CLIENT_WAITERS_MAX);
+        return;
+    }
+    client->waiter_count += client_is_waiter(request) ? 0 : 1;
+    dgraft_client_attempt_postpone(client, request, now_ns);
+}
+
 static void take_refusal(struct client_engine *client, struct client_request *request, const struct arrival *arrival)
 {
     struct client_refusal refusal = {.version = 0};
     client->face->read_refusal(request, &arrival->frame->answer, client_server_of(client, request)->text, &refusal);
-    learn_from_answer(client, request, arrival, refusal.kind == REFUSAL_REJECTED || refusal.kind == REFUSAL_OUTDATED);
+    learn_from_answer(client, request, arrival,
+                      refusal.kind == REFUSAL_REJECTED || refusal.kind == REFUSAL_OUTDATED ||
+                          refusal.kind == REFUSAL_POSTPONED);
     switch (refusal.kind) {
     case REFUSAL_OF_ATTEMPT:
     case REFUSAL_FOR_NOW:
@@ -223,6 +238,9 @@ static void take_refusal(struct client_engine *client, struct client_request *re
         break;
     case REFUSAL_REJECTED:
         dgraft_client_fail(client, request, ENDING_REJECTED, "%s", refusal.why);
+        break;
+    case REFUSAL_POSTPONED:
+        take_postponement(client, request, arrival->now_ns);
         break;
     case REFUSAL_OUTDATED:
         client->version = refusal.version;
@@ -264,7 +282,7 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
     }
     arrival.is_current = match_attempt(client, request, &arrival);
     request->history.answered = true;
-    if (arrival.is_current) {
+    if (arrival.is_current && attempt_awaits_answer(&request->attempt)) {
         client->rtt_ns = now_ns - request->attempt.sent_at_ns;
     }
     if (answer->result == DGRAFT_CLIENT_REFUSED) {

@@ -11,6 +11,7 @@
 #define SEARCH_PER_REQUEST_NS (NS_PER_MS / 10)
 #define BACK_OFF_NS           (20 * NS_PER_MS) /* after the first rejection; it doubles each time */
 #define DOUBLINGS_MAX         4u               /* 320 ms */
+#define SPREAD_FACTOR         UINT64_C(0x9e3779b97f4a7c15)
 
 static dgraft_time_ns transfer_ns(const struct client_request *request)
 {
@@ -50,6 +51,17 @@ void dgraft_client_attempt_back_off(struct client_request *request, dgraft_time_
 {
     const uint64_t doublings = dgraft_min(request->history.rejections++, DOUBLINGS_MAX);
     request->attempt.retry_at_ns = now_ns + (BACK_OFF_NS << doublings);
+}
+
+/* The sequence and the client's random number spread the repetitions of waiters that began together. */
+void dgraft_client_attempt_postpone(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns early_ns = (client->id + request->sequence) * SPREAD_FACTOR % (CLIENT_REPEAT_NS / 4);
+    request->attempt.state = ATTEMPT_POSTPONED;
+    request->attempt.address = client_server_of(client, request)->address;
+    request->history.postponed_at_ns = request->begun_ns = now_ns;
+    request->history.rejections = 0;
+    dgraft_client_attempt_restart(request, now_ns + CLIENT_REPEAT_NS - early_ns);
 }
 
 /* The pause is a quarter of the request's age, so a request goes on soon after a short election, and waiting clients do
@@ -94,6 +106,9 @@ static void note_sent(const struct client_engine *client, struct client_request 
 void dgraft_client_send(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
     struct client_attempt *attempt = &request->attempt;
+    if (attempt->state == ATTEMPT_POSTPONED) {
+        request->begun_ns = now_ns;
+    }
     dgraft_client_attempt_abandon(request);
     if (!choose_address(client, request, now_ns)) {
         attempt->retry_at_ns = now_ns + NAME_WAIT_NS;
@@ -139,7 +154,7 @@ static void leave_silent_address(struct client_engine *client, struct client_req
 {
     struct client_attempt *attempt = &request->attempt;
     struct client_server *server = client_server_of(client, request);
-    if (attempt->state == ATTEMPT_IDLE || server->heard_at_ns >= attempt->sent_at_ns) {
+    if (!attempt_awaits_answer(attempt) || server->heard_at_ns >= attempt->sent_at_ns) {
         return;
     }
     dgraft_client_look_up(client, server, CLIENT_NAME_DOUBTED_NS, now_ns);

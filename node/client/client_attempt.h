@@ -9,6 +9,9 @@
  *      |     | the status arrives, or does not   |                                                          |
  *      +-----+-----------------------------------+----------------------------------------------------------+
  *
+ * If the leader answers a question "not yet", the attempt is POSTPONED. It then ends as one that is SENT, but silence
+ * says nothing against the server.
+ *
  * An answer that ends the request may come in any state, because it may be a late one to an earlier attempt. */
 #ifndef CLIENT_ATTEMPT_H
 #define CLIENT_ATTEMPT_H
@@ -18,7 +21,8 @@
 enum attempt_state {
     ATTEMPT_IDLE = 0, /* nothing is outstanding */
     ATTEMPT_CHECKING, /* the server was asked for its status, and gets the request if it is of the client's cluster */
-    ATTEMPT_SENT      /* the request, or its OPEN, has no answer yet */
+    ATTEMPT_SENT,     /* the request, or its OPEN, has no answer yet */
+    ATTEMPT_POSTPONED /* the leader keeps the question, and will answer unasked */
 };
 
 struct client_attempt {
@@ -29,5 +33,10 @@ struct client_attempt {
     dgraft_time_ns retry_at_ns; /* when the next attempt is due */
     dgraft_time_ns wait_ns;     /* how long that one will wait for an answer */
 };
+
+static inline bool attempt_awaits_answer(const struct client_attempt *attempt)
+{
+    return attempt->state == ATTEMPT_CHECKING || attempt->state == ATTEMPT_SENT;
+}
 
 #endif

@@ -17,7 +17,8 @@
 #include "client_face.h"
 #include "client_host.h"
 
-#define CLIENT_REQUESTS_MAX      64u /* the most requests under way */
+#define CLIENT_REQUESTS_MAX      64u   /* the most requests under way, besides the waiters */
+#define CLIENT_WAITERS_MAX       4096u /* questions that a leader has postponed */
 #define CLIENT_SERVERS_MAX       64u
 #define CLIENT_SESSION_WINDOW    64u /* a session forgets a sequence that is so far behind its newest */
 #define CLIENT_MESSAGE_BYTES_MAX (1024u * 1024 + 8192) /* of a request or an answer, with its heads */
@@ -43,6 +44,7 @@ struct request_history {
     uint64_t silent;                  /* those that had not answered when the servers were probed, nor since */
     dgraft_time_ns probe_at_ns;       /* when to ask silent servers whether they run */
     dgraft_time_ns declined_since_ns; /* when a server first declined it; `why` has the last reason. 0: none has */
+    dgraft_time_ns postponed_at_ns;   /* when a leader last said "not yet"; 0: never. It is a *waiter* from then on */
     unsigned rejections;              /* answers that neither carried it out nor sent it on to the leader */
     bool probed;
     bool answered;   /* some server has answered at all */
@@ -54,9 +56,10 @@ struct client_request {
     uint32_t kind; /* enum request_kind */
     const uint8_t *payload;
     uint32_t payload_bytes;
-    int server;              /* CLIENT_LEADER, or the index of the only server to ask */
-    dgraft_time_ns until_ns; /* when to give up, on the host's clock; 0: after the client's timeout */
-    uint8_t *version_field;  /* where in the payload the client writes the version of the commands; NULL: nowhere */
+    int server;                /* CLIENT_LEADER, or the index of the only server to ask */
+    dgraft_time_ns until_ns;   /* when to give up, on the host's clock; 0: after the client's timeout */
+    dgraft_time_ns timeout_ns; /* from which its owner has computed that; 0: the client's */
+    uint8_t *version_field;    /* where in the payload the client writes the version of the commands; NULL: nowhere */
     struct client_ticket retried; /* the command that it continues */
 
     struct client_outcome outcome;
@@ -69,7 +72,7 @@ struct client_request {
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t head_bytes;
     size_t padding;
-    dgraft_time_ns begun_ns;
+    dgraft_time_ns begun_ns; /* a waiter begins anew when it is postponed, and when it is repeated */
     dgraft_time_ns deadline_ns;
     dgraft_time_ns first_sent_at_ns; /* of a new command, on the host's session_clock */
     bool sent;                       /* the request itself has left, not only a check or an OPEN */

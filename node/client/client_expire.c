@@ -165,7 +165,7 @@ static uint64_t servers_that_answered(const struct client_engine *client, const 
     uint64_t servers = 0;
     for (unsigned i = 0; i < client->servers.count; i++) {
         const dgraft_time_ns served_at_ns = client->servers.items[i].served_at_ns;
-        if (served_at_ns != 0 && served_at_ns + client->timeout_ns >= request->deadline_ns) {
+        if (served_at_ns != 0 && served_at_ns + client_timeout_of(client, request) >= request->deadline_ns) {
             servers |= UINT64_C(1) << i;
         }
     }
@@ -236,6 +236,12 @@ void dgraft_client_expire(struct client_engine *client, struct client_request *r
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
     char reason[2 * DGRAFT_ADDRESS_TEXT_BYTES + 100];
+    const double seconds = (double)client_timeout_of(client, request) / 1e9;
+    if (client_is_waiter(request) &&
+        request->history.postponed_at_ns + CLIENT_REPEAT_NS + CLIENT_WAIT_FIRST_NS >= request->deadline_ns) {
+        dgraft_client_fail(client, request, ENDING_NOT_YET, "the program had no answer yet within %g s", seconds);
+        return;
+    }
     list_servers(client, request->history.tried, asked, sizeof asked);
     const bool stuck = stuck_server(client, request, reason, sizeof reason);
     const bool known = stuck || hidden_leader(client, request, reason, sizeof reason) ||
@@ -247,7 +253,6 @@ void dgraft_client_expire(struct client_engine *client, struct client_request *r
         describe_answers(client, request, reason, sizeof reason);
     }
     const uint64_t unfound = servers_without_address(client, request);
-    const double seconds = (double)client->timeout_ns / 1e9;
     const char *doubt = dgraft_client_is_in_doubt(request, ENDING_NO_ANSWER) ? DOUBT_TEXT : "";
     if (request->sent && request->class_ != CLASS_READ) {
         dgraft_client_session_skip(client); /* even if it is NOT_DONE, the network may hold a copy */

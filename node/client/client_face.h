@@ -18,7 +18,8 @@ enum refusal_kind {
     REFUSAL_BY_OLD,     /* this server is too old to understand the request, but the leader may not be */
     REFUSAL_DECLINED,   /* this server takes no such requests, but another may */
     REFUSAL_REJECTED,   /* the leader's verdict on all attempts */
-    REFUSAL_OUTDATED    /* the same, because the cluster has another version of the commands */
+    REFUSAL_OUTDATED,   /* the same, because the cluster has another version of the commands */
+    REFUSAL_POSTPONED   /* the leader has no answer to the question yet */
 };
 
 struct client_refusal {

@@ -40,6 +40,8 @@ enum client_outcome_state dgraft_client_decide(const struct outcome_facts *facts
     case ENDING_NOT_BEGUN:     /* a retry: the call before it was sent */
     case ENDING_NO_ANSWER:
     case ENDING_NO_ADDRESS:
+    case ENDING_NOT_YET:
+    case ENDING_TOO_MANY:
     case ENDING_DROPPED:
     case ENDING_NONE:
         break;

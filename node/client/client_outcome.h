@@ -22,6 +22,8 @@ enum client_ending {
     ENDING_NOT_BEGUN,         /* the client had no room for it in time, or was stopped */
     ENDING_TIMEOUT,           /* its time is up */
     ENDING_NO_ANSWER,         /* the same, and no server has answered */
+    ENDING_NOT_YET,           /* its time is up, and a leader has just postponed it */
+    ENDING_TOO_MANY,          /* a leader has postponed it, but the client has no room for another waiter */
     ENDING_NO_ADDRESS,        /* the name of its server does not exist */
     ENDING_REFUSED,           /* a server has refused one attempt */
     ENDING_REJECTED,          /* the leader has refused all attempts */

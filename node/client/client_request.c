@@ -42,7 +42,7 @@ bool dgraft_client_begin(struct client_engine *client, struct client_request *re
     const dgraft_time_ns now_ns = client_now(client);
     const bool is_retry = request->retried.session != 0;
     request->class_ = client->face->classify(request->kind);
-    if (client->request_count == CLIENT_REQUESTS_MAX) {
+    if (client->request_count - client->waiter_count == CLIENT_REQUESTS_MAX) {
         return false;
     }
     if (client_is_command(request) && !is_retry && !dgraft_client_session_has_room(client)) {
@@ -129,6 +129,7 @@ static void remove_request(struct client_engine *client, const struct client_req
     }
     assert(index < client->request_count);
     client->request_count--;
+    client->waiter_count -= client_is_waiter(request) ? 1 : 0;
     memmove(&client->requests[index], &client->requests[index + 1],
             (client->request_count - index) * sizeof client->requests[0]);
     dgraft_client_socket_cancel(client, request);

@@ -177,7 +177,7 @@ dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, cons
                                               dgraft_time_ns now_ns)
 {
     struct client_socket *socket = &client->socket;
-    if (client->mode != CLIENT_LASTING || socket->watched.size == 0 || attempt->state == ATTEMPT_IDLE ||
+    if (client->mode != CLIENT_LASTING || socket->watched.size == 0 || !attempt_awaits_answer(attempt) ||
         socket->port_tested_at_ns >= attempt->sent_at_ns + LATE_NS) {
         return UINT64_MAX;
     }

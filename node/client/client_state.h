@@ -11,6 +11,7 @@
 
 #define CLIENT_WAIT_FIRST_NS (150 * NS_PER_MS) /* longer than a commit takes if nothing is wrong */
 #define CLIENT_WAIT_MAX_NS   NS_PER_S
+#define CLIENT_REPEAT_NS     NS_PER_S /* a postponed question is repeated within this time */
 
 /* The leader according to the last answer that named one. */
 struct client_leader {
@@ -49,16 +50,27 @@ struct client_engine {
     dgraft_time_ns timeout_ns;
     dgraft_time_ns waited_ns; /* opening took so long, which the first requests' time includes */
     dgraft_time_ns rtt_ns;    /* how long the last answer to a request took */
-    struct client_request *requests[CLIENT_REQUESTS_MAX];
+    struct client_request *requests[CLIENT_REQUESTS_MAX + CLIENT_WAITERS_MAX];
     unsigned request_count;
-    int interrupt;       /* an eventfd that ends the wait of a turn; -1: none */
-    bool status_refused; /* by some server: its program does not answer raftctl */
-    bool was_declined;   /* some server takes no calls, and names no leader: its status must show the others */
+    unsigned waiter_count; /* among these */
+    int interrupt;         /* an eventfd that ends the wait of a turn; -1: none */
+    bool status_refused;   /* by some server: its program does not answer raftctl */
+    bool was_declined;     /* some server takes no calls, and names no leader: its status must show the others */
 };
 
 static inline bool client_is_command(const struct client_request *request)
 {
     return request->class_ == CLASS_COMMAND || request->class_ == CLASS_PUT;
+}
+
+static inline bool client_is_waiter(const struct client_request *request)
+{
+    return request->history.postponed_at_ns != 0;
+}
+
+static inline dgraft_time_ns client_timeout_of(const struct client_engine *client, const struct client_request *request)
+{
+    return request->timeout_ns != 0 ? request->timeout_ns : client->timeout_ns;
 }
 
 /* Return the kind and the size of the payload that a request's attempts send now. */
@@ -143,6 +155,10 @@ dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, const
 /* End the last attempt: with an answer, or without one. */
 void dgraft_client_attempt_answered(struct client_request *request);
 void dgraft_client_attempt_abandon(struct client_request *request);
+
+/* Notes that the leader keeps the question, and sets when to repeat it. */
+void dgraft_client_attempt_postpone(struct client_engine *client, struct client_request *request,
+                                    dgraft_time_ns now_ns);
 
 /* Notes that some attempt may have taken effect, although no answer says so. */
 void dgraft_client_attempt_doubt(struct client_request *request);

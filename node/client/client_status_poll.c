@@ -361,6 +361,17 @@ void dgraft_client_status_poll_resume(struct client_engine *client, dgraft_time_
     status_poll->asking_at_ns = now_ns;
 }
 
+/* Returns whether a request needs the leader now. A postponed question has heard from it. */
+static bool needs_leader(const struct client_engine *client)
+{
+    for (unsigned i = client->request_count; i-- > 0;) {
+        if (client->requests[i]->attempt.state != ATTEMPT_POSTPONED) {
+            return true;
+        }
+    }
+    return false;
+}
+
 dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgraft_time_ns now_ns)
 {
     struct client_status_poll *status_poll = &client->status_poll;
@@ -374,7 +385,7 @@ dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgra
     if (now_ns >= all_due_ns(client)) {
         judge_round(client, JUDGE_AT_END, now_ns);
     }
-    if (client->mode == CLIENT_LASTING && client->request_count > 0) {
+    if (client->mode == CLIENT_LASTING && needs_leader(client)) {
         dgraft_client_status_poll_expect(client, now_ns);
     }
     if (dgraft_client_key_reread(client, now_ns) || now_ns >= all_due_ns(client)) {

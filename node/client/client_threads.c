@@ -7,6 +7,7 @@
 
 #include "admin_escape.h"
 #include "fork_count.h"
+#include "min_max.h"
 #include "time_units.h"
 
 #include <errno.h>
@@ -17,8 +18,6 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
-
-#define TIMEOUT_DEFAULT_MS 10000u
 
 struct call_list {
     struct client_call *first;
@@ -85,7 +84,7 @@ static struct shared_client *share_client(struct client_engine *client, dgraft_t
 struct shared_client *dgraft_client_open_shared(const struct client_face *face, const char *servers,
                                                 const char *key_file, unsigned timeout_ms, char why[CLIENT_WHY_BYTES])
 {
-    const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : TIMEOUT_DEFAULT_MS) * NS_PER_MS;
+    const dgraft_time_ns timeout_ns = (timeout_ms != 0 ? timeout_ms : CLIENT_TIMEOUT_DEFAULT_MS) * NS_PER_MS;
     const struct client_config config = {servers != NULL ? servers : "", key_file, timeout_ns, CLIENT_LASTING,
                                          dgraft_client_system_host(),    face};
     char text[CLIENT_WHY_BYTES] = "";
@@ -161,24 +160,31 @@ void dgraft_client_close_shared(struct shared_client *shared)
     (void)pthread_setcancelstate(cancel, NULL);
 }
 
-/* Begins the queued calls in order, while the client has room. */
-static void begin_queued(struct shared_client *shared, bool stopped, struct call_list *ended)
+/* Begins the queued calls in order, while the client has room, and ends those whose time is up. Returns how long the
+ * others can wait. */
+static dgraft_time_ns begin_queued(struct shared_client *shared, bool stopped, struct call_list *ended)
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();
-    while (shared->queued.first != NULL) {
-        struct client_call *call = shared->queued.first;
+    dgraft_time_ns wait_ns = UINT64_MAX;
+    struct client_call *next = shared->queued.first;
+    shared->queued.first = NULL;
+    while (next != NULL) {
+        struct client_call *call = next;
+        next = call->next;
         if (stopped) {
             call->was_stopped = true;
             dgraft_client_refuse(&call->request, "the client was stopped or closed");
         } else if (now_ns >= call->request.until_ns) {
             dgraft_client_refuse(&call->request,
                                  "the time was up before the request was sent, because earlier ones had no answer yet");
-        } else if (!dgraft_client_begin(shared->client, &call->request)) {
-            return;
+        } else if (shared->queued.first != NULL || !dgraft_client_begin(shared->client, &call->request)) {
+            wait_ns = dgraft_min(wait_ns, call->request.until_ns - now_ns);
+            list_add(&shared->queued, call);
+            continue;
         }
-        shared->queued.first = call->next;
         list_add(call->request.outcome.state == CLIENT_UNDER_WAY ? &shared->begun : ended, call);
     }
+    return wait_ns;
 }
 
 static void drop_begun(struct shared_client *shared)
@@ -224,16 +230,6 @@ static void collect_ended(struct shared_client *shared, struct call_list *ended)
     list_move(&again, &shared->queued);
 }
 
-/* Returns how long the runner may wait. A call that begins again may have to wait for younger ones. */
-static dgraft_time_ns wait_ns(const struct shared_client *shared)
-{
-    if (shared->queued.first == NULL) {
-        return UINT64_MAX;
-    }
-    const dgraft_time_ns now_ns = dgraft_client_clock();
-    return shared->queued.first->request.until_ns > now_ns ? shared->queued.first->request.until_ns - now_ns : 0;
-}
-
 /* Runs the client until at least one call has ended. */
 static void run_client(struct shared_client *shared, struct call_list *ended)
 {
@@ -243,11 +239,11 @@ static void run_client(struct shared_client *shared, struct call_list *ended)
         const bool stopped = shared->stopped;
         shared->runner_waits = true;
         (void)pthread_mutex_unlock(&shared->lock);
-        begin_queued(shared, stopped, ended);
+        const dgraft_time_ns wait_ns = begin_queued(shared, stopped, ended);
         if (stopped) {
             drop_begun(shared);
         } else {
-            dgraft_client_turn(shared->client, ended->first == NULL ? wait_ns(shared) : 0);
+            dgraft_client_turn(shared->client, ended->first == NULL ? wait_ns : 0);
         }
         collect_ended(shared, ended);
     }
@@ -297,8 +293,9 @@ void dgraft_client_perform(struct shared_client *shared, struct client_call *cal
     call->request.server = CLIENT_LEADER;
     call->request.outcome.state = CLIENT_UNDER_WAY;
     (void)sem_init(&call->woken, 0, 0);
+    const dgraft_time_ns timeout_ns = call->request.timeout_ns != 0 ? call->request.timeout_ns : shared->timeout_ns;
+    call->request.until_ns = dgraft_client_clock() + timeout_ns;
     (void)pthread_mutex_lock(&shared->lock);
-    call->request.until_ns = dgraft_client_clock() + shared->timeout_ns;
     list_add(&shared->arrived, call);
     const bool waits = shared->has_runner;
     shared->has_runner = true;

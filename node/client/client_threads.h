@@ -6,9 +6,11 @@
 
 #include <semaphore.h>
 
+#define CLIENT_TIMEOUT_DEFAULT_MS 10000u
+
 /* A request of a thread that waits for it. */
 struct client_call {
-    struct client_request request; /* the thread sets kind and payload; afterwards it has its outcome, but no answer */
+    struct client_request request; /* the thread sets kind, payload and timeout; it gets the outcome, but no answer */
     uint8_t
         *answer; /* CLIENT_DONE: a copy with a zero byte after it, transferred; NULL if it is empty or has no memory */
     size_t answer_bytes;

@@ -27,12 +27,20 @@ struct append_mark {
     dgraft_time_ns at_ns;
 };
 
+#define CALLER_KINDS 4u /* OPEN, CLOSE, SUBMIT and QUERY */
+
+enum caller_outcome { CALLER_OUTCOME_DONE, CALLER_OUTCOME_REFUSED, CALLER_OUTCOME_BUSY, CALLER_OUTCOMES };
+
 struct metrics {
     struct histogram sync;
     struct histogram commit;
     struct histogram apply;
     _Atomic uint64_t proposals[DGRAFT_PROPOSAL_FORGOTTEN + 1]; /* by fate */
     _Atomic uint64_t calls;                                    /* of a replica, under way; written with its lock */
+    _Atomic uint64_t caller_requests[CALLER_KINDS][CALLER_OUTCOMES];
+    _Atomic uint64_t caller_evictions;
+    _Atomic uint64_t caller_sessions;
+    _Atomic uint64_t questions_waiting;
     _Atomic uint64_t leader_changes;
     _Atomic uint64_t damaged_openings;
     _Atomic uint64_t start_wall_ns; /* 0: there was no turn yet */

@@ -274,6 +274,25 @@ static void write_traffic(struct writer *out, const struct metrics_source *sourc
     }
 }
 
+static void write_callers(struct writer *out, const struct metrics *recorded)
+{
+    static const char *const kinds[CALLER_KINDS] = {"open", "close", "submit", "query"};
+    static const char *const outcomes[CALLER_OUTCOMES] = {"done", "refused", "busy"};
+    begin(out, "caller_requests_total", "Callers' requests that this node has answered. Busy ones are tried again.");
+    for (unsigned kind = 0; kind < CALLER_KINDS; kind++) {
+        for (unsigned outcome = 0; outcome < CALLER_OUTCOMES; outcome++) {
+            (void)snprintf(out->label, sizeof out->label, ",kind=\"%s\",outcome=\"%s\"", kinds[kind],
+                           outcomes[outcome]);
+            sample(out, atomic_load(&recorded->caller_requests[kind][outcome]));
+        }
+    }
+    single(out, "caller_sessions", atomic_load(&recorded->caller_sessions), "Callers' sessions that are open.");
+    single(out, "caller_evictions_total", atomic_load(&recorded->caller_evictions),
+           "Idle sessions of callers that this node has closed to make room for new ones.");
+    single(out, "caller_questions_waiting", atomic_load(&recorded->questions_waiting),
+           "Questions that `query` has postponed, and that this leader keeps.");
+}
+
 static void write_storage(struct writer *out, const struct metrics_source *source)
 {
     const struct dgraft_driver_status *status = source->status;
@@ -369,6 +388,7 @@ size_t dgraft_metrics_write(const struct metrics_source *source, char *text, siz
     write_comparison(&out, &source->status->comparison);
     write_log(&out, source->status);
     write_traffic(&out, source);
+    write_callers(&out, source->recorded);
     write_storage(&out, source);
     write_history(&out, source);
     write_durations(&out, source->recorded);

@@ -4,7 +4,10 @@
  * sequences carry its token.
  *
  * A SUBMIT names the version of the cluster's commands, and only a leader with that version passes it to `accept`. So
- * all tries of a command get the same verdict, and no late copy of a refused one is accepted after an upgrade. */
+ * all tries of a command get the same verdict, and no late copy of a refused one is accepted after an upgrade.
+ *
+ * A QUERY names its call's timeout. If `query` postpones it, the leader answers NOT_YET, keeps it, and later sends the
+ * answer unasked. The caller repeats it meanwhile, which mends any loss. A timeout of 0 gets BUSY instead. */
 #ifndef DGRAFT_NODE_CALLER_PROTOCOL_H
 #define DGRAFT_NODE_CALLER_PROTOCOL_H
 
@@ -24,7 +27,10 @@
 #define CALLER_EVICT_AFTER_NS (250 * NS_PER_MS)
 #define CALLER_PROMPT_NS      (200 * NS_PER_MS)
 
-#define CALLER_HEAD_BYTES        8u /* of OPEN, SUBMIT and QUERY: program u32, version u32 */
+#define CALLER_WAITERS_MAX 4096u          /* postponed questions that a leader keeps */
+#define CALLER_FORGET_NS   (3 * NS_PER_S) /* it forgets one that was not repeated for so long */
+
+#define CALLER_HEAD_BYTES        8u /* of OPEN, SUBMIT and QUERY: program u32, version or timeout u32 */
 #define CALLER_RESULT_HEAD_BYTES 8u /* of the answer to SUBMIT: flags u32, size of the result u32 */
 
 enum caller_result_flag { CALLER_RESULT_LOST = 1, CALLER_REPLY_LOST = 2 };
@@ -33,7 +39,8 @@ enum caller_result_flag { CALLER_RESULT_LOST = 1, CALLER_REPLY_LOST = 2 };
 enum caller_refusal {
     CALLER_DECLINED = 0, /* this server takes no such calls, but another may. Servers before 0.5.0 send this */
     CALLER_REJECTED = 1, /* no try of this call has taken effect, or will */
-    CALLER_OUTDATED = 2  /* the same, because the cluster has another version: the payload, a u32 */
+    CALLER_OUTDATED = 2, /* the same, because the cluster has another version: the payload, a u32 */
+    CALLER_NOT_YET = 3   /* `query` has postponed the question */
 };
 
 static inline bool caller_kind_is_known(uint32_t kind)

@@ -86,7 +86,7 @@ static bool collect(void *context, struct dgraft_driver *driver)
     if (replica->pool == NULL) {
         return false;
     }
-    dgraft_callers_collect(&replica->pool->callers, driver);
+    dgraft_callers_collect(replica, driver);
     return dgraft_callers_has_ready(&replica->pool->callers);
 }
 

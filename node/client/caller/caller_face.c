@@ -11,8 +11,9 @@ static void read_refusal(const struct client_request *request, const struct dgra
 {
     const uint64_t refusal = answer->index;
     const char *text = (const char *)answer->payload;
-    (void)request;
-    if (refusal != CALLER_REJECTED && refusal != CALLER_OUTDATED) {
+    if (refusal == CALLER_NOT_YET && request->kind == CALLER_QUERY) {
+        out->kind = REFUSAL_POSTPONED;
+    } else if (refusal != CALLER_REJECTED && refusal != CALLER_OUTDATED) {
         out->kind = REFUSAL_DECLINED;
         (void)snprintf(out->why, sizeof out->why, "%.100s does not take the call: %.*s", server,
                        client_quoted_bytes(answer), text);

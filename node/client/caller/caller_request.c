@@ -14,7 +14,7 @@ uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t prog
         return NULL;
     }
     dgraft_put_u32(payload, program);
-    dgraft_put_u32(payload + 4, 0);
+    dgraft_put_u32(payload + 4, request->kind == CALLER_QUERY ? (uint32_t)(request->timeout_ns / NS_PER_MS) : 0);
     if (size > 0) {
         memcpy(payload + CALLER_HEAD_BYTES, bytes, size);
     }
@@ -71,10 +71,23 @@ static enum dgraft_replica_end end_without_result(const struct client_request *r
     return DGRAFT_REPLICA_UNKNOWN;
 }
 
+static enum dgraft_caller_cause cause_of(const struct client_request *request)
+{
+    const enum client_ending ending = request->outcome.ending;
+    if (ending == ENDING_REJECTED) {
+        return DGRAFT_CALLER_REFUSED;
+    }
+    if (ending == ENDING_NOT_YET) {
+        return DGRAFT_CALLER_NOT_YET;
+    }
+    return dgraft_client_timed_out(request) || ending == ENDING_NOT_BEGUN ? DGRAFT_CALLER_UNAVAILABLE
+                                                                          : DGRAFT_CALLER_OTHER;
+}
+
 enum dgraft_replica_end dgraft_client_call_report(const struct client_request *request, uint8_t *answer,
                                                   size_t answer_bytes, struct dgraft_replica_result *result)
 {
-    memset(result, 0, offsetof(struct dgraft_replica_result, reply_size) + sizeof result->reply_size);
+    memset(result, 0, CALLER_RESULT_BYTES);
     if (request->outcome.state == CLIENT_DONE && request->kind == CALLER_SUBMIT) {
         read_result(answer, answer_bytes, result);
         return DGRAFT_REPLICA_DONE;
@@ -89,7 +102,9 @@ enum dgraft_replica_end dgraft_client_call_report(const struct client_request *r
     }
     const enum dgraft_replica_end end = end_without_result(request);
     dgraft_escape(request->outcome.why, strlen(request->outcome.why), result->why, sizeof result->why);
-    if (end != DGRAFT_REPLICA_NOT_DONE) {
+    if (end == DGRAFT_REPLICA_NOT_DONE) {
+        result->cause = (uint8_t)cause_of(request);
+    } else {
         const struct client_ticket ticket = dgraft_client_ticket(request);
         result->session = ticket.session;
         result->sequence = ticket.sequence;

@@ -5,10 +5,17 @@
 #include "caller_protocol.h"
 #include "client_engine.h"
 
+/* The functions of caller.h that take no size have the result of version 0.5.0 for ever. `cause` is in its padding. */
+#define CALLER_RESULT_BYTES (offsetof(struct dgraft_replica_result, reply_size) + sizeof(size_t))
+
+_Static_assert(sizeof(void *) != 8 ||
+                   (CALLER_RESULT_BYTES == 632 && offsetof(struct dgraft_replica_result, cause) == 611),
+               "programs that were built with 0.5.0's header keep working");
+
 const struct client_face *dgraft_client_caller_face(void);
 
-/* Gives a SUBMIT or QUERY its payload. `program` is from caller_program_sum, and `size` is within the limit. Returns the
- * payload, transferred; NULL if there is no memory. */
+/* Gives a SUBMIT or QUERY its payload. `program` is from caller_program_sum, and `size` is within the limit. A QUERY
+ * can wait only if it has a `timeout_ns`. Returns the payload, transferred; NULL if there is no memory. */
 uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t program, const void *bytes, size_t size);
 
 /* Returns whether a ticket can be that of a caller's command. */

@@ -33,6 +33,14 @@ extern "C" {
 
 struct dgraft_caller; /* a client of one cluster */
 
+/* The `cause` in the result of a call that is NOT_DONE. After any other end it is OTHER. */
+enum dgraft_caller_cause {
+    DGRAFT_CALLER_OTHER = 0,       /* see `why`: a wrong argument, a stopped caller, members that take no such calls */
+    DGRAFT_CALLER_REFUSED = 1,     /* by `accept` or `query`, or `query` has failed */
+    DGRAFT_CALLER_UNAVAILABLE = 2, /* no leader has answered in time */
+    DGRAFT_CALLER_NOT_YET = 3      /* the time is up, and a leader had postponed the question in the last 1.15 s */
+};
+
 /* Strings are needed only until dgraft_caller_open returns. */
 struct dgraft_caller_options {
     /* 1 to 64 members, as "HOST:PORT,HOST:PORT" or as in their option `members`. One that runs is enough to find the
@@ -62,7 +70,7 @@ struct dgraft_caller *dgraft_caller_open(const struct dgraft_caller_options *opt
  * has the reply: each member keeps the newest 16 MiB of them in memory. `result_lost` is set, and `size` is 0, if a
  * start with a `bookmark` has skipped the command.
  *
- * After NOT_DONE, `why` has the cause. If `accept` has refused the command, that is the program's own sentence. After
+ * After NOT_DONE, see `cause` and `why`. If `accept` has refused the command, that is the program's own sentence. After
  * UNKNOWN, call dgraft_caller_retry. */
 enum dgraft_replica_end dgraft_caller_submit(struct dgraft_caller *caller, const void *command, size_t size,
                                              struct dgraft_replica_result *result);
@@ -80,9 +88,24 @@ enum dgraft_replica_end dgraft_caller_retry(struct dgraft_caller *caller, const 
 
 /* Has the leader's `query` answer a question. The answer reflects every command that was done before this call. Returns
  * DONE or NOT_DONE; it is always safe to ask again. After DONE, `reply` is the answer, or NULL if that is empty; pass it
- * to free(). A zero byte follows every reply, which `reply_size` does not count. `result` may be NULL. */
+ * to free(). A zero byte follows every reply, which `reply_size` does not count. `result` may be NULL.
+ *
+ * If `query` calls dgraft_replica_postpone, this call waits for a later state, also across a change of leader. Waiting
+ * questions hold up no other call. A caller may have 4,096; a further one ends as NOT_DONE. */
 enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const void *question, size_t size,
                                             struct dgraft_replica_result *result);
+
+enum dgraft_caller_kind { DGRAFT_CALLER_SUBMIT = 1, DGRAFT_CALLER_RETRY = 2, DGRAFT_CALLER_QUERY = 3 };
+
+/* Makes one of the three calls above with a timeout of its own; 0: the caller's.
+ *
+ *     dgraft_caller_call(caller, DGRAFT_CALLER_QUERY, question, size, &result, 60000)
+ *
+ * The macro passes the size of your result. Bindings pass 632 for that of version 0.5.0, the smallest there is. */
+#define dgraft_caller_call(...) dgraft_caller_call_sized(dgraft_replica_header_sizes.result, __VA_ARGS__)
+enum dgraft_replica_end dgraft_caller_call_sized(size_t result_bytes, struct dgraft_caller *caller,
+                                                 enum dgraft_caller_kind kind, const void *bytes, size_t size,
+                                                 struct dgraft_replica_result *result, unsigned timeout_ms);
 
 /* Ends the calls that wait, as UNKNOWN or NOT_DONE, and refuses all later ones. If other threads may still begin calls,
  * call this, wait for these threads, and then close the caller. NULL is ignored. */

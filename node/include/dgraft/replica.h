@@ -190,10 +190,10 @@ struct dgraft_replica_options {
      * allowed. The members' own commands do not pass through it. NULL: callers cannot submit. */
     const char *(*accept)(void *state, const void *command, size_t size, unsigned version);
 
-    /* Answers a caller's question with dgraft_replica_reply, or calls dgraft_replica_refuse. It runs on the leader, like
-     * `look` in dgraft_replica_read: the state includes every command that was done before, and must not be changed.
-     * Commands wait while it runs, but heartbeats do not. A question may have any bytes, and may come more than once.
-     * NULL: callers cannot ask. */
+    /* Answers a caller's question with dgraft_replica_reply, or calls dgraft_replica_refuse or
+     * dgraft_replica_postpone. It runs on the leader, like `look` in dgraft_replica_read: the state includes every command
+     * that was done before, and must not be changed. Commands wait while it runs, but heartbeats do not. A question may
+     * have any bytes, and may come more than once. NULL: callers cannot ask. */
     void (*query)(void *state, const void *question, size_t size);
 };
 
@@ -226,6 +226,7 @@ struct dgraft_replica_result {
      * on the one that sent it a saved state. */
     bool result_lost;
     bool reply_lost; /* DONE, but if `apply` gave a reply, this member does not have it: see dgraft_replica_reply */
+    uint8_t cause;   /* NOT_DONE call of a caller: an enum dgraft_caller_cause (caller.h). Otherwise 0 */
     void *reply;     /* DONE command or caller's query: the reply; NULL: none. Pass it to free(), except in `done` */
     size_t reply_size;
 };

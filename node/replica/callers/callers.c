@@ -32,6 +32,9 @@ static void take_repetition(struct caller_request *request, const struct dgraft_
 {
     request->to.to = *source; /* the caller may have another socket by now, or be another process */
     request->heard_at_ns = now_ns;
+    if (request->is_waiting) {
+        dgraft_callers_say_not_yet(request);
+    }
     if (request->is_held && dgraft_callers_try_answer(request, request->bytes.iov_base, request->bytes.iov_len)) {
         request->heard_at_ns = 0;
         dgraft_callers_release_held(request->replica->callers, 1);
@@ -48,7 +51,7 @@ static struct caller_request *take_request(struct dgraft_replica *replica, struc
     struct caller_request *request =
         dgraft_callers_take(replica, to, asked->payload + CALLER_HEAD_BYTES, asked->payload_bytes - CALLER_HEAD_BYTES);
     if (request != NULL) {
-        request->version = dgraft_get_u32(asked->payload + 4);
+        *(asked->kind == CALLER_QUERY ? &request->timeout_ms : &request->version) = dgraft_get_u32(asked->payload + 4);
     }
     return request;
 }
@@ -60,6 +63,7 @@ void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *
     const struct reply to = reply_to(driver, request);
     char why[200];
     if (declines(replica, asked, why, sizeof why)) {
+        dgraft_callers_count(driver, asked->kind, CALLER_OUTCOME_REFUSED);
         reply_text(to, DGRAFT_CLIENT_REFUSED, why);
         return;
     }
@@ -80,6 +84,7 @@ void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *
     }
     own = take_request(replica, to, asked);
     if (own == NULL) {
+        dgraft_callers_count(driver, asked->kind, CALLER_OUTCOME_BUSY);
         reply_text(to, DGRAFT_CLIENT_BUSY, "");
         return;
     }

@@ -3,6 +3,7 @@
  *   callers.c            receives a request, or its repetition
  *   callers_decisions.c  decides what becomes of it
  *   callers_program.c    calls `accept` and `query`
+ *   callers_waiting.c    keeps a question that `query` has postponed
  *   callers_sessions.c   proposes it, and makes room for sessions
  *   callers_answers.c    answers it
  *   callers_pool.c       the requests under way, and their limits
@@ -23,27 +24,33 @@
 
 #include "caller_protocol.h"
 #include "callers_replies.h"
+#include "metrics_record.h"
 #include "replica_state.h"
 #include "reply.h"
 #include "sessions.h"
 
-#define CALLER_REQUESTS_MAX   4096u
-#define CALLER_BYTES_MAX      ((size_t)64 * 1024 * 1024)  /* of their payloads together */
-#define CALLER_HELD_BYTES_MAX ((size_t)128 * 1024 * 1024) /* of the answers that wait for the sender */
-#define CALLER_SESSIONS_MAX   2048u
-#define CALLER_OPENINGS_MAX   256u           /* under way */
-#define CALLER_ABANDONED_NS   (5 * NS_PER_S) /* a caller that still waits repeats its request more often */
-#define CALLER_BUCKETS        1024u
-#define CALLER_USER_BITS      65536u
+#define CALLER_REQUESTS_MAX     8192u
+#define CALLER_WAITER_BYTES_MAX 4096u /* a larger question is not kept, and runs only when it is repeated */
+#define CALLER_BYTES_MAX        ((size_t)64 * 1024 * 1024)  /* of their payloads together */
+#define CALLER_HELD_BYTES_MAX   ((size_t)128 * 1024 * 1024) /* of the answers that wait for the sender */
+#define CALLER_SESSIONS_MAX     2048u
+#define CALLER_OPENINGS_MAX     256u           /* under way */
+#define CALLER_ABANDONED_NS     (5 * NS_PER_S) /* a caller that still waits repeats its request more often */
+#define CALLER_BUCKETS          1024u
+#define CALLER_USER_BITS        65536u
 
 struct caller_request {
     struct dgraft_replica *replica;
-    struct reply to;    /* names the request. Without an address, this member closes an idle session */
-    struct iovec bytes; /* a copy of the command or question */
-    uint32_t version;   /* that a command is meant for */
-    dgraft_term term;   /* in which this member led when it last decided about the request */
-    bool is_rejected;   /* by the program, and `reply` has the reason */
-    bool is_held;       /* it is done, and `bytes` has an answer for which the sender had no room */
+    struct reply to;       /* names the request. Without an address, this member closes an idle session */
+    struct iovec bytes;    /* a copy of the command or question */
+    uint32_t version;      /* that a command is meant for */
+    uint32_t timeout_ms;   /* of a question; 0: its caller cannot wait */
+    dgraft_term term;      /* in which this member led when it last decided about the request */
+    bool is_rejected;      /* by the program, and `reply` has the reason */
+    bool is_held;          /* it is done, and `bytes` has an answer for which the sender had no room */
+    bool is_postponed;     /* by the last run of `query` */
+    bool is_waiting;       /* it is in a list of struct caller_waiters */
+    uint64_t batches_seen; /* by its first run */
     struct call_reply reply;
     dgraft_time_ns heard_at_ns; /* when it last arrived */
     struct dgraft_proposal proposal;
@@ -56,6 +63,16 @@ struct caller_request {
 struct caller_list {
     struct caller_request *first;
     struct caller_request *last;
+};
+
+struct caller_waiters {
+    struct caller_list round;   /* the present round has yet to run these */
+    struct caller_list resting; /* the others */
+    unsigned count;             /* of both */
+    _Atomic uint64_t batches;   /* how many were applied */
+    uint64_t batches_seen;      /* by all that rest */
+    dgraft_time_ns ran_at_ns;   /* when the last run ended */
+    dgraft_time_ns cost_ns;     /* how long `query` has run in the last round */
 };
 
 struct callers {
@@ -77,6 +94,8 @@ struct callers {
     dgraft_time_ns swept_at_ns; /* when that list was last searched for requests that nobody repeats */
     dgraft_term term; /* in which this member led at the last collection that found a command ready; 0: it did not */
     struct caller_replies replies;
+    struct caller_waiters waiters;
+    uint32_t sessions_seen; /* the size of the session table when the callers' sessions were last counted */
 };
 
 /* The sessions that have a command or their end under way, as a bit for each remainder of their numbers. */
@@ -98,7 +117,7 @@ static inline bool dgraft_callers_is_eviction(const struct caller_request *reque
 /* Returns whether dgraft_callers_deliver has work. */
 static inline bool dgraft_callers_has_ready(const struct callers *callers)
 {
-    return callers->ready.first != NULL || callers->questions.first != NULL;
+    return callers->ready.first != NULL || callers->questions.first != NULL || callers->waiters.round.first != NULL;
 }
 
 static inline bool dgraft_replica_takes_calls(const struct dgraft_replica_options *program)
@@ -122,7 +141,7 @@ void dgraft_callers_confirm(struct caller_request *request);
 /* callers_program.c */
 
 /* Sends the answers of `query`, and notes the term for dgraft_callers_deliver. Call it in a turn, before that. */
-void dgraft_callers_collect(struct callers *callers, const struct dgraft_driver *driver);
+void dgraft_callers_collect(struct dgraft_replica *replica, struct dgraft_driver *driver);
 /* Calls `accept` and `query` for some of the requests that are ready. Brief turns may run meanwhile.
  * The parameter `query` is dgraft_calls_query. */
 void dgraft_callers_deliver(struct dgraft_replica *replica, void (*query)(struct caller_request *request));
@@ -133,15 +152,32 @@ bool dgraft_callers_wants_reply(const struct dgraft_replica *replica, const stru
 /* Takes that reply, after `apply`. */
 void dgraft_callers_take_reply(struct callers *callers, const struct dgraft_applied *entry, struct call_reply *reply);
 
+/* callers_waiting.c */
+
+/* Takes a question whose first run has postponed it. */
+void dgraft_callers_begin_wait(struct caller_request *request);
+/* Sends the waiters away if this member can no longer answer them, and begins a round if one is due. */
+void dgraft_callers_watch_waiters(struct dgraft_replica *replica, const struct dgraft_driver *driver);
+/* Continues the round for a millisecond, or for one run. */
+void dgraft_callers_run_waiters(struct dgraft_replica *replica, void (*query)(struct caller_request *request));
+/* Returns when the next round is due; UINT64_MAX: nobody waits. */
+dgraft_time_ns dgraft_callers_round_at(const struct callers *callers);
+
 /* callers_sessions.c */
 
 /* Returns whether the driver has taken the proposal. Otherwise the request has ended. */
 bool dgraft_callers_propose(struct caller_request *request);
 void dgraft_callers_open_session(struct caller_request *request, const struct sessions *sessions, dgraft_index applied);
 bool dgraft_callers_owns_session(const struct sessions *sessions, const struct dgraft_client_answer *id);
+/* Keeps their metric up to date. */
+void dgraft_callers_count_sessions(struct callers *callers, struct dgraft_driver *driver);
 
 /* callers_answers.c */
 
+/* Counts an answer for the metrics. */
+void dgraft_callers_count(struct dgraft_driver *driver, uint32_t kind, enum caller_outcome outcome);
+/* Says that a question is postponed, and keeps the request. */
+void dgraft_callers_say_not_yet(const struct caller_request *request);
 /* Sends OK, and keeps the request. Returns false if the sender has no room for so large an answer now. */
 bool dgraft_callers_try_answer(const struct caller_request *request, const void *bytes, size_t size);
 /* Each of these is the last to use its request. */

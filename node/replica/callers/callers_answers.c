@@ -3,6 +3,25 @@
 
 #include <stdlib.h>
 
+_Static_assert(CALLER_QUERY - CALLER_OPEN + 1 == CALLER_KINDS, "the metrics have a row for each kind");
+
+void dgraft_callers_count(struct dgraft_driver *driver, uint32_t kind, enum caller_outcome outcome)
+{
+    dgraft_counter_add(&dgraft_driver_recorded(driver)->caller_requests[kind - CALLER_OPEN][outcome], 1);
+}
+
+static void count_answer(const struct caller_request *request, enum caller_outcome outcome)
+{
+    dgraft_callers_count(request->to.driver, request->to.answer.kind, outcome);
+}
+
+void dgraft_callers_say_not_yet(const struct caller_request *request)
+{
+    struct reply to = request->to;
+    to.answer.index = CALLER_NOT_YET;
+    reply_bytes(to, DGRAFT_CLIENT_REFUSED, NULL, 0);
+}
+
 bool dgraft_callers_try_answer(const struct caller_request *request, const void *bytes, size_t size)
 {
     struct dgraft_client_answer answer = request->to.answer;
@@ -15,6 +34,7 @@ bool dgraft_callers_try_answer(const struct caller_request *request, const void 
 /* Many large replies at once would leave the table before their requests are repeated, so a request keeps its own. */
 void dgraft_callers_answer_with_reply(struct caller_request *request, const void *bytes, size_t size)
 {
+    count_answer(request, CALLER_OUTCOME_DONE);
     if (dgraft_callers_try_answer(request, bytes, size)) {
         dgraft_callers_release(request);
     } else {
@@ -25,6 +45,7 @@ void dgraft_callers_answer_with_reply(struct caller_request *request, const void
 void dgraft_callers_answer_plainly(struct caller_request *request, enum dgraft_client_result result)
 {
     if (!dgraft_callers_is_eviction(request)) {
+        count_answer(request, result == DGRAFT_CLIENT_OK ? CALLER_OUTCOME_DONE : CALLER_OUTCOME_BUSY);
         reply_bytes(request->to, result, NULL, 0);
     }
     dgraft_callers_release(request);
@@ -35,6 +56,7 @@ void dgraft_callers_answer_refusal(struct caller_request *request, enum caller_r
 {
     struct reply to = request->to;
     to.answer.index = refusal;
+    count_answer(request, refusal == CALLER_REJECTED ? CALLER_OUTCOME_REFUSED : CALLER_OUTCOME_BUSY);
     reply_bytes(to, DGRAFT_CLIENT_REFUSED, bytes, size);
     dgraft_callers_release(request);
 }

@@ -9,6 +9,7 @@ void dgraft_callers_reject(struct caller_request *request, const char *reason)
 {
     dgraft_reply_free(&request->reply);
     request->is_rejected = true;
+    request->is_postponed = false;
     request->reply.known = true;
     dgraft_reply_add(&request->reply, reason, strnlen(reason, REASON_BYTES_MAX));
 }
@@ -72,6 +73,7 @@ static void deliver_questions(struct dgraft_replica *replica, void (*query)(stru
         }
         /* The answer waits for the next turn. The repetitions that have arrived meanwhile then find the request under
          * way, and do not make a slow `query` run again. */
+        request->batches_seen = atomic_load(&callers->waiters.batches);
         query(request);
         dgraft_callers_push(&callers->answered, request);
         answered_bytes += request->reply.size;
@@ -82,17 +84,25 @@ void dgraft_callers_deliver(struct dgraft_replica *replica, void (*query)(struct
 {
     deliver_commands(replica);
     deliver_questions(replica, query);
+    dgraft_callers_run_waiters(replica, query);
 }
 
-void dgraft_callers_collect(struct callers *callers, const struct dgraft_driver *driver)
+void dgraft_callers_collect(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
     static const char too_large[] = "the answer of `query` is too large: it may have 1048576 bytes (1 MiB)";
+    struct callers *callers = replica->callers;
+    if (replica->program.accept != NULL) {
+        dgraft_callers_count_sessions(callers, driver);
+    }
+    dgraft_callers_watch_waiters(replica, driver);
     if (callers->ready.first != NULL) {
         callers->term = dgraft_driver_leadership(driver).own_term;
     }
     while (callers->answered.first != NULL) {
         struct caller_request *request = dgraft_callers_pop(&callers->answered);
-        if (!request->reply.known) {
+        if (request->is_postponed) {
+            dgraft_callers_begin_wait(request);
+        } else if (!request->reply.known) {
             dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
         } else if (request->is_rejected) {
             dgraft_callers_answer_refusal(request, CALLER_REJECTED, request->reply.bytes, request->reply.size);

@@ -16,6 +16,8 @@ static void proposal_answered(void *context, const struct dgraft_proposal_answer
     }
     if (dgraft_callers_is_eviction(request)) {
         callers->evictions--;
+        dgraft_counter_add(&dgraft_driver_recorded(request->to.driver)->caller_evictions,
+                           answer->fate == DGRAFT_PROPOSAL_COMMITTED);
     }
     switch (answer->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
@@ -119,6 +121,18 @@ void dgraft_callers_open_session(struct caller_request *request, const struct se
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY); /* until requests end, or sessions age */
     } else if (dgraft_callers_propose(request)) {
         callers->openings++;
+    }
+}
+
+void dgraft_callers_count_sessions(struct callers *callers, struct dgraft_driver *driver)
+{
+    dgraft_index applied = 0;
+    dgraft_index oldest = 0;
+    const struct sessions *sessions = dgraft_driver_sessions(driver, &applied);
+    if (sessions->count != callers->sessions_seen) {
+        callers->sessions_seen = sessions->count;
+        atomic_store(&dgraft_driver_recorded(driver)->caller_sessions,
+                     dgraft_sessions_list(sessions, CALLER_SESSION_NS, 0, &oldest, 1));
     }
 }
 

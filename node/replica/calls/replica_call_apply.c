@@ -132,6 +132,7 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
         apply_command(replica, &now, entries[i].remembered != NULL ? entries[i].remembered : &unheard);
     }
     applying = NULL;
+    dgraft_counter_add(&replica->callers->waiters.batches, 1);
     dgraft_replica_return(replica);
     if (has_failed(replica)) {
         forget_results(replica->pool, entries, count);
@@ -201,6 +202,13 @@ void dgraft_replica_refuse(const char *why)
     }
 }
 
+void dgraft_replica_postpone(void)
+{
+    if (asking != NULL) {
+        asking->is_postponed = true;
+    }
+}
+
 static void run_query(struct caller_request *request)
 {
     struct dgraft_replica *replica = request->replica;
@@ -213,10 +221,11 @@ static void run_query(struct caller_request *request)
 
 void dgraft_calls_query(struct caller_request *request)
 {
+    request->is_postponed = false;
     if (!dgraft_calls_lack_state(request->replica)) {
         run_query(request);
     }
-    if (dgraft_calls_lack_state(request->replica)) {
+    if (dgraft_calls_lack_state(request->replica) || request->is_postponed) {
         dgraft_reply_free(&request->reply);
     }
 }

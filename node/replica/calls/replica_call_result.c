@@ -13,6 +13,7 @@ enum dgraft_replica_end dgraft_calls_explain(struct dgraft_replica_result *resul
     if (result == NULL) {
         return end;
     }
+    result->cause = 0;
     va_start(arguments, format);
     (void)vsnprintf(result->why, sizeof result->why, format, arguments);
     va_end(arguments);
@@ -100,6 +101,7 @@ enum dgraft_replica_end dgraft_calls_report(struct call *call, enum command_stat
 {
     const bool ended = state == COMMAND_ENDED;
     result->why[0] = 0;
+    result->cause = 0;
     if (call->kind == CALL_OPERATION) {
         return report_operation(call, state, result);
     }

@@ -1,5 +1,6 @@
 /* Serves the calls on the node's threads: passes them to the driver, and calls `look`, `done` and
  * `leader_changed` (replica_call.h). These functions run one at a time. */
+#include "min_max.h"
 #include "node_private.h"
 #include "replica_call.h"
 
@@ -192,7 +193,7 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
         }
     }
     dgraft_calls_wake(pool);
-    dgraft_callers_collect(&pool->callers, driver);
+    dgraft_callers_collect(replica, driver);
     return dgraft_replica_note_leader(replica) || pool->ready.first != NULL ||
            dgraft_callers_has_ready(&pool->callers) || expiry_due_in_ns(replica) == 0;
 }
@@ -206,12 +207,9 @@ static dgraft_time_ns due_in_ns(void *context)
         dgraft_replica_has_new_leader(replica)) {
         return 0;
     }
-    const dgraft_time_ns stalled_ns = stalled_due_in_ns(replica);
-    const dgraft_time_ns expiry_ns = expiry_due_in_ns(replica);
-    const dgraft_time_ns calls_ns = stalled_ns < expiry_ns ? stalled_ns : expiry_ns;
-    const dgraft_time_ns operate_at_ns = pool->hooks->due_at(replica);
-    const dgraft_time_ns operate_ns = operate_at_ns != UINT64_MAX ? time_until(replica, operate_at_ns) : UINT64_MAX;
-    return calls_ns < operate_ns ? calls_ns : operate_ns;
+    const dgraft_time_ns calls_ns = dgraft_min(stalled_due_in_ns(replica), expiry_due_in_ns(replica));
+    const dgraft_time_ns at_ns = dgraft_min(pool->hooks->due_at(replica), dgraft_callers_round_at(&pool->callers));
+    return dgraft_min(calls_ns, at_ns != UINT64_MAX ? time_until(replica, at_ns) : UINT64_MAX);
 }
 
 /* Calls `done`. The call is released first, so that `done` can use it again. */
