@@ -19,6 +19,7 @@
  *   sim_health.c    what members say about their health, and disks that hang
  *   sim_lag.c       followers whose programs are slower than the leader's
  *   sim_crowd.c     a session table that is full
+ *   sim_volume.c    small volumes, on which the log waits for slow snapshots
  *   sim_copies.c    a directory that is replaced by an older copy
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
  *   sim_operator.c  an operator who follows the manual, at any time
@@ -65,6 +66,8 @@ struct sim_options {
 struct sim_snapshot_plan {
     uint64_t every; /* 0: none are made, and none can be received */
     bool by_bytes;  /* the size of the log decides instead, as it does by default */
+    bool on_volume; /* only the room on the disk decides (sim_volume.c) */
+    bool fails;     /* the state machines cannot save */
     uint64_t tail;
     uint64_t slow_max;
     uint32_t chunk_bytes;
@@ -250,6 +253,7 @@ struct sim_node {
     bool dying;             /* in a callback: nothing that it does from now on is seen */
     uint64_t busy_until_ns; /* its callbacks have taken so long */
     uint64_t command_ns;    /* how long its program takes for each command */
+    uint64_t file_job_ns;   /* how long each job on its files takes; 0: as the plan says */
     bool goes_away;         /* and will not be back soon */
     uint64_t clock_offset_ns;
     uint64_t wall_offset_ns;
@@ -665,6 +669,11 @@ bool sim_lag(struct sim_run *run);
 /* sim_crowd.c */
 /* I-KEEP: a snapshot of a full session table has the removed members and the digest. */
 bool sim_crowd(struct sim_run *run);
+
+/* sim_volume.c */
+void sim_volume_draw(struct sim_run *run);
+/* L-BOUND, L-STAY, I-VOLUME and L-CATCH-UP. No other trial can follow it. */
+bool sim_volume(struct sim_run *run);
 
 /* sim_copies.c */
 /* Copies a node's directory or, if there is a copy, replaces the directory by it. */

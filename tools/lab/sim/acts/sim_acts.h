@@ -43,7 +43,8 @@
     X(STORED, "stored", ACT_STORED, 300000)                                                                            \
     X(FORWARD, "forward", ACT_FORWARD, 300000)                                                                         \
     X(LIFE, "life", ACT_LIFE, 150000)                                                                                  \
-    X(CALLERS, "callers", ACT_CALLERS, 100000)
+    X(CALLERS, "callers", ACT_CALLERS, 100000)                                                                         \
+    X(VOLUME, "volume", ACT_VOLUME, 100000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,

@@ -184,6 +184,9 @@
     X(IDLE_TURN, "turns of idle nodes that only kept up the heartbeats")                                               \
     X(ACT_LEAVE, "leaders that handed over before closing")                                                            \
     X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \
+    X(ACT_VOLUME, "clusters whose leader waited at the bound of its log")                                              \
+    X(VOLUME_REPLACED, "replaced members that caught up on a small volume")                                            \
+    X(VOLUME_RENEWED, "logs that passed their bound while saves failed")                                               \
     X(ACT_LAG, "clusters whose slow followers held the leader back")                                                   \
     X(ACT_HEALTH, "clusters that reported their hanging disks and unheard members")                                    \
     X(ACT_LEADERS, "clusters whose preferred member led after the faults")                                             \

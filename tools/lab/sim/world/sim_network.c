@@ -47,11 +47,11 @@ static uint64_t sending_ns(const struct sim_link *link, uint64_t bytes)
 }
 
 /* Queues a datagram at its sender's link. Returns after what time it has left; UINT64_MAX if the queue is full. */
-static uint64_t enqueue(struct sim_network *network, uint64_t now_ns, uint32_t from, size_t size)
+static uint64_t enqueue(struct sim_network *network, uint64_t now_ns, uint32_t from, uint32_t to, size_t size)
 {
     const struct sim_link *link = &network->link;
     uint64_t *free_ns = &network->link_free_ns[from];
-    if (link->bytes_per_s == 0) {
+    if (link->bytes_per_s == 0 || (link->only_to != 0 && link->only_to != to)) {
         return 0;
     }
     const uint64_t busy_ns =
@@ -67,7 +67,7 @@ static uint64_t enqueue(struct sim_network *network, uint64_t now_ns, uint32_t f
 static void carry(struct sim_network *network, uint64_t now_ns, uint32_t from, uint32_t to, const uint8_t *bytes,
                   size_t size)
 {
-    const uint64_t queued_ns = enqueue(network, now_ns, from, size);
+    const uint64_t queued_ns = enqueue(network, now_ns, from, to, size);
     if (queued_ns == UINT64_MAX) {
         network->counts->of[SIM_COUNT_DATAGRAM_LOST]++;
         return;

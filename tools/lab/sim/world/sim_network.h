@@ -29,6 +29,7 @@ struct sim_link {
     uint64_t bytes_per_s; /* 0: unlimited */
     uint64_t queue_bytes;
     uint64_t burst_bytes; /* after a pause so many pass at once */
+    uint32_t only_to;     /* datagrams to other nodes bypass the link; 0: none do */
 };
 
 /* What Ethernet, IP and UDP add to a datagram. */

@@ -54,7 +54,7 @@ static bool save(void *context, struct dgraft_snapshot_writer *writer)
     const struct sim_snapshot_plan *plan = &node->run->plan.snapshots;
     const uint64_t flavour = plan->alike ? node->machine.hash : node->machine.hash + node->id;
     const uint32_t filler = plan->filler_bytes == 0 ? 0 : (uint32_t)(flavour % plan->filler_bytes);
-    return sim_machine_save(&node->machine, flavour, plan->filler_least_bytes + filler, writer);
+    return !plan->fails && sim_machine_save(&node->machine, flavour, plan->filler_least_bytes + filler, writer);
 }
 
 static bool restore(void *context, const uint8_t *bytes, size_t size)
@@ -91,6 +91,10 @@ void sim_snapshots_options(struct sim_node *node, struct dgraft_driver_options *
     options->core.compact_tail = plan->tail;
     options->core.compact_slow_max = plan->slow_max;
     options->core.snapshot_chunk_bytes = plan->chunk_bytes;
+    if (plan->on_volume) {
+        options->snapshot_tail_bytes = node->run->plan.segment_bytes;
+        options->storage.keep_log_ns = 0;
+    }
 }
 
 /* A start, too, may leave a state to be rebuilt, if the log needs a repair first. */
@@ -130,7 +134,9 @@ void sim_snapshots_installed(struct sim_node *node, const struct dgraft_driver_s
             run->phase != SIM_PHASE_FAULTS && status->core.snapshot.position.index > run->committed_healed;
         sim_check_installed(node->check, node->id, &status->core);
         const dgraft_index since = run->check.committed_last - run->committed_healed;
-        if (node->installs_healed > INSTALLS_MAX + since / run->plan.snapshots.every) {
+        /* On small volumes, a member that is slower than the others needs a snapshot again and again. */
+        if (!run->plan.snapshots.on_volume &&
+            node->installs_healed > INSTALLS_MAX + since / run->plan.snapshots.every) {
             sim_check_fail(node->check,
                            "L-PROGRESS: node %u installs one snapshot after the other: %u since all healed", node->id,
                            node->installs_healed);
@@ -150,6 +156,9 @@ static void plan_work(struct sim_node *node)
     uint64_t latency = sim_random_between(&run->snapshots_random, 20000, plan->work_max_ns);
     if (run->phase == SIM_PHASE_FAULTS && sim_random_chance(&run->snapshots_random, plan->work_late)) {
         latency = sim_random_between(&run->snapshots_random, 100, 3000) * NS_PER_MS;
+    }
+    if (node->file_job_ns != 0) {
+        latency = node->file_job_ns;
     }
     if (node->slow_until_ns > run->now_ns + latency) {
         latency = node->slow_until_ns - run->now_ns;
