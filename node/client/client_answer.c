@@ -39,6 +39,9 @@ static bool match_attempt(struct client_engine *client, struct client_request *r
     if (dgraft_client_server_address(server, source) >= 0) {
         return true;
     }
+    if (request->retried.session != 0 && dgraft_client_server_at(client, source) >= 0) {
+        return false; /* to an earlier call for this command, whose attempts are not in the history */
+    }
     for (unsigned i = 0; i < client->servers.count; i++) {
         const struct client_server *other = &client->servers.items[i];
         if (other != server && (request->history.asked >> i & 1) != 0) {
@@ -182,7 +185,8 @@ static void take_decline(struct client_engine *client, struct client_request *re
 {
     struct request_history *history = &request->history;
     dgraft_client_attempt_answered(request);
-    if (history->declined_since_ns == 0) {
+    const bool is_first = history->declined_since_ns == 0;
+    if (is_first) {
         history->declined_since_ns = now_ns;
     }
     dgraft_client_server_declined(client_server_of(client, request), now_ns);
@@ -193,6 +197,10 @@ static void take_decline(struct client_engine *client, struct client_request *re
         return;
     }
     memcpy(request->outcome.why, refusal->why, sizeof refusal->why);
+    if (is_first && dgraft_client_search_return(client, now_ns)) { /* later, the leader has probably been replaced */
+        dgraft_client_attempt_restart(request, now_ns);
+        return;
+    }
     if (request->attempt.server == client->search.target) {
         dgraft_client_search_leave(client, 0, now_ns);
     }

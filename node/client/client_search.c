@@ -89,6 +89,21 @@ static void forgive_silence(struct client_engine *client, dgraft_node_id leader,
     }
 }
 
+bool dgraft_client_search_return(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    const dgraft_node_id leader = client->status_poll.leader;
+    if (leader == 0 || client->search.forgiven != 0) {
+        return false;
+    }
+    const int index = dgraft_client_server_of(client, leader, now_ns);
+    forgive_silence(client, leader, index, now_ns);
+    if (client->search.forgiven == 0) {
+        return false;
+    }
+    client->search.target = (unsigned)index;
+    return true;
+}
+
 bool dgraft_client_search_follow(struct client_engine *client, const struct client_request *request,
                                  const struct dgraft_client_answer *answer, dgraft_time_ns now_ns)
 {

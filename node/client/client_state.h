@@ -184,6 +184,10 @@ void dgraft_client_search_next(struct client_engine *client, dgraft_time_ns now_
  * unless the present one is that of `leader`; 0: unknown. */
 void dgraft_client_search_leave(struct client_engine *client, dgraft_node_id leader, dgraft_time_ns now_ns);
 
+/* For a server that cannot name the leader: aims at the last known one if that is silent, and has not had its one more
+ * attempt. Returns whether it did. */
+bool dgraft_client_search_return(struct client_engine *client, dgraft_time_ns now_ns);
+
 /* Takes NOT_LEADER. Returns whether that names a server which can be asked at once. */
 bool dgraft_client_search_follow(struct client_engine *client, const struct client_request *request,
                                  const struct dgraft_client_answer *answer, dgraft_time_ns now_ns);

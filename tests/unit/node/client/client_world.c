@@ -181,6 +181,9 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
     } else if (server->lost_requests > 0) {
         server->lost_requests--;
         return;
+    } else if (server->declines) {
+        answer.result = DGRAFT_CLIENT_REFUSED;
+        answer.index = 0;
     } else if (server->busy_answers > 0) {
         server->busy_answers--;
         answer.result = DGRAFT_CLIENT_BUSY;

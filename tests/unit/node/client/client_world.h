@@ -17,6 +17,7 @@ struct server {
     bool is_down;
     bool is_stuck; /* it answers only requests for its status */
     bool is_refusing;
+    bool declines;     /* it refuses all but its status, even as a follower */
     bool hides_status; /* it refuses requests for its status */
     bool hides_disks;  /* its status names none */
     uint64_t cluster;

@@ -3,6 +3,7 @@
 #include "client_world.h"
 
 #include <caller_request.h>
+#include <client_state.h>
 #include <criterion/criterion.h>
 #include <limits.h>
 
@@ -171,6 +172,20 @@ Test(session, stays_open_for_the_retry_of_an_unknown_command)
     begin_command(&last, ticket);
     cr_assert_eq(end_command(&last), CLIENT_DONE, "%s", last.outcome.why);
     cr_assert_eq(leader.applied, 4);
+}
+
+Test(session, a_retry_does_not_take_a_late_answer_for_one_from_the_leaders_second_address)
+{
+    open_caller();
+    leader.lost_answers = UINT_MAX;
+    cr_assert_eq(submit(), CLIENT_UNKNOWN);
+    const struct client_ticket ticket = dgraft_client_ticket(&last);
+    leader.lost_answers = 0;
+    cr_assert_eq(submit(), CLIENT_DONE); /* the retry begins at the leader */
+    begin_command(&last, ticket);
+    deliver_duplicate(2, &last);
+    cr_assert_eq(end_command(&last), CLIENT_DONE);
+    cr_assert_eq(world.client->servers.items[0].address_count, 1);
 }
 
 Test(session, fifty_slow_callers_keep_fifty_sessions)

@@ -1,6 +1,7 @@
 /* When a client leaves a server to search for the leader, and when it stays, on a virtual clock. */
 #include "client_world.h"
 
+#include <caller_request.h>
 #include <client_state.h>
 #include <criterion/criterion.h>
 
@@ -210,6 +211,20 @@ Test(search, each_lost_datagram_costs_less_than_200_ms)
     for (unsigned i = 0; i < 3; i++) {
         world.servers[1].lost_requests = 1;
         cr_assert_lt(time_put(), 200 * MS);
+    }
+}
+
+Test(search, a_lost_datagram_costs_no_more_if_the_followers_take_no_calls)
+{
+    world.face = dgraft_client_caller_face();
+    world.servers[2].declines = world.servers[3].declines = true;
+    open_client(ALL, 10 * SECOND, CLIENT_LASTING);
+    SUCCEEDS(CALLER_QUERY);
+    for (unsigned i = 0; i < 3; i++) {
+        const dgraft_time_ns begun_ns = world.now_ns;
+        world.servers[1].lost_requests = 1;
+        SUCCEEDS(CALLER_QUERY);
+        cr_assert_lt(world.now_ns - begun_ns, 200 * MS);
     }
 }
 
