@@ -249,7 +249,10 @@
     X(CALLERS_OUTDATED, "commands that named an old version")                                                          \
     X(CALLERS_DECLINED, "calls that met a member without the callbacks")                                               \
     X(CALLERS_REPLY_LOST, "replies that the leader no longer had")                                                     \
+    X(CALLERS_LOSS, "calls that lost one datagram in a calm cluster")                                                  \
     X(CALLERS_OVERLOAD, "overloads of questions")                                                                      \
+    X(CALLERS_EVICTED_IDLE, "commands of idle callers that had been evicted")                                          \
+    X(CALLERS_EVICTED_COPY, "duplicates of applied commands that met an eviction")                                     \
     X(CALLERS_CROWD, "commands whose session a crowd had ended")                                                       \
     X(CALLERS_GIVEN_UP, "retries of callers that were given up")                                                       \
     X(HEALED, "clusters healed in time")

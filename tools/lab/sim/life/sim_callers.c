@@ -52,7 +52,7 @@ void sim_callers_operate(struct sim_life_world *world)
     sim_life_wake(member);
 }
 
-static struct sim_life_member *find_leader(struct sim_life_world *world)
+struct sim_life_member *sim_callers_find_leader(struct sim_life_world *world)
 {
     struct sim_life_member *leader = NULL;
     dgraft_term newest = 0;
@@ -86,7 +86,7 @@ static bool calls_succeed(struct sim_life_world *world)
     const uint64_t since_ns = world->now_ns;
     sim_life_end_faults(world);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT;) {
-        struct sim_life_member *leader = find_leader(world);
+        struct sim_life_member *leader = sim_callers_find_leader(world);
         if (leader != NULL && dgraft_node_set_has(world->callers->lacking, leader->id)) {
             restart_with_other_callbacks(leader);
         }
@@ -101,14 +101,7 @@ static bool calls_succeed(struct sim_life_world *world)
     return true;
 }
 
-static void set_idle(struct sim_callers_client *client, bool is_idle)
-{
-    client->is_idle = is_idle;
-    sim_callers_wake(client, client->world->now_ns);
-}
-
-/* Opens sessions that are never used or closed. */
-static void send_openings(struct sim_life_world *world, dgraft_node_id leader)
+void sim_callers_send_openings(struct sim_life_world *world, dgraft_node_id leader)
 {
     static const uint8_t payload[CALLER_HEAD_BYTES];
     struct dgraft_transport *transport = world->fetch.transport;
@@ -145,11 +138,11 @@ static void wake_callers_at_risk(struct sim_life_world *world, const struct sess
         for (uint32_t place = 0; is_full && place < listed; place++) {
             is_at_risk = is_at_risk || idlest[place] == client->session;
         }
-        set_idle(client, !is_at_risk);
+        sim_callers_set_idle(client, !is_at_risk);
     }
 }
 
-static const struct sessions *sessions_of(const struct sim_life_member *member)
+const struct sessions *sim_callers_sessions_of(const struct sim_life_member *member)
 {
     dgraft_index applied = 0;
     return dgraft_driver_sessions(member->process.driver, &applied);
@@ -158,7 +151,7 @@ static const struct sessions *sessions_of(const struct sim_life_member *member)
 /* I-CALL-CROWD. A member that is killed leaves its session open, so all of these must outlast the crowd. */
 static bool keeps_sessions(const struct sim_life_member *leader, const dgraft_index *own, uint32_t own_count)
 {
-    const struct sessions *sessions = sessions_of(leader);
+    const struct sessions *sessions = sim_callers_sessions_of(leader);
     if (dgraft_sessions_list(sessions, CALLER_SESSION_NS, UINT64_MAX, NULL, 0) >
         CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX) {
         return sim_life_fail(leader, "I-CALL-CROWD", "has too many sessions of callers");
@@ -182,17 +175,18 @@ static bool survives_crowd(struct sim_life_world *world)
     world->callers->has_met_crowd = true;
     sim_life_begin_faults(world);
     while (sent < CROWD_OPENINGS + CROWD_OPENINGS / 2 && world->now_ns < until_ns) {
-        const struct sim_life_member *leader = find_leader(world);
+        const struct sim_life_member *leader = sim_callers_find_leader(world);
         if (leader != NULL && !dgraft_driver_leadership(leader->process.driver).is_behind) {
             if (own_count == 0) {
-                own_count = dgraft_sessions_list(sessions_of(leader), FORWARD_SESSION_NS, UINT64_MAX, own, 64);
+                own_count =
+                    dgraft_sessions_list(sim_callers_sessions_of(leader), FORWARD_SESSION_NS, UINT64_MAX, own, 64);
                 own_count = own_count < 64 ? own_count : 64;
             }
             if (!keeps_sessions(leader, own, own_count)) {
                 return false;
             }
-            wake_callers_at_risk(world, sessions_of(leader));
-            send_openings(world, leader->id);
+            wake_callers_at_risk(world, sim_callers_sessions_of(leader));
+            sim_callers_send_openings(world, leader->id);
             sent += CROWD_BURST;
         }
         if (!sim_life_wait(world, CROWD_EVERY_NS)) {
@@ -200,7 +194,7 @@ static bool survives_crowd(struct sim_life_world *world)
         }
     }
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
-        set_idle(&world->callers->clients[i], false);
+        sim_callers_set_idle(&world->callers->clients[i], false);
     }
     return true;
 }
@@ -250,7 +244,8 @@ static bool serves_callers(struct sim_life_world *world)
 {
     struct sim_callers *callers = world->callers;
     const uint64_t ending = sim_random_below(world->random, 100);
-    draw_plan(world, ending < 4);
+    const bool has_evictions = ending >= 7 && ending < 10;
+    draw_plan(world, ending < 4 || has_evictions);
     bool holds = sim_life_is_founded(world);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT && holds; i++) {
         callers->clients[i] = (struct sim_callers_client){.world = world, .due_ns = UINT64_MAX};
@@ -261,8 +256,12 @@ static bool serves_callers(struct sim_life_world *world)
         holds = calls_succeed(world) && survives_crowd(world);
     } else if (holds && ending < 7) {
         holds = sim_life_wait(world, NS_PER_S) && survives_pause(world);
+    } else if (holds && has_evictions) {
+        holds = calls_succeed(world) && sim_callers_survive_evictions(world);
+    } else if (holds && ending < 30) {
+        holds = calls_succeed(world) && sim_callers_survive_losses(world);
     } else if (holds && ending >= 95) {
-        holds = calls_succeed(world) && sim_callers_survive_overload(world, find_leader(world));
+        holds = calls_succeed(world) && sim_callers_survive_overload(world, sim_callers_find_leader(world));
     }
     /* Late copies of requests arrive within this wait. */
     holds = holds && calls_succeed(world) && sim_life_wait(world, callers->copy_late_ns);

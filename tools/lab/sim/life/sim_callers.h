@@ -7,6 +7,7 @@
  *   sim_callers_clients.c  the callers, their host and their retries
  *   sim_callers_overload.c more questions than a slow `query` can answer
  *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
+ *   sim_callers_recovery.c one lost datagram, and the eviction of idle and paused callers
  *
  * The state is the list of its commands, and I-ONCE holds for the callers' too. With I-CALL-DONE and I-CALL-READ, that
  * makes the history linearizable.
@@ -21,6 +22,8 @@
  *   I-CALL-CROWD    A crowd stays within its share of the sessions, and ends no session of a member.
  *   I-CALL-ORDER    No question times out behind newer ones while the queue is shorter than its timeout.
  *   L-CALL-OVERLOAD Under overload, most runs of `query` are for a caller that still waits.
+ *   L-CALL-LOSS     In a calm cluster, one lost datagram costs a small call less than 200 ms, besides round trips.
+ *   L-CALL-IDLE     A caller that is evicted after five idle seconds loses no command, even if answers are slow.
  *   L-CALL          Each try ends within its timeout. Soon after the faults, every command has an outcome and new calls
  *                   succeed, if the leader has the callbacks. */
 #ifndef SIM_CALLERS_H
@@ -74,6 +77,7 @@ struct sim_callers_client {
     struct sim_callers_call calls[SIM_CALLERS_THREADS];
     uint64_t session;   /* of its last command that was DONE */
     bool is_idle;       /* its threads begin no new calls */
+    bool is_paused;     /* its process does not run */
     uint64_t submit_ns; /* when the newest command that was DONE began */
     uint64_t query_ns;
 };
@@ -87,6 +91,8 @@ struct sim_callers {
     bool may_lack;
     bool may_upgrade;
     bool has_met_crowd;
+    struct sim_recovery *recovery;                  /* NULL: no scene of sim_callers_recovery.c is under way */
+    uint64_t answer_delay_ns;                       /* datagrams to the callers take so much longer */
     struct sim_overload *overload;                  /* NULL: none is under way */
     uint64_t replaced_ns[SIM_LIFE_MEMBERS_MAX + 1]; /* when each member last started or loaded a state */
     struct dgraft_replica_options plain;            /* the program of the act "life" */
@@ -101,12 +107,20 @@ static inline void sim_callers_count(struct sim_life_world *world, enum sim_coun
 /* sim_callers.c */
 /* May begin an upgrade or a transfer, replace a caller, or change which members have the callbacks. */
 void sim_callers_operate(struct sim_life_world *world);
+/* Returns the leader of the newest term; NULL: none. */
+struct sim_life_member *sim_callers_find_leader(struct sim_life_world *world);
+const struct sessions *sim_callers_sessions_of(const struct sim_life_member *member);
+/* Sends a burst of requests for sessions that are never used or closed. */
+void sim_callers_send_openings(struct sim_life_world *world, dgraft_node_id leader);
 
 /* sim_callers_clients.c */
 /* Replaces the caller by a new one, which retries the commands that were under way. */
 void sim_callers_reopen(struct sim_callers_client *client);
 void sim_callers_close(struct sim_callers_client *client);
 void sim_callers_wake(struct sim_callers_client *client, uint64_t at_ns);
+void sim_callers_set_idle(struct sim_callers_client *client, bool is_idle);
+/* Has the first thread, which must have no call, begin a small one that the program allows. */
+void sim_callers_begin_plain(struct sim_callers_client *client, uint32_t kind);
 /* Runs a SIM_LIFE_CALLER. */
 void sim_callers_step(struct sim_callers_client *client);
 void sim_callers_deliver(struct sim_life_world *world, dgraft_node_id from, const struct dgraft_address *to,
@@ -117,6 +131,13 @@ void sim_callers_deliver(struct sim_life_world *world, dgraft_node_id from, cons
 bool sim_callers_survive_overload(struct sim_life_world *world, const struct sim_life_member *leader);
 /* In `query`: keeps the member busy if this is one of the slow questions. */
 void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *question, size_t size);
+
+/* sim_callers_recovery.c. Call the first two after the faults. They return false after a finding. */
+bool sim_callers_survive_losses(struct sim_life_world *world);
+bool sim_callers_survive_evictions(struct sim_life_world *world);
+/* Shows the scene a datagram from or to a caller. Returns whether it is lost. */
+bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_address *from,
+                           const struct dgraft_address *to, const uint8_t *bytes, size_t size);
 
 /* sim_callers_program.c */
 /* Adds the callbacks to the options of a member that starts. */

@@ -47,6 +47,12 @@ void sim_callers_wake(struct sim_callers_client *client, uint64_t at_ns)
     }
 }
 
+void sim_callers_set_idle(struct sim_callers_client *client, bool is_idle)
+{
+    client->is_idle = is_idle;
+    sim_callers_wake(client, client->world->now_ns);
+}
+
 /* A client knows its servers by their IPv4 addresses, not by their names in the hub. */
 void sim_callers_deliver(struct sim_life_world *world, dgraft_node_id from, const struct dgraft_address *to,
                          const uint8_t *bytes, size_t size)
@@ -106,6 +112,19 @@ static void prepare_try(struct sim_callers_client *client, struct sim_callers_ca
     if (call->payload == NULL) {
         sim_check_fail(&client->world->run->check, "out of memory");
     }
+}
+
+void sim_callers_begin_plain(struct sim_callers_client *client, uint32_t kind)
+{
+    struct sim_life_world *world = client->world;
+    struct sim_callers_call *call = &client->calls[0];
+    *call =
+        (struct sim_callers_call){.kind = kind, .size = 16, .must = world->history.count, .begun_ns = world->now_ns};
+    if (kind == CALLER_SUBMIT) {
+        call->number = ++world->submitted;
+        world->callers->commands[call->number].is_callers = true;
+    }
+    sim_callers_wake(client, world->now_ns);
 }
 
 static enum dgraft_replica_end report_try(struct sim_callers_call *call, struct dgraft_replica_result *result)
@@ -221,6 +240,9 @@ void sim_callers_step(struct sim_callers_client *client)
         return;
     }
     client->due_ns = UINT64_MAX;
+    if (client->is_paused) {
+        return;
+    }
     for (struct sim_callers_call *call = client->calls; call < end; call++) {
         begin_if_due(client, call);
         is_called = is_called || call->payload != NULL;

@@ -70,11 +70,15 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
     const struct envelope envelope = {*from, address_in_hub(to)};
     const uint32_t sender = (uint32_t)(from->bytes[HOST_DIGIT] - '0');
     uint8_t packet[sizeof envelope + SIM_LIFE_DATAGRAM_BYTES];
+    const uint32_t receiver = (uint32_t)(envelope.to.bytes[HOST_DIGIT] - '0');
+    if ((sender == SIM_CALLERS_HOST || receiver == SIM_CALLERS_HOST) &&
+        sim_callers_intercept(world, from, &envelope.to, bytes, size)) {
+        return;
+    }
     if (sender > SIM_LIFE_MEMBERS_MAX || !sim_life_is_dead(&world->members[sender])) {
         memcpy(packet, &envelope, sizeof envelope);
         memcpy(packet + sizeof envelope, bytes, size);
-        sim_network_send(&world->network, world->now_ns, sender, (uint32_t)(envelope.to.bytes[HOST_DIGIT] - '0'),
-                         packet, sizeof envelope + size);
+        sim_network_send(&world->network, world->now_ns, sender, receiver, packet, sizeof envelope + size);
     }
 }
 
@@ -93,8 +97,12 @@ static void plan_late_copy(struct sim_life_world *world, const struct sim_packet
     }
 }
 
-static void plan_arrival(void *world, uint64_t delay_ns, struct sim_packet *packet)
+static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *packet)
 {
+    struct sim_life_world *world = context;
+    if (packet->to == SIM_CALLERS_HOST) {
+        delay_ns += world->callers->answer_delay_ns;
+    }
     if (packet->from == SIM_CALLERS_HOST) {
         plan_late_copy(world, packet);
     }
