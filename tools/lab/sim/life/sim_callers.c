@@ -14,6 +14,8 @@
 #define CROWD_EVERY_NS (10 * NS_PER_MS)
 #define CROWD_NS       (30 * NS_PER_S) /* at most */
 
+#define EVICTIONS_EVERY 29u /* seeds; it is not drawn, so that every short campaign has this scene */
+
 static void upgrade_cluster(void *context)
 {
     const struct sim_life_member *member = context;
@@ -244,7 +246,7 @@ static bool serves_callers(struct sim_life_world *world)
 {
     struct sim_callers *callers = world->callers;
     const uint64_t ending = sim_random_below(world->random, 100);
-    const bool has_evictions = ending >= 7 && ending < 10;
+    const bool has_evictions = world->run->options.seed % EVICTIONS_EVERY == 0;
     draw_plan(world, ending < 4 || has_evictions);
     bool holds = sim_life_is_founded(world);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT && holds; i++) {
@@ -252,12 +254,12 @@ static bool serves_callers(struct sim_life_world *world)
         sim_callers_reopen(&callers->clients[i]);
     }
     holds = holds && sim_life_recovers(world, 12000);
-    if (holds && ending < 4) {
+    if (holds && has_evictions) {
+        holds = calls_succeed(world) && sim_callers_survive_evictions(world);
+    } else if (holds && ending < 4) {
         holds = calls_succeed(world) && survives_crowd(world);
     } else if (holds && ending < 7) {
         holds = sim_life_wait(world, NS_PER_S) && survives_pause(world);
-    } else if (holds && has_evictions) {
-        holds = calls_succeed(world) && sim_callers_survive_evictions(world);
     } else if (holds && ending < 30) {
         holds = calls_succeed(world) && sim_callers_survive_losses(world);
     } else if (holds && ending >= 95) {
