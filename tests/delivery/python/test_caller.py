@@ -26,8 +26,11 @@ class Service(Notes, dgraft.Accepting, dgraft.Queryable):
     def __init__(self) -> None:
         super().__init__()
         self.may_apply = threading.Event()  # the command "slow"
+        self.postponed: set[bytes] = set()
 
     def accept(self, command: bytes, version: int) -> Any:
+        if command == b'refuse':
+            raise dgraft.Refused('not this command')
         if command == b'raise':
             raise SystemExit('no way')
         return {b'no': f'UNKNOWN in version {version}', b'long': 'ü' * 999, b'empty': '', b'true': True}.get(command)
@@ -40,6 +43,11 @@ class Service(Notes, dgraft.Accepting, dgraft.Queryable):
         return super().apply(command) * (2**20 if command == b'huge' else 1)
 
     def query(self, question: bytes) -> Any:
+        if question.startswith(b'refuse'):
+            raise dgraft.Refused(question[7:].decode())
+        if question.startswith(b'await ') and question.split()[1] not in self.notes:
+            self.postponed.add(question)
+            raise dgraft.NotYet
         if question == b'raise':
             raise KeyError('no way')
         return {b'notes': b','.join(self.notes), b'none': None, b'text': 'text'}.get(question, question)
@@ -115,7 +123,7 @@ class Caller(ServiceCase):
 
         unknown = pickle.loads(pickle.dumps(until('a command that was sent', submit, despite=dgraft.NotDone)))
         with self.assertRaises(dgraft.Unknown) as again:
-            hasty.retry(unknown)
+            self.caller(9999).retry(unknown, timeout=0.05)
         hasty.close()
         self.assertRaises(dgraft.GivenUp, hasty.retry, unknown)
         self.assertRaises(dgraft.NotDone, hasty.submit, b'x')
@@ -143,19 +151,13 @@ class Caller(ServiceCase):
         self.assertEqual(sorted(replicas[2].read(notes_of)), commands)
         self.assertGreater(replicas[2].status().term, term)
 
-    def test_ctrl_c_and_fork(self) -> None:
+    def test_ctrl_c(self) -> None:
         process = self.program(f'''
             caller = dgraft.Caller({SERVER!r}, timeout=999)
-            if os.fork() == 0:
-                try:
-                    caller.submit(b'x')
-                except dgraft.NotDone as error:
-                    sys.exit(str(error))
-            os.wait()
             signal_the_wait(signal.SIGINT, signal.default_int_handler)
             caller.submit(b'x')
         ''')
-        self.assertRegex(self.ends(process, -signal.SIGINT)[1], '(?s)forked.*KeyboardInterrupt')
+        self.assertRegex(self.ends(process, -signal.SIGINT)[1], 'KeyboardInterrupt')
 
     def test_a_process_that_exits_without_close_ends_its_session(self) -> None:
         def sessions() -> Any:

@@ -64,6 +64,21 @@ class Raftctl(ServiceCase):
             self.call(6, 'submit', 'unseen', stdout=full)
         self.assertEqual(replica.read(notes_of), [b'huge', b'huge', b'unseen'])
 
+    def test_a_question_waits_and_json_has_the_cause(self) -> None:
+        def cause(*words: str, timeout: float = PATIENCE) -> Any:
+            name, value = json.loads(self.raftctl(1, *words, '--json', '--timeout', str(timeout))).popitem()
+            self.assertEqual(name, 'cause')
+            return value
+
+        self.assertEqual([cause(verb, 'x', timeout=0.02) for verb in ('submit', 'query')], ['unavailable'] * 2)
+        replica = self.serve(key_file='cluster.key')
+        self.assertEqual([cause(verb, 'refuse') for verb in ('submit', 'query')], ['refused'] * 2)
+        waiter = self.spawn(RAFTCTL, 'query', 'await x', '-s', SERVER, '-k', 'callers.key', '--timeout', PATIENCE)
+        until('the question', lambda: self.state.postponed)
+        until('a timeout while waiting', lambda: cause('query', 'await x', timeout=0.1) == 'not_yet')
+        replica.submit(b'x')
+        self.assertEqual(self.ends(waiter, 0)[0], 'await x')
+
     def test_a_ticket_applies_a_command_once(self) -> None:
         replica = self.serve(key_file='cluster.key')
         ticket = until('a command that was sent', lambda: self.raftctl(None, 'submit', 'slow', '--timeout', '0.5'))
@@ -71,6 +86,7 @@ class Raftctl(ServiceCase):
         retry = 'slow', '--retry', ticket.decode().strip()
         again = json.loads(self.raftctl(4, 'submit', *retry, '--timeout', '0.1', '--json'))
         self.assertEqual((again['outcome'], again['ticket']), ('unknown', retry[2]))
+        self.assertNotIn('cause', again)
         self.state.may_apply.set()
         for _ in range(2):
             self.assertEqual(self.call(0, 'submit', *retry), b'slow')

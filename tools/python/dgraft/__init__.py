@@ -37,17 +37,18 @@ for sys.getswitchinterval(), 5 ms: move such work to another process.
 from ._caller import Caller, Result
 from ._check import Command, Finding, Report, check
 from ._disk import Clearable, Durable, Freezable, Streaming, View
-from ._errors import Error, GivenUp, NotDone, NotStored, OpenError, ResultLost, SaveLater, StateLost, Unknown
+from ._errors import Cause, Error, GivenUp, NotDone, NotStored, NotYet, OpenError, Refused, ResultLost, SaveLater
+from ._errors import StateLost, Unknown
 from ._kv import Client
 from ._machine import Context, State, context, note_size, save_version
 from ._outside import Accepting, Queryable
 from ._replica import Replica
 from ._status import Member, Status
 
-__all__ = ['Accepting', 'Caller', 'Clearable', 'Client', 'Command', 'Context', 'Durable', 'Error', 'Finding',
-           'Freezable', 'GivenUp', 'Member', 'NotDone', 'NotStored', 'OpenError', 'Queryable', 'Replica', 'Report',
-           'Result', 'ResultLost', 'SaveLater', 'State', 'StateLost', 'Status', 'Streaming', 'Unknown', 'View', 'check',
-           'context', 'note_size', 'save_version']
+__all__ = ['Accepting', 'Caller', 'Cause', 'Clearable', 'Client', 'Command', 'Context', 'Durable', 'Error', 'Finding',
+           'Freezable', 'GivenUp', 'Member', 'NotDone', 'NotStored', 'NotYet', 'OpenError', 'Queryable', 'Refused',
+           'Replica', 'Report', 'Result', 'ResultLost', 'SaveLater', 'State', 'StateLost', 'Status', 'Streaming',
+           'Unknown', 'View', 'check', 'context', 'note_size', 'save_version']
 
 for _name in __all__:  # for tracebacks and help()
     globals()[_name].__module__ = __name__

@@ -1,23 +1,24 @@
 """dgraft/caller.h for ctypes. Structs and constants have the header's names, and a test compares them with it."""
 
-from ctypes import POINTER, Structure, c_char_p, c_int, c_size_t, c_uint, c_void_p
+from ctypes import POINTER, Structure, c_char_p, c_int, c_size_t, c_uint, c_void_p, sizeof
+from functools import partial
 
 from . import _replica_h
 from ._library import function
 
 PREFIX = 'dgraft_caller_'
 
+OTHER, REFUSED, UNAVAILABLE, NOT_YET = range(4)
+SUBMIT, RETRY, QUERY = range(1, 4)
+
 
 class Options(Structure):
     _fields_ = [('servers', c_char_p), ('key_file', c_char_p), ('program', c_char_p), ('timeout_ms', c_uint)]
 
 
-_call = c_int, c_void_p, c_char_p, c_size_t, POINTER(_replica_h.Result)
-
 open = function(PREFIX + 'open', c_void_p, POINTER(Options), c_char_p, c_size_t)
-submit = function(PREFIX + 'submit', *_call)
-retry = function(PREFIX + 'retry', *_call)
-query = function(PREFIX + 'query', *_call)
+call = partial(function(PREFIX + 'call_sized', c_int, c_size_t, c_void_p, c_int, c_char_p, c_size_t,
+                        POINTER(_replica_h.Result), c_uint), sizeof(_replica_h.Result))
 stop = function(PREFIX + 'stop', None, c_void_p)
 close = function(PREFIX + 'close', None, c_void_p)
 free = function('dgraft_kv_free', None, c_void_p)  # the library's own free()

@@ -1,6 +1,16 @@
 """The exceptions of the package. Their texts give the cause and the remedy."""
 
+import enum
 import operator
+
+
+class Cause(enum.StrEnum):
+    """Why a call of a Caller was not done. The values are those of `cause` in raftctl's JSON."""
+
+    OTHER = 'other'  # see the exception's text
+    REFUSED = 'refused'  # the exception is a Refused
+    UNAVAILABLE = 'unavailable'  # no leader has answered in time
+    NOT_YET = 'not_yet'  # the exception is a NotYet
 
 
 class Error(Exception):
@@ -12,7 +22,31 @@ class OpenError(Error):
 
 
 class NotDone(Error):
-    """The call had no effect, and never will. It is safe to make it again."""
+    """The call had no effect, and never will. It is safe to make it again.
+
+    `cause` tells a Caller why. For a Replica or a Client it is always Cause.OTHER.
+    """
+
+    cause: Cause = Cause.OTHER
+
+
+class Refused(NotDone):
+    """The program's `accept` or `query` has refused the call, or has failed.
+
+    Raise it in either method to refuse with a reason. The caller's Refused has up to 400 bytes of that text.
+    """
+
+    cause = Cause.REFUSED
+
+
+class NotYet(NotDone):
+    """The time was up while the program's `query` had no answer yet.
+
+    Raise it in `query` to let the caller wait: see Queryable. A caller gets it if a leader has said so in the last
+    1.15 seconds, so it proves nothing about the state at the deadline.
+    """
+
+    cause = Cause.NOT_YET
 
 
 class Unknown(Error):

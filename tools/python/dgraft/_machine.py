@@ -21,7 +21,7 @@ from typing import Any, BinaryIO, NoReturn, Protocol
 from . import _replica_h as c
 from ._arguments import Bytes, as_bytes, check_function, check_takes_one, has_plain_method, unsigned
 from ._disk import Clearable, Durable, Freezable, Streaming, View
-from ._errors import NotStored, SaveLater, StateLost
+from ._errors import NotStored, NotYet, Refused, SaveLater, StateLost
 from ._library import bytes_at, sentence
 from ._outside import Accepting, Queryable
 from ._reader import Reader
@@ -270,6 +270,13 @@ def _cause(error: BaseException) -> bytes:
     return text.encode(errors='backslashreplace')
 
 
+def _reason(refusal: Refused, method: str) -> bytes:
+    text = ''
+    with suppress(BaseException):  # from its __str__
+        text = str(refusal)
+    return (text or f'{method} has refused the call').encode(errors='backslashreplace')
+
+
 def report_lost(error: BaseException) -> None:
     """Tells the replica whose function runs on this thread that its state is lost."""
     c.state_lost(None, _cause(error))
@@ -320,6 +327,8 @@ def _accept(key: int, command: int | None, size: int, version: int) -> int | Non
         reason = machine.accept(bytes_at(command, size), version)
         if reason is None:
             return None
+    except Refused as refusal:
+        reason = _reason(refusal, 'accept')
     except BaseException as error:
         reason = b'accept failed: ' + _cause(error)
         _report_once(machine, 'accept failed, so the command is refused', error)
@@ -334,6 +343,10 @@ def _query(key: int, question: int | None, size: int) -> None:
         enter_callback()
         answer = machine.query(bytes_at(question, size))
         c.reply(answer, len(answer))
+    except NotYet:
+        c.postpone()
+    except Refused as refusal:
+        c.refuse(_reason(refusal, 'query'))
     except StateLost as error:  # the caller asks again
         report_lost(error)
     except BaseException as error:

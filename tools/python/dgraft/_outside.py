@@ -31,5 +31,9 @@ class Queryable(ABC):
         includes every command that was done before, and must not be changed. A question may have any bytes, and may
         come more than once.
 
-        After an exception the call ends as not done, and the member goes on. The first exception of each type is
-        logged. The caller does not get its text, so to explain why a question is invalid, say so in the answer."""
+        Raise NotYet to let the caller wait. This method then runs again after later commands, until it answers or the
+        call's time is up; nothing goes into the log. Runs may skip states, so wait for what lasts: "the version is
+        above 7", not "the version is 8". All waiting questions run each time, so keep the method quick.
+
+        Raise Refused to refuse the question with a reason. Any other exception refuses it, too, but the caller does not
+        get its text. The first one of each type is logged, and the member goes on."""

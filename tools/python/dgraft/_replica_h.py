@@ -53,7 +53,8 @@ class Options(Structure):
 class Result(Structure):
     _fields_ = [('size', c_size_t), ('bytes', c_ubyte * RESULT_BYTES_MAX), ('why', c_char * WHY_BYTES),
                 ('session', c_uint64), ('sequence', c_uint64), ('token', c_uint64), ('delivered', c_bool),
-                ('result_lost', c_bool), ('reply_lost', c_bool), ('reply', c_void_p), ('reply_size', c_size_t)]
+                ('result_lost', c_bool), ('reply_lost', c_bool), ('cause', c_ubyte), ('reply', c_void_p),
+                ('reply_size', c_size_t)]
 
 
 class Member(Structure):
@@ -123,6 +124,7 @@ take = function(PREFIX + 'take', c_size_t, c_void_p, c_void_p, c_size_t)
 bytes_left = function(PREFIX + 'bytes_left', c_uint64, c_void_p)
 reply = function(PREFIX + 'reply', None, c_char_p, c_size_t)
 refuse = function(PREFIX + 'refuse', None, c_char_p)
+postpone = function(PREFIX + 'postpone', None)
 state_lost = function(PREFIX + 'state_lost', None, c_void_p, c_char_p)
 not_stored = function(PREFIX + 'not_stored', None, c_void_p, c_char_p)
 save_later = function(PREFIX + 'save_later', None, c_uint64)

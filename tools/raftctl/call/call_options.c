@@ -114,6 +114,21 @@ void call_close(struct call *call)
     free(call->buffer);
 }
 
+const char *call_cause_name(const struct dgraft_replica_result *result)
+{
+    switch ((enum dgraft_caller_cause)result->cause) {
+    case DGRAFT_CALLER_REFUSED:
+        return "refused";
+    case DGRAFT_CALLER_UNAVAILABLE:
+        return "unavailable";
+    case DGRAFT_CALLER_NOT_YET:
+        return "not_yet";
+    case DGRAFT_CALLER_OTHER:
+        break;
+    }
+    return "other";
+}
+
 void call_print_bytes(const void *bytes, size_t size)
 {
     static char text[4 * DGRAFT_CALLER_BYTES_MAX + 8];

@@ -29,6 +29,9 @@ struct call {
 bool call_open(const char *title, const struct call_options *options, struct call *call);
 void call_close(struct call *call);
 
+/* Returns the JSON field `cause` for a call that ended as NOT_DONE. */
+const char *call_cause_name(const struct dgraft_replica_result *result);
+
 /* Writes bytes to standard output as they are, but escapes control characters for a terminal. `bytes` may be NULL if
  * `size` is 0. */
 void call_print_bytes(const void *bytes, size_t size);

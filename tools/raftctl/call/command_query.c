@@ -14,8 +14,10 @@ const struct argp command_query_argp = {
     .args_doc = "[QUESTION|-]",
     .doc = "Asks a replicated program a question: QUESTION itself, or standard input (- or no argument). Writes the "
            "answer to standard output. The answer reflects every command that was done before."
-           "\vThe members need the callback `query`. A callers' key is enough.\n\n"
-           "Exit code: 0 answered, 1 refused or unreachable, 2 misuse, or the call could not begin.\n\n"
+           "\vThe members need the callback `query`. A callers' key is enough. If the program has no answer yet, this "
+           "waits for one until --timeout is up.\n\n"
+           "Exit code: 0 answered, 1 refused, unreachable or no answer yet (see `cause` in --json), 2 misuse, or the "
+           "call could not begin.\n\n"
            "Examples:\n"
            "  raftctl query total --program counter --servers 127.0.0.1:7001",
     .children = children};
@@ -25,6 +27,7 @@ static int print_json(const char *title, enum dgraft_replica_end end, const stru
     json_t *object = json_pack("{s:s}", "outcome", end == DGRAFT_REPLICA_DONE ? "done" : "not_done");
     if (end != DGRAFT_REPLICA_DONE) {
         (void)json_object_set_new(object, "why", json_string(result->why));
+        (void)json_object_set_new(object, "cause", json_string(call_cause_name(result)));
     } else if (!output_set_bytes(object, "answer", result->reply != NULL ? result->reply : "", result->reply_size)) {
         (void)fprintf(stderr, "%s: out of memory\n", title);
         json_decref(object);

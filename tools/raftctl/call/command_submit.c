@@ -106,13 +106,15 @@ static int report_done(const char *title, const struct call_options *call, struc
     return is_whole && cli_standard_written() ? EXIT_SUCCESS : EXIT_RESULT_LOST;
 }
 
-/* The library has escaped `why`. `ticket` is NULL unless a retry can help. */
+/* The library has escaped `why`. `ticket` is NULL unless a retry can help, and `cause` unless the call is NOT_DONE. */
 static void report_failure(const char *title, const struct call_options *call, const char *outcome, const char *why,
-                           const char *ticket)
+                           const char *ticket, const char *cause)
 {
     if (call->json) {
-        output_print(stdout, json_pack("{s:s, s:s, s:s*}", "outcome", outcome, "why", why, "ticket", ticket),
-                     OUTPUT_LINE);
+        output_print(
+            stdout,
+            json_pack("{s:s, s:s, s:s*, s:s*}", "outcome", outcome, "why", why, "ticket", ticket, "cause", cause),
+            OUTPUT_LINE);
     } else if (ticket != NULL) {
         (void)puts(ticket);
     }
@@ -132,17 +134,17 @@ static int report(const char *title, const struct call_options *call, enum dgraf
     case DGRAFT_REPLICA_DONE:
         return report_done(title, call, result);
     case DGRAFT_REPLICA_NOT_DONE:
-        report_failure(title, call, "not_done", result->why, NULL);
+        report_failure(title, call, "not_done", result->why, NULL, call_cause_name(result));
         return EXIT_FAILURE;
     case DGRAFT_REPLICA_UNKNOWN:
         (void)snprintf(ticket, sizeof ticket, "%" PRIu64 "-%" PRIu64 "-%" PRIu64, result->session, result->sequence,
                        result->token);
-        report_failure(title, call, "unknown", result->why, ticket);
+        report_failure(title, call, "unknown", result->why, ticket, NULL);
         return EXIT_UNKNOWN;
     case DGRAFT_REPLICA_GIVEN_UP:
         break;
     }
-    report_failure(title, call, "given_up", result->why, NULL);
+    report_failure(title, call, "given_up", result->why, NULL, NULL);
     return EXIT_GIVEN_UP;
 }
 
