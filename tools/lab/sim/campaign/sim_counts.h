@@ -250,6 +250,8 @@
     X(CALLERS_DECLINED, "calls that met a member without the callbacks")                                               \
     X(CALLERS_REPLY_LOST, "replies that the leader no longer had")                                                     \
     X(CALLERS_LOSS, "calls that lost one datagram in a calm cluster")                                                  \
+    X(CALLERS_WAITED, "queries that were postponed and then answered")                                                 \
+    X(CALLERS_POLLED, "queries of old callers that polled until the answer")                                           \
     X(CALLERS_OVERLOAD, "overloads of questions")                                                                      \
     X(CALLERS_EVICTED_IDLE, "commands of idle callers that had been evicted")                                          \
     X(CALLERS_EVICTED_COPY, "duplicates of applied commands that met an eviction")                                     \

@@ -9,6 +9,7 @@
 
 #define POLL_NS        (50 * NS_PER_MS)
 #define SETTLE_NS      (20 * NS_PER_S) /* the longest timeout, an election, and enough calls of each kind */
+#define WATCH_NS       (5 * NS_PER_S)  /* longer than L-CALL-WAIT allows */
 #define CROWD_OPENINGS (SESSIONS_MAX + 1000u)
 #define CROWD_BURST    48u
 #define CROWD_EVERY_NS (10 * NS_PER_MS)
@@ -82,16 +83,35 @@ static bool has_succeeded(const struct sim_callers_client *client, uint64_t sinc
            (client->submit_ns >= since_ns || client->world->submitted == SIM_LIFE_COMMANDS_MAX);
 }
 
-/* L-CALL. A leader gets the callbacks, and followers stay without them. */
+/* A leader gets the callbacks, and followers stay without them. Returns NULL unless a leader has them already. */
+static const struct sim_life_member *equip_leader(struct sim_life_world *world)
+{
+    struct sim_life_member *leader = sim_callers_find_leader(world);
+    if (leader != NULL && dgraft_node_set_has(world->callers->lacking, leader->id)) {
+        restart_with_other_callbacks(leader);
+        return NULL;
+    }
+    return leader;
+}
+
+/* L-CALL-WAIT, for waiters from the time of the faults and for new ones. */
+static bool answers_waiters(struct sim_life_world *world)
+{
+    bool holds = sim_life_wait(world, sim_life_draw_ms(world, 1, 2000));
+    sim_life_end_faults(world);
+    for (const uint64_t until_ns = world->now_ns + WATCH_NS; holds && world->now_ns < until_ns;) {
+        holds = sim_callers_watch_waiters(world, equip_leader(world)) && sim_life_wait(world, POLL_NS);
+    }
+    return holds;
+}
+
+/* L-CALL */
 static bool calls_succeed(struct sim_life_world *world)
 {
     const uint64_t since_ns = world->now_ns;
     sim_life_end_faults(world);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT;) {
-        struct sim_life_member *leader = sim_callers_find_leader(world);
-        if (leader != NULL && dgraft_node_set_has(world->callers->lacking, leader->id)) {
-            restart_with_other_callbacks(leader);
-        }
+        (void)equip_leader(world);
         if (has_succeeded(&world->callers->clients[i], since_ns)) {
             i++;
         } else if (world->now_ns - since_ns > SETTLE_NS) {
@@ -248,6 +268,7 @@ static bool serves_callers(struct sim_life_world *world)
     const uint64_t ending = sim_random_below(world->random, 100);
     const bool has_evictions = world->run->options.seed % EVICTIONS_EVERY == 0;
     draw_plan(world, ending < 4 || has_evictions);
+    callers->waiters = ending >= 60 && ending < 95 && !has_evictions ? SIM_CALLERS_WAITERS : 0;
     bool holds = sim_life_is_founded(world);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT && holds; i++) {
         callers->clients[i] = (struct sim_callers_client){.world = world, .due_ns = UINT64_MAX};
@@ -262,6 +283,8 @@ static bool serves_callers(struct sim_life_world *world)
         holds = sim_life_wait(world, NS_PER_S) && survives_pause(world);
     } else if (holds && ending < 30) {
         holds = calls_succeed(world) && sim_callers_survive_losses(world);
+    } else if (holds && callers->waiters > 0) {
+        holds = answers_waiters(world);
     } else if (holds && ending >= 95) {
         holds = calls_succeed(world) && sim_callers_survive_overload(world, sim_callers_find_leader(world));
     }

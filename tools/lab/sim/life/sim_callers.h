@@ -8,6 +8,7 @@
  *   sim_callers_overload.c more questions than a slow `query` can answer
  *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
  *   sim_callers_recovery.c one lost datagram, and the eviction of idle and paused callers
+ *   sim_callers_waiting.c  questions that `query` postpones
  *
  * The state is the list of its commands, and I-ONCE holds for the callers' too. With I-CALL-DONE and I-CALL-READ, that
  * makes the history linearizable.
@@ -21,6 +22,8 @@
  *   I-CALL-GIVEN-UP A retry is given up only after a crowd, or five minutes after the command ended as UNKNOWN.
  *   I-CALL-CROWD    A crowd stays within its share of the sessions, and ends no session of a member.
  *   I-CALL-ORDER    No question times out behind newer ones while the queue is shorter than its timeout.
+ *   I-CALL-WAIT     A waiter is answered only if its condition holds, and no fault ends it before its timeout.
+ *   L-CALL-WAIT     After the faults, a leader answers every waiter whose condition holds, and at once if it keeps it.
  *   L-CALL-OVERLOAD Under overload, most runs of `query` are for a caller that still waits.
  *   L-CALL-LOSS     In a calm cluster, one lost datagram costs a small call less than 200 ms, besides round trips.
  *   L-CALL-IDLE     A caller that is evicted after five idle seconds loses no command, even if answers are slow.
@@ -36,6 +39,8 @@
 #define SIM_CALLERS_HOST              6u /* all callers run there */
 #define SIM_CALLERS_COUNT             4u
 #define SIM_CALLERS_THREADS           3u /* of each caller */
+#define SIM_CALLERS_WAITERS           2u /* further threads, whose questions wait */
+#define SIM_CALLERS_WANTED_BYTES      4u
 #define SIM_CALLERS_COMMAND_BYTES_MAX 10000u
 
 _Static_assert(SIM_CALLERS_COUNT <= SIM_LIFE_MEMBERS_MAX + 1, "events name a caller in the place of a member");
@@ -58,7 +63,10 @@ struct sim_callers_call {
     enum sim_callers_rule rule;
     uint32_t size;
     uint32_t reply_bytes;
-    uint32_t must; /* commands that were applied when it began */
+    uint32_t must;           /* commands that were applied when it began */
+    uint32_t wanted;         /* a waiter's condition: the state has so many commands; 0: it is no waiter */
+    uint64_t timeout_ns;     /* that the question names; 0: none, and its caller's applies */
+    uint64_t holds_since_ns; /* when the leader was first seen to meet the condition */
     uint64_t begun_ns;
     uint64_t unknown_ns; /* when it first ended as UNKNOWN; 0: it has not */
     struct client_ticket ticket;
@@ -74,8 +82,9 @@ struct sim_callers_client {
     struct client_engine *client; /* NULL: not open yet */
     uint64_t timeout_ns;
     uint64_t due_ns; /* of its next step; UINT64_MAX: none is planned */
-    struct sim_callers_call calls[SIM_CALLERS_THREADS];
+    struct sim_callers_call calls[SIM_CALLERS_THREADS + SIM_CALLERS_WAITERS];
     uint64_t session;   /* of its last command that was DONE */
+    bool is_old;        /* its waiters name no timeout, as in version 0.5.0 */
     bool is_idle;       /* its threads begin no new calls */
     bool is_paused;     /* its process does not run */
     uint64_t submit_ns; /* when the newest command that was DONE began */
@@ -88,6 +97,9 @@ struct sim_callers {
     uint64_t call_every_ns;
     uint64_t copy_late_ns;   /* during faults, a copy of some requests arrives up to so much later; 0: never */
     dgraft_node_set lacking; /* these members start without the callbacks */
+    uint32_t waiters;        /* of each caller: 0 or SIM_CALLERS_WAITERS */
+    dgraft_term calm_term;   /* after the faults: that of the leader; 0: there is none */
+    uint64_t calm_since_ns;  /* since when it can answer */
     bool may_lack;
     bool may_upgrade;
     bool has_met_crowd;
@@ -138,6 +150,14 @@ bool sim_callers_survive_evictions(struct sim_life_world *world);
 /* Shows the scene a datagram from or to a caller. Returns whether it is lost. */
 bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_address *from,
                            const struct dgraft_address *to, const uint8_t *bytes, size_t size);
+
+/* sim_callers_waiting.c */
+/* Gives a question a condition and a timeout. */
+void sim_callers_draw_waiter(const struct sim_callers_client *client, struct sim_callers_call *call);
+void sim_callers_check_waiter(struct sim_life_world *world, const struct sim_callers_call *call,
+                              enum dgraft_replica_end end, const struct dgraft_replica_result *result);
+/* Call it often after the faults. `leader` has the callbacks, or is NULL. Returns false after a finding. */
+bool sim_callers_watch_waiters(struct sim_life_world *world, const struct sim_life_member *leader);
 
 /* sim_callers_program.c */
 /* Adds the callbacks to the options of a member that starts. */

@@ -26,6 +26,11 @@ static uint32_t index_of(const struct sim_callers_client *client)
     return (uint32_t)(client - client->world->callers->clients);
 }
 
+static struct sim_callers_call *end_of_calls(struct sim_callers_client *client)
+{
+    return client->calls + SIM_CALLERS_THREADS + client->world->callers->waiters;
+}
+
 /* The port shows whose socket it is. */
 static enum dgraft_status open_socket(void *context, struct dgraft_transport **out, char *why, size_t why_bytes)
 {
@@ -80,14 +85,19 @@ static uint32_t draw_reply_bytes(struct sim_random *random)
     return (uint32_t)sim_random_between(random, 1, sim_random_chance(random, 50000) ? 12000 : 200);
 }
 
-static void draw_call(struct sim_life_world *world, struct sim_callers_call *call)
+static void draw_call(const struct sim_callers_client *client, struct sim_callers_call *call)
 {
+    struct sim_life_world *world = client->world;
+    const bool waits = call >= client->calls + SIM_CALLERS_THREADS;
     struct sim_random *random = world->random;
     const uint32_t most_bytes = sim_random_chance(random, 30000) ? SIM_CALLERS_COMMAND_BYTES_MAX : 100;
     *call = (struct sim_callers_call){.kind = CALLER_QUERY, .must = world->history.count, .begun_ns = world->now_ns};
     call->size = (uint32_t)sim_random_between(random, 16, most_bytes);
     call->reply_bytes = draw_reply_bytes(random);
-    if (world->submitted == SIM_LIFE_COMMANDS_MAX || sim_random_chance(random, 300000)) {
+    if (waits) {
+        sim_callers_draw_waiter(client, call);
+    }
+    if (waits || world->submitted == SIM_LIFE_COMMANDS_MAX || sim_random_chance(random, 300000)) {
         call->number = (uint32_t)sim_random_below(random, UINT16_MAX);
         return;
     }
@@ -103,10 +113,12 @@ static void draw_call(struct sim_life_world *world, struct sim_callers_call *cal
 static void prepare_try(struct sim_callers_client *client, struct sim_callers_call *call)
 {
     uint8_t bytes[SIM_CALLERS_COMMAND_BYTES_MAX];
+    const uint64_t timeout_ns = call->timeout_ns != 0 ? call->timeout_ns : client->timeout_ns;
     sim_callers_write_call(call, bytes);
     call->ask = (struct client_request){.kind = call->kind,
                                         .server = CLIENT_LEADER,
-                                        .until_ns = client->world->now_ns + client->timeout_ns,
+                                        .until_ns = client->world->now_ns + timeout_ns,
+                                        .timeout_ns = call->timeout_ns,
                                         .retried = call->ticket};
     call->payload = dgraft_client_call_encode(&call->ask, caller_program_sum("life"), bytes, call->size);
     if (call->payload == NULL) {
@@ -182,7 +194,7 @@ static void begin_if_due(struct sim_callers_client *client, struct sim_callers_c
     struct sim_life_world *world = client->world;
     if (call->payload == NULL && world->now_ns >= call->next_ns && (call->kind != 0 || !client->is_idle)) {
         if (call->kind == 0) {
-            draw_call(world, call);
+            draw_call(client, call);
         }
         prepare_try(client, call);
     }
@@ -234,7 +246,7 @@ static bool collect_try(struct sim_callers_client *client, struct sim_callers_ca
 void sim_callers_step(struct sim_callers_client *client)
 {
     const uint64_t now_ns = client->world->now_ns;
-    struct sim_callers_call *const end = client->calls + SIM_CALLERS_THREADS;
+    struct sim_callers_call *const end = end_of_calls(client);
     bool is_called = false;
     if (client->due_ns != now_ns) {
         return;
@@ -264,7 +276,7 @@ void sim_callers_step(struct sim_callers_client *client)
 
 void sim_callers_close(struct sim_callers_client *client)
 {
-    for (struct sim_callers_call *call = client->calls; call < client->calls + SIM_CALLERS_THREADS; call++) {
+    for (struct sim_callers_call *call = client->calls; call < end_of_calls(client); call++) {
         if (call->is_begun) {
             dgraft_client_drop(client->client, &call->ask);
             end_try(client, call);
@@ -298,6 +310,7 @@ void sim_callers_reopen(struct sim_callers_client *client)
     sim_callers_close(client);
     list_servers(world, list);
     client->timeout_ns = timeouts_ms[sim_random_below(world->random, 4)] * NS_PER_MS;
+    client->is_old = world->callers->waiters > 0 && sim_random_chance(world->random, 250000);
     client->host =
         (struct client_host){client, read_clock, read_clock, draw_number, open_socket, NULL, NULL, NULL, NULL, NULL};
     sim_trace_line(&world->run->trace, 0, "callers: caller %u opens with %s", index_of(client), list);

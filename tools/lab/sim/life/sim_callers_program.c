@@ -1,13 +1,14 @@
 /* What the program of the act "callers" adds to that of "life", and the rules for calls (sim_callers.h).
  *
- * A command or question has the word of its rule (8 bytes), the size of its reply u32, zeros, and its number u32. The
- * result of a command is its place u32 and its number u32. The answer to a question begins with the number of commands
- * u32 and the last of them u32. */
+ * A command or question has the word of its rule (8 bytes), the size of its reply u32, zeros, and its number u32. A
+ * waiter's zeros begin with the number of commands that it wants u32. The result of a command is its place u32 and its
+ * number u32. The answer to a question begins with the number of commands u32 and the last of them u32. */
 #include "sim_callers.h"
 
 #include <string.h>
 
 #define WORD_BYTES        8u
+#define WANTED_AT         12u
 #define ANSWER_HEAD_BYTES 8u
 #define PIECE_BYTES       4096u
 #define REMEMBERED_NS     (300 * NS_PER_S)
@@ -21,10 +22,16 @@ static const char words[][WORD_BYTES] = {[SIM_CALLERS_ALWAYS] = "allowed",
                                          [SIM_CALLERS_BEFORE] = "retired",
                                          [SIM_CALLERS_AFTER] = "too new"};
 
+static const char waiting_word[WORD_BYTES] = "waiting";
+
 void sim_callers_write_call(const struct sim_callers_call *call, uint8_t *bytes)
 {
     memset(bytes, 0, call->size);
     memcpy(bytes, words[call->rule], WORD_BYTES);
+    if (call->wanted != 0) {
+        memcpy(bytes, waiting_word, WORD_BYTES);
+        dgraft_put_u32(bytes + WANTED_AT, call->wanted);
+    }
     dgraft_put_u32(bytes + WORD_BYTES, call->reply_bytes);
     dgraft_put_u32(bytes + call->size - 4, call->number);
 }
@@ -78,6 +85,11 @@ static void answer_question(void *state, const void *question, size_t size)
     dgraft_put_u32(head, data->count);
     dgraft_put_u32(head + 4, data->count > 0 ? data->numbers[data->count - 1] : 0);
     dgraft_replica_reply(head, sizeof head);
+    if (memcmp(question, waiting_word, WORD_BYTES) == 0 &&
+        data->count < dgraft_get_u32((const uint8_t *)question + WANTED_AT)) {
+        dgraft_replica_postpone(); /* the head must not reach the caller */
+        return;
+    }
     write_reply(question, size);
     sim_callers_spend_time(state, question, size);
 }
@@ -195,6 +207,9 @@ static void check_not_done(struct sim_life_world *world, const struct sim_caller
 void sim_callers_check_end(struct sim_life_world *world, const struct sim_callers_call *call,
                            enum dgraft_replica_end end, const struct dgraft_replica_result *result)
 {
+    if (call->wanted != 0) {
+        sim_callers_check_waiter(world, call, end, result);
+    }
     if (call->kind == CALLER_QUERY) {
         if (end == DGRAFT_REPLICA_DONE) {
             check_answer(world, call, result);
