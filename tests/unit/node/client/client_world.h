@@ -43,6 +43,7 @@ struct world {
     unsigned stuck_socket;        /* datagrams from this one are lost; 0: none */
     unsigned stuck_server;        /* only those to this server; 0: all */
     unsigned lookups;             /* how many the client has begun */
+    unsigned statuses;            /* requests for a status */
     unsigned whole_statuses;      /* requests for more than the brief status */
     dgraft_time_ns round_trip_ns; /* how long datagrams to the servers are under way */
     dgraft_time_ns byte_ns;       /* how long each byte to the servers occupies the link */
