@@ -103,12 +103,17 @@ static struct dgraft_address source_of(unsigned which)
 static void check(const struct scene *scene)
 {
     unsigned under_way = 0;
+    unsigned waiters = 0;
     for (unsigned i = 0; i < ASKS; i++) {
         const struct client_request *ask = &scene->asks[i];
         if (!scene->begun[i]) {
             continue;
         }
         under_way += ask->outcome.state == CLIENT_UNDER_WAY ? 1 : 0;
+        if (ask->outcome.state == CLIENT_UNDER_WAY && client_is_waiter(ask)) {
+            require(ask->kind == CALLER_QUERY);
+            waiters++;
+        }
         require(memchr(ask->outcome.why, 0, sizeof ask->outcome.why) != NULL &&
                 (ask->outcome.state != CLIENT_DONE || ask->outcome.why[0] == '\0'));
         require(ask->outcome.buffer == NULL || ask->outcome.state == CLIENT_DONE);
@@ -118,7 +123,7 @@ static void check(const struct scene *scene)
                     ask->outcome.answer_bytes <= ask->outcome.buffer->capacity - at);
         }
     }
-    require(under_way == scene->client->request_count);
+    require(under_way == scene->client->request_count && waiters == scene->client->waiter_count);
     require(scene->client->servers.count <= CLIENT_SERVERS_MAX &&
             scene->client->search.target < scene->client->servers.count);
 }
@@ -181,12 +186,16 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
     return 4 + length;
 }
 
-/* Makes a request a query, a command or a retry. */
+/* Makes a request a query, a command or a retry. Half of them have a timeout of their own. */
 static void prepare_call(struct scene *scene, unsigned slot, unsigned which)
 {
     static const uint8_t command[DATAGRAM_BYTES + 1];
     struct client_request *ask = &scene->asks[slot];
     *ask = (struct client_request){.kind = which % 4 == 0 ? CALLER_QUERY : CALLER_SUBMIT, .server = CLIENT_LEADER};
+    if ((which & 8) != 0) {
+        ask->timeout_ns = 2000 * MS;
+        ask->until_ns = scene->now_ns + ask->timeout_ns;
+    }
     if (which % 4 == 3) {
         ask->retried = (struct client_ticket){9, DGRAFT_SESSION_BLOCKS_FROM + slot, 1};
     }
@@ -207,6 +216,8 @@ static void report_call(const struct client_request *ask)
     require(ask->kind == CALLER_SUBMIT || end == DGRAFT_REPLICA_DONE || end == DGRAFT_REPLICA_NOT_DONE);
     require(end != DGRAFT_REPLICA_UNKNOWN ||
             dgraft_client_ticket_is_valid(&(struct client_ticket){result.session, result.sequence, result.token}));
+    require(end == DGRAFT_REPLICA_NOT_DONE || result.cause == DGRAFT_CALLER_OTHER);
+    require(result.cause != DGRAFT_CALLER_NOT_YET || client_is_waiter(ask));
     require(result.size <= sizeof result.bytes && result.size + result.reply_size <= ask->outcome.answer_bytes);
     require(result.reply == NULL ? result.reply_size == 0 : ((const char *)result.reply)[result.reply_size] == 0);
     for (const char *at = result.why; *at != 0; at++) {

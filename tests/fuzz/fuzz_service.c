@@ -78,6 +78,16 @@ static void note_leader(void *context, const struct dgraft_action_notice *notice
     }
 }
 
+static unsigned count_waiters(const struct caller_list *waiters)
+{
+    unsigned count = 0;
+    for (const struct caller_request *request = waiters->first; request != NULL; request = request->next) {
+        require(request->is_waiting && request->timeout_ms != 0);
+        count++;
+    }
+    return count;
+}
+
 static bool collect(void *context, struct dgraft_driver *driver)
 {
     struct dgraft_replica *replica = context;
@@ -87,6 +97,8 @@ static bool collect(void *context, struct dgraft_driver *driver)
         return false;
     }
     dgraft_callers_collect(replica, driver);
+    require(replica->callers->waiters.count ==
+            count_waiters(&replica->callers->waiters.round) + count_waiters(&replica->callers->waiters.resting));
     return dgraft_callers_has_ready(&replica->pool->callers);
 }
 
@@ -103,10 +115,14 @@ static const char *accept_command(void *state, const void *command, size_t size,
     return size > 0 && ((const uint8_t *)command)[size - 1] % 2 != 0 ? "it is odd" : NULL;
 }
 
+/* A question of two bytes waits until the time in its last one, in units of 40 ms. */
 static void echo_question(void *state, const void *question, size_t size)
 {
     (void)state;
     dgraft_replica_reply(question, size);
+    if (size == 2 && cluster.now_ns < 40 * SMALL_MS * ((const uint8_t *)question)[1]) {
+        dgraft_replica_postpone();
+    }
 }
 
 static void take_calls(struct dgraft_replica *replica)
