@@ -17,7 +17,7 @@ if(DGRAFT_SHARED)
     endforeach()
 endif()
 
-foreach(class Calls Crowd Keys Kills Mixed Threads)
+foreach(class Calls Crowd Keys Kills Mixed Threads Waiters)
     string(TOLOWER ${class} name)
     add_test(NAME callers/${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/scenes.py ${CMAKE_CURRENT_BINARY_DIR} ${class})
     set_tests_properties(callers/${name} PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
@@ -25,6 +25,15 @@ foreach(class Calls Crowd Keys Kills Mixed Threads)
 endforeach()
 set_tests_properties(callers/threads PROPERTIES LABELS threads)
 dgraft_long_tests(10 callers/calls callers/crowd callers/kills)
+
+foreach(name jobs jobs_worker)
+    add_executable(example_${name} ${PROJECT_SOURCE_DIR}/docs/examples/${name}.c)
+    target_link_libraries(example_${name} PRIVATE dgraft::node)
+endforeach()
+add_test(NAME callers/job_queue COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_jobs>
+                                        $<TARGET_FILE:example_jobs_worker> $<TARGET_FILE:raftctl>)
+set_tests_properties(callers/job_queue PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
+                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 
 # For docs/performance.md: figures.py runs it.
 dgraft_test_helper(caller_speed EXCLUDE_FROM_ALL LINKS harness dgraft::node)

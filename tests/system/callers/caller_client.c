@@ -10,6 +10,7 @@
  *     many THREADS LINE          makes that call on several threads
  *     gather                     how many of these are DONE and have lost nothing, when they have ended
  *     fork LINE                  the same in a child, which then closes the caller
+ *     timed MS KIND TEXT         END CAUSE of a call of that dgraft_caller_kind, with a timeout of its own
  *     load WORKER THREADS COUNT  starts threads, each of which adds COUNT times; 0: until `join`
  *     done                       how many of these commands are done
  *     join                       that number, and the longest wait in microseconds, when the threads have ended
@@ -23,7 +24,7 @@
 #include <stdatomic.h>
 #include <sys/wait.h>
 
-enum { LINE_BYTES = 700, CROWD_THREADS = 16, CROWD_MAX = 1000, MANY_MAX = 64 };
+enum { LINE_BYTES = 700, CROWD_THREADS = 16, CROWD_MAX = 1000, MANY_MAX = 200 };
 
 static struct dgraft_caller_options options;
 static struct dgraft_caller *caller;
@@ -74,6 +75,18 @@ static void *make_call(void *line)
     free(message);
     return NULL;
 }
+
+#ifdef dgraft_caller_call
+static void make_timed_call(const char *text)
+{
+    struct dgraft_replica_result result = {.cause = UINT8_MAX};
+    const unsigned timeout_ms = (unsigned)take_number(&text);
+    const enum dgraft_caller_kind kind = (enum dgraft_caller_kind)take_number(&text);
+    const enum dgraft_replica_end end = dgraft_caller_call(caller, kind, text, strlen(text) + 1, &result, timeout_ms);
+    (void)printf("%d %d\n", end, result.cause);
+    free(result.reply);
+}
+#endif
 
 static void call_in_child(char *line)
 {
@@ -247,6 +260,10 @@ static void serve_line(char *line)
     } else if (begins_with(line, "fork ")) {
         (void)snprintf(begun, sizeof begun, "%s", line + strlen("fork "));
         call_in_child(begun);
+#ifdef dgraft_caller_call
+    } else if (begins_with(line, "timed ")) {
+        make_timed_call(line + strlen("timed "));
+#endif
     } else if (begins_with(line, "gather")) {
         (void)printf("%u\n", gather_many());
     } else if (begins_with(line, "done")) {

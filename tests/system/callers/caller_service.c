@@ -7,6 +7,7 @@
  *
  *     status      LEADER TERM
  *     tally       TOTAL FAULTS, by a linearizable read
+ *     waiting     how many postponed questions it keeps
  *     transfer N  the end of that call
  *     upgrade     the same for an upgrade to version 2
  *     hold        END TOTAL REPLY_SIZE of its own command "hold 1000", which has half a second
@@ -15,6 +16,9 @@
 
 #include <dgraft/replica.h>
 #include <inttypes.h>
+#ifndef BEFORE_CALLERS
+#include <dgraft/caller.h> /* defines dgraft_caller_call if questions can wait */
+#endif
 
 static struct state {
     struct tally tally;
@@ -88,6 +92,16 @@ static void answer_question(void *unused, const void *question, size_t size)
         reply_pattern(number_after(question, "echo "));
         return;
     }
+#ifdef dgraft_caller_call
+    if (begins_with(question, "await ")) {
+        const char *text = (const char *)question + strlen("await ");
+        const uint64_t added = state.added[take_number(&text) % WORKERS_MAX];
+        if (added < take_number(&text)) {
+            dgraft_replica_postpone();
+        }
+        return;
+    }
+#endif
     if (begins_with(question, "slow")) {
         nap_ms(2000);
     } else if (begins_with(question, "nap")) {
@@ -142,6 +156,15 @@ static void print_status(struct dgraft_replica *replica)
 #endif
 }
 
+static void print_waiting(struct dgraft_replica *replica)
+{
+    static char text[65536];
+    (void)dgraft_replica_metrics(replica, text, sizeof text);
+    const char *sample = strstr(text, "\ndgraft_caller_questions_waiting{");
+    CHECK(sample != NULL, "the metric is missing");
+    (void)printf("%" PRIu64 "\n", number_after(strchr(sample, ' '), " "));
+}
+
 static void serve_line(struct dgraft_replica *replica, const char *line)
 {
     static const char own[] = "hold 1000";
@@ -149,6 +172,8 @@ static void serve_line(struct dgraft_replica *replica, const char *line)
     struct tally tally;
     if (begins_with(line, "status")) {
         print_status(replica);
+    } else if (begins_with(line, "waiting")) {
+        print_waiting(replica);
     } else if (begins_with(line, "tally")) {
         CHECK(dgraft_replica_read(replica, copy_tally, &tally, NULL, 100000) == DGRAFT_REPLICA_DONE, "cannot read");
         (void)printf("%" PRIu64 " %" PRIu64 "\n", tally.total, tally.faults);

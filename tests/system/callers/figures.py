@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""figures.py BUILD: measures a caller's rate against that of kv.h, and its wait after the leader is killed.
+"""figures.py BUILD [waiters]: measures a caller's rate against that of kv.h, and its wait after the leader is killed.
 
-Both clusters have three members on loopback, with their directories under $TMPDIR.
+With `waiters` it measures questions that wait instead.
+All clusters have three members on loopback, with their directories under $TMPDIR.
 """
 import sys
 import time
@@ -43,12 +44,38 @@ def measure_failover(programs):
               f"from {min(waits):.1f} to {max(waits):.1f}")
 
 
-def main(folder):
+def measure_waiters(programs):
+    with Service(programs / "caller_service", programs / "caller_client", election=2000) as service:
+        leader = service.start_all()
+        before = service.statuses()
+        lines = run(programs / "caller_speed", "waiters", service.servers, service.members[leader].pid).splitlines()
+        service.leader()
+        if max(term for _, term in service.statuses()) != max(term for _, term in before) + 1:
+            print("there was more than one election, so the CPU time and the kill may be those of a follower")
+    figures = {}
+    for name, *values in map(str.split, lines):
+        figures.setdefault(name, []).append([*map(float, values)])
+    wakes = [ms for ms, in figures["wake"]]
+    print(f"DONE to the answer of one waiter: median {median(wakes):.3f} ms, at most {max(wakes):.3f}")
+    for threads in 1, 256:
+        beside, alone = zip(*figures[f"rates-{threads}"])
+        ratios = [one / other for one, other in zip(beside, alone)]
+        print(f"{threads} threads: {median(beside):.0f} commands/s with 1,000 waiters, {median(alone):.0f} without; "
+              f"median ratio {median(ratios):.2f}, from {min(ratios):.2f} to {max(ratios):.2f}")
+    print(f"leader with 1,000 idle waiters on four callers: {figures['idle'][0][0]:.1%} of a CPU")
+    print(f"kill of the leader under them: all answered {figures['kill'][0][0]:.0f} ms after the next DONE; "
+          f"{figures['failed'][0][0]:.0f} calls failed")
+
+
+def main(folder, mode=None):
     build = Path(folder).absolute()
     run("cmake", "--build", build, "--target", "raftd", "raftctl", "caller_service", "caller_client", "caller_speed")
-    compare_rates(build, build / "tests/system/callers")
-    measure_failover(build / "tests/system/callers")
+    if mode == "waiters":
+        measure_waiters(build / "tests/system/callers")
+    else:
+        compare_rates(build, build / "tests/system/callers")
+        measure_failover(build / "tests/system/callers")
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 2 or sys.argv[2:] == ["waiters"] else __doc__)

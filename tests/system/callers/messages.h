@@ -4,6 +4,7 @@
  *     add WORKER N   counts. Each worker's numbers must arrive as 1, 2, 3, or the state notes a fault
  *     echo SIZE      counts, and replies with SIZE bytes of the pattern. Also a question
  *     hold SIZE      the same, but `apply` makes the file "held", and waits while there is a file "hold"
+ *     await WORKER N a question that waits until the worker has added N
  *     total          a question: the result of the last command
  *     slow           the same, after two seconds */
 #ifndef CALLERS_MESSAGES_H

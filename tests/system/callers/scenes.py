@@ -13,7 +13,8 @@ import unittest
 from pathlib import Path
 
 from harness import address, run, until
-from service import DONE, GIVEN_UP, NOT_DONE, REPLY_LOST, UNKNOWN, Service, call, numbers
+from service import (DONE, GIVEN_UP, NOT_DONE, NOT_YET, OTHER, QUERY, REFUSED, REPLY_LOST, SUBMIT, UNAVAILABLE, UNKNOWN,
+                     Service, call, numbers)
 
 parser = argparse.ArgumentParser(usage=__doc__)
 parser.add_argument("folder", type=os.path.abspath)
@@ -333,6 +334,41 @@ class Crowd(Scene):
         done = [call(caller, "submit 0 echo 0").end for caller in idle].count(DONE)
         self.assertGreater(done, 0)
         self.assertEqual(service.tallies(), {(size + 5 + done, 0)})
+
+
+class Waiters(Scene):
+    def test_waiters_survive_a_kill_of_the_leader(self):
+        service = self.started()
+        caller = service.caller()
+
+        def await_waiters():
+            until("the leader to keep all waiters", lambda: service.members[service.leader()].ask("waiting") == "200")
+
+        caller.ask("many 200 query 0 await 0 1")
+        await_waiters()
+        service.members[service.leader()].crash()
+        await_waiters()
+        self.expect(call(caller, "submit 0 add 0 1"), DONE, total=1)
+        self.assertEqual(caller.ask("gather"), "200")
+
+    def test_only_a_call_that_is_not_done_has_a_cause(self):
+        service = self.started(1)
+        caller = service.caller()
+
+        def hasty(kind, text):
+            """A busy machine may look like an outage."""
+            return until("an answer in time",
+                         lambda: (one := numbers(caller, "timed 100", kind, text)) != (NOT_DONE, UNAVAILABLE) and one)
+
+        self.assertEqual(numbers(caller, "timed 0", SUBMIT, "echo 0"), (DONE, OTHER))
+        self.assertEqual(numbers(caller, "timed 0", SUBMIT, "nonsense"), (NOT_DONE, REFUSED))
+        self.assertEqual(numbers(caller, "timed 0", QUERY, "nonsense"), (NOT_DONE, REFUSED))
+        self.assertEqual(hasty(QUERY, "await 0 1"), (NOT_DONE, NOT_YET))
+        service.hold()
+        self.assertEqual(hasty(SUBMIT, "hold 0"), (UNKNOWN, OTHER))
+        service.members[1].crash()
+        self.assertEqual(numbers(caller, "timed 100", QUERY, "await 0 1"), (NOT_DONE, UNAVAILABLE))
+        self.assertEqual(numbers(service.caller(), "timed 100", SUBMIT, "echo 0"), (NOT_DONE, UNAVAILABLE))
 
 
 class Keys(Scene):

@@ -5,6 +5,8 @@ from typing import NamedTuple
 from harness import DIALOGUE, Room, address, member_list, until
 
 DONE, NOT_DONE, UNKNOWN, GIVEN_UP = range(4)
+OTHER, REFUSED, UNAVAILABLE, NOT_YET = range(4)
+SUBMIT, QUERY = 1, 3
 RESULT_LOST, REPLY_LOST = 1, 2
 
 
