@@ -292,6 +292,18 @@ groups:
             Cluster {{ $labels.cluster }}: over 5% of the proposals on node {{ $labels.node }} fail. Check the leader's
             load.
 
+      # Sessions of callers that have crashed are evicted, too, so a few evictions are no fault.
+      - alert: DgraftCallersEvicted
+        expr: >
+          (rate(dgraft_caller_evictions_total[5m]) > 1)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} evicts more than one caller's session a second.
+            Share one caller in each process, and close it.
+
       - alert: DgraftFramesRefused
         expr: >
           (rate(dgraft_refused_frames_total{reason!="REPEATED"}[5m]) > 1)

@@ -98,6 +98,8 @@ tests:
       - {series: 'dgraft_is_leader{node="2"}', values: 0x30}
       - {series: 'dgraft_proposals_total{node="2",outcome="unknown"}', values: 0x30}
       - {series: 'dgraft_proposals_total{node="2",outcome="refused"}', values: 0+100x30}
+      - {series: 'dgraft_caller_evictions_total{node="1"}', values: 0+100x30}
+      - {series: 'dgraft_caller_evictions_total{node="2"}', values: 5000+10x30}
       - {series: 'dgraft_refused_frames_total{node="1",reason="KEY"}', values: 0+600x30}
       - {series: 'dgraft_refused_frames_total{node="2",reason="REPEATED"}', values: 0+600x30}
       - {series: 'dgraft_sync_duration_seconds_bucket{node="1",le="0.25"}', values: 0+90x30}
@@ -118,6 +120,7 @@ tests:
           - {labels: '{alertname="DgraftPeerLags",node="1",peer="2"}', value: 1}
           - {labels: '{alertname="DgraftMemberSilent",node="1",peer="4"}', value: 1}
           - {labels: '{alertname="DgraftProposalsFail",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftCallersEvicted",node="1"}', value: 1}
           - {labels: '{alertname="DgraftFramesRefused",node="1",reason="KEY"}', value: 1}
           - {labels: '{alertname="DgraftSlowSyncs",node="1"}', value: 1}
           - {labels: '{alertname="DgraftSlowCommits",node="1"}', value: 1}

@@ -41,6 +41,7 @@ pub struct Outcome {
     pub delivered: bool,
     pub result_lost: bool,
     pub reply_lost: bool,
+    pub cause: u8,
     pub reply: *mut c_void,
     pub reply_size: usize,
 }
