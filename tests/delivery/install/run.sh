@@ -56,7 +56,7 @@ works() {
         */console) tests/delivery/install/four_consoles.sh "$program" ;;
         */client) PATH=$prefix/bin:$PATH tests/delivery/install/one_client.sh "$program" ;;
         */tickets) tests/delivery/install/three_tickets.sh "$program" ;;
-        */jobs) tests/system/callers/job_queue.py "$program" "${program}_worker" "$prefix/bin/raftctl" ;;
+        */job_queue) tests/system/callers/job_queue.py "$program" "${program}_worker" "$prefix/bin/raftctl" ;;
         */locks) "$program" --check ;;
         */own_loop) tests/delivery/install/three_count.sh "$program" new ;;
         *readme_example | *_counter)
@@ -81,7 +81,7 @@ say 'found by CMake'
 cmake -S tests/delivery/install -B "$work/build" -DCMAKE_PREFIX_PATH="$prefix" -DDGRAFT_EXAMPLES="$work/examples"
 cmake --build "$work/build" -j "$(nproc)"
 works "$work/build"/{c_core,cxx_core,c_node,cxx_node,readme_example,shared_counter,counter,locks,one_thread,sqlite,uv_server}
-works "$work/build"/{console,client,node_counter,tickets,jobs}
+works "$work/build"/{console,client,node_counter,tickets,job_queue}
 
 say 'found by pkg-config'
 [ "$(pkg-config --modversion libdgraft)" = "$(pkg-config --modversion libdgraft_core)" ]

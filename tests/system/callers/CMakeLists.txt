@@ -26,12 +26,12 @@ endforeach()
 set_tests_properties(callers/threads PROPERTIES LABELS threads)
 dgraft_long_tests(10 callers/calls callers/crowd callers/kills)
 
-foreach(name jobs jobs_worker)
+foreach(name job_queue job_queue_worker)
     add_executable(example_${name} ${PROJECT_SOURCE_DIR}/docs/examples/${name}.c)
     target_link_libraries(example_${name} PRIVATE dgraft::node)
 endforeach()
-add_test(NAME callers/job_queue COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_jobs>
-                                        $<TARGET_FILE:example_jobs_worker> $<TARGET_FILE:raftctl>)
+add_test(NAME callers/job_queue COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_job_queue>
+                                        $<TARGET_FILE:example_job_queue_worker> $<TARGET_FILE:raftctl>)
 set_tests_properties(callers/job_queue PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
                      FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
 

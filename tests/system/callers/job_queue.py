@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""job_queue.py JOBS WORKER RAFTCTL: docs/examples/jobs.c loses no job when workers and leaders are killed."""
+"""job_queue.py JOBS WORKER RAFTCTL: docs/examples/job_queue.c loses no job when workers and leaders are killed."""
 import json
 import os
 import subprocess

@@ -1,6 +1,6 @@
-/* A queue of jobs with leases. jobs_worker.c does the jobs, and any caller may add some.
+/* A queue of jobs with leases. job_queue_worker.c does the jobs, and any caller may add some.
  *
- *     ./jobs DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 [KEY_FILE]
+ *     ./job_queue DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 [KEY_FILE]
  *     raftctl submit 'add mail-17 write to Ada' --servers 127.0.0.1:7001
  *
  *     command   add ID TEXT      queues a job, unless one of the last 1,024 has this id
@@ -253,7 +253,7 @@ static bool load(void *state, const void *bytes, size_t size)
 int main(int argc, char **argv)
 {
     static struct queue queue;
-    char why[DGRAFT_REPLICA_WHY_BYTES] = "usage: jobs DIRECTORY NUMBER MEMBERS [KEY_FILE]";
+    char why[DGRAFT_REPLICA_WHY_BYTES] = "usage: job_queue DIRECTORY NUMBER MEMBERS [KEY_FILE]";
     const struct dgraft_replica_options options = {.directory = argv[1],
                                                    .id = argc > 3 ? (unsigned)strtoul(argv[2], NULL, 10) : 0,
                                                    .members = argc > 3 ? argv[3] : NULL,

@@ -1,6 +1,6 @@
-/* A worker of jobs.c. It prints each of its jobs, and finishes it when you press Enter. Give each worker its own name.
+/* A worker of job_queue.c. It prints each job, and finishes it when you press Enter. Give each worker its own name.
  *
- *     ./jobs_worker NAME LEASE_MS 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE]
+ *     ./job_queue_worker NAME LEASE_MS 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE]
  *
  * Choose a lease that outlasts a change of leader, such as 10000. */
 #include <dgraft/caller.h>
@@ -62,7 +62,7 @@ static void do_job(const char *job)
 
 int main(int argc, char **argv)
 {
-    char why[DGRAFT_REPLICA_WHY_BYTES] = "usage: jobs_worker NAME LEASE_MS SERVERS [KEY_FILE]";
+    char why[DGRAFT_REPLICA_WHY_BYTES] = "usage: job_queue_worker NAME LEASE_MS SERVERS [KEY_FILE]";
     pthread_t thread;
     lease_ms = argc > 3 ? strtoul(argv[2], NULL, 10) : 0;
     if (lease_ms > 0) {
