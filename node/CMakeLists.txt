@@ -87,7 +87,7 @@ endforeach()
 # Appends and fragments share the arithmetic of flow control, which is not a public interface.
 target_include_directories(dgraft_node_objects PRIVATE ../wire/fragments/flow)
 target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/history ../storage/names ../storage/room
-                           ../wire/posix) # nor are these
+                           ../wire/posix ../wire/transport/tcp) # nor are these
 set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_DIR}/storage/names"
              "${PROJECT_SOURCE_DIR}/storage/backup" "${PROJECT_SOURCE_DIR}/storage/history") # for its headers
 target_include_directories(dgraft_node_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # remedies.h

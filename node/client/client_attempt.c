@@ -123,6 +123,7 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
     attempt->retry_at_ns = now_ns + attempt->wait_ns + transfer_ns(request);
     attempt->wait_ns = dgraft_min(2 * attempt->wait_ns, CLIENT_WAIT_MAX_NS);
     if (request->server == CLIENT_LEADER) {
+        dgraft_client_search_redial(client, request, now_ns);
         dgraft_client_socket_watch(client, &server->addresses[attempt->address]);
     }
     if (dgraft_client_check_is_due(client, request, now_ns)) {

@@ -154,6 +154,9 @@ bool dgraft_client_repeats(const struct client_request *request);
 /* Returns the ticket for a retry of a caller's command that is in doubt. */
 struct client_ticket dgraft_client_ticket(const struct client_request *request);
 
+/* Returns "tcp://" or "": what another client needs before an address to reach it in the same way. */
+const char *dgraft_client_scheme(const struct client_engine *client);
+
 /* Returns whether any server has answered anything since the client was opened. */
 bool dgraft_client_heard(const struct client_engine *client);
 

@@ -32,6 +32,10 @@ const char *dgraft_client_silence(const struct client_engine *client)
         return "a server runs, but does not answer raftctl: a program on replica.h needs dgraft "
                "0.2 or later, and its option `admin` must not be off";
     }
+    if (client->uses_tcp) {
+        return "is a member running there with udp+tcp:// in `listen`, are the address and any tunnel right, and has "
+               "this client the cluster's key, if there is one?";
+    }
     if (client->keys.current.kind == DGRAFT_KEY_CALLERS) {
         return "is a member running there, is the address right, do firewalls let UDP through, and is this callers' "
                "key made from its key? Members ignore such a key unless they have `accept` or `query`, and dgraft 0.5 "
@@ -207,7 +211,8 @@ static void describe_answers(const struct client_engine *client, const struct cl
 
 static const char *explain_silence(const struct client_engine *client)
 {
-    const bool has_own_text = foreign_server(client) != NULL || client->keys.current.kind == DGRAFT_KEY_CALLERS;
+    const bool has_own_text =
+        foreign_server(client) != NULL || client->uses_tcp || client->keys.current.kind == DGRAFT_KEY_CALLERS;
     if (has_own_text || client->face->silence == NULL) {
         return dgraft_client_silence(client);
     }

@@ -3,6 +3,7 @@
 
 #include "client_engine.h"
 #include "clock.h"
+#include "tcp.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,6 +42,12 @@ static enum dgraft_status open_udp(void *context, struct dgraft_transport **out,
     return dgraft_udp_open(&(struct dgraft_udp_options){.listen = NULL}, out, why, why_bytes);
 }
 
+static enum dgraft_status open_tcp(void *context, struct dgraft_transport **out, char *why, size_t why_bytes)
+{
+    (void)context;
+    return dgraft_tcp_client_open(out, why, why_bytes);
+}
+
 static enum dgraft_status read_key_file(void *context, const char *path, struct dgraft_key *out, char *why,
                                         size_t why_bytes)
 {
@@ -74,6 +81,7 @@ const struct client_host *dgraft_client_system_host(void)
                                               .session_clock = read_boot_time,
                                               .draw = draw_number,
                                               .open_socket = open_udp,
+                                              .open_tcp = open_tcp,
                                               .read_key = read_key_file,
                                               .lasting_path = absolute_path,
                                               .lookup_begin = dgraft_lookup_begin,

@@ -27,6 +27,8 @@ struct client_host {
     bool (*lookup_result)(void *context, const void *lookup, struct name_result *out);
     /* Frees a lookup, whether or not it has ended. */
     void (*lookup_release)(void *context, void *lookup);
+    /* For a client with the scheme tcp://, as dgraft_tcp_client_open. NULL: `open_socket` is used. */
+    enum dgraft_status (*open_tcp)(void *context, struct dgraft_transport **out, char *why, size_t why_bytes);
 };
 
 /* Reads "HOST:PORT" without asking a name server. Returns OK and the address if HOST is numeric; NOT_FOUND if it is a

@@ -1,5 +1,6 @@
 /* Opens and closes a client (client_engine.h). */
 #include "client_state.h"
+#include "tcp_address.h"
 
 #include <dgraft/session_entry.h>
 #include <errno.h>
@@ -9,12 +10,17 @@
 #define SEPARATORS ", \t\r\n\v\f"
 
 /* Copies the item at the beginning of a list. If somebody pasted a list of members, the member's number, "1=", is
- * omitted. An item that is too long is truncated. Returns the list from the next item on. */
-static const char *next_item(const char *list, char *item, size_t item_bytes)
+ * omitted. So is the scheme, which holds for all servers. An item that is too long is truncated. Returns the list from
+ * the next item on. */
+static const char *next_item(struct client_engine *client, const char *list, char *item, size_t item_bytes)
 {
     const size_t digits = strspn(list, "0123456789");
     if (digits > 0 && list[digits] == '=') {
         list += digits + 1;
+    }
+    if (dgraft_after_scheme(list, TCP_SERVERS_SCHEME) != list) {
+        list += strlen(TCP_SERVERS_SCHEME);
+        client->uses_tcp = true;
     }
     const size_t size = strcspn(list, SEPARATORS);
     (void)snprintf(item, item_bytes, "%.*s", (int)(size < item_bytes ? size : item_bytes), list);
@@ -32,7 +38,7 @@ static enum dgraft_status servers_parse(struct client_engine *client, const char
     }
     while (list[0] != '\0') {
         struct dgraft_address address;
-        list = next_item(list, text, sizeof text);
+        list = next_item(client, list, text, sizeof text);
         if (strlen(text) >= DGRAFT_ADDRESS_TEXT_BYTES) {
             (void)snprintf(why, why_bytes, "the address %.40s... is longer than %u characters", text,
                            DGRAFT_ADDRESS_TEXT_BYTES - 1);
@@ -100,6 +106,11 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *config, s
     }
     *out = client;
     return DGRAFT_OK;
+}
+
+const char *dgraft_client_scheme(const struct client_engine *client)
+{
+    return client->uses_tcp ? TCP_SERVERS_SCHEME : "";
 }
 
 void dgraft_client_close(struct client_engine *client)

@@ -113,6 +113,9 @@ bool dgraft_client_search_follow(struct client_engine *client, const struct clie
     forgive_silence(client, answer->leader, index, now_ns);
     dgraft_client_look_up(client, client_server_of(client, request), CLIENT_NAME_DOUBTED_NS, now_ns);
     search->not_leading |= UINT64_C(1) << request->attempt.server;
+    if (client->uses_tcp && client->servers.given_count == 1 && request->attempt.server == 0) {
+        search->missed_leader = true;
+    }
     /* Two servers may name each other until a leader is elected, but then the second one does not lead on. */
     const bool leads_on = is_ready(client, index, now_ns) && (search->not_leading >> index & 1) == 0;
     if (search->target != request->attempt.server) {
@@ -126,11 +129,31 @@ bool dgraft_client_search_follow(struct client_engine *client, const struct clie
     return leads_on;
 }
 
+/* The only given server may be a load balancer, where only a new link leads to another member. The client hangs up when
+ * it needs that server again, so never if it reaches the leader at the leader's own address. */
+void dgraft_client_search_redial(struct client_engine *client, const struct client_request *request,
+                                 dgraft_time_ns now_ns)
+{
+    if (!client->search.missed_leader || request->attempt.server != 0) {
+        return;
+    }
+    client->search.missed_leader = false;
+    dgraft_client_socket_hang_up(client, &client->servers.items[0].addresses[request->attempt.address]);
+    for (unsigned i = 0; i < client->request_count; i++) {
+        struct client_request *other = client->requests[i];
+        if (other->attempt.server == 0 && other->attempt.state != ATTEMPT_IDLE) {
+            dgraft_client_attempt_abandon(other);
+            dgraft_client_attempt_restart(other, now_ns);
+        }
+    }
+}
+
 int dgraft_client_search_end(struct client_engine *client, const struct dgraft_address *source)
 {
     const int index = dgraft_client_server_at(client, source);
     client->search.not_leading = 0;
     client->search.forgiven = 0;
+    client->search.missed_leader = client->search.missed_leader && index != 0;
     if (client->mode == CLIENT_LASTING) {
         client->search.last_in_order = client->servers.count - 1; /* the given servers come next */
     }

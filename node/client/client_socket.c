@@ -32,7 +32,8 @@ static enum dgraft_status open_layers(const struct client_engine *client, struct
         (void)snprintf(why, why_bytes, "the system gives no random numbers: %s", strerror(errno));
         return DGRAFT_STATUS_IO;
     }
-    enum dgraft_status status = host->open_socket(host->context, &top, why, why_bytes);
+    enum dgraft_status status = (client->uses_tcp && host->open_tcp != NULL ? host->open_tcp : host->open_socket)(
+        host->context, &top, why, why_bytes);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -164,6 +165,13 @@ void dgraft_client_socket_watch(struct client_engine *client, const struct dgraf
     if (ops->peer_add(socket->transport, WATCHED, text) == DGRAFT_OK) {
         socket->watched = *address;
     }
+}
+
+void dgraft_client_socket_hang_up(struct client_engine *client, const struct dgraft_address *address)
+{
+    dgraft_client_socket_watch(client, address);
+    client->socket.transport->ops->peer_remove(client->socket.transport, WATCHED);
+    client->socket.watched.size = 0;
 }
 
 bool dgraft_client_socket_sees_closed_port(struct client_engine *client)

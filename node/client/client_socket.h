@@ -50,6 +50,9 @@ void dgraft_client_socket_receive(struct client_engine *client, dgraft_time_ns n
 void dgraft_client_socket_watch(struct client_engine *client, const struct dgraft_address *address);
 bool dgraft_client_socket_sees_closed_port(struct client_engine *client);
 
+/* Ends the TCP link to an address. The next datagram makes a new one. */
+void dgraft_client_socket_hang_up(struct client_engine *client, const struct dgraft_address *address);
+
 /* If the answer to a lasting client's attempt is late, sends a datagram to that port. Returns when that is due. */
 dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, const struct client_attempt *attempt,
                                               dgraft_time_ns now_ns);

@@ -27,6 +27,7 @@ struct client_search {
     unsigned target;        /* the server that is believed to lead */
     unsigned last_in_order; /* the last server that was asked because it was next, not because another named it */
     uint64_t not_leading;   /* a bit for each server that has said since then that it does not lead */
+    bool missed_leader;     /* by TCP: the link to the only given server has led to another member */
     struct client_leader leader;
     dgraft_node_id forgiven; /* its silence was excused, and no answer has named another leader, or none, since */
 };
@@ -54,6 +55,7 @@ struct client_engine {
     unsigned request_count;
     unsigned waiter_count; /* among these */
     int interrupt;         /* an eventfd that ends the wait of a turn; -1: none */
+    bool uses_tcp;         /* for all servers, also those that others name */
     bool status_refused;   /* by some server: its program does not answer raftctl */
     bool was_declined;     /* some server takes no calls, and names no leader: its status must show the others */
 };
@@ -191,6 +193,10 @@ bool dgraft_client_search_return(struct client_engine *client, dgraft_time_ns no
 /* Takes NOT_LEADER. Returns whether that names a server which can be asked at once. */
 bool dgraft_client_search_follow(struct client_engine *client, const struct client_request *request,
                                  const struct dgraft_client_answer *answer, dgraft_time_ns now_ns);
+
+/* Call it before an attempt for the leader is sent: takes a new link to its server if that may lead to another member. */
+void dgraft_client_search_redial(struct client_engine *client, const struct client_request *request,
+                                 dgraft_time_ns now_ns);
 
 /* Notes that the leader has answered from there, even if others were asked since. Returns its server; -1: none. */
 int dgraft_client_search_end(struct client_engine *client, const struct dgraft_address *source);

@@ -3,6 +3,7 @@
 #include "node_private.h"
 #include "replica_save.h"
 #include "replica_top.h"
+#include "tcp_address.h"
 
 #include <remedies.h>
 #include <stdio.h>
@@ -74,8 +75,10 @@ const char *dgraft_replica_options_fault(const struct dgraft_replica_options *op
 static bool take_options(struct dgraft_replica *replica, const struct dgraft_replica_options *options,
                          struct dgraft_why *why)
 {
-    char standard[DGRAFT_LISTEN_BYTES];
-    const char *listen = options->listen;
+    char standard[sizeof TCP_LISTEN_SCHEME + DGRAFT_LISTEN_BYTES];
+    const bool has_address = options->listen != NULL && strcmp(options->listen, TCP_LISTEN_SCHEME) != 0;
+    char *address = stpcpy(standard, options->listen != NULL ? TCP_LISTEN_SCHEME : "");
+    (void)snprintf(address, DGRAFT_LISTEN_BYTES, "127.0.0.1:0"); /* without `members`, nobody needs to reach it */
     const char *fault = dgraft_replica_options_fault(options);
     if (fault != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", fault);
@@ -98,15 +101,14 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
             return false;
         }
         replica->list_sum = dgraft_members_checksum(replica->list);
-        if (listen == NULL) {
-            (void)dgraft_listen_default(replica->list, replica->id, standard);
-            listen = standard;
+        if (!has_address) {
+            (void)dgraft_listen_default(replica->list, replica->id, address);
         }
     }
     replica->program = *options;
     (void)snprintf(replica->name, sizeof replica->name, "%s", options->program != NULL ? options->program : "");
     replica->program.directory = strdup(options->directory);
-    replica->program.listen = strdup(listen != NULL ? listen : "127.0.0.1:0"); /* no other member needs to reach it */
+    replica->program.listen = strdup(has_address ? options->listen : standard);
     replica->program.flight_path = options->flight_path != NULL ? strdup(options->flight_path) : NULL;
     if (replica->program.directory == NULL || replica->program.listen == NULL ||
         !dgraft_replica_place_mark(replica, replica->extras.system->fs, options->directory) ||

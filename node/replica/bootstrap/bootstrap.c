@@ -6,6 +6,7 @@
 #include "node_format.h"
 #include "node_private.h"
 #include "replica_state.h"
+#include "tcp_address.h"
 #include "time_units.h"
 
 #include <remedies.h>
@@ -88,7 +89,7 @@ static bool may_wait(const struct dgraft_replica *replica, struct deadline *dead
 static bool await_own_name(const struct dgraft_replica *replica, struct deadline *deadline, struct dgraft_why *why)
 {
     struct bootstrap_name name;
-    dgraft_bootstrap_name_init(&name, replica->program.listen);
+    dgraft_bootstrap_name_init(&name, dgraft_after_scheme(replica->program.listen, TCP_LISTEN_SCHEME));
     (void)dgraft_bootstrap_name_refresh(&name, read_clock(replica));
     while (name.result.status == DGRAFT_STATUS_NOT_FOUND) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,

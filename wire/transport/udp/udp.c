@@ -157,7 +157,7 @@ static bool udp_peer_address(const struct dgraft_transport *transport, dgraft_no
 static int udp_descriptor(const struct dgraft_transport *transport)
 {
     const struct dgraft_udp *udp = dgraft_udp_of_const(transport);
-    return udp->group.either >= 0 ? udp->group.either : udp->descriptor;
+    return udp->tcp != NULL ? dgraft_tcp_server_descriptor(udp->tcp) : dgraft_udp_sockets_descriptor(udp);
 }
 
 static void udp_local_address(const struct dgraft_transport *transport, char *text, size_t text_bytes)
@@ -181,6 +181,9 @@ static void udp_stats(const struct dgraft_transport *transport, struct dgraft_tr
     stats->majority_trip_ns = dgraft_udp_majority_trip(udp);
     stats->unresolved = dgraft_udp_names_unresolved(udp->names);
     stats->probes = udp->serves;
+    if (udp->tcp != NULL) {
+        dgraft_tcp_server_count(udp->tcp, stats);
+    }
 }
 
 void dgraft_udp_close_sockets(struct dgraft_transport *transport)
@@ -191,12 +194,18 @@ void dgraft_udp_close_sockets(struct dgraft_transport *transport)
         udp->descriptor = -1;
     }
     dgraft_udp_group_close(&udp->group);
+    if (udp->tcp != NULL) {
+        dgraft_tcp_server_close_sockets(udp->tcp);
+    }
 }
 
 static void udp_close(struct dgraft_transport *transport)
 {
     struct dgraft_udp *udp = dgraft_udp_of(transport);
     dgraft_udp_close_sockets(transport);
+    if (udp->tcp != NULL) {
+        dgraft_tcp_server_free(udp->tcp);
+    }
     free(udp->listen_name);
     dgraft_udp_names_close(udp->names);
     dgraft_udp_inbox_close(&udp->in);
@@ -309,6 +318,14 @@ static enum dgraft_status client_open(struct dgraft_udp *udp, char *why, size_t 
     return socket_failed("", why, why_bytes);
 }
 
+static enum dgraft_status accept_tcp(struct dgraft_udp *udp, const char *listen, char *why, size_t why_bytes)
+{
+    char port[100];
+    (void)snprintf(port, sizeof port, "%.70s (TCP)", listen);
+    udp->tcp = dgraft_tcp_server_open(udp->descriptor, dgraft_udp_sockets_descriptor(udp));
+    return udp->tcp != NULL ? DGRAFT_OK : bind_failed(port, why, why_bytes);
+}
+
 enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, struct dgraft_transport **out, char *why,
                                    size_t why_bytes)
 {
@@ -316,6 +333,14 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
     if (datagram > UDP_DATAGRAM_BYTES_MAX) {
         snprintf(why, why_bytes, "a datagram of %zu bytes is too large: at most %u", datagram, UDP_DATAGRAM_BYTES_MAX);
         return DGRAFT_STATUS_CONFIG;
+    }
+    const char *listen = options->listen != NULL ? dgraft_after_scheme(options->listen, TCP_LISTEN_SCHEME) : NULL;
+    if (listen != NULL && dgraft_after_scheme(listen, TCP_SERVERS_SCHEME) != listen) {
+        snprintf(why, why_bytes,
+                 "cannot listen at %.80s: members need UDP between them; write " TCP_LISTEN_SCHEME
+                 " to accept clients by TCP, too",
+                 listen);
+        return DGRAFT_STATUS_ADDRESS;
     }
     struct dgraft_udp *udp = sparse_calloc(1, sizeof *udp);
     uint8_t *arena = sparse_malloc(UDP_SEND_ARENA_BYTES);
@@ -326,7 +351,7 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
         return DGRAFT_STATUS_NO_MEMORY;
     }
     enum dgraft_status status =
-        options->listen != NULL ? listen_open(udp, options->listen, why, why_bytes) : client_open(udp, why, why_bytes);
+        listen != NULL ? listen_open(udp, listen, why, why_bytes) : client_open(udp, why, why_bytes);
     if (status != DGRAFT_OK) {
         dgraft_udp_inbox_close(&udp->in);
         free(udp);
@@ -345,6 +370,9 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
     dgraft_udp_options_set(udp, options->receive_buffer_bytes, options->send_buffer_bytes);
     if (options->multicast != NULL) {
         status = dgraft_udp_group_open(udp, options->multicast, udp->stats.receive_buffer_bytes, why, why_bytes);
+    }
+    if (status == DGRAFT_OK && listen != options->listen) {
+        status = accept_tcp(udp, listen, why, why_bytes);
     }
     if (status != DGRAFT_OK) {
         udp_close(&udp->transport);

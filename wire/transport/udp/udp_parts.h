@@ -9,6 +9,7 @@
 #define DGRAFT_UDP_PARTS_H
 
 #include "pieces.h"
+#include "tcp.h"
 #include "udp_names.h"
 
 #include <dgraft/transport.h>
@@ -182,6 +183,7 @@ struct dgraft_udp {
     dgraft_time_ns path_sent_ns[2];
     struct dgraft_udp_port_probe port_probe;
     struct dgraft_udp_group group;
+    struct tcp_server *tcp; /* NULL: clients come by UDP only */
     struct dgraft_transport_stats stats;
     struct dgraft_udp_outbox out;
     struct dgraft_udp_inbox in;
@@ -196,6 +198,12 @@ static inline struct dgraft_udp *dgraft_udp_of(struct dgraft_transport *transpor
 static inline const struct dgraft_udp *dgraft_udp_of_const(const struct dgraft_transport *transport)
 {
     return (const struct dgraft_udp *)(const void *)transport;
+}
+
+/* Returns the descriptor that polls readable when a datagram has arrived by UDP. */
+static inline int dgraft_udp_sockets_descriptor(const struct dgraft_udp *udp)
+{
+    return udp->group.either >= 0 ? udp->group.either : udp->descriptor;
 }
 
 enum dgraft_udp_port { DGRAFT_UDP_PORT_ANY = 1, DGRAFT_UDP_PORT_GIVEN = 2 };

@@ -257,5 +257,8 @@ size_t dgraft_udp_receive(struct dgraft_transport *transport, struct dgraft_data
     if (udp->errors_wait) {
         dgraft_udp_errors_take(udp);
     }
+    if (udp->tcp != NULL && taken < count) { /* the members come first */
+        taken += dgraft_tcp_server_receive(udp->tcp, out + taken, count - taken);
+    }
     return taken;
 }

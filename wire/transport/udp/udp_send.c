@@ -250,6 +250,9 @@ void dgraft_udp_flush(struct dgraft_transport *transport)
 {
     struct dgraft_udp *udp = dgraft_udp_of(transport);
     hand_over_all(udp);
+    if (udp->tcp != NULL) {
+        dgraft_tcp_server_flush(udp->tcp);
+    }
     udp->watch.markers = 0;
     dgraft_udp_names_take(udp);
     dgraft_udp_paths_probe(udp);
@@ -391,6 +394,10 @@ enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const str
     /* Datagrams that were made for peers before a path became narrower are still sent. */
     if (datagram > (udp->follows_paths ? UDP_DATAGRAM_BYTES_MAX : transport->datagram_bytes_max)) {
         return DGRAFT_STATUS_TOO_LARGE;
+    }
+    if (udp->tcp != NULL && outgoing->to == 0 && dgraft_tcp_tag(&outgoing->address) != 0) {
+        dgraft_tcp_server_send(udp->tcp, outgoing);
+        return DGRAFT_OK;
     }
     struct receivers list;
     receivers_of(udp, outgoing, datagram, &list);

@@ -358,8 +358,9 @@ void world_end(void)
 
 void open_client(const char *servers, dgraft_time_ns timeout_ns, enum client_mode life)
 {
-    static const struct client_host host = {NULL,     read_clock, read_clock,   draw_number,   open_socket,
-                                            read_key, copy_path,  begin_lookup, lookup_result, release_lookup};
+    static const struct client_host host = {NULL,          read_clock,     read_clock, draw_number,
+                                            open_socket,   read_key,       copy_path,  begin_lookup,
+                                            lookup_result, release_lookup, NULL};
     const struct client_config options = {servers,   world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &host,
                                           world.face};
     char why[CLIENT_WHY_BYTES] = "";
