@@ -1,5 +1,5 @@
 /* Sends a request's attempts, and decides when and where the next one goes (client_attempt.h). Only this file changes
- * an attempt's state, and what is known about earlier ones. */
+ * an attempt's state. */
 #include "client_state.h"
 
 #include "min_max.h"

@@ -2,7 +2,7 @@
  *
  * A cluster with the same name and members accepts the client's requests, and its nodes may be at the addresses that
  * the client's cluster names, as behind forwarded ports. So a request for the leader goes only to an address at which the
- * own cluster has answered. Any other address is *checked* first: the try asks for the status there, and the request
+ * client's cluster has answered. Any other address is *checked* first: the attempt asks for the status there, and the request
  * follows if that belongs to the client's cluster (client_cluster.h). Otherwise the server counts as silent. */
 #include "client_state.h"
 #include "time_units.h"

@@ -1,4 +1,4 @@
-/* Tells a client's own cluster from others (client_cluster.h). The decoder has checked that an answer's `from` is an id. */
+/* Tells a client's cluster from others (client_cluster.h). The decoder has checked that an answer's `from` is an id. */
 #include "client_cluster.h"
 
 static bool is_same_disk(const struct client_cluster *cluster, dgraft_node_id node, uint64_t disk)

@@ -1,4 +1,4 @@
-/* Tells a client's own cluster from others.
+/* Tells a client's cluster from others.
  *
  * Every answer names a cluster's number, a node and that node's disk id. Two clusters have the same number if they were
  * formatted with the same name and members, so the client also remembers disk ids. A node with another disk than the
@@ -21,7 +21,7 @@ struct client_cluster {
 /* Makes the sender's cluster the client's own, unless it has one. */
 void dgraft_client_cluster_meet(struct client_cluster *cluster, const struct dgraft_frame_header *sender);
 
-/* Returns whether an answer comes from the client's own cluster. */
+/* Returns whether an answer comes from the client's cluster. */
 bool dgraft_client_cluster_has(const struct client_cluster *cluster, const struct dgraft_frame_header *sender);
 
 /* Returns whether the sender's disk is a known one. */

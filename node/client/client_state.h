@@ -222,7 +222,7 @@ void dgraft_client_expire(struct client_engine *client, struct client_request *r
 
 /* client_check.c */
 
-/* Returns whether the server of this try must show its status before it gets the request. */
+/* Returns whether the server of this attempt must show its status before it gets the request. */
 bool dgraft_client_check_is_due(const struct client_engine *client, const struct client_request *request,
                                 dgraft_time_ns now_ns);
 

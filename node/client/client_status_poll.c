@@ -15,7 +15,7 @@
 #define BUSY_NS          (5 * NS_PER_MS)
 #define MISSING_NS       (200 * NS_PER_MS)   /* the leader counts as missing after this */
 #define ABANDON_NS       (10000 * NS_PER_MS) /* and its cluster may be left after this */
-#define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's own cluster has to answer a status poll */
+#define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
 #define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
 #define NAME_STALE_NS    (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
 
