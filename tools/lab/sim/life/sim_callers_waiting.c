@@ -50,11 +50,13 @@ void sim_callers_check_waiter(struct sim_life_world *world, const struct sim_cal
 }
 
 /* A leader that keeps a question sends the answer unasked. That holds for certain only if the question is younger than
- * the faults and the leader's term, and if the answer needs no fragments. */
+ * the faults and the leader's term, and if the answer needs no fragments. After an attempt without an answer the caller
+ * may have a new socket, and a late request from the old one leaves the leader with that address. */
 static uint64_t allowed_ns(const struct sim_callers *callers, const struct sim_callers_call *call)
 {
-    const bool is_kept = call->ask.attempt.state == ATTEMPT_POSTPONED && call->begun_ns > callers->calm_since_ns &&
-                         call->size <= CALLER_WAITER_BYTES_MAX && call->reply_bytes < SIM_LIFE_DATAGRAM_BYTES / 2;
+    const bool is_kept = call->ask.attempt.state == ATTEMPT_POSTPONED && !call->ask.may_be_done &&
+                         call->begun_ns > callers->calm_since_ns && call->size <= CALLER_WAITER_BYTES_MAX &&
+                         call->reply_bytes < SIM_LIFE_DATAGRAM_BYTES / 2;
     return is_kept ? PROMPT_NS : LATE_NS;
 }
 
