@@ -9,11 +9,12 @@ DGRAFT_BUILD_PACKAGES=(gcc libc6-dev make cmake pkg-config libxxhash-dev libisal
 DGRAFT_PACKAGING_PACKAGES=(dpkg-dev file python3)
 
 # To test, besides: Criterion, a C++ compiler for the headers, clang with libFuzzer, the formatter, linters, nm and size,
-# Python and pip; Wireshark without its windows, ip, nft, jq, xz, bzip2 and zstd; SQLite's shell; LMDB; LevelDB; libuv.
+# Python and pip; Wireshark without its windows, ip, nft, jq, xz, bzip2 and zstd; SQLite's shell; LMDB; LevelDB; libuv;
+# socat and haproxy.
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_TEST_PACKAGES=("${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev g++ clang libclang-rt-dev clang-format-19 clang-tidy cppcheck binutils python3 ccache
     ninja-build shellcheck flake8 mypy tshark iproute2 nftables jq xz-utils bzip2 zstd sqlite3 libuv1-dev liblmdb-dev libleveldb-dev
-    python3-venv python3-pip python3-setuptools python3-wheel python3-build python3-gevent)
+    python3-venv python3-pip python3-setuptools python3-wheel python3-build python3-gevent socat haproxy)
 
 # To fuzz: clang with libFuzzer in place of gcc, which comes first above, and llvm for the names in stack traces.
 # shellcheck disable=SC2034 # used by tests/fuzz/run
@@ -30,6 +31,10 @@ DGRAFT_WEB_PACKAGES=(chromium prometheus)
 # Only for `tests/run sqlite-long`.
 # shellcheck disable=SC2034 # used by tests/run
 DGRAFT_SQLITE_PACKAGES=(python3-django gunicorn subversion php-cli php-sqlite3 pdns-server pdns-backend-sqlite3)
+
+# Only for `tests/run tunnels-long`. Debian starts an SSH server when it installs one.
+# shellcheck disable=SC2034 # used by tests/run
+DGRAFT_TUNNEL_PACKAGES=(openssh-client openssh-server)
 
 # Only for `tests/run containers`.
 # shellcheck disable=SC2034 # used by tests/run

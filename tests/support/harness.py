@@ -68,16 +68,20 @@ def run(*command, code=0, **options):
     return done.stdout
 
 
-def use_own_mounts():
-    """Starts the script again in a mount namespace of its own. Where that is not permitted, the test is skipped."""
-    if os.environ.get("DGRAFT_OWN_MOUNTS") == str(os.getpid()):
+def use_own_namespace(kind, *probe):
+    """Starts the script again in a namespace of its own. If the command `probe` fails there, the test is skipped."""
+    variable = f"DGRAFT_OWN_{kind.upper()}"
+    if os.environ.get(variable) == str(os.getpid()):
         return
-    unshare = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--user", "--map-root-user"])]
-    if why := run(*unshare, "mount", "-t", "tmpfs", "none", tempfile.gettempdir(), code=None):
-        print("this needs a mount namespace of its own:", why.splitlines()[0])
+    unshare = ["unshare", f"--{kind}", *([] if os.geteuid() == 0 else ["--user", "--map-root-user"])]
+    if why := run(*unshare, *probe, code=None):
+        print(f"this needs a {kind} namespace of its own:", why.splitlines()[0])
         sys.exit(77)
-    os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv],
-               {**os.environ, "DGRAFT_OWN_MOUNTS": str(os.getpid())})
+    os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv], {**os.environ, variable: str(os.getpid())})
+
+
+def use_own_mounts():
+    use_own_namespace("mount", "mount", "-t", "tmpfs", "none", tempfile.gettempdir())
 
 
 @contextlib.contextmanager

@@ -1,7 +1,7 @@
 /* A member that counts callers' commands (messages.h). With BEFORE_CALLERS it builds against dgraft 0.4.0.
  *
  *     caller_service directory=D [id=N members=LIST key=FILE program=NAME election=MS admin=2 commit=FILE
- *                                 without=accept,query version=N nap=MS]
+ *                                 without=accept,query version=N nap=MS listen=ADDRESS]
  *
  * It answers each line of its input with one line:
  *
@@ -197,6 +197,7 @@ int main(int count, char **arguments)
     struct dgraft_replica_options options = {.directory = option_of(arguments, "directory"),
                                              .members = option_of(arguments, "members"),
                                              .id = number_option_of(arguments, "id"),
+                                             .listen = option_of(arguments, "listen"),
                                              .apply = apply,
                                              .log = print_line,
                                              .key_file = option_of(arguments, "key"),

@@ -5,7 +5,11 @@
  *
  * The second form measures questions that wait, and ends by killing the leader. Each line begins with a figure's name.
  *
- *     caller_speed waiters SERVICE_SERVERS LEADER_PID */
+ *     caller_speed waiters SERVICE_SERVERS LEADER_PID
+ *
+ * The third compares a caller by TCP with one by UDP.
+ *
+ *     caller_speed tcp SERVICE_SERVERS THREADS KEY_FILE */
 #include "messages.h"
 
 #include <dgraft/caller.h>
@@ -21,6 +25,7 @@ enum { WAITERS = 1000, WAITERS_CALLERS = 4, WAKINGS = 201, SETTLE_MS = 300, IDLE
 static uint8_t *command;
 static atomic_uint begun;
 static uint64_t end_ms;
+static const char *key_file;
 
 static void *put_until_end(void *kv)
 {
@@ -63,7 +68,7 @@ static double run_threads(void *(*work)(void *), void *client, unsigned count)
 static struct dgraft_caller *open_caller(const char *servers)
 {
     char why[DGRAFT_REPLICA_WHY_BYTES];
-    const struct dgraft_caller_options options = {.servers = servers, .timeout_ms = 60000};
+    const struct dgraft_caller_options options = {.servers = servers, .key_file = key_file, .timeout_ms = 60000};
     struct dgraft_caller *caller = dgraft_caller_open(&options, why, sizeof why);
     CHECK(caller != NULL, "%s", why);
     return caller;
@@ -159,12 +164,35 @@ static void measure_waiters(const char *servers, pid_t leader)
     dgraft_caller_close(caller);
 }
 
+static void compare_tcp(const char *servers, unsigned threads)
+{
+    char by_tcp[200];
+    CHECK(threads >= 1 && threads <= THREADS_MAX, "usage: caller_speed tcp SERVICE_SERVERS THREADS KEY_FILE");
+    (void)snprintf(by_tcp, sizeof by_tcp, "tcp://%s", servers);
+    struct dgraft_caller *callers[2] = {open_caller(by_tcp), open_caller(servers)};
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        double rates[2];
+        for (unsigned nth = round; nth < round + 2; nth++) {
+            rates[nth % 2] = run_threads(submit_until_end, callers[nth % 2], threads);
+        }
+        (void)printf("%.0f %.0f\n", rates[0], rates[1]);
+    }
+    dgraft_caller_close(callers[0]);
+    dgraft_caller_close(callers[1]);
+}
+
 int main(int count, char **words)
 {
     command = make_pattern(KEY_BYTES + VALUE_BYTES);
     memcpy(command, "echo 0", sizeof "echo 0");
     if (count == 4 && strcmp(words[1], "waiters") == 0) {
         measure_waiters(words[2], (pid_t)strtol(words[3], NULL, 10));
+        free(command);
+        return 0;
+    }
+    if (count == 5 && strcmp(words[1], "tcp") == 0) {
+        key_file = words[4];
+        compare_tcp(words[2], (unsigned)strtoul(words[3], NULL, 10));
         free(command);
         return 0;
     }

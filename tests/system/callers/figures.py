@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""figures.py BUILD [waiters]: measures a caller's rate against that of kv.h, and its wait after the leader is killed.
+"""figures.py BUILD [MODE]: measures a caller's rate against that of kv.h, and its wait after the leader is killed.
 
-With `waiters` it measures questions that wait instead.
+With `waiters` it measures questions that wait instead, and with `tcp` a caller by TCP against one by UDP.
 All clusters have three members on loopback, with their directories under $TMPDIR.
 """
 import sys
@@ -10,7 +10,7 @@ from pathlib import Path
 from statistics import median
 
 from harness import Nodes, run
-from service import Service
+from service import Service, call
 
 KILLS = 21
 
@@ -67,15 +67,45 @@ def measure_waiters(programs):
           f"{figures['failed'][0][0]:.0f} calls failed")
 
 
+def compare_tcp(programs):
+    def keyed(election):
+        service = Service(programs / "caller_service", programs / "caller_client", election=election,
+                          key="key.cluster", listen="udp+tcp://")
+        run(programs / "caller_keys", "make", "key", cwd=service.directory)
+        return service
+
+    with keyed(2000) as service:
+        service.start_all()
+        for threads in 1, 256:
+            lines = run(programs / "caller_speed", "tcp", service.servers, threads, service.directory / "key.callers")
+            tcp, udp = zip(*(map(float, line.split()) for line in lines.splitlines()))
+            ratios = [one / other for one, other in zip(tcp, udp)]
+            print(f"{threads} threads: TCP {median(tcp):.0f}/s, UDP {median(udp):.0f}/s; "
+                  f"median ratio {median(ratios):.2f}, from {min(ratios):.2f} to {max(ratios):.2f}", flush=True)
+    with keyed(None) as service:
+        service.start_all()
+        waits = {"tcp://": [], "": []}
+        for scheme in [*waits] * KILLS:
+            with service.caller(servers=scheme + service.servers, key="key.callers") as caller:
+                call(caller, "submit 0 echo 0")
+                waits[scheme].append(service.time_failover(caller, worker=sum(map(len, waits.values()))))
+            time.sleep(0.5)
+        tcp_ms, udp_ms = map(median, waits.values())
+        print(f"median wait after {KILLS} kills of the leader each: TCP {tcp_ms:.1f} ms, UDP {udp_ms:.1f} ms; "
+              f"ratio {tcp_ms / udp_ms:.2f}")
+
+
 def main(folder, mode=None):
     build = Path(folder).absolute()
-    run("cmake", "--build", build, "--target", "raftd", "raftctl", "caller_service", "caller_client", "caller_speed")
+    run("cmake", "--build", build, "--target", "raftd", "raftctl", "callers_programs", "caller_speed")
     if mode == "waiters":
         measure_waiters(build / "tests/system/callers")
+    elif mode == "tcp":
+        compare_tcp(build / "tests/system/callers")
     else:
         compare_rates(build, build / "tests/system/callers")
         measure_failover(build / "tests/system/callers")
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 2 or sys.argv[2:] == ["waiters"] else __doc__)
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 2 or sys.argv[2:] in (["waiters"], ["tcp"]) else __doc__)

@@ -81,7 +81,7 @@ class Service(Room):
         """Returns the different pairs of total and faults among the members that run."""
         return {numbers(member, "tally") for member in self.members.values() if member.poll() is None}
 
-    def time_failover(self, caller):
+    def time_failover(self, caller, worker=0):
         """Kills and restarts the leader while one thread submits. Returns the longest call in ms."""
         def await_commands():
             goal = int(caller.ask("done")) + 5
@@ -89,7 +89,7 @@ class Service(Room):
 
         leader = self.leader()
         self.tallies()
-        caller.ask("load 0 1 0")
+        caller.ask("load", worker, 1, 0)
         await_commands()
         self.members[leader].crash()
         await_commands()
