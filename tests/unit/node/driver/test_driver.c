@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
+#include <tcp_address.h>
 
 static struct {
     uint8_t applied[1 << 16]; /* payloads, one after the other */
@@ -676,6 +677,27 @@ Test(driver, accepts_clients_and_peers_only_at_their_own_endpoints)
     dgraft_driver_status(endpoints.alone.driver, &status);
     cr_assert_eq(status.client_transport.received_datagrams, 2);
     cr_assert_eq(status.transport.received_datagrams, 2);
+    close_endpoints(&endpoints);
+}
+
+Test(driver, refuses_a_members_frame_that_comes_by_tcp)
+{
+    static struct endpoints endpoints;
+    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+    struct dgraft_address source;
+    struct dgraft_address door;
+    char why[80];
+    open_endpoints(&endpoints);
+    const size_t size = peer_frame(&endpoints, 1, head);
+    dgraft_memory_address("127.0.0.1:7001", &door);
+    cr_assert_eq(dgraft_udp_resolve("127.0.0.1:7002", &source, why, sizeof why), DGRAFT_OK);
+    for (uint8_t tag = 0; tag < 2; tag++) {
+        source.bytes[dgraft_tcp_tag_offset(&source)] = tag;
+        dgraft_memory_hub_inject(endpoints.alone.hub, &source, &door, head, size);
+        lone_run(&endpoints.alone, 1);
+        cr_assert_eq(refused_senders(&endpoints), tag);
+        cr_assert_eq(endpoints.alone.driver->counts.frames_received, 1);
+    }
     close_endpoints(&endpoints);
 }
 

@@ -1,0 +1,354 @@
+/* Links over loopback. The other end is a plain socket, and the test holds the clock. */
+#include "tcp_links.h"
+#include "udp_ends.h"
+
+#include <errno.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define KNOWN_MAX 25u /* with FILES descriptors */
+#define FILES     100u
+#define MIB       ((size_t)1024 * 1024)
+
+static struct dgraft_transport *member;
+
+static void hold_clocks(void)
+{
+    hold_rounds();
+    clock_hold(CLOCK_MONOTONIC);
+}
+
+static void close_member(void)
+{
+    if (member != NULL) {
+        member->ops->close(member);
+    }
+}
+
+TestSuite(tcp, .init = hold_clocks, .fini = close_member);
+
+/* Returns the previous limit. */
+static rlim_t limit_files(rlim_t count)
+{
+    struct rlimit limit;
+    cr_assert_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    const rlim_t before = limit.rlim_cur;
+    limit.rlim_cur = count;
+    cr_assert_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    return before;
+}
+
+static void open_member(rlim_t files)
+{
+    const rlim_t before = limit_files(files);
+    member = open_at("udp+tcp://127.0.0.1:0", 0, 0);
+    (void)limit_files(before);
+}
+
+static struct dgraft_address member_address(void)
+{
+    struct dgraft_address address;
+    char text[80];
+    char why[80];
+    member->ops->local_address(member, text, sizeof text);
+    cr_assert_eq(dgraft_udp_resolve(text, &address, why, sizeof why), DGRAFT_OK, "%s", why);
+    return address;
+}
+
+static bool is_readable(int descriptor, int wait_ms)
+{
+    return poll(&(struct pollfd){.fd = descriptor, .events = POLLIN}, 1, wait_ms) == 1;
+}
+
+/* Returns -1 if the connection is refused. */
+static int connect_plain(void)
+{
+    struct sockaddr_in to;
+    memcpy(&to, member_address().bytes, sizeof to);
+    int plain = socket(AF_INET, SOCK_STREAM, 0);
+    cr_assert_geq(plain, 0);
+    if (connect(plain, (struct sockaddr *)&to, sizeof to) != 0) {
+        cr_assert_eq(errno, ECONNREFUSED);
+        dgraft_tcp_close(&plain);
+    }
+    return plain;
+}
+
+/* Lets the member work until the socket has news. The member must hand out nothing. */
+static void serve_until_readable(int plain)
+{
+    for (int tries = 0; !is_readable(plain, tries > 0); tries++) {
+        cr_assert_lt(tries, HANG_MS);
+        expect_nothing(member);
+    }
+}
+
+static void expect_greeting(int plain)
+{
+    char bytes[TCP_ITEM_HEAD_BYTES];
+    serve_until_readable(plain);
+    cr_assert_eq(recv(plain, bytes, sizeof bytes, MSG_WAITALL), (ssize_t)sizeof bytes);
+    cr_assert_arr_eq(bytes, "dgst\0\0\0\0", sizeof bytes);
+}
+
+static int dial(void)
+{
+    const int plain = connect_plain();
+    expect_greeting(plain);
+    clock_advance_ms(CLOCK_MONOTONIC, 1); /* so that one link is the oldest */
+    return plain;
+}
+
+static void write_plain(int plain, const void *bytes, size_t size)
+{
+    cr_assert_eq(send(plain, bytes, size, MSG_NOSIGNAL), (ssize_t)size);
+}
+
+static void expect_end(int plain)
+{
+    char byte;
+    serve_until_readable(plain);
+    cr_assert_leq(recv(plain, &byte, 1, 0), 0);
+    (void)close(plain);
+}
+
+static void send_to(struct dgraft_transport *transport, struct dgraft_address to, const void *bytes, size_t size)
+{
+    const struct iovec piece = {(void *)(uintptr_t)bytes, size};
+    const struct dgraft_outgoing outgoing = {
+        .address = to, .pieces = &piece, .piece_count = 1, .segment_bytes = TCP_CLIENT_BYTES};
+    cr_assert_eq(transport->ops->send(transport, &outgoing), DGRAFT_OK);
+}
+
+static struct dgraft_address take_source(void)
+{
+    const struct dgraft_datagram datagram = take_one(member);
+    dgraft_buffer_release(datagram.buffer);
+    return datagram.source;
+}
+
+static const char ping[16] = "dgst\4\0\0\0ping\0\0\0";
+
+/* Sends a datagram, and has it answered. That makes the link known. Returns its source. */
+static struct dgraft_address exchange(int plain)
+{
+    char bytes[sizeof ping];
+    write_plain(plain, ping, sizeof ping);
+    const struct dgraft_address source = take_source();
+    send_to(member, source, "ping", 4);
+    member->ops->flush(member);
+    cr_assert_eq(recv(plain, bytes, sizeof bytes, MSG_WAITALL), (ssize_t)sizeof bytes);
+    cr_assert_arr_eq(bytes, ping, sizeof ping);
+    return source;
+}
+
+Test(tcp, no_port_is_opened_without_the_scheme)
+{
+    member = open_any();
+    cr_assert_eq(connect_plain(), -1);
+}
+
+Test(tcp, the_clients_scheme_is_refused_in_listen)
+{
+    char why[200] = "";
+    const struct dgraft_udp_options options = {.listen = "tcp://127.0.0.1:0"};
+    cr_assert_eq(dgraft_udp_open(&options, &member, why, sizeof why), DGRAFT_STATUS_ADDRESS);
+    cr_assert_not_null(strstr(why, "udp+tcp://"), "%s", why);
+}
+
+Test(tcp, items_may_be_split_anywhere)
+{
+    static const char two[32] = "dgst\4\0\0\0ping\0\0\0\0dgst\10\0\0\0eight...";
+    open_member(FILES);
+    for (size_t split = 1; split < sizeof two; split++) {
+        const int plain = dial();
+        write_plain(plain, two, split);
+        if (split < sizeof ping) {
+            receive_something(member);
+        } else {
+            expect_text(member, "ping");
+        }
+        write_plain(plain, two + split, sizeof two - split);
+        if (split < sizeof ping) {
+            expect_text(member, "ping");
+        }
+        expect_text(member, "eight...");
+        (void)close(plain);
+    }
+}
+
+Test(tcp, http_a_false_length_and_an_empty_item_end_the_link)
+{
+    static const char junk[][24] = {"GET / HTTP/1.1\r\n", "dgst\xe9\xfd\0\0", "dgst\xff\xff\xff\xff",
+                                    "dgst\0\0\0\0dgst\4\0\0\0ping"};
+    open_member(FILES);
+    for (size_t i = 0; i < sizeof junk / sizeof junk[0]; i++) {
+        const int plain = dial();
+        write_plain(plain, junk[i], sizeof junk[i]);
+        expect_end(plain);
+    }
+}
+
+Test(tcp, a_stranger_has_two_seconds_and_a_silent_client_a_minute)
+{
+    open_member(FILES);
+    const int client = dial();
+    const int stranger = dial();
+    (void)exchange(client);
+    clock_advance_ms(CLOCK_MONOTONIC, 1900);
+    write_plain(stranger, ping, sizeof ping); /* without an answer it gains nothing */
+    (void)take_source();
+    clock_advance_ms(CLOCK_MONOTONIC, 200);
+    expect_end(stranger);
+    clock_advance_ms(CLOCK_MONOTONIC, 57000);
+    (void)exchange(client);
+    clock_advance_ms(CLOCK_MONOTONIC, 60001);
+    expect_end(client);
+}
+
+Test(tcp, strangers_displace_only_each_other_and_a_client_the_idlest)
+{
+    int clients[KNOWN_MAX];
+    int strangers[40];
+    open_member(FILES);
+    for (unsigned i = 0; i < KNOWN_MAX; i++) {
+        clients[i] = dial();
+        (void)exchange(clients[i]);
+    }
+    for (unsigned i = 0; i < 40; i++) {
+        strangers[i] = dial();
+        if (i >= 16) {
+            cr_assert(is_readable(strangers[i - 16], HANG_MS));
+        }
+    }
+    for (unsigned i = KNOWN_MAX; i-- > 0;) {
+        (void)exchange(clients[i]);
+        clock_advance_ms(CLOCK_MONOTONIC, 1);
+    }
+    (void)exchange(dial());
+    expect_end(clients[KNOWN_MAX - 1]);
+    (void)exchange(clients[KNOWN_MAX - 2]);
+}
+
+Test(tcp, an_answer_for_an_ended_link_does_not_reach_the_next_in_its_slot)
+{
+    open_member(FILES);
+    const int first = dial();
+    const struct dgraft_address source = exchange(first);
+    cr_assert_neq(dgraft_tcp_tag(&source), 0);
+    (void)close(first);
+    receive_something(member);
+    const int second = dial();
+    send_to(member, source, "late", 4);
+    (void)exchange(second);
+}
+
+Test(tcp, the_listener_rests_while_descriptors_are_short)
+{
+    open_member(FILES);
+    const int client = dial();
+    const int waiting = connect_plain();
+    const rlim_t before = limit_files(3);
+    receive_something(member);
+    cr_assert_not(is_readable(member->ops->descriptor(member), 0), "the member would spin");
+    (void)exchange(client);
+    (void)limit_files(before);
+    clock_advance_ms(CLOCK_MONOTONIC, 100);
+    expect_greeting(waiting);
+}
+
+Test(tcp, unfinished_large_items_share_four_mib)
+{
+    static const uint8_t begun[60000] = "dgst\xe8\xfd\0\0";
+    int links[100];
+    unsigned kept = 0;
+    open_member(1000);
+    for (unsigned i = 0; i < 100; i++) {
+        links[i] = dial();
+        write_plain(links[i], begun, sizeof begun);
+    }
+    const int client = dial();
+    write_plain(client, ping, 10);
+    while (is_readable(member->ops->descriptor(member), 50)) {
+        expect_nothing(member);
+    }
+    for (unsigned i = 0; i < 100; i++) {
+        kept += !is_readable(links[i], 0);
+    }
+    cr_assert_eq(kept, 4 * MIB / sizeof begun);
+    write_plain(client, ping + 10, sizeof ping - 10);
+    expect_text(member, "ping");
+}
+
+/* Nothing is flushed, so the sockets take nothing. */
+Test(tcp, queues_hold_four_mib_each_and_thirty_two_in_all)
+{
+    uint8_t *bytes = pattern(5 * MIB);
+    struct dgraft_address sources[12];
+    open_member(FILES);
+    const int client = dial();
+    const struct dgraft_address small = exchange(client);
+    for (unsigned i = 0; i < 12; i++) {
+        sources[i] = exchange(dial());
+    }
+    for (unsigned i = 0; i < 12; i++) {
+        send_to(member, sources[i], bytes, 5 * MIB);
+        cr_assert_leq(stats_of(member).sent_bytes, (i < 8 ? i + 1 : 8) * 4 * MIB);
+    }
+    cr_assert_gt(stats_of(member).sent_bytes, 24 * MIB);
+    cr_assert_eq(stats_of(member).send_failures, 12);
+    send_to(member, small, "ping", 4);
+    cr_assert_eq(stats_of(member).send_failures, 12, "those that do not read starve another client");
+    free(bytes);
+}
+
+static struct dgraft_transport *open_client(void)
+{
+    struct dgraft_transport *client = NULL;
+    char why[80];
+    cr_assert_eq(dgraft_tcp_client_open(&client, why, sizeof why), DGRAFT_OK, "%s", why);
+    add_peer(client, 1, member);
+    return client;
+}
+
+/* Returns the source at which the member sees the client. The client reads nothing. */
+static struct dgraft_address ask(struct dgraft_transport *client)
+{
+    send_to(client, member_address(), "ping", 4);
+    client->ops->flush(client);
+    return take_source();
+}
+
+Test(tcp, a_client_replaces_a_link_that_it_has_waited_on_for_two_seconds)
+{
+    open_member(FILES);
+    struct dgraft_transport *client = open_client();
+    const struct dgraft_address first = ask(client);
+    send_to(member, first, "pong", 4);
+    member->ops->flush(member);
+    expect_text(client, "pong");
+    clock_advance_ms(CLOCK_MONOTONIC, 10000); /* it waits for nothing */
+    (void)ask(client);
+    clock_advance_ms(CLOCK_MONOTONIC, 1900);
+    struct dgraft_address source = ask(client);
+    cr_assert(dgraft_address_equal(&source, &first));
+    clock_advance_ms(CLOCK_MONOTONIC, 200);
+    source = ask(client);
+    cr_assert_not(dgraft_address_equal(&source, &first));
+    client->ops->close(client);
+}
+
+Test(tcp, a_link_that_ends_unanswered_is_a_closed_port)
+{
+    open_member(FILES);
+    struct dgraft_transport *client = open_client();
+    (void)ask(client);
+    receive_something(client); /* the greeting */
+    (void)ask(client);
+    cr_assert_eq(client->ops->port_report(client, 1), DGRAFT_PORT_NO_NEWS);
+    close_member();
+    member = NULL;
+    receive_something(client);
+    cr_assert_eq(client->ops->port_report(client, 1), DGRAFT_PORT_SUSPECT);
+    client->ops->close(client);
+}
