@@ -96,54 +96,110 @@ static bool has_lost_result(const struct call *call)
     return !call->delivered && call->size == lost->size && memcmp(call->bytes, lost->bytes, lost->size) == 0;
 }
 
-enum dgraft_replica_end dgraft_calls_report(struct call *call, enum command_state state,
-                                            struct dgraft_replica_result *result)
+static enum dgraft_replica_end report_read(const struct call *call, enum command_state state,
+                                           struct dgraft_replica_result *result)
 {
-    const bool ended = state == COMMAND_ENDED;
-    result->why[0] = 0;
-    result->cause = 0;
-    if (call->kind == CALL_OPERATION) {
-        return report_operation(call, state, result);
+    if (state != COMMAND_ENDED) {
+        return dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
     }
-    const bool done = ended && call->fate == DGRAFT_PROPOSAL_COMMITTED;
-    if (dgraft_calls_is_read(call)) {
-        return done    ? DGRAFT_REPLICA_DONE
-               : ended ? explain_standing(call, DGRAFT_REPLICA_NOT_DONE, result)
-                       : dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
+    if (call->fate != DGRAFT_PROPOSAL_COMMITTED) {
+        return explain_standing(call, DGRAFT_REPLICA_NOT_DONE, result);
     }
-    const bool never =
-        call->kind == CALL_COMMAND && (ended ? call->fate == DGRAFT_PROPOSAL_REFUSED : state == COMMAND_UNSENT);
-    result->result_lost = done && has_lost_result(call);
-    result->reply_lost = done && !call->reply.known;
-    result->reply = done ? call->reply.bytes : NULL;
-    result->reply_size = done ? call->reply.size : 0;
-    result->size = done && !result->result_lost ? call->size : 0;
-    result->delivered = done && call->delivered;
-    result->session = done || never ? 0 : call->command.head.session;
-    result->sequence = done || never ? 0 : call->command.head.sequence;
-    result->token = done || never ? 0 : call->command.token;
-    if (done) {
-        memcpy(result->bytes, call->bytes, result->size);
-        call->reply.bytes = NULL;
+    return DGRAFT_REPLICA_DONE;
+}
+
+/* Decides the outcome of a command or of its retry. NOT_DONE promises that the command never takes effect.
+ *
+ *                                  first call   retry
+ *   withdrawn before it was sent   NOT_DONE     UNKNOWN
+ *   withdrawn later                UNKNOWN      UNKNOWN
+ *   committed                      DONE         DONE
+ *   refused                        NOT_DONE     GIVEN_UP
+ *   ended in any other way         UNKNOWN      GIVEN_UP
+ *
+ * A retry is never NOT_DONE, because the first call may have been applied. */
+static enum dgraft_replica_end command_outcome(const struct call *call, enum command_state state)
+{
+    const bool is_retry = call->kind != CALL_COMMAND;
+    if (state == COMMAND_UNSENT && !is_retry) {
+        return DGRAFT_REPLICA_NOT_DONE;
+    }
+    if (state != COMMAND_ENDED) {
+        return DGRAFT_REPLICA_UNKNOWN;
+    }
+    if (call->fate == DGRAFT_PROPOSAL_COMMITTED) {
         return DGRAFT_REPLICA_DONE;
     }
-    if (!ended) {
-        return dgraft_calls_explain_timeout(call->replica, never ? DGRAFT_REPLICA_NOT_DONE : DGRAFT_REPLICA_UNKNOWN,
-                                            result);
+    if (is_retry) {
+        return DGRAFT_REPLICA_GIVEN_UP;
     }
-    const enum dgraft_replica_end end = never                        ? DGRAFT_REPLICA_NOT_DONE
-                                        : call->kind == CALL_COMMAND ? DGRAFT_REPLICA_UNKNOWN
-                                                                     : DGRAFT_REPLICA_GIVEN_UP;
+    return call->fate == DGRAFT_PROPOSAL_REFUSED ? DGRAFT_REPLICA_NOT_DONE : DGRAFT_REPLICA_UNKNOWN;
+}
+
+static void clear_command_result(struct dgraft_replica_result *result)
+{
+    result->size = result->reply_size = 0;
+    result->delivered = result->result_lost = result->reply_lost = false;
+    result->reply = NULL;
+    result->session = result->sequence = result->token = 0;
+}
+
+/* Copies what `apply` returned. The reply is transferred. */
+static void move_command_result(struct call *call, struct dgraft_replica_result *result)
+{
+    result->delivered = call->delivered;
+    result->result_lost = has_lost_result(call);
+    if (!result->result_lost) {
+        result->size = call->size;
+        memcpy(result->bytes, call->bytes, call->size);
+    }
+    result->reply_lost = !call->reply.known;
+    result->reply = call->reply.bytes;
+    result->reply_size = call->reply.size;
+    call->reply.bytes = NULL;
+}
+
+static enum dgraft_replica_end report_command(struct call *call, enum command_state state,
+                                              struct dgraft_replica_result *result)
+{
+    const enum dgraft_replica_end end = command_outcome(call, state);
+    clear_command_result(result);
+    if (end == DGRAFT_REPLICA_DONE) {
+        move_command_result(call, result);
+        return end;
+    }
+    if (end != DGRAFT_REPLICA_NOT_DONE) { /* dgraft_replica_retry needs these */
+        result->session = call->command.head.session;
+        result->sequence = call->command.head.sequence;
+        result->token = call->command.token;
+    }
+    if (state != COMMAND_ENDED) {
+        return dgraft_calls_explain_timeout(call->replica, end, result);
+    }
     if (call->standing != STANDING_TAKES_PART) {
         return explain_standing(call, end, result);
     }
-    if (never) {
+    if (end == DGRAFT_REPLICA_NOT_DONE) {
         return dgraft_calls_explain(result, end,
                                     "this member's session ended before the command was applied: submit it again");
     }
     return dgraft_calls_explain(result, end,
                                 "nobody remembers whether the command was done, because that is too long ago or the "
                                 "cluster was restored: look at the state");
+}
+
+enum dgraft_replica_end dgraft_calls_report(struct call *call, enum command_state state,
+                                            struct dgraft_replica_result *result)
+{
+    result->why[0] = 0;
+    result->cause = 0;
+    if (call->kind == CALL_OPERATION) {
+        return report_operation(call, state, result);
+    }
+    if (dgraft_calls_is_read(call)) {
+        return report_read(call, state, result);
+    }
+    return report_command(call, state, result);
 }
 
 const char *dgraft_replica_start_text(enum dgraft_replica_start start)
