@@ -199,17 +199,29 @@ static void settle_oldest(struct dgraft_replica *replica, enum dgraft_replica_en
     dgraft_operate_end(pop_oldest(replica->operating), end, "%s%s", why, rest);
 }
 
+/* Returns how an operation ends whose result this member will never see. */
+static enum dgraft_replica_end unseen_outcome(struct dgraft_replica *replica, const struct operation *operation)
+{
+    if (replica->operating->progress.sent) {
+        return DGRAFT_REPLICA_UNKNOWN;
+    }
+    if (dgraft_unsettled_find(replica, operation, NULL)) {
+        return DGRAFT_REPLICA_GIVEN_UP; /* an earlier call has sent it, and no further one can find out */
+    }
+    return DGRAFT_REPLICA_NOT_DONE;
+}
+
 /* Ends the oldest operation on a member that takes no part. */
 static void give_up_oldest(struct dgraft_replica *replica, enum driver_standing standing,
                            const struct dgraft_driver_status *status)
 {
     struct replica_operating *operating = replica->operating;
     const struct operation *operation = dgraft_calls_operation(operating->queue.first);
-    const enum dgraft_replica_end end = operating->progress.sent                          ? DGRAFT_REPLICA_UNKNOWN
-                                        : dgraft_unsettled_find(replica, operation, NULL) ? DGRAFT_REPLICA_GIVEN_UP
-                                                                                          : DGRAFT_REPLICA_NOT_DONE;
-    if ((operating->progress.stage == STAGE_ACCEPTED && !operating->progress.continues) ||
-        (standing == STANDING_REMOVED && operation->kind == OPERATION_REMOVE && operation->id == replica->id)) {
+    const enum dgraft_replica_end end = unseen_outcome(replica, operation);
+    const bool leader_has_done_it = operating->progress.stage == STAGE_ACCEPTED && !operating->progress.continues;
+    const bool has_removed_itself =
+        standing == STANDING_REMOVED && operation->kind == OPERATION_REMOVE && operation->id == replica->id;
+    if (leader_has_done_it || has_removed_itself) {
         settle_oldest(replica, DGRAFT_REPLICA_DONE, "", "");
     } else if (standing == STANDING_REMOVED) {
         dgraft_operate_end(pop_oldest(operating), end,
@@ -221,16 +233,37 @@ static void give_up_oldest(struct dgraft_replica *replica, enum driver_standing 
     }
 }
 
-/* Returns whether the leader's answer does not count for this call, which then makes a new request. An upgrade does so
- * only if it can expect that answer before its deadline. */
+/* Members may just be starting, so a refused upgrade is tried again, if the answer can come before the deadline. */
+static bool upgrade_has_grace(const struct call *call, const struct operation_progress *progress, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns answer_ns = now_ns - progress->tries.first_ns + REPEAT_NS;
+    return dgraft_calls_operation(call)->kind == OPERATION_UPGRADE && now_ns < progress->began_ns + UPGRADE_GRACE_NS &&
+           now_ns + 2 * answer_ns < call->deadline_ns;
+}
+
+/* Returns whether the leader's answer does not count for this call, which then makes a new request. The operation's result
+ * is not in force. */
 static bool needs_new_request(const struct call *call, const struct operation_progress *progress, dgraft_time_ns now_ns)
 {
-    if (progress->stage != STAGE_REFUSED || progress->tries.in_doubt) {
-        return progress->stage == STAGE_ACCEPTED && progress->read_done && progress->continues; /* and undone since */
+    if (progress->stage == STAGE_ACCEPTED) {
+        return progress->read_done && progress->continues; /* an earlier call did it, and it was undone since */
     }
-    return progress->is_stale ||
-           (dgraft_calls_operation(call)->kind == OPERATION_UPGRADE && now_ns < progress->began_ns + UPGRADE_GRACE_NS &&
-            now_ns + 2 * (now_ns - progress->tries.first_ns + REPEAT_NS) < call->deadline_ns);
+    if (progress->stage != STAGE_REFUSED) {
+        return false; /* there is no answer yet */
+    }
+    if (progress->tries.in_doubt) {
+        return false; /* an earlier leader may have done it, so a new request could do it twice */
+    }
+    return progress->is_stale || upgrade_has_grace(call, progress, now_ns);
+}
+
+static void renew_request(struct operation_progress *progress, dgraft_time_ns now_ns)
+{
+    enter_stage(progress, STAGE_REQUESTING);
+    progress->tries.sequence = 0;
+    progress->tries.is_renewed = progress->is_stale;
+    progress->due_ns = progress->continues ? 0 : now_ns + REPEAT_NS;
+    progress->continues = progress->is_stale = false;
 }
 
 /* A member with another address may be the one that an earlier try added, and have moved since. No call can tell. */
@@ -264,6 +297,28 @@ static bool is_stale(const struct operation_progress *progress, const struct dgr
            (!tries->is_renewed && progress->began_ns - tries->newest_ns > STALE_NS);
 }
 
+/* Remembers who led when the request was first sent: a transfer to any member is done once another one leads. */
+static void note_old_leader(struct operation_progress *progress, dgraft_node_id leader)
+{
+    if (progress->continues && !progress->sent) {
+        progress->old_leader = progress->tries.first_leader;
+    } else if (!progress->sent && leader != 0) {
+        progress->old_leader = leader;
+    }
+}
+
+static bool is_done(const struct operation *operation, const struct operation_progress *progress,
+                    const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+{
+    if (progress->stage == STAGE_READING) {
+        return false; /* what this member sees may be from before the call */
+    }
+    if (progress->read_done && !progress->continues) {
+        return true; /* the leader has accepted this call's request, even if somebody has undone it since */
+    }
+    return is_in_force(operation, progress, driver, status);
+}
+
 static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
     struct replica_operating *operating = replica->operating;
@@ -282,20 +337,11 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
         progress->is_stale = progress->continues && is_stale(progress, &status.core);
         enter_stage(progress, STAGE_REQUESTING);
     }
-    if (progress->continues && !progress->sent) {
-        progress->old_leader = progress->tries.first_leader;
-    } else if (!progress->sent && status.core.leader != 0) {
-        progress->old_leader = status.core.leader;
-    }
-    if (progress->stage != STAGE_READING &&
-        ((progress->read_done && !progress->continues) || is_in_force(operation, progress, driver, &status))) {
+    note_old_leader(progress, status.core.leader);
+    if (is_done(operation, progress, driver, &status)) {
         settle_oldest(replica, DGRAFT_REPLICA_DONE, "", "");
     } else if (needs_new_request(operating->queue.first, progress, now_ns)) {
-        enter_stage(progress, STAGE_REQUESTING);
-        progress->tries.sequence = 0;
-        progress->tries.is_renewed = progress->is_stale;
-        progress->due_ns = progress->continues ? 0 : now_ns + REPEAT_NS;
-        progress->continues = progress->is_stale = false;
+        renew_request(progress, now_ns);
     } else if (progress->stage == STAGE_REFUSED) {
         end_refused(replica, driver, &status);
     } else if (standing != STANDING_TAKES_PART) {
@@ -363,6 +409,23 @@ static void take_refusal(struct operation_progress *progress, const struct dgraf
     }
 }
 
+/* A leader answers with the kind that OPERATE carried. Only one before version 0.2.0 answers with OPERATE itself. */
+static bool is_operation_kind(uint32_t kind)
+{
+    return kind == REPLICA_OPERATE || kind == DGRAFT_ADMIN_CHANGE || kind == DGRAFT_ADMIN_TRANSFER ||
+           kind == DGRAFT_ADMIN_UPGRADE;
+}
+
+/* Returns whether an answer is to the request under way, from the leader of any term. */
+static bool answers_request(const struct dgraft_replica *replica, const struct dgraft_client_answer *answer)
+{
+    const struct operation_progress *progress = &replica->operating->progress;
+    const bool awaits_answer = progress->stage == STAGE_REQUESTING && progress->tries.sequence != 0;
+    const bool is_for_this_member = (uint8_t)answer->client == replica->id;
+    return is_operation_kind(answer->kind) && awaits_answer && answer->sequence == progress->tries.sequence &&
+           is_for_this_member;
+}
+
 /* `deliver` may run on another thread meanwhile, so this only notes the answer. */
 void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer *answer)
 {
@@ -372,10 +435,7 @@ void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer
         replica->driver != NULL) {
         dgraft_driver_note_removal(replica->driver, answer->index);
     }
-    if ((answer->kind != REPLICA_OPERATE && answer->kind != DGRAFT_ADMIN_CHANGE &&
-         answer->kind != DGRAFT_ADMIN_TRANSFER && answer->kind != DGRAFT_ADMIN_UPGRADE) ||
-        progress->stage != STAGE_REQUESTING || progress->tries.sequence == 0 ||
-        answer->sequence != progress->tries.sequence || (uint8_t)answer->client != replica->id) {
+    if (!answers_request(replica, answer)) {
         return;
     }
     if (answer->result == DGRAFT_CLIENT_OK) {
