@@ -125,9 +125,33 @@ static bool is_in_files(const struct peers *peers)
            dgraft_peers_fingerprint_in_log(peers) != 0;
 }
 
-/* Makes the storage keep the cluster fingerprint as long as an initial member may be recognized only by it, because the
- * log will lose its first entries. A disk that replaces a lost one keeps it until it is named: until then the
- * fingerprint alone says where its entries come from. */
+static bool all_disks_are_named(const struct peers *peers)
+{
+    const struct dgraft_members *members = &peers->members.now;
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (dgraft_membership_store(dgraft_core_membership(peers->base->core), members->items[i].id) == 0) {
+            return false;
+        }
+    }
+    return members->count > 0; /* otherwise the list is damaged */
+}
+
+/* Returns whether the storage must keep the cluster fingerprint, because the log will lose its first entries. */
+static bool needs_stored_fingerprint(const struct peers *peers, bool all_named, bool list_is_committed)
+{
+    if (!all_named) {
+        return true; /* an initial member may be recognized only by it */
+    }
+    if (!list_is_committed) {
+        return true; /* the list that names them may be superseded */
+    }
+    if (waits_to_be_named(peers)) {
+        return true; /* it alone says where the entries on this replacement disk come from */
+    }
+    return !is_in_files(peers);
+}
+
+/* Decides that once for each list of members, and again while a list that names all disks is not committed. */
 static void keep_fingerprint(struct peers *peers)
 {
     struct peers_members *members = &peers->members;
@@ -135,15 +159,11 @@ static void keep_fingerprint(struct peers *peers)
     if (admission->fingerprint == 0 || admission->kept_for == members->index) {
         return;
     }
-    bool all_named = members->now.count > 0; /* otherwise the list is damaged */
-    for (uint32_t i = 0; i < members->now.count; i++) {
-        all_named = all_named &&
-                    dgraft_membership_store(dgraft_core_membership(peers->base->core), members->now.items[i].id) != 0;
-    }
+    const bool all_named = all_disks_are_named(peers);
+    const bool list_is_committed = peers->base->commit >= members->index;
     const uint64_t before = admission->kept;
-    const bool sure = !all_named || peers->base->commit >= members->index; /* otherwise it may be superseded */
-    admission->kept = all_named && sure && !waits_to_be_named(peers) && is_in_files(peers) ? 0 : admission->fingerprint;
-    admission->kept_for = sure ? members->index : UINT64_MAX;
+    admission->kept = needs_stored_fingerprint(peers, all_named, list_is_committed) ? admission->fingerprint : 0;
+    admission->kept_for = all_named && !list_is_committed ? UINT64_MAX : members->index;
     dgraft_storage_keep_birth(peers->log->storage, admission->kept);
     if (admission->kept != 0 && admission->kept != before) {
         /* It is saved with the next write: soon, because the entry from which it is computed may be damaged until
@@ -178,15 +198,19 @@ static void watch_beginning(struct peers *peers)
     }
 }
 
-/* Returns the cluster fingerprint. The entry from which it is computed may have been damaged when the first commit was
- * known, and readable again since. */
-static uint64_t known_fingerprint(struct peers *peers)
+/* Returns the cluster fingerprint, and reads it from the log if it is not known yet: its entry may have been damaged when
+ * the first commit was known, and be readable again. */
+static uint64_t load_fingerprint(struct peers *peers)
 {
     struct admission_state *admission = &peers->admission;
-    const uint64_t fingerprint =
-        admission->fingerprint != 0 ? admission->fingerprint : dgraft_peers_fingerprint_in_log(peers);
-    admission->fingerprint = admission->commit_seen ? fingerprint : admission->fingerprint;
-    return fingerprint;
+    if (admission->fingerprint != 0) {
+        return admission->fingerprint;
+    }
+    const uint64_t in_log = dgraft_peers_fingerprint_in_log(peers);
+    if (admission->commit_seen) { /* before that, the entry may still be overwritten */
+        admission->fingerprint = in_log;
+    }
+    return in_log;
 }
 
 /* It does not reveal the seed. */
@@ -210,7 +234,7 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
                                                                       : DGRAFT_SETTLED;
     const struct peer_handshake *peer = &peers->of[id].handshake;
     const struct dgraft_about about = {
-        .birth = known_fingerprint(peers),
+        .birth = load_fingerprint(peers),
         .knows_store = named_disk_id == 0 && peer->admitted ? peer->disk_id : named_disk_id,
         .understands = UNDERSTANDS | dgraft_peers_notices_for(peers, id) | dgraft_peers_wish_for(peers, id) |
                        own_origin(peers) << ORIGIN_SHIFT,
@@ -463,6 +487,31 @@ static enum admission compare_origins(struct peers *peers, dgraft_node_id id)
     return verdict;
 }
 
+/* Decides about a disk that nothing shows to be of this cluster, while this node knows of committed entries. */
+static enum admission check_unknown_disk(struct peers *peers, const struct peer_handshake *peer,
+                                         const struct dgraft_message *message)
+{
+    const bool has_other_fingerprint = of_another_cluster(peers, peer);
+    const bool knows_commits = peer->has_about && peer->about.settled == DGRAFT_SETTLED;
+    if (knows_commits && !has_other_fingerprint && waits_to_be_named(peers)) {
+        return ADMISSION_GRANTED; /* this disk replaces a lost one, and its list may be too old to name the sender */
+    }
+    if (has_other_fingerprint || knows_commits) {
+        refuse_other_cluster(peers, message->from);
+        return ADMISSION_REFUSED;
+    }
+    if (peer->has_about && !claims(message->type)) {
+        return ADMISSION_GRANTED; /* a new node that only answers contradicts nothing */
+    }
+    ask(peers, message->from); /* for the first time, or because it knows more than when it answered */
+    const bool poses_as_member = claims(message->type) && disk_id_of(peers, message->from) != 0;
+    const uint32_t asks = poses_as_member ? ASKS_OF_ANOTHER_DISK : ASKS_MAX;
+    if (peer->has_about || peer->asked < asks) {
+        return ADMISSION_WAITS;
+    }
+    return ADMISSION_GRANTED; /* it never answers, so it runs version 0.1.0 */
+}
+
 enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgraft_message *message,
                                           const struct dgraft_address *source)
 {
@@ -472,38 +521,24 @@ enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgra
     }
     const enum admission by_origin = compare_origins(peers, message->from);
     if (by_origin != ADMISSION_GRANTED) {
-        return by_origin;
+        return by_origin; /* the two may have been restored from different data */
     }
-    if (peers->admission.remembered_by != 0 && remembers_another(peers, peer)) {
+    const bool replaces_lost_disk = peers->admission.remembered_by != 0;
+    if (replaces_lost_disk && remembers_another(peers, peer)) {
         ask(peers, message->from); /* its list may name this disk by now */
         return ADMISSION_WAITS;
     }
-    if (about_votes(message->type) &&
-        (peers->admission.remembered_by != 0 || (may_be_initial_member(peers) && awaits_about(peers)))) {
-        return ADMISSION_WAITS;
+    if (about_votes(message->type) && (replaces_lost_disk || (may_be_initial_member(peers) && awaits_about(peers)))) {
+        return ADMISSION_WAITS; /* two new disks could outvote the one that has the data */
     }
     if (message->store == 0 || !peers->admission.commit_seen) {
-        return ADMISSION_GRANTED;
+        return ADMISSION_GRANTED; /* there is no disk to check, or nothing here that it could contradict */
     }
     if (dgraft_peers_belongs(peers, message->from)) {
         peer->admitted = true;
         return ADMISSION_GRANTED;
     }
-    const bool apart = of_another_cluster(peers, peer);
-    if (apart || (peer->has_about && peer->about.settled == DGRAFT_SETTLED)) {
-        if (!apart && waits_to_be_named(peers)) {
-            return ADMISSION_GRANTED;
-        }
-        refuse_other_cluster(peers, message->from);
-        return ADMISSION_REFUSED;
-    }
-    if (peer->has_about && !claims(message->type)) {
-        return ADMISSION_GRANTED;
-    }
-    ask(peers, message->from); /* for the first time, or because it knows more than when it answered */
-    const bool another = claims(message->type) && disk_id_of(peers, message->from) != 0;
-    const uint32_t asks = another ? ASKS_OF_ANOTHER_DISK : ASKS_MAX;
-    return peer->has_about || peer->asked < asks ? ADMISSION_WAITS : ADMISSION_GRANTED;
+    return check_unknown_disk(peers, peer, message);
 }
 
 /* Searches for a member that remembers another disk under this node's id. */
