@@ -117,25 +117,31 @@ static void note_new(struct discovery *discovery, struct discovery_peer *peer)
     set_outcome(discovery, cluster != 0 && discovery->initial[0] == 0 ? DISCOVERY_JOIN : DISCOVERY_FORM, cluster);
 }
 
+/* Takes a peer's answer to WHO. `known` is what its cluster knows about this member (enum replica_known). */
 static void take_who(struct discovery *discovery, struct discovery_peer *peer, uint64_t cluster, uint64_t known)
 {
-    if (cluster == 0) {
+    if (cluster == 0) {           /* the peer has no directory */
         if (peer->cluster == 0) { /* otherwise the answer is from before it made its directory */
             note_new(discovery, peer);
         }
-    } else if (known == REPLICA_UNSURE) {
+    } else if (known == REPLICA_UNSURE) { /* the peer is joining: it shows that there is a cluster, but has no data */
         peer->cluster = cluster;
-        discovery->cluster = discovery->initial[0] == 0 ? cluster : discovery->cluster;
+        if (discovery->initial[0] == 0) {
+            discovery->cluster = cluster;
+        }
         note_new(discovery, peer);
     } else if (known == REPLICA_EXPECTED && cluster != discovery->list_cluster) {
+        /* The list was corrected after the cluster was formed. An initial member needs the list of that time. */
         peer->is_new = peer->is_new && peer->cluster == cluster;
         peer->cluster = cluster;
         peer->wants_initial_list = true;
-    } else if (known == REPLICA_EXPECTED) {
+    } else if (known == REPLICA_EXPECTED) { /* this is an initial member of the program's own list */
         discovery->initial[0] = 0;
         set_outcome(discovery, DISCOVERY_FORM, cluster);
+    } else if (known == REPLICA_HAD_DISK) { /* that disk may have voted, so this one must not pose as it */
+        set_outcome(discovery, DISCOVERY_REPLACE, cluster);
     } else {
-        set_outcome(discovery, known == REPLICA_HAD_DISK ? DISCOVERY_REPLACE : DISCOVERY_JOIN, cluster);
+        set_outcome(discovery, DISCOVERY_JOIN, cluster);
     }
 }
 
@@ -189,26 +195,31 @@ static void take_objection(struct discovery_peer *peer, const struct dgraft_clie
     }
 }
 
-static void take_answer(struct discovery *discovery, struct discovery_peer *peer, const struct dgraft_frame *frame)
+static bool settles_initial_list(const struct discovery_peer *peer, const struct dgraft_client_answer *answer)
+{
+    const bool is_final = answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_REFUSED;
+    return answer->kind == REPLICA_INITIAL_MEMBERS && peer->cluster != 0 && is_final;
+}
+
+/* Returns the cluster that an answer to NEWCOMER tells this member to join; 0: none. */
+static uint64_t cluster_for_newcomer(const struct discovery *discovery, const struct dgraft_client_answer *answer)
+{
+    if (answer->kind != REPLICA_NEWCOMER || discovery->kind != REPLICA_WHO) {
+        return 0;
+    }
+    const bool names_cluster = answer->result == DGRAFT_CLIENT_OK && answer->payload_bytes == REPLICA_KNOWN_BYTES;
+    return names_cluster ? dgraft_get_u64(answer->payload) : 0;
+}
+
+/* Takes the answer to the discovery's own kind of request. */
+static void take_main_answer(struct discovery *discovery, struct discovery_peer *peer, const struct dgraft_frame *frame)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
     const bool from_peer = frame->header.from == peer->member->id;
-    if (answer->kind == REPLICA_INITIAL_MEMBERS && peer->cluster != 0 && from_peer &&
-        (answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_REFUSED)) {
-        take_initial_list(discovery, peer, answer);
-    }
-    if (answer->kind == REPLICA_NEWCOMER && discovery->kind == REPLICA_WHO && from_peer &&
-        answer->result == DGRAFT_CLIENT_OK && answer->payload_bytes == REPLICA_KNOWN_BYTES &&
-        dgraft_get_u64(answer->payload) != 0) {
-        set_outcome(discovery, DISCOVERY_JOIN, dgraft_get_u64(answer->payload));
-    }
-    if (answer->kind != discovery->kind) {
-        return;
-    }
     const bool is_lost =
         answer->kind == REPLICA_WHO && answer->result == DGRAFT_CLIENT_BUSY && answer->index == REPLICA_OBJECTS_LOST;
     if (is_lost && from_peer && discovery->has_run) {
-        peer->reason = REASON_NONE;
+        peer->reason = REASON_NONE; /* both have lost their directories, so neither waits for the other */
         take_who(discovery, peer, 0, REPLICA_NOT_MEMBER);
     } else if (answer->result != DGRAFT_CLIENT_OK) {
         take_objection(peer, answer);
@@ -223,6 +234,22 @@ static void take_answer(struct discovery *discovery, struct discovery_peer *peer
     } else if (answer->payload_bytes == REPLICA_KNOWN_BYTES) {
         peer->reason = REASON_NONE;
         take_who(discovery, peer, dgraft_get_u64(answer->payload), dgraft_get_u64(answer->payload + 8));
+    }
+}
+
+static void take_answer(struct discovery *discovery, struct discovery_peer *peer, const struct dgraft_frame *frame)
+{
+    const struct dgraft_client_answer *answer = &frame->answer;
+    const bool from_peer = frame->header.from == peer->member->id; /* and not from another member at its address */
+    const uint64_t cluster_to_join = cluster_for_newcomer(discovery, answer);
+    if (from_peer && settles_initial_list(peer, answer)) {
+        take_initial_list(discovery, peer, answer);
+    }
+    if (from_peer && cluster_to_join != 0) {
+        set_outcome(discovery, DISCOVERY_JOIN, cluster_to_join);
+    }
+    if (answer->kind == discovery->kind) {
+        take_main_answer(discovery, peer, frame);
     }
 }
 

@@ -148,6 +148,39 @@ static void reply_known(struct reply reply, uint64_t cluster, enum replica_known
     reply_bytes(reply, DGRAFT_CLIENT_OK, bytes, sizeof bytes);
 }
 
+/* Returns whether a member was added, and has no disk yet. It must join, even if an initial member had its number. Each
+ * begins as a learner. An initial learner that is late joins, too, because no election needs it. */
+static bool must_join(const struct dgraft_member *member, const struct dgraft_driver *driver)
+{
+    return member != NULL && member->store == 0 && (member->roles & DGRAFT_MEMBER_LEARNER) != 0 && !never_led(driver);
+}
+
+/* `member` is the one that asks; NULL: it is none. */
+static enum replica_known what_is_known(const struct dgraft_members *members, const struct dgraft_member *member,
+                                        bool joins)
+{
+    if (members->count == 0) {
+        return REPLICA_UNSURE; /* this member is still joining */
+    }
+    if (member == NULL || joins) {
+        return REPLICA_NOT_MEMBER;
+    }
+    if (member->store == 0) {
+        return REPLICA_EXPECTED; /* an initial member that no leader has heard yet */
+    }
+    return REPLICA_HAD_DISK;
+}
+
+/* A member that was added to a running cluster may have any list. */
+static bool has_acceptable_list(const struct dgraft_replica *replica, const struct dgraft_driver *driver,
+                                const struct dgraft_client_request *request, bool was_added)
+{
+    if (request->payload_bytes != REPLICA_WHO_BYTES) {
+        return false;
+    }
+    return dgraft_get_u64(request->payload) == replica->list_sum || (was_added && !never_led(driver));
+}
+
 /* Answers whether there is a cluster, and whether it knows the disk of the member that asks. */
 void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgraft_driver *driver,
                                const struct dgraft_request *request)
@@ -157,13 +190,9 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
     dgraft_driver_status(driver, &status);
     const dgraft_node_id id = (dgraft_node_id)request->request.client;
     const struct dgraft_member *member = dgraft_members_find(&status.members, id);
-    /* A member that was added must join, even if an initial member had its number. Its list may be any. Each begins
-     * as a learner. An initial learner that is late joins, too, because no election needs it. */
-    const bool awaited =
-        member != NULL && member->store == 0 && (member->roles & DGRAFT_MEMBER_LEARNER) != 0 && !never_led(driver);
-    const bool added = awaited || (member != NULL && dgraft_members_find(replica->list, id) == NULL);
-    if (request->request.payload_bytes != REPLICA_WHO_BYTES ||
-        (dgraft_get_u64(request->request.payload) != replica->list_sum && (!added || never_led(driver)))) {
+    const bool joins = must_join(member, driver);
+    const bool was_added = joins || (member != NULL && dgraft_members_find(replica->list, id) == NULL);
+    if (!has_acceptable_list(replica, driver, &request->request, was_added)) {
         if (object_to_removed(driver, request)) {
             return;
         }
@@ -175,11 +204,7 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
                              dgraft_words()->add_member, ""));
         return;
     }
-    reply_known(reply, status.identity.cluster,
-                status.members.count == 0   ? REPLICA_UNSURE
-                : member == NULL || awaited ? REPLICA_NOT_MEMBER
-                : member->store == 0        ? REPLICA_EXPECTED
-                                            : REPLICA_HAD_DISK);
+    reply_known(reply, status.identity.cluster, what_is_known(&status.members, member, joins));
 }
 
 /* Returns the checksum of the members in force, as it would be for a program's list with these learners. */
