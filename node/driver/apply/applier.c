@@ -103,7 +103,7 @@ static bool is_newer(const struct applier *applier, const struct snapshot_loader
 void dgraft_applier_await_restore(struct applier *applier, const struct snapshot_loader *loader)
 {
     applier->offered = applier->to = loader->snapshot.position.index;
-    if (applier->to >= applier->awaited || (applier->base->turns != 0 && is_newer(applier, loader))) {
+    if (applier->to >= applier->awaited || (!dgraft_base_is_starting(applier->base) && is_newer(applier, loader))) {
         applier->awaited = 0; /* another member's snapshot cannot be compared with the entry */
     }
     dgraft_log_see_time(applier->log, loader->state.sessions.log_time_ns);
@@ -146,8 +146,9 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
         dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
     }
     const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
-    const bool tries_again = step != LOADER_DONE && dgraft_applier_notice_loss(applier) &&
-                             (applier->base->turns != 0 || applier->rebuild.why.code == DGRAFT_STATUS_FULL);
+    const bool tries_again =
+        step != LOADER_DONE && dgraft_applier_notice_loss(applier) &&
+        (!dgraft_base_is_starting(applier->base) || applier->rebuild.why.code == DGRAFT_STATUS_FULL);
     if (step != LOADER_DONE && !tries_again) {
         return step; /* a start fails, unless the state only waits for room */
     }

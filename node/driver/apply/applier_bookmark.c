@@ -108,7 +108,8 @@ void dgraft_applier_log_replacement(const struct applier *applier, dgraft_index 
 {
     char other[64] = "an empty one";
     const char *cause = dgraft_applier_rebuilds(applier) ? "it is lost"
-                        : applier->base->turns != 0      ? "the other members no longer have the commands that it lacks"
+                        : !dgraft_base_is_starting(applier->base)
+                            ? "the other members no longer have the commands that it lacks"
                         : applier->stored.unconfirmed ? "it was lost or wrong before this start, or was being replaced"
                         : applier->bookmark.position.index == 0 ? "it has no bookmark"
                                                                 : "its bookmark is older";
@@ -186,7 +187,7 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
 void dgraft_applier_load_identity(struct applier *applier, const struct dgraft_found *found)
 {
     applier->disk_id = found->made_store;
-    if (applier->base->turns == 0 && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
+    if (dgraft_base_is_starting(applier->base) && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
         applier->doubted = found->last;
     }
 }

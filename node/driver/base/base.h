@@ -93,6 +93,12 @@ struct base {
 void dgraft_base_open(struct base *base, const struct dgraft_driver_options *options, dgraft_time_ns now_ns,
                       struct dgraft_driver *driver);
 void dgraft_base_set_core(struct base *base, const struct dgraft_core *core);
+/* Returns whether the driver is still being opened: it has had no turn yet. */
+static inline bool dgraft_base_is_starting(const struct base *base)
+{
+    return base->turns == 0;
+}
+
 /* Returns the term of the newest committed entry; 0 if the core no longer knows it. */
 dgraft_term dgraft_base_commit_term(const struct base *base);
 /* Takes the identity that the storage has, each time it was opened. */

@@ -220,7 +220,7 @@ enum dgraft_status dgraft_reconcile_start(struct applier *applier, const struct 
 {
     struct inquiry inquiry = {.applier = applier, .found = found};
     struct loss_marks marks;
-    if (applier->base->turns != 0 || !dgraft_machine_starts_quickly(&applier->base->options.machine)) {
+    if (!dgraft_base_is_starting(applier->base) || !dgraft_machine_starts_quickly(&applier->base->options.machine)) {
         return dgraft_applier_check_bookmark(applier, found, why); /* the state is in use, or is not ours to replace */
     }
     if (recall_marks(applier, &marks, why) != DGRAFT_OK) {

@@ -24,29 +24,49 @@ static void mark_beginning(struct base *base, enum state_beginning beginning)
     }
 }
 
-/* A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next
+static bool needs_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+{
+    const struct base *base = snapshotter->base;
+    const struct dgraft_machine_extension *extension = base->options.machine.extension;
+    if (!dgraft_base_is_starting(base) || extension == NULL || !extension->may_predate_log) {
+        return false;
+    }
+    if (found->snapshot.position.index != 0) {
+        return false; /* the snapshot has any earlier data */
+    }
+    return base->beginning == BEGINNING_UNKNOWN && !snapshotter->applier->state_lost;
+}
+
+/* Decides whether the state had data before the log. The first row that fits counts.
+ *
+ *   there are other members                  EMPTY if `is_empty` has vouched for the state; otherwise undecided
+ *   the state is rebuilt from the log        EMPTY, with a warning: any earlier data is gone already
+ *   `is_empty` has vouched for the state     EMPTY, which the applier marks later
+ *   otherwise                                UNSAVED
+ *
+ * A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next
  * start assumes data, unless the state is lost by then. */
 void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     struct base *base = snapshotter->base;
     struct applier *applier = snapshotter->applier;
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
-    if (base->turns != 0 || extension == NULL || !extension->may_predate_log || found->snapshot.position.index != 0 ||
-        base->beginning != BEGINNING_UNKNOWN || applier->state_lost) {
+    if (!needs_beginning(snapshotter, found)) {
         return;
     }
     const bool has_bookmark = applier->bookmark.position.index != 0;
     const bool has_command = dgraft_log_has_command(snapshotter->log, found);
-    const bool was_asked = extension->is_empty != NULL && (!has_bookmark || !has_command);
+    const bool is_vouched_for = extension->is_empty != NULL && (!has_bookmark || !has_command);
+    const bool is_rebuilt_from_log = !has_bookmark && (has_command || applier->stored.unconfirmed);
     if (!is_alone(snapshotter, found)) {
-        if (was_asked) {
+        if (is_vouched_for) {
             mark_beginning(base, BEGINNING_EMPTY);
         }
-    } else if (!has_bookmark && (has_command || applier->stored.unconfirmed)) {
+    } else if (is_rebuilt_from_log) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
                         "the state is built from the log alone, and so lacks any data from before its first start");
         mark_beginning(base, BEGINNING_EMPTY);
-    } else if (was_asked) {
+    } else if (is_vouched_for) {
         base->beginning = BEGINNING_EMPTY;
         dgraft_applier_defer_empty_mark(applier);
     } else {
@@ -72,10 +92,15 @@ bool dgraft_first_is_due(const struct snapshotter *snapshotter)
 dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    const bool cannot_tell = dgraft_machine_starts_quickly(machine) &&
-                             snapshotter->base->beginning != BEGINNING_EMPTY &&
-                             (machine->extension->is_empty == NULL || machine->extension->may_predate_log);
-    return snapshotter->base->beginning == BEGINNING_UNSAVED || cannot_tell ? 1 : 0;
+    const enum state_beginning beginning = snapshotter->base->beginning;
+    if (beginning == BEGINNING_UNSAVED) {
+        return 1; /* the log is not the whole history, so a new member needs the snapshot */
+    }
+    if (!dgraft_machine_starts_quickly(machine) || beginning == BEGINNING_EMPTY) {
+        return 0; /* the state began empty */
+    }
+    const bool may_have_had_data = machine->extension->is_empty == NULL || machine->extension->may_predate_log;
+    return may_have_had_data ? 1 : 0;
 }
 
 /* The storage drops only whole segments, so a start finds entry 1 again. */

@@ -131,8 +131,9 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why)
 {
-    enum dgraft_status status =
-        snapshotter->base->turns == 0 ? dgraft_quarantine_recall(snapshotter->quarantine, found, why) : DGRAFT_OK;
+    enum dgraft_status status = dgraft_base_is_starting(snapshotter->base)
+                                    ? dgraft_quarantine_recall(snapshotter->quarantine, found, why)
+                                    : DGRAFT_OK;
     if (status == DGRAFT_OK) {
         const enum snapshot_trust trust =
             snapshotter->quarantine->suspects.first != 0 ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;

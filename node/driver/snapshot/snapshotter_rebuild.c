@@ -22,17 +22,30 @@ static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_s
     dgraft_loader_end(&loader);
 }
 
-/* A snapshot that was received may be ahead of the entries that the core has handed out. While entries are missing or
- * awaited, the program's state may be the best copy of them. */
+/* Returns whether the state must not be replaced by the snapshot yet. */
 static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot)
 {
     const struct base *base = snapshotter->base;
+    const struct applier *applier = snapshotter->applier;
     struct dgraft_core_status core;
     dgraft_core_status(base->core, &core);
-    return core.repairing || base->now_ns < snapshotter->applier->rebuild.at_ns || base->health.poisoned ||
-           base->health.damage.noticed || base->health.damage.reported || atomic_load(&snapshotter->making.stopped) ||
-           snapshotter->unverified || snapshotter->applier->awaited != 0 ||
-           snapshot->position.index > snapshotter->applier->to;
+    if (core.repairing || base->health.damage.noticed || base->health.damage.reported) {
+        return true; /* entries are missing, and the program's state may be the best copy of them */
+    }
+    if (applier->awaited != 0) {
+        return true; /* the same if that state is ahead of the log */
+    }
+    if (base->health.poisoned || atomic_load(&snapshotter->making.stopped)) {
+        return true; /* the node has stopped, or is closing */
+    }
+    if (base->now_ns < applier->rebuild.at_ns) {
+        return true; /* the last attempt has failed */
+    }
+    if (snapshotter->unverified) {
+        return true; /* the snapshot may be damaged */
+    }
+    return snapshot->position.index >
+           applier->to; /* one that was received may be ahead of what the core has handed out */
 }
 
 void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
