@@ -8,6 +8,7 @@ import re
 import signal
 import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -48,6 +49,8 @@ class Service(Notes, dgraft.Accepting, dgraft.Queryable):
         if question.startswith(b'await ') and question.split()[1] not in self.notes:
             self.postponed.add(question)
             raise dgraft.NotYet
+        if question == b'slow':
+            time.sleep(0.1)
         if question == b'raise':
             raise KeyError('no way')
         return {b'notes': b','.join(self.notes), b'none': None, b'text': 'text'}.get(question, question)

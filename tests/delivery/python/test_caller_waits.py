@@ -53,6 +53,10 @@ class Waits(ServiceCase):
                 until('NotYet', lambda: type(self.failure(asker.query, b'await x', timeout=0.1)) is dgraft.NotYet)
         self.assertRaises(dgraft.Refused, self.caller(1).query, b'refuse', timeout=FOR_EVER)
 
+    def test_a_longer_timeout_allows_for_a_slow_query(self) -> None:
+        self.serve()
+        self.assertEqual(self.caller(0.05).query(b'slow', timeout=PATIENCE), b'slow')
+
     def test_a_wait_outlasts_the_callers_timeout_and_the_leader(self) -> None:
         states = Service(), Service()
         replicas = self.cluster(*states)

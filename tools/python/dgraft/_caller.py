@@ -99,8 +99,9 @@ def _retry(unknown: Unknown, timeout: float) -> Request[Result]:
 
 
 class _Question:
-    """Nothing can interrupt one call of the library. So a long wait consists of several, each of `step` seconds at
-    most, and ends after the current one when its asker has left the `with` block."""
+    """Nothing can interrupt one call of the library. So a long wait consists of several, each of one to two times
+    `step` seconds, and ends after the current one when its asker has left the `with` block. A call that heard nothing
+    may have been too short for a slow `query`, so the next one is twice as long."""
 
     def __init__(self, question: Bytes, timeout: float, step: float) -> None:
         self.sent = as_bytes('a question', question)
@@ -116,15 +117,16 @@ class _Question:
 
     def ask(self, connection: Connection) -> bytes:
         deadline = time.monotonic() + self.timeout
-        left = self.timeout
+        left, step = self.timeout, self.step
         while self.is_wanted:
-            calls = math.ceil(left / self.step)  # of equal length: a short last one would look like an outage
+            calls = max(1, math.floor(left / step))  # of equal length: a short last one would look like an outage
             try:
                 return _call(c.QUERY, connection, self.sent, Outcome(), left / calls)
             except NotDone as error:
                 if error.cause not in (Cause.NOT_YET, Cause.UNAVAILABLE) or self.timeout <= self.step:
                     raise
                 left = deadline - time.monotonic()
+                step = self.step if error.cause is Cause.NOT_YET else 2 * step
                 if calls == 1 or left <= 0:
                     error.args = (f'not answered within {self.timeout:g} s; at the last try: {error}',)
                     raise
@@ -206,8 +208,8 @@ class Caller(Reopening):
         """Returns the answer of the leader's `query`, which reflects every command that was done before this call.
 
         While that method raises NotYet, this call waits, also across a change of leader, and holds up no command.
-        Cancellation or Ctrl-C ends it at once. Each try lasts the caller's own timeout at most, which frees its thread
-        then, so that timeout must allow for one run of the method.
+        Cancellation or Ctrl-C ends it at once. Its thread is free again within twice the caller's own timeout, or
+        later if no leader answers.
 
         Raises Refused, NotYet if the time is up during such a wait, or another NotDone. It is safe to ask again."""
         check_may_wait()
