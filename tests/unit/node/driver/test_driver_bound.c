@@ -109,6 +109,30 @@ Test(bound, a_leader_that_waits_is_healthy_until_the_write_stall_time)
     expect_end_of_wait(term);
 }
 
+static void count_busy(void *context, const struct dgraft_proposal_answer *answer)
+{
+    *(unsigned *)context += answer->reason == DGRAFT_OUTCOME_BUSY;
+}
+
+Test(bound, commands_of_one_turn_exceed_the_bound_by_one_at_most)
+{
+    static uint8_t bytes[COMMAND_BYTES];
+    static const struct iovec piece = {bytes, sizeof bytes};
+    static struct dgraft_proposal proposals[8];
+    static unsigned busy;
+    begin();
+    const dgraft_term term = rig_status(&cluster, leader->id).core.term;
+    cr_assert_eq(dgraft_driver_snapshot(leader->driver), DGRAFT_OK); /* the bound after it is below one command */
+    rig_run(&cluster, 500);
+    for (size_t i = 0; i < 8; i++) {
+        proposals[i] =
+            (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .answered = count_busy, .context = &busy};
+        cr_assert_eq(dgraft_driver_propose(leader->driver, &proposals[i]), DGRAFT_OK);
+    }
+    expect_end_of_wait(term);
+    cr_assert_eq(busy, 7u);
+}
+
 static void pass(void *context)
 {
     (void)context;

@@ -366,6 +366,38 @@ Test(snapshots, go_on_when_another_node_leads)
     rig_close(&cluster);
 }
 
+Test(snapshots, that_the_log_has_overtaken_leave_no_part)
+{
+    for (int restarts = 0; restarts <= 1; restarts++) {
+        struct dgraft_why why = {.text = ""};
+        uint64_t size = 0;
+        rig_open(&cluster, 3, 1000, 10, 100);
+        rig_start_all(&cluster);
+        rig_commit(&cluster, 20);
+        cr_assert(rig_settled(&cluster, 1000));
+        cluster.cut = dgraft_node_set_of(3);
+        rig_commit(&cluster, 100);
+        const dgraft_node_id leader = rig_lead(&cluster);
+        cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[leader].driver), DGRAFT_OK); /* the other keeps its log */
+        rig_run(&cluster, 500);
+        cluster.cut = 0;
+        for (int ms = 0; ms < 5000 && rig_status(&cluster, 3).snapshots.chunks_stored < 30; ms++) {
+            rig_run(&cluster, 1);
+        }
+        rig_kill(&cluster, leader, NULL, NULL);
+        if (restarts) {
+            rig_kill(&cluster, 3, NULL, NULL);
+            cr_assert_eq(rig_start(&cluster, 3, &why), DGRAFT_OK, "%s", why.text);
+        }
+        cr_assert_not_null(memory_fs_bytes(cluster.nodes[3].disk, "node/snapshot.part", &size));
+        (void)rig_lead(&cluster);
+        cr_assert(rig_settled(&cluster, 5000));
+        cr_assert_eq(rig_status(&cluster, 3).snapshots.installed, 0u);
+        cr_assert_null(memory_fs_bytes(cluster.nodes[3].disk, "node/snapshot.part", &size));
+        rig_close(&cluster);
+    }
+}
+
 /* A receiver ignores a part of an earlier term, so that part does not count as being under way. */
 Test(snapshots, have_a_part_sent_once_in_each_term)
 {
