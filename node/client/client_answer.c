@@ -190,6 +190,7 @@ static void take_decline(struct client_engine *client, struct client_request *re
         history->declined_since_ns = now_ns;
     }
     dgraft_client_server_declined(client_server_of(client, request), now_ns);
+    dgraft_client_search_miss(client, request);
     client->was_declined = true;
     if (now_ns - history->declined_since_ns >= DECLINED_NS &&
         all_have_declined(&client->servers, history->declined_since_ns)) {
@@ -235,6 +236,7 @@ static void take_refusal(struct client_engine *client, struct client_request *re
     case REFUSAL_BY_OLD:
         if (arrival->is_current) {
             dgraft_client_attempt_answered(request);
+            dgraft_client_search_miss(client, request);
             dgraft_client_search_next(client, arrival->now_ns);
             dgraft_client_attempt_back_off(request, arrival->now_ns);
         }

@@ -104,6 +104,13 @@ bool dgraft_client_search_return(struct client_engine *client, dgraft_time_ns no
     return true;
 }
 
+void dgraft_client_search_miss(struct client_engine *client, const struct client_request *request)
+{
+    if (client->uses_tcp && client->servers.given_count == 1 && request->attempt.server == 0) {
+        client->search.missed_leader = true;
+    }
+}
+
 bool dgraft_client_search_follow(struct client_engine *client, const struct client_request *request,
                                  const struct dgraft_client_answer *answer, dgraft_time_ns now_ns)
 {
@@ -113,9 +120,7 @@ bool dgraft_client_search_follow(struct client_engine *client, const struct clie
     forgive_silence(client, answer->leader, index, now_ns);
     dgraft_client_look_up(client, client_server_of(client, request), CLIENT_NAME_DOUBTED_NS, now_ns);
     search->not_leading |= UINT64_C(1) << request->attempt.server;
-    if (client->uses_tcp && client->servers.given_count == 1 && request->attempt.server == 0) {
-        search->missed_leader = true;
-    }
+    dgraft_client_search_miss(client, request);
     /* Two servers may name each other until a leader is elected, but then the second one does not lead on. */
     const bool leads_on = is_ready(client, index, now_ns) && (search->not_leading >> index & 1) == 0;
     if (search->target != request->attempt.server) {

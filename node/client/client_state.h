@@ -194,6 +194,9 @@ bool dgraft_client_search_return(struct client_engine *client, dgraft_time_ns no
 bool dgraft_client_search_follow(struct client_engine *client, const struct client_request *request,
                                  const struct dgraft_client_answer *answer, dgraft_time_ns now_ns);
 
+/* Notes that the member that has answered a request for the leader cannot serve it. */
+void dgraft_client_search_miss(struct client_engine *client, const struct client_request *request);
+
 /* Call it before an attempt for the leader is sent: takes a new link to its server if that may lead to another member. */
 void dgraft_client_search_redial(struct client_engine *client, const struct client_request *request,
                                  dgraft_time_ns now_ns);
