@@ -12,7 +12,7 @@ add_library(simulator STATIC
     checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
     checks/sim_linear.c checks/sim_members.c checks/sim_tree.c
     kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_world.c
-    life/sim_callers.c life/sim_callers_clients.c life/sim_callers_overload.c life/sim_callers_program.c
+    life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_clients.c life/sim_callers_overload.c life/sim_callers_program.c
     life/sim_callers_recovery.c life/sim_callers_waiting.c
     life/sim_life.c life/sim_life_backup.c life/sim_life_member.c life/sim_life_program.c life/sim_life_restore.c
     life/sim_life_system.c life/sim_life_world.c

@@ -4,6 +4,7 @@
  * client on a simulated host. Only its sharing between threads is left out.
  *
  *   sim_callers.c          what a seed draws, the operator, and the crowd
+ *   sim_callers_balancer.c one address before all members, for callers that come by TCP
  *   sim_callers_clients.c  the callers, their host and their retries
  *   sim_callers_overload.c more questions than a slow `query` can answer
  *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
@@ -37,6 +38,7 @@
 #include <caller_request.h>
 
 #define SIM_CALLERS_HOST              6u /* all callers run there */
+#define SIM_CALLERS_BALANCER          "10.0.0.9:8000"
 #define SIM_CALLERS_COUNT             4u
 #define SIM_CALLERS_THREADS           3u /* of each caller */
 #define SIM_CALLERS_WAITERS           2u /* further threads, whose questions wait */
@@ -89,6 +91,7 @@ struct sim_callers_client {
     bool is_paused;     /* its process does not run */
     uint64_t submit_ns; /* when the newest command that was DONE began */
     uint64_t query_ns;
+    dgraft_node_id balanced_to; /* the member that its last link through the balancer has led to */
 };
 
 struct sim_callers {
@@ -100,6 +103,7 @@ struct sim_callers {
     uint32_t waiters;        /* of each caller: 0 or SIM_CALLERS_WAITERS */
     dgraft_term calm_term;   /* after the faults: that of the leader; 0: there is none */
     uint64_t calm_since_ns;  /* since when it can answer */
+    bool is_balanced;        /* the callers know only the balancer */
     bool may_lack;
     bool may_upgrade;
     bool has_met_crowd;
@@ -124,6 +128,9 @@ struct sim_life_member *sim_callers_find_leader(struct sim_life_world *world);
 const struct sessions *sim_callers_sessions_of(const struct sim_life_member *member);
 /* Sends a burst of requests for sessions that are never used or closed. */
 void sim_callers_send_openings(struct sim_life_world *world, dgraft_node_id leader);
+
+/* sim_callers_balancer.c: the host's `open_tcp` */
+enum dgraft_status sim_callers_open_balancer(void *client, struct dgraft_transport **out, char *why, size_t why_bytes);
 
 /* sim_callers_clients.c */
 /* Replaces the caller by a new one, which retries the commands that were under way. */

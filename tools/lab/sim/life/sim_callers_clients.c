@@ -309,10 +309,22 @@ void sim_callers_reopen(struct sim_callers_client *client)
     char why[CLIENT_WHY_BYTES];
     sim_callers_close(client);
     list_servers(world, list);
+    if (world->callers->is_balanced) {
+        (void)snprintf(list, sizeof list, "tcp://" SIM_CALLERS_BALANCER);
+    }
     client->timeout_ns = timeouts_ms[sim_random_below(world->random, 4)] * NS_PER_MS;
     client->is_old = world->callers->waiters > 0 && sim_random_chance(world->random, 250000);
-    client->host = (struct client_host){client, read_clock, read_clock, draw_number, open_socket, NULL,
-                                        NULL,   NULL,       NULL,       NULL,        NULL};
+    client->host = (struct client_host){client,
+                                        read_clock,
+                                        read_clock,
+                                        draw_number,
+                                        open_socket,
+                                        NULL,
+                                        NULL,
+                                        NULL,
+                                        NULL,
+                                        NULL,
+                                        sim_callers_open_balancer};
     sim_trace_line(&world->run->trace, 0, "callers: caller %u opens with %s", index_of(client), list);
     const struct client_config options = {.servers = list,
                                           .timeout_ns = client->timeout_ns,

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <tcp_address.h>
 
 #define INBOX_MAX     512u
 #define SEGMENT_BYTES 16384u
@@ -30,7 +31,7 @@ static enum dgraft_status open_socket(void *context, const struct dgraft_udp_opt
     struct sim_life_member *member = context;
     char assigned[SIM_LIFE_TEXT_BYTES];
     (void)snprintf(assigned, sizeof assigned, "10.0.0.%u:%u", member->id, 40000 + member->process.ports++);
-    const char *address = options->listen != NULL ? options->listen : assigned;
+    const char *address = options->listen != NULL ? dgraft_after_scheme(options->listen, TCP_LISTEN_SCHEME) : assigned;
     const enum dgraft_status status =
         dgraft_memory_open(member->world->hub, address, SIM_LIFE_DATAGRAM_BYTES, INBOX_MAX, out);
     return dgraft_why_set(why, status, "%s", status == DGRAFT_OK ? "" : "the simulator cannot open a socket");
