@@ -3,9 +3,9 @@
 --     wireshark -X lua_script:tools/wireshark/dgraft.lua        or copy it into ~/.local/lib/wireshark/plugins/
 --     tshark -X lua_script:tools/wireshark/dgraft.lua -i lo -Y 'dgraft.type == 4'
 --
--- Datagrams are known by their first four bytes, whatever their ports; so are the TCP connections of the transports
--- over nng, when the capture has their beginning. Checksums are not computed here: `raftctl decode FILE` does that,
--- and prints each frame as the field dgraft.text has it.
+-- Datagrams are known by their first four bytes, whatever their ports; so are clients' TCP connections, and those of the
+-- transports over nng when the capture has their beginning. Checksums are not computed here: `raftctl decode FILE`
+-- does that, and prints each frame as the field dgraft.text has it.
 
 -- Types of messages, and their bodies in the order of the wire: name, width; "-" is reserved. Made from
 -- wire/frames/messages.def: the test unit/messages_table says what must stand between the marks.
@@ -445,7 +445,8 @@ local function claims(buffer)
     return magic == "dgrf" or magic == "dgfr" or magic == "dgsl"
 end
 
-function dgraft.dissector(buffer, pinfo, tree)
+-- Returns how many bytes it has shown.
+local function dissect_datagram(buffer, pinfo, tree)
     local asked = probe(buffer)
     if asked then
         pinfo.cols.protocol = "dgraft"
@@ -461,11 +462,62 @@ function dgraft.dissector(buffer, pinfo, tree)
     return buffer:len()
 end
 
+dgraft.dissector = dissect_datagram
+
 dgraft:register_heuristic("udp", function(buffer, pinfo, tree)
     return dgraft.dissector(buffer, pinfo, tree) > 0
 end)
 -- The ports of the examples are AFS's, which would be asked first.
 DissectorTable.get("udp.port"):add("7001-7009", dgraft)
+
+-- Clients over TCP: each datagram is an item of "dgst", its length, its bytes, and zeros up to a multiple of 8.
+local items = Proto("dgraft_tcp", "dgraft over TCP")
+local f_item_length = ProtoField.uint32("dgraft_tcp.length", "length of the datagram")
+items.fields = {f_item_length}
+local ITEM_HEAD_BYTES, ITEM_DATAGRAM_BYTES_MAX = 8, 65000
+
+local function is_item(buffer, at)
+    return buffer(at, 4):raw() == "dgst" and buffer(at + 4, 4):le_uint() <= ITEM_DATAGRAM_BYTES_MAX
+end
+
+local function item_bytes(buffer, _, at)
+    if not is_item(buffer, at) then
+        return buffer:len() - at
+    end
+    return ITEM_HEAD_BYTES + math.ceil(buffer(at + 4, 4):le_uint() / 8) * 8
+end
+
+local function add_item(buffer, pinfo, tree)
+    local item = tree:add(items, buffer())
+    if not is_item(buffer, 0) then
+        pinfo.cols.info = "not an item"
+        complain(item, "an item has a wrong magic or length")
+        return buffer:len()
+    end
+    local length = buffer(4, 4):le_uint()
+    item:add_le(f_item_length, buffer(4, 4))
+    if length == 0 then
+        pinfo.cols.info = "greeting"
+    elseif dissect_datagram(buffer(ITEM_HEAD_BYTES, length):tvb(), pinfo, tree) == 0 then
+        complain(item, "an item holds no datagram of dgraft")
+    end
+    return buffer:len()
+end
+
+function items.dissector(buffer, pinfo, tree)
+    pinfo.cols.protocol = "dgraft"
+    dissect_tcp_pdus(buffer, tree, ITEM_HEAD_BYTES, item_bytes, add_item)
+    return buffer:len()
+end
+
+items:register_heuristic("tcp", function(buffer, pinfo, tree)
+    if buffer:captured_len() < ITEM_HEAD_BYTES or not is_item(buffer, 0) then
+        return false
+    end
+    pinfo.conversation = items
+    items.dissector(buffer, pinfo, tree)
+    return true
+end)
 
 -- nng over TCP: each side begins with eight bytes, "\0SP\0" and its protocol; then come messages behind their length.
 local stream = Proto("dgraft_nng", "dgraft over nng")

@@ -1,6 +1,7 @@
 #!/bin/bash
 # tests/system/wireshark/calls.sh: the dissector shows callers' requests and their answers. The frames are written here
-# as docs/wire-format.md describes them, without checksums, so that rare and invalid ones are among them.
+# as docs/wire-format.md describes them, without checksums, so that rare and invalid ones are among them. Some
+# are also sent as items of a TCP stream.
 set -uo pipefail
 here=$(cd "$(dirname "$0")/../../.." && pwd) || exit 1
 # shellcheck source=tests/support/harness.sh
@@ -60,11 +61,41 @@ chmod a+rx . && cp "$here/tools/wireshark/dgraft.lua" . && chmod a+r dgraft.lua 
 nobody=(env HOME="$work" setpriv --reuid 65534 --regid 65534 --clear-groups)
 "${nobody[@]}" true 2>/dev/null || nobody=(env HOME="$work" unshare --user)
 
-text2pcap -q -u 40000,7001 calls.txt calls.pcapng >out 2>&1 || die "text2pcap: $(cat out)"
-any=$(printf ' || %s' "${filters[@]}")
-"${nobody[@]}" tshark -X lua_script:dgraft.lua -r - -T fields -e frame.number -Y "!_ws.lua.error && (${any:4})" \
-    <calls.pcapng >shown 2>shark.err || die "tshark: $(cat shark.err)"
-for i in "${!filters[@]}"; do
-    grep -qx $((i + 1)) shown || die "no packet has ${filters[i]}"
-done
-echo "${#filters[@]} frames of callers dissected"
+# check_capture OPTION: checks the capture as UDP (-u) or TCP (-T), and begins another.
+check_capture() {
+    local any i
+    text2pcap -q "$1" 40000,7001 calls.txt calls.pcapng >out 2>&1 || die "text2pcap: $(cat out)"
+    any=$(printf ' || %s' "${filters[@]}")
+    "${nobody[@]}" tshark -X lua_script:dgraft.lua -r - -T fields -e frame.number -Y "!_ws.lua.error && (${any:4})" \
+        <calls.pcapng >shown 2>shark.err || die "tshark: $(cat shark.err)"
+    for i in "${!filters[@]}"; do
+        grep -qx $((i + 1)) shown || die "no packet has ${filters[i]}"
+    done
+    echo "${#filters[@]} packets of callers dissected ($1)"
+    filters=()
+    rm calls.txt
+}
+check_capture -u
+
+# item LINE: the datagram of such a line as an item, in hexadecimal.
+item() {
+    local bytes=${1:4}
+    bytes=${bytes// /}
+    printf '64677374%s%s' "$(number 4 $((${#bytes} / 2)))" "$bytes"
+    for ((i = ${#bytes}; i % 16; i += 2)); do printf 00; done
+}
+
+segment() {
+    sed 's/../ &/g; s/^/0000/' <<<"$1"
+}
+
+close=$(item "$(request $CLOSE '')")
+query=$(item "$(request $QUERY 0000000000000000676574)")
+sealed=$(item "00006467736c$(number 8 1)$(printf %082d 0)") # 53 bytes, so that it needs padding
+shows "$(segment "$(item 0000)")" 'dgraft_tcp.length == 0 && !dgraft.malformed'
+shows "$(segment "$sealed$close${query:0:6}")" "dgraft_tcp.length == 53 && dgraft.sealed && @ == $CLOSE && !dgraft.malformed"
+shows "$(segment "${query:6:60}")" '!dgraft'
+shows "$(segment "${query:66}")" '@.question == 67:65:74 && !dgraft.malformed'
+shows "$(segment "$(item 0000010203)")" 'dgraft_tcp.length == 3 && dgraft.malformed'
+shows "$(segment "64677374$(number 4 65001)")" '!dgraft_tcp.length && dgraft.malformed'
+check_capture -T
