@@ -9,18 +9,22 @@
 
 #define SEPARATORS ", \t\r\n\v\f"
 
+static const char *skip_scheme(struct client_engine *client, const char *list)
+{
+    const char *rest = dgraft_after_scheme(list, TCP_SERVERS_SCHEME);
+    client->uses_tcp = client->uses_tcp || rest != list;
+    return rest;
+}
+
 /* Copies the item at the beginning of a list. If somebody pasted a list of members, the member's number, "1=", is
  * omitted. So is the scheme, which holds for all servers. An item that is too long is truncated. Returns the list from
  * the next item on. */
 static const char *next_item(struct client_engine *client, const char *list, char *item, size_t item_bytes)
 {
+    list = skip_scheme(client, list);
     const size_t digits = strspn(list, "0123456789");
     if (digits > 0 && list[digits] == '=') {
-        list += digits + 1;
-    }
-    if (dgraft_after_scheme(list, TCP_SERVERS_SCHEME) != list) {
-        list += strlen(TCP_SERVERS_SCHEME);
-        client->uses_tcp = true;
+        list = skip_scheme(client, list + digits + 1);
     }
     const size_t size = strcspn(list, SEPARATORS);
     (void)snprintf(item, item_bytes, "%.*s", (int)(size < item_bytes ? size : item_bytes), list);
@@ -39,6 +43,13 @@ static enum dgraft_status servers_parse(struct client_engine *client, const char
     while (list[0] != '\0') {
         struct dgraft_address address;
         list = next_item(client, list, text, sizeof text);
+        if (dgraft_after_scheme(text, TCP_LISTEN_SCHEME) != text) {
+            (void)snprintf(why, why_bytes,
+                           TCP_LISTEN_SCHEME
+                           " is for a member's `listen`: a client's servers are HOST:PORT, or " TCP_SERVERS_SCHEME
+                           "HOST:PORT");
+            return DGRAFT_STATUS_ADDRESS;
+        }
         if (strlen(text) >= DGRAFT_ADDRESS_TEXT_BYTES) {
             (void)snprintf(why, why_bytes, "the address %.40s... is longer than %u characters", text,
                            DGRAFT_ADDRESS_TEXT_BYTES - 1);

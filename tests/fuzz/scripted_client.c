@@ -227,6 +227,12 @@ const char *dgraft_client_silence(const struct client_engine *client)
     return "is it running?";
 }
 
+const char *dgraft_client_scheme(const struct client_engine *client)
+{
+    (void)client;
+    return "";
+}
+
 unsigned dgraft_client_server_count(const struct client_engine *client)
 {
     return client->server_count;

@@ -59,10 +59,15 @@ static const char *const transports[] = {
 static const struct argp_option options[] = {
     {"directory", OPTION_DIRECTORY, "DIR", 0, NULL, 0},
     {"config", OPTION_CONFIG, "FILE", 0, "Read options from this file; those on the command line win", 0},
-    {"listen", OPTION_LISTEN, "HOST:PORT", 0, "Listen here instead of at the node's address in the members' list", 0},
+    {"listen", OPTION_LISTEN, "HOST:PORT", 0,
+     "Listen here instead of at the node's address in the members' list. With udp+tcp:// before it, or alone, also "
+     "accept clients by TCP",
+     0},
     {"carrier", OPTION_CARRIER, "udp|bus|survey", 0, "Transport between members; the same on every node (udp)", 0},
     {"listen-clients", OPTION_CLIENTS, "HOST:PORT", 0,
-     "With --carrier bus or survey: serve clients here, by UDP, instead of at the node's own HOST:PORT", 0},
+     "With --carrier bus or survey: serve clients here, instead of at the node's own HOST:PORT; after udp+tcp://, also "
+     "by TCP",
+     0},
     {"key", OPTION_KEY, "FILE", 0,
      "Encrypt and authenticate all datagrams with this key, made by `raftctl key new`; the same on every node (no key)",
      0},

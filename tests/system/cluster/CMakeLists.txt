@@ -112,3 +112,10 @@ foreach(part upgrade restore check bugs)
 endforeach()
 
 dgraft_long_tests(8 cluster/drill cluster/locks_upgrade)
+
+if(DGRAFT_BUS)
+    add_test(NAME unit/tcp_session COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tcp_session.sh" $<TARGET_FILE:raftctl>
+                                           $<TARGET_FILE:raftd>)
+    set_tests_properties(unit/tcp_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
+                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+endif()

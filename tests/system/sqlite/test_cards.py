@@ -4,8 +4,8 @@ import shutil
 import sqlite3
 from pathlib import Path
 
-from harness import member_list
-from sql_rig import MEMBERS, Case
+from harness import member_list, run
+from sql_rig import MEMBERS, RAFTCTL, Case
 
 
 class Cards(Case):
@@ -26,6 +26,12 @@ class Cards(Case):
         self.refused("missing", key="missing")
         self.assertEqual(Path("m1").read_text(), card)
         self.assertRaisesRegex(sqlite3.DatabaseError, "not a database", sqlite3.connect("m1").execute, "VACUUM")
+
+    def test_clients_come_by_tcp_if_the_card_says_so(self):
+        run(RAFTCTL, "key", "new", "key")
+        self.alone(members=member_list(1), key="key", listen="udp+tcp://")
+        self.assertIn("listen = udp+tcp://\n", Path("m1").read_text())
+        run(RAFTCTL, "status", "--wait", "--servers", "tcp://m1")
 
     def test_a_card_may_come_from_any_editor(self):
         Path("m1").write_text("# ours\ndgraft-sqlite: 1\nID 1  # alone\n", encoding="utf-16", newline="\r\n")

@@ -51,4 +51,9 @@ Test(local_instance, is_asked_where_it_listens_if_the_members_do_not_help)
     write_file("a.conf", "listen = 0.0.0.0:2\nlisten_clients: [::]:3 # ours\n");
     cr_assert(local_instance_find(".", ".", &instance));
     cr_assert_str_eq(instance.servers, "[::1]:3");
+    write_file("a.conf", "listen = udp+tcp://0.0.0.0:2\n");
+    cr_assert(local_instance_find(".", ".", &instance));
+    cr_assert_str_eq(instance.servers, "127.0.0.1:2");
+    write_file("a.conf", "listen = udp+tcp://\n");
+    cr_assert_not(local_instance_find(".", ".", &instance));
 }

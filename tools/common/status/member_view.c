@@ -97,12 +97,14 @@ bool member_view_ask(struct client_engine *client, int index, struct member_view
     return answered;
 }
 
-bool member_view_ask_at(const char *address, const char *key_file, struct member_view *view, char *why,
-                        size_t why_bytes)
+bool member_view_ask_at(const struct client_engine *like, const char *address, const char *key_file,
+                        struct member_view *view, char *why, size_t why_bytes)
 {
     struct client_engine *probe = NULL; /* a client of its own, with a shorter timeout */
+    char server[2 * DGRAFT_ADDRESS_TEXT_BYTES];
+    (void)snprintf(server, sizeof server, "%s%s", dgraft_client_scheme(like), address);
     why[0] = '\0';
-    if (dgraft_client_open(address, key_file, PROBE_NS, &probe, why, why_bytes) != DGRAFT_OK) {
+    if (dgraft_client_open(server, key_file, PROBE_NS, &probe, why, why_bytes) != DGRAFT_OK) {
         return false;
     }
     const bool answers = member_view_ask(probe, 0, view);
@@ -236,7 +238,7 @@ const char *member_view_lost(struct client_engine *client, const char *key_file,
     if (!known) {
         return "is not a member of this cluster: check --node, or use --join for a new member";
     }
-    const bool answers = member_view_ask_at(address, key_file, &view, why, sizeof(why)) && view.node == node;
+    const bool answers = member_view_ask_at(client, address, key_file, &view, why, sizeof(why)) && view.node == node;
     return answers || still_heard(client, node) ? runs : NULL;
 }
 

@@ -58,10 +58,10 @@ bool member_view_read(const struct client_request *ask, struct member_view *view
 /* Asks the server with this index. Returns false if it does not answer. */
 bool member_view_ask(struct client_engine *client, int index, struct member_view *view);
 
-/* Asks the server at an address, with a short timeout. Returns as member_view_ask; *why is not empty if the address or
- * the key is invalid. */
-bool member_view_ask_at(const char *address, const char *key_file, struct member_view *view, char *why,
-                        size_t why_bytes);
+/* Asks the server at an address, with a short timeout, by UDP or TCP as `like` does. Returns as member_view_ask; *why
+ * is not empty if the address or the key is invalid. */
+bool member_view_ask_at(const struct client_engine *like, const char *address, const char *key_file,
+                        struct member_view *view, char *why, size_t why_bytes);
 
 /* Asks all servers at once, and those that they name, until the leader answers, and repeats this until the deadline
  * (dgraft_client_clock). Returns false if no leader answers. */

@@ -105,6 +105,7 @@ static void poll_cluster(struct client_engine *client, unsigned given, dgraft_no
 {
     unsigned end = given;
     view->count = 0;
+    view->by_tcp = dgraft_client_scheme(client)[0] != '\0';
     do {
         if (ask_servers(client, end, node, polls, view)) {
             return;

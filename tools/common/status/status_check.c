@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define HEARD_LATELY_MS 2000u /* idle followers probe each other once a second */
+
 void status_check_add(struct status_check *check, struct status_cause cause)
 {
     struct status_judgement *out = check->out;
@@ -21,6 +23,16 @@ void status_check_note_refusals(struct status_check *check)
             check->out->refusing |= UINT64_C(1) << (row->node - 1);
         }
     }
+}
+
+dgraft_node_set status_heard_by(const struct status_view *view, const struct status_row *witness, const json_t *member)
+{
+    const bool hears = status_since(member, "heard_ms") < HEARD_LATELY_MS && !status_flag(member, "silent") &&
+                       !json_is_false(json_object_get(member, "reachable"));
+    if (!view->by_tcp || !hears || witness->node < 1 || witness->node > DGRAFT_NODE_ID_MAX) {
+        return 0;
+    }
+    return dgraft_node_set_of((dgraft_node_id)witness->node);
 }
 
 uint64_t status_since(const json_t *object, const char *name)

@@ -16,6 +16,7 @@ struct voters {
     unsigned hindered; /* mute ones whose directory is whole: their disk is full, hangs or has failed a write */
     unsigned damaged;  /* they vote, but cannot lead */
     unsigned away;     /* they answer here, and nothing does at their own address */
+    unsigned missed;   /* only by this client; they count as answering, but not as good */
 };
 
 /* The input and the result of the judgement, with counts of voters. */
@@ -51,6 +52,9 @@ const struct status_row *status_row_of(const struct status_check *check, const s
 /* Returns an index up to which two nodes have applied different commands, as far as their hashes tell; 0: none. While
  * they apply more, they are compared at round indexes that both have passed. */
 uint64_t status_differs_at(json_t *mine, const json_t *other);
+
+/* Returns the set of `witness` alone, if it was asked by TCP and hears this member of its list; otherwise 0. */
+dgraft_node_set status_heard_by(const struct status_view *view, const struct status_row *witness, const json_t *member);
 
 unsigned status_majority_of(const struct voters *voters);
 

@@ -168,7 +168,7 @@ static void judge_leader(struct status_check *check)
     check->out->has_majority = leader->poisoned == NULL && !status_repairs(leader);
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
         const struct voters *voters = &check->voters[group];
-        fragile = fragile || (voters->all >= 3 && voters->good <= status_majority_of(voters));
+        fragile = fragile || (voters->all >= 3 && voters->good + voters->missed <= status_majority_of(voters));
         check->out->has_majority =
             check->out->has_majority && (voters->all == 0 || voters->good >= status_majority_of(voters));
     }
@@ -225,10 +225,18 @@ static void decide_health(struct status_judgement *out)
     out->passing = out->led ? passing && !fault : status_cause_severity(out->causes[0].kind) == STATUS_PASSING;
 }
 
+bool status_is_only_missed(const struct status_cause *cause)
+{
+    return (cause->kind == STATUS_CAUSE_SILENT || cause->kind == STATUS_CAUSE_NODE_ABSENT) && cause->nodes != 0;
+}
+
 bool status_is_stable(const struct status_judgement *before, const struct status_judgement *now)
 {
     for (unsigned i = 0; i < now->count; i++) {
         const enum status_severity severity = status_cause_severity(now->causes[i].kind);
+        if (before == NULL && status_is_only_missed(&now->causes[i])) {
+            return false; /* the others may not have noticed yet that it has stopped */
+        }
         if (before == NULL
                 ? severity == STATUS_PASSING || severity == STATUS_CONFLICT
                 : severity == STATUS_CONFLICT && !status_has_cause(before, now->causes[i].kind, now->causes[i].node)) {
@@ -264,6 +272,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
     size_t index;
     const json_t *member;
     memset(out, 0, sizeof(*out));
+    out->by_tcp = now->by_tcp;
     status_check_note_refusals(&check);
     out->best = status_view_best(now);
     const struct status_row *foreign = first_foreign(now);

@@ -34,7 +34,8 @@ enum status_severity {
     X(NOBODY, "nobody_answers", STATUS_FAULT)                                                                           \
     /* detail, other_detail: servers; other: the member of the second that should be at the first */                    \
     X(TWO_CLUSTERS, "two_clusters", STATUS_FAULT)                                                                       \
-    /* detail: its address; other: the node that answers there; other_detail: a server that refused its key */          \
+    /* detail: its address; other: the node that answers there; other_detail: a server that refused its key; \
+     * nodes: by TCP, a member that hears it, so that only this client misses it */          \
     X(SILENT, "no_answer", STATUS_FAULT)                                                                                \
     X(CLAIMED, "another_node", STATUS_CONFLICT)       /* detail: where another node with its id runs */                 \
     X(CLAIMED_UNSEEN, "another_disk", STATUS_PASSING) /* detail: its address, at which the other one is not */          \
@@ -130,6 +131,7 @@ struct status_judgement {
     bool lacks_disks;              /* without a leader: the voters that answer have too few whole directories for one */
     bool lacks_entries;            /* without a leader: the voters that answer and have no damage are no majority */
     bool is_ambiguous;             /* the servers are of two clusters, and it is unknown which one is meant */
+    bool by_tcp;                   /* as in the view */
     bool refused;                  /* some server runs, but its program does not answer raftctl */
     uint64_t refusing;             /* those among them that are known as members: bit N - 1 for node N */
     const struct status_row *best; /* the leader, or the best-informed server; NULL: none answers */
@@ -145,6 +147,9 @@ void status_judge(const struct status_view *first, const struct status_view *now
 /* The same for one node alone. It is healthy whatever the other members are, as long as it hears a leader. */
 void status_judge_node(const struct status_view *first, const struct status_view *now, uint64_t node,
                        struct status_judgement *out);
+
+/* Returns whether a cause is about a member that does not answer this client by TCP, although another one hears it. */
+bool status_is_only_missed(const struct status_cause *cause);
 
 /* Returns whether a judgement may be reported; otherwise another poll is needed. `before` is the judgement of the
  * previous poll; NULL: there was none. */

@@ -257,14 +257,15 @@ static bool is_silent(const struct status_view *view, const char *address)
 enum place { PLACE_OWN, PLACE_AWAY, PLACE_EXCHANGED };
 
 /* Checks that a node does not answer at the address of another member. If nothing answers at its own, that is noted only:
- * this client may have to use other addresses than the members. */
+ * this client may have to use other addresses than the members. By TCP that is usual, and is not even noted. */
 static enum place judge_address(struct status_check *check, const json_t *member, const struct status_row *row)
 {
     const char *address = status_string(member, "address", NULL);
     const uint64_t there = status_member_at(check->out->best, row);
     const bool exchanged = there != 0 && there != row->node;
+    const bool seems_away = !check->now->by_tcp && is_silent(check->now, address);
     check->at_home += status_row_is_at(row, address) ? 1 : 0;
-    if (!status_row_is_at(row, address) && (exchanged || is_silent(check->now, address))) {
+    if (!status_row_is_at(row, address) && (exchanged || seems_away)) {
         status_check_add(check, (struct status_cause){.kind = exchanged ? STATUS_CAUSE_EXCHANGED : STATUS_CAUSE_AWAY,
                                                       .node = row->node,
                                                       .other = there,
@@ -413,8 +414,23 @@ static void count_answering(struct status_check *check, unsigned votes, const st
             check->voters[group].hindered += voter->hindered;
             check->voters[group].damaged += voter->damaged;
             check->voters[group].away += voter->away;
+            check->voters[group].missed += voter->missed;
         }
     }
+}
+
+static void judge_silent(struct status_check *check, const json_t *member, unsigned votes)
+{
+    struct status_cause cause = silence_cause(check->now, member, votes);
+    if (cause.other == 0 && cause.other_detail == NULL) {
+        cause.nodes = status_heard_by(check->now, check->out->best, member);
+    }
+    if (cause.nodes != 0) {
+        cause.amount = 0; /* it need not be started */
+        cause.since_ms = STATUS_UNKNOWN_MS;
+        count_answering(check, votes, &(struct voters){.missed = 1});
+    }
+    status_check_add(check, cause);
 }
 
 void status_judge_member(struct status_check *check, const json_t *member)
@@ -431,7 +447,7 @@ void status_judge_member(struct status_check *check, const json_t *member)
     bool good = judge_disk_id(check, member, row, claims);
     judge_name(check, node);
     if (row == NULL && !answers_for_other_cluster(check, node)) {
-        status_check_add(check, silence_cause(check->now, member, votes));
+        judge_silent(check, member, votes);
         return;
     }
     check->out->reachable++;

@@ -50,6 +50,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
     const json_t *member;
     memset(out, 0, sizeof(*out));
     out->node = node;
+    out->by_tcp = now->by_tcp;
     status_check_note_refusals(&check);
     out->best = status_view_find(now, node);
     if (out->best == NULL) {
@@ -57,6 +58,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
         cause.kind = other == NULL ? STATUS_CAUSE_NOBODY : cause.kind;
         cause.amount = now->count;
         cause.detail = other == NULL ? NULL : status_string(status_member_of(other->json, node), "address", NULL);
+        cause.nodes = other == NULL ? 0 : status_heard_by(now, other, status_member_of(other->json, node));
         status_check_add(&check, cause);
         return;
     }

@@ -102,7 +102,7 @@ static bool judge_hidden(const struct status_check *check, struct status_cause *
 void status_judge_leaderless(struct status_check *check)
 {
     const struct status_row *best = check->out->best;
-    const bool apart = status_flag(best->json, "clients_apart");
+    const bool apart = status_flag(best->json, "clients_apart") || check->now->by_tcp; /* from the members' address */
     /* A directory that was made with --replace is recovering from the start. */
     if (check->out->members == 0 && best->last == 0 && (!best->recovering || best->generation != 0)) {
         check->out->causes[0] = (struct status_cause){.kind = STATUS_CAUSE_EMPTY,

@@ -13,6 +13,9 @@
 /* status_remedy.c: ends the description of a member's fault with its remedy, which depends on the rest of the cluster. */
 void status_text_remedy(struct line *line, const struct status_judgement *judged, uint64_t node, enum trouble trouble);
 
+/* status_remedy.c: returns what a command needs before a row's server to reach it as this client did. */
+const char *status_text_scheme(const struct status_judgement *judged);
+
 /* status_text_cause.c: adds any cause, after "; ". */
 void status_text_cause(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
@@ -25,7 +28,10 @@ void status_text_claim(struct line *line, const struct status_judgement *judged,
 void status_text_scattered(struct line *line, const struct status_judgement *judged);
 
 /* Adds which nodes follow a leader that this command does not reach: "nodes 2 and 3 follow node 1". */
-void status_text_hidden(struct line *line, const struct status_cause *cause);
+void status_text_hidden(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
+
+/* Adds a cause for which status_is_only_missed holds. */
+void status_text_missed(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
 /* status_text_disk.c */
 

@@ -1,12 +1,24 @@
-/* Describes the causes that concern where a node runs: it has moved, or another node has its id or its address. */
+/* Describes the causes that concern where a node runs: it has moved, or another node has its id or its address.
+ *
+ * A client that comes by TCP is never advised to move a member: it may know the node only by a tunnel's address. */
 #include "status_text.h"
 
 #include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
 
-static void add_search(struct line *line, uint64_t node)
+static void add_way_to_member(struct line *line)
 {
+    line_add(line_begin_advice(line), ": check that it has udp+tcp:// in `listen`; through a tunnel, forward a port to "
+                                      "it and add that to the servers");
+}
+
+static void add_search(struct line *line, const struct status_judgement *judged, uint64_t node)
+{
+    if (judged->by_tcp) {
+        line_add(line, "stop that one, and find out where node %" PRIu64 " runs", node);
+        return;
+    }
     line_add(line,
              "stop that one, find out where node %" PRIu64 " runs, and tell the others: `raftctl member move %" PRIu64
              "=HOST:PORT --servers HOST:PORT`",
@@ -18,6 +30,10 @@ static void add_search(struct line *line, uint64_t node)
 static void add_move(struct line *line, const struct status_judgement *judged, uint64_t node, const char *there)
 {
     char leader[DGRAFT_ADDRESS_TEXT_BYTES];
+    if (judged->by_tcp) {
+        line_add(line, "start it where the others look for it, or ask for the status by UDP");
+        return;
+    }
     line_add(line, "`raftctl member move %" PRIu64 "=%s", node, there);
     for (unsigned i = 0; i < judged->count; i++) {
         if (judged->causes[i].kind == STATUS_CAUSE_LEADER_AWAY) {
@@ -78,7 +94,7 @@ void status_text_claim(struct line *line, const struct status_judgement *judged,
                  node, there, node);
     } else if (cause->kind == STATUS_CAUSE_ELSEWHERE && cause->detail == NULL) {
         line_add(line, "; node %" PRIu64 " does not run at its address %s, where another disk is: ", node, own);
-        add_search(line, node);
+        add_search(line, judged, node);
     } else if (cause->kind == STATUS_CAUSE_ELSEWHERE) {
         line_add(line, "; node %" PRIu64 " runs at %s, and the others look for it at %s", node, there, own);
         if (cause->other != 0) {
@@ -95,7 +111,20 @@ void status_text_claim(struct line *line, const struct status_judgement *judged,
     }
 }
 
-void status_text_hidden(struct line *line, const struct status_cause *cause)
+void status_text_missed(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    if (status_has_cause(judged, STATUS_CAUSE_LEADER_HIDDEN, cause->node) ||
+        status_has_cause(judged, STATUS_CAUSE_LEADER_GONE, cause->node)) {
+        return; /* that one says it */
+    }
+    line_add(line, "; only this client misses node %" PRIu64 " (%s), which node %d hears", cause->node,
+             cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address)),
+             __builtin_ctzll(cause->nodes) + 1);
+    add_way_to_member(line);
+}
+
+void status_text_hidden(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
     const bool one = (cause->amount & (cause->amount - 1)) == 0;
@@ -106,13 +135,16 @@ void status_text_hidden(struct line *line, const struct status_cause *cause)
     }
     (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address));
     line_add(line, " follow%s node %" PRIu64, one ? "s" : "", cause->node);
-    if (cause->other == 0) {
+    if (cause->other == 0 && judged->by_tcp) {
+        line_add(line, " (%s), which only this client misses", address);
+        add_way_to_member(line);
+    } else if (cause->other == 0) {
         line_add(line,
                  ", which does not answer you: check the network from here to %s. If it runs at another address, tell "
                  "the others: `raftctl member move %" PRIu64 "=HOST:PORT`",
                  address, cause->node);
     } else {
         line_add(line, ", which does not run at its address %s, where another disk is: ", address);
-        add_search(line, cause->node);
+        add_search(line, judged, cause->node);
     }
 }

@@ -31,7 +31,7 @@ void status_text_disk(struct line *line, const struct status_judgement *judged, 
     if (cause->kind == STATUS_CAUSE_SNAPSHOT_FAILED) {
         line_add(line, "; node %" PRIu64 " could not store its last snapshot", cause->node);
         status_text_remedy(line, judged, cause->node, TROUBLE_SNAPSHOT_FAILED);
-        line_add(line, ", or at once after `raftctl snapshot --servers %s`",
+        line_add(line, ", or at once after `raftctl snapshot --servers %s%s`", status_text_scheme(judged),
                  cli_escape_text(cause->detail, server, sizeof server));
         return;
     }

@@ -39,6 +39,7 @@ struct status_row {
 struct status_view {
     struct status_row rows[STATUS_ROWS_MAX];
     unsigned count;
+    bool by_tcp; /* then a row's `server` may be a tunnel's or a balancer's address, which only this client has */
 };
 
 /* Parses a row's JSON, which may contain anything. The caller has set row->server and row->json. */

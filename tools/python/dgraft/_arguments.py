@@ -102,7 +102,10 @@ def address_of(name: str, value: object) -> str:
         case str() | bytes():
             return os.fsdecode(value)
         case (str(host), int(port)):
-            return f'[{host}]:{port}' if ':' in host and not host.startswith('[') else f'{host}:{port}'
+            scheme, separator, host = host.rpartition('://')
+            if ':' in host and not host.startswith('['):
+                host = f'[{host}]'
+            return f'{scheme}{separator}{host}:{port}'
     raise TypeError(f'`{name}` has {value!r}, and an address is "HOST:PORT" or (str, int)')
 
 

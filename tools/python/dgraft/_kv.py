@@ -95,7 +95,8 @@ def _list(function: Any, prefix: Data, limit: int | None) -> Request[dict[bytes,
 class Client(Connected):
     """A client for raftd, the replicated key-value store. Close it, or use `with` or `async with`.
 
-    servers   "HOST:PORT,HOST:PORT", or a list of addresses. One running member is enough to find the others
+    servers   "HOST:PORT,HOST:PORT", or a list of addresses. One running member is enough to find the others.
+              After "tcp://", all are reached by TCP, and need "udp+tcp://" in `listen`
     key_file  the clients' key or the cluster's. None: the cluster has no key
     timeout   how many seconds each call may take
 

@@ -48,7 +48,8 @@ class Replica(Generic[S]):
                     the same on all members. None: this is the only one
     id              this member's number in that list
     key_file        the members' secret, made by `raftctl key new FILE`. None: no key, for networks that you trust
-    listen          "HOST:PORT" to receive at, if this computer does not have the address in `members`
+    listen          "HOST:PORT" to receive at, if this computer does not have the address in `members`. With
+                    "udp+tcp://" before it, or alone, clients may also come by TCP
     program         a name that is stored in the directory, so that another program refuses it
     directory_lost  set it for one start after the directory was lost for good: the others fill a new one
     admin           whether this member answers raftctl. None: if `members` is set

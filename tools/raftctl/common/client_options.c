@@ -11,10 +11,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <tcp_address.h>
 
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,
-     "Servers to ask; one is enough, because it names the others. Or the card of a replicated SQLite database, which "
+     "Servers to ask; one is enough, because it names the others; after tcp://, ask by TCP. Or the card of a "
+     "replicated SQLite database, which "
      "also has the key (default: $DGRAFT_SERVERS; if that is not set, the "
      "only raftd@NAME of this machine, with its key)",
      1},
@@ -51,7 +53,9 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
 const char *client_servers(const char *given, const char **key_file)
 {
     static struct cli_card card;
-    if (!cli_card_read(given, &card)) {
+    static char servers[sizeof TCP_SERVERS_SCHEME + sizeof card.members];
+    const char *path = dgraft_after_scheme(given, TCP_SERVERS_SCHEME);
+    if (!cli_card_read(path, &card)) {
         *key_file = client_key_file(*key_file);
         return given;
     }
@@ -60,7 +64,8 @@ const char *client_servers(const char *given, const char **key_file)
     for (char *suffix; (suffix = strstr(card.members, "/learner")) != NULL;) {
         memmove(suffix, suffix + strlen("/learner"), strlen(suffix) - strlen("/learner") + 1);
     }
-    return card.members[0] != '\0' ? card.members : NULL;
+    (void)snprintf(servers, sizeof servers, "%s%s", path != given ? TCP_SERVERS_SCHEME : "", card.members);
+    return card.members[0] != '\0' ? servers : NULL;
 }
 
 /* An empty list is a script's mistake, and must not lead to whatever cluster is at hand. */

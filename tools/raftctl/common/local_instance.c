@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <tcp_address.h>
 #include <unistd.h>
 
 #define READS_MAX 30u /* a running node may replace its snapshot during a read */
@@ -42,7 +43,10 @@ static bool take_address(const struct cli_config *config, const char *option, st
         if (cli_setting_parse(&line, &setting) != NULL || strcmp(setting.name, option) != 0) {
             continue;
         }
-        const char *value = setting.value;
+        const char *value = dgraft_after_scheme(setting.value, TCP_LISTEN_SCHEME); /* UDP works here, too */
+        if (value[0] == '\0') {
+            return false;
+        }
         const char *host = strncmp(value, "0.0.0.0:", 8) == 0 ? "127.0.0.1"
                            : strncmp(value, "[::]:", 5) == 0  ? "[::1]"
                                                               : "";

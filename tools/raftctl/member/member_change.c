@@ -97,15 +97,23 @@ bool member_change_check_address(const char *program, struct client_engine *clie
     char why[CLIENT_WHY_BYTES] = "";
     const uint64_t node = change->node;
     const bool moves = change->kind == DGRAFT_CHANGE_MOVE;
+    const bool by_tcp = dgraft_client_scheme(client)[0] != '\0'; /* one of the servers may be a tunnel to the node */
     (void)cli_escape_text(change->address, shown, sizeof(shown));
-    change->answers = member_view_ask_at(change->address, key_file, &there, why, sizeof(why));
-    change->apart = !change->answers && member_view_of_node(client, node, &there) && there.clients_apart;
+    change->answers = member_view_ask_at(client, change->address, key_file, &there, why, sizeof(why));
+    change->apart = !change->answers && member_view_of_node(client, node, &there) && (there.clients_apart || by_tcp);
     if (!change->answers && moves) {
         return true; /* it may be down, and its name unknown until it runs */
     }
     if (why[0] != '\0' && !is_ipc(change->address)) {
         char escaped[2 * CLIENT_WHY_BYTES];
         (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why, escaped, sizeof(escaped)));
+        return false;
+    }
+    if (!change->answers && !change->apart && by_tcp) {
+        (void)fprintf(stderr,
+                      "%s: no node answers by TCP at %s; start node %" PRIu64 " there with udp+tcp:// in `listen`. "
+                      "Through a tunnel, forward a port to it and add that to --servers\n",
+                      program, shown, node);
         return false;
     }
     if (!change->answers && !change->apart) {

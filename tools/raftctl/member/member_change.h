@@ -10,7 +10,7 @@ struct member_change {
     uint64_t store;
     const char *address; /* "" except for add and move */
     bool answers;        /* the node answers at this address */
-    bool apart;          /* it serves clients at another address, so this one cannot be asked */
+    bool apart;          /* this client reaches it at another address, so this one cannot be asked */
     bool force;          /* go on although the other voters that answer are no majority */
 };
 

@@ -29,7 +29,8 @@ enum option_key {
 static const struct argp_option setting_options[] = {
     {"id", OPTION_SETTING + SQL_SETTING_ID, "N", 0, "This member's number in the list", 0},
     {"members", OPTION_SETTING + SQL_SETTING_MEMBERS, "LIST", 0, "All members, as ID=HOST:PORT,...", 0},
-    {"listen", OPTION_SETTING + SQL_SETTING_LISTEN, "ADDRESS", 0, "Receive here, instead of at the listed address", 0},
+    {"listen", OPTION_SETTING + SQL_SETTING_LISTEN, "ADDRESS", 0,
+     "Receive here, instead of at the listed address; udp+tcp:// also accepts clients by TCP", 0},
     {"key", OPTION_SETTING + SQL_SETTING_KEY, "FILE", 0, "The members' key, from `raftctl key new`", 0},
     {"leaders", OPTION_SETTING + SQL_SETTING_LEADERS, "LIST", 0, "The members that should lead, the best first", 0},
     {"keep-log", OPTION_SETTING + SQL_SETTING_KEEP_LOG, "TIME", 0, "Keep the log this long, such as 24h", 0},
