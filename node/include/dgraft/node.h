@@ -31,12 +31,14 @@ enum dgraft_carrier {
 struct dgraft_node_options {
     const char *directory; /* made by dgraft_node_format or `raftctl format` */
     const char *listen;    /* NULL: the node's own address in the membership, or all addresses if that is a name which
-                              means loopback here; required for a node that is not a member yet */
+                              means loopback here; required for a node that is not a member yet. For udp,
+                              "udp+tcp://" before the address, or alone, also accepts clients by TCP */
     enum dgraft_carrier carrier;
     const struct dgraft_key *key; /* the cluster's key, the same on all nodes; borrowed for the call; NULL: datagrams
                                      are not sealed */
     const char *listen_clients;   /* for other transports than udp: "HOST:PORT" of a UDP socket for clients; NULL: as
-                                   `listen`, which must not be ipc then */
+                                   `listen`, which must not be ipc then. After "udp+tcp://" they may also come by TCP,
+                                   at a port that the transport does not use */
     const char *multicast; /* for udp: "GROUP:PORT", the same on all nodes: see struct dgraft_udp_options; NULL: none */
     struct dgraft_state_machine machine;
     struct dgraft_request_handler requests; /* optional: handles requests of clients, which arrive at this node's

@@ -175,7 +175,8 @@ void dgraft_address_normalize(const char *stored, char *text, size_t text_bytes)
 bool dgraft_address_equal(const struct dgraft_address *a, const struct dgraft_address *b);
 
 struct dgraft_udp_options {
-    const char *listen;        /* "HOST:PORT", "[IPv6]:PORT"; port 0: any. NULL: this is a client, with any address */
+    const char *listen;        /* "HOST:PORT", "[IPv6]:PORT"; port 0: any. NULL: this is a client, with any address.
+                                * With "udp+tcp://" before it, clients may also come by TCP, at the same port */
     size_t datagram_bytes_max; /* at most 65,000; 0: to peers as large as their paths allow, to others 1,232 */
     const char *multicast;     /* "GROUP:PORT", the same for all peers: a message to several peers is sent only once.
                                   NULL: none */
