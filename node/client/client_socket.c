@@ -250,10 +250,15 @@ static bool replace_socket(struct client_engine *client)
     return true;
 }
 
-/* A firewall or a translator may keep dropping the datagrams of one pair of ports, even if other servers answer. */
+/* A firewall or a translator may keep dropping the datagrams of one pair of ports, even if other servers answer. TCP
+ * replaces each silent link by itself. A new socket would also end the link to a load balancer, which may have just
+ * reached the leader. */
 bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
                                 dgraft_time_ns now_ns)
 {
+    if (client->uses_tcp) {
+        return false;
+    }
     const dgraft_time_ns since_ns = client_server_of(client, request)->unanswered_since_ns[request->attempt.address];
     if (client->mode == CLIENT_BRIEF || request->attempt.state == ATTEMPT_IDLE || since_ns == 0 ||
         now_ns - since_ns < STUCK_NS || is_in_use(client, now_ns)) {
