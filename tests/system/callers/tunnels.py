@@ -2,7 +2,7 @@
 """tunnels.py BUILD [--long] [CLASS...]: tests clients that come by TCP: directly, by tunnels, and by a load balancer.
 
 It runs in a network of its own, whose firewall drops all UDP except that between members. --long adds ssh, leaders that
-hang, and more kills.
+hang, junk, and more kills.
 """
 import argparse
 import contextlib
@@ -148,6 +148,7 @@ class Direct(Scene):
         self.assertTrue(links)
         return links
 
+    @long_only
     def test_junk_causes_no_election_and_displaces_no_caller(self):
         service = self.started(election=2000)
         caller = self.caller(service, DIRECT)
@@ -162,9 +163,8 @@ class Direct(Scene):
                     last = strangers.enter_context(socket.create_connection(("127.0.0.1", 7000 + leader), 60))
                     last.sendall(bytes_)
                 self.expect_done(caller, "submit 0 echo 0")
-                if given.long:
-                    while last.recv(100):  # the member hangs up
-                        pass
+                while last.recv(100):  # the member hangs up
+                    pass
         self.expect_done(self.caller(service, DIRECT), "submit 0 echo 0")
         self.assertEqual(service.statuses(), before)
         self.assertLessEqual(links, self.links_of(caller))
