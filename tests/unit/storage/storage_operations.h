@@ -67,7 +67,7 @@ struct scene {
 
 struct operation {
     const char *name;  /* of this one case */
-    const char *words; /* as docs/log-format.md says it */
+    const char *words; /* as storage_failures.md says it */
     uint64_t states_least;
     const struct rig_write *before; /* up to the first of no effect */
     uint32_t spares;

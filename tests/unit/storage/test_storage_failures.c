@@ -1,5 +1,5 @@
 /* Every failure of every call of the file system in every operation, and what comes of it, as the table in
- * docs/log-format.md ("What failures do") declares it. The table is read here, so that it cannot say anything else.
+ * storage_failures.md declares it. The table is read here, so that it cannot say anything else.
  */
 #include "storage_operations.h"
 
@@ -50,7 +50,7 @@ static const char *take_cell(const char *line, char cell[CELL_BYTES])
 
 static void read_table(void)
 {
-    FILE *file = fopen(DGRAFT_LOG_FORMAT_PAGE, "r");
+    FILE *file = fopen(DGRAFT_FAILURES_TABLE, "r");
     char line[1024];
     char outcome[CELL_BYTES];
     bool section = false;
