@@ -38,7 +38,9 @@ static struct apply_interruption still_ahead(struct apply_interruption found, co
         found.last > scope->last) {
         return (struct apply_interruption){.times = 0};
     }
-    found.first = found.first > scope->applied ? found.first : scope->applied + 1;
+    if (found.first <= scope->applied) {
+        found.first = scope->applied + 1;
+    }
     return found;
 }
 

@@ -151,7 +151,9 @@ static int fill_file(struct dgraft_fs *fs, const char *directory, int file, stru
     int result = file;
     if (file >= 0) {
         result = content.iov_len > 0 ? dgraft_file_write_at(fs, file, content.iov_base, content.iov_len, 0) : 0;
-        result = result < 0 ? result : fs->ops->sync(fs, file);
+        if (result >= 0) {
+            result = fs->ops->sync(fs, file);
+        }
         (void)fs->ops->close(fs, file);
     }
     return result < 0 ? result : fs->ops->sync_directory(fs, directory);
@@ -210,7 +212,9 @@ enum dgraft_status dgraft_program_claim(struct dgraft_fs *fs, const char *direct
 {
     uint8_t bytes[DGRAFT_MARKER_BYTES_MAX];
     struct dgraft_program owner;
-    name = name != NULL ? name : "";
+    if (name == NULL) {
+        name = "";
+    }
     const enum dgraft_status status = dgraft_program_read(fs, directory, &owner, why);
     if (status != DGRAFT_OK || owner.name[0] != '\0' || (owner.marked && name[0] == '\0')) {
         return status;
@@ -232,7 +236,9 @@ static enum dgraft_status replace_marker_file(struct dgraft_fs *fs, const char *
     (void)snprintf(draft, sizeof draft, "%s/%s", directory, draft_name);
     (void)snprintf(path, sizeof path, "%s/%s", directory, name);
     int result = fs->ops->rename(fs, draft, path);
-    result = result < 0 ? result : fs->ops->sync_directory(fs, directory);
+    if (result >= 0) {
+        result = fs->ops->sync_directory(fs, directory);
+    }
     return result < 0 ? fail_io("write", path, -result, why) : DGRAFT_OK;
 }
 

@@ -11,7 +11,9 @@ enum dgraft_status dgraft_driver_flight_open(struct dgraft_driver *driver, struc
     if (options.path == NULL) {
         return DGRAFT_OK;
     }
-    options.fs = options.fs != NULL ? options.fs : driver->base.options.fs;
+    if (options.fs == NULL) {
+        options.fs = driver->base.options.fs;
+    }
     options.cluster = driver->base.identity.cluster;
     const enum dgraft_status status =
         dgraft_flight_open(&options, &driver->base.options.core, &driver->recorder.flight, why);

@@ -11,6 +11,7 @@
  * A leader that closes asks all members of the list for offers, and needs no pause. It passes over those that have run
  * for less than an election timeout, because they may ignore votes (core/election/transfer.c). */
 #include "driver_top.h"
+#include "min_max.h"
 
 #define PAUSE_TIMEOUTS 2u
 #define DOUBLINGS_MAX  10u
@@ -23,11 +24,6 @@
 static dgraft_time_ns moment_ns(const struct dgraft_driver *driver)
 {
     return driver->base.options.core.election_timeout_ns / 4;
-}
-
-static dgraft_time_ns later(dgraft_time_ns a, dgraft_time_ns b)
-{
-    return a > b ? a : b;
 }
 
 static dgraft_time_ns pause_ns(const struct dgraft_driver *driver, uint32_t rank)
@@ -145,7 +141,7 @@ static void accept_offer(struct dgraft_driver *driver, const struct dgraft_core_
         }
         const struct peer_wish *offer = &driver->peers.of[id].wish;
         const dgraft_time_ns due_ns =
-            later(later(offer->since_ns, leaders->since_ns), leaders->attempts[rank].newest_ns) +
+            dgraft_max(dgraft_max(offer->since_ns, leaders->since_ns), leaders->attempts[rank].newest_ns) +
             pause_ns(driver, rank);
         if (now_ns >= due_ns && offer->at_ns == now_ns) {
             hand_over(driver, rank);

@@ -133,15 +133,18 @@ static void look_through(struct dgraft_driver *driver)
     }
     driver->reopening.quiet_since_ns = 0; /* this may have taken long, so use the next turn's time */
     dgraft_storage_found(driver->log.storage, &found);
-    driver->reopening.for_nothing = found.damage_found[0] != '\0' ? 0 : driver->reopening.for_nothing;
+    if (found.damage_found[0] != '\0') {
+        driver->reopening.for_nothing = 0;
+    }
     dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "the directory was opened again: %s",
                     found.damage_count == 0 ? "nothing is damaged" : "some entries are damaged");
 }
 
 void dgraft_driver_reopen(struct dgraft_driver *driver)
 {
-    driver->reopening.quiet_since_ns =
-        driver->reopening.quiet_since_ns != 0 ? driver->reopening.quiet_since_ns : driver->base.now_ns;
+    if (driver->reopening.quiet_since_ns == 0) {
+        driver->reopening.quiet_since_ns = driver->base.now_ns;
+    }
     if (driver->base.health.damage.fatal) {
         dgraft_driver_poison(driver, &driver->base.health.damage.why);
     } else if (driver->base.health.damage.noticed) {

@@ -2,6 +2,7 @@
  * To the core and the forwarder, a frame that was kept is one that the network has delayed or repeated, so safety does
  * not depend on this file. */
 #include "driver_top.h"
+#include "min_max.h"
 
 /* Datagrams on a short path overtake each other by this much, because different processors handle them. */
 #define GAP_WAIT_MIN_NS (200 * NS_PER_US)
@@ -16,8 +17,8 @@ static dgraft_time_ns gap_wait_ns(const struct dgraft_driver *driver, dgraft_nod
     const dgraft_time_ns most_ns = driver->base.options.core.heartbeat_interval_ns / 2;
     const dgraft_time_ns quarter_ns = dgraft_peers_trip_ns(&driver->peers, from) / 4;
     const uint64_t quarters = driver->base.now_ns < driver->reorder.reorders_until_ns[from] ? 3 : 1;
-    const dgraft_time_ns wait_ns = quarters * (quarter_ns > GAP_WAIT_MIN_NS ? quarter_ns : GAP_WAIT_MIN_NS);
-    return wait_ns < most_ns ? wait_ns : most_ns;
+    const dgraft_time_ns wait_ns = quarters * dgraft_max(quarter_ns, GAP_WAIT_MIN_NS);
+    return dgraft_min(wait_ns, most_ns);
 }
 
 /* A leader keeps only forwarded commands, and a follower only its leader's appends. */
@@ -87,7 +88,7 @@ void dgraft_driver_take_in_order(struct dgraft_driver *driver, const struct dgra
     const uint64_t after = awaited_by(driver, frame);
     if (after > position_of(driver, from)) {
         const dgraft_time_ns clock_ns = dgraft_base_clock_ns(&driver->base); /* 0 without a clock */
-        const dgraft_time_ns now_ns = clock_ns > driver->base.now_ns ? clock_ns : driver->base.now_ns;
+        const dgraft_time_ns now_ns = dgraft_max(clock_ns, driver->base.now_ns);
         const dgraft_time_ns due_ns = now_ns + gap_wait_ns(driver, from);
         driver->reorder.senders |= dgraft_node_set_of(from);
         if (dgraft_early_keep(early, after, datagram->bytes, frame->frame_bytes, due_ns)) {
@@ -121,7 +122,9 @@ dgraft_time_ns dgraft_driver_gaps_due_at(const struct dgraft_driver *driver)
     dgraft_time_ns at_ns = UINT64_MAX;
     for (dgraft_node_set left = driver->reorder.senders; left != 0; left &= left - 1) {
         const dgraft_time_ns due_ns = driver->reorder.from[dgraft_node_set_first(left)].due_ns;
-        at_ns = due_ns != 0 && due_ns < at_ns ? due_ns : at_ns;
+        if (due_ns != 0 && due_ns < at_ns) {
+            at_ns = due_ns;
+        }
     }
     return at_ns;
 }

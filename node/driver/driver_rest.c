@@ -4,6 +4,7 @@
  * A node rests if it is healthy, and has done nothing but routine for longer than any request waits for heartbeats. Work
  * that a module has a wake-up time for is never put off. What it merely polls for waits for the next look at the health. */
 #include "driver_top.h"
+#include "min_max.h"
 
 #define QUIET_TIMEOUTS 3u
 #define REST_MAX_NS    (230 * NS_PER_MS) /* between two looks, plus the wait for a heartbeat */
@@ -34,7 +35,7 @@ bool dgraft_driver_may_rest(const struct dgraft_driver *driver, dgraft_time_ns n
     const dgraft_time_ns timeout_ns = driver->base.options.core.election_timeout_ns;
     const struct assessor_watch *watch = &driver->assessor.watch;
     return now_ns >= driver->rest.active_at_ns + QUIET_TIMEOUTS * timeout_ns && watch->cause == HEALTH_CAUSE_NONE &&
-           now_ns < watch->looked_at_ns + (timeout_ns < REST_MAX_NS ? timeout_ns : REST_MAX_NS) &&
+           now_ns < watch->looked_at_ns + dgraft_min(timeout_ns, REST_MAX_NS) &&
            now_ns < driver->applier.checkpoints.report_at_ns && !driver->base.calls.machine_runs &&
            !atomic_load(&driver->leaving.asked);
 }

@@ -1,6 +1,7 @@
 /* Passes one event through the core, and lets driver_actions.c carry out the actions. The driver's answers to them,
  * such as how far a SEND got or the term of an old entry, are stepped at once, until none is left. */
 #include "driver_top.h"
+#include "min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,7 +44,7 @@ static dgraft_time_ns event_time(const struct dgraft_driver *driver)
         return driver->base.now_ns;
     }
     const dgraft_time_ns now_ns = driver->base.options.clock(driver->base.options.clock_context);
-    return now_ns > driver->base.now_ns ? now_ns : driver->base.now_ns;
+    return dgraft_max(now_ns, driver->base.now_ns);
 }
 
 static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, const struct driver_frame *frame)

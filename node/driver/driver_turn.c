@@ -1,6 +1,7 @@
 /* One turn: takes what arrived, carries out the core's actions, applies committed entries, and computes when the next
  * turn is due. */
 #include "driver_top.h"
+#include "min_max.h"
 
 /* How many bytes of proposals one turn takes. Copying them and computing their checksums takes some milliseconds, in
  * which no heartbeat is sent. */
@@ -245,11 +246,6 @@ void dgraft_driver_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uin
     dgraft_base_end_turn(&driver->base);
 }
 
-static dgraft_time_ns earlier(dgraft_time_ns a, dgraft_time_ns b)
-{
-    return a < b ? a : b;
-}
-
 /* For the modules that only a whole turn or another thread gives work to. */
 static dgraft_time_ns work_due_at(const struct dgraft_driver *driver)
 {
@@ -257,37 +253,39 @@ static dgraft_time_ns work_due_at(const struct dgraft_driver *driver)
     if (driver->base.calls.machine_runs) {
         return at;
     }
-    at = earlier(at, dgraft_log_wake_at(&driver->log));
-    at = earlier(at, dgraft_requests_wake_at(&driver->requests));
-    at = earlier(at, dgraft_forwarder_wake_at(&driver->forwarder));
-    at = earlier(at, dgraft_applier_wake_at(&driver->applier));
-    at = earlier(at, dgraft_jobs_wake_at(&driver->jobs));
-    at = earlier(at, dgraft_compactor_wake_at(&driver->compactor));
-    at = earlier(at, dgraft_snapshotter_wake_at(&driver->snapshotter));
-    at = earlier(at, dgraft_scrubber_wake_at(&driver->scrubber));
-    at = driver->leaving.until_ns > driver->base.now_ns ? earlier(at, driver->leaving.until_ns) : at;
+    at = dgraft_min(at, dgraft_log_wake_at(&driver->log));
+    at = dgraft_min(at, dgraft_requests_wake_at(&driver->requests));
+    at = dgraft_min(at, dgraft_forwarder_wake_at(&driver->forwarder));
+    at = dgraft_min(at, dgraft_applier_wake_at(&driver->applier));
+    at = dgraft_min(at, dgraft_jobs_wake_at(&driver->jobs));
+    at = dgraft_min(at, dgraft_compactor_wake_at(&driver->compactor));
+    at = dgraft_min(at, dgraft_snapshotter_wake_at(&driver->snapshotter));
+    at = dgraft_min(at, dgraft_scrubber_wake_at(&driver->scrubber));
+    if (driver->leaving.until_ns > driver->base.now_ns) {
+        at = dgraft_min(at, driver->leaving.until_ns);
+    }
     /* Not while files are being worked on: the end of that work wakes the loop, and until then nothing could be
      * done. */
     const bool resumes = driver->assessor.stop.resume_at_ns != 0 && dgraft_driver_files_idle(driver);
-    return resumes ? earlier(at, driver->assessor.stop.resume_at_ns) : at;
+    return resumes ? dgraft_min(at, driver->assessor.stop.resume_at_ns) : at;
 }
 
 /* For the work that any datagram may bring. */
 static dgraft_time_ns traffic_due_at(const struct dgraft_driver *driver)
 {
-    dgraft_time_ns at = earlier(driver->sender.fragments_at_ns, dgraft_peers_probe_at(&driver->peers));
-    at = earlier(at, dgraft_driver_gaps_due_at(driver));
+    dgraft_time_ns at = dgraft_min(driver->sender.fragments_at_ns, dgraft_peers_probe_at(&driver->peers));
+    at = dgraft_min(at, dgraft_driver_gaps_due_at(driver));
     if (driver->base.calls.machine_runs) {
         return at;
     }
     const bool has_more = driver->base.more_waits || dgraft_base_has_lines(&driver->base);
-    return has_more ? 0 : earlier(at, driver->peers.admission.handshake_at_ns);
+    return has_more ? 0 : dgraft_min(at, driver->peers.admission.handshake_at_ns);
 }
 
 dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
 {
-    const dgraft_time_ns at = earlier(driver->actions->wake_at_ns, traffic_due_at(driver));
-    return at == 0 ? 0 : earlier(at, work_due_at(driver));
+    const dgraft_time_ns at = dgraft_min(driver->actions->wake_at_ns, traffic_due_at(driver));
+    return at == 0 ? 0 : dgraft_min(at, work_due_at(driver));
 }
 
 dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
@@ -313,5 +311,5 @@ dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time
         return 0; /* more than routine has happened: a whole turn follows */
     }
     check_invariants(driver);
-    return earlier(earlier(driver->actions->wake_at_ns, traffic_due_at(driver)), rest->work_due_at_ns);
+    return dgraft_min(dgraft_min(driver->actions->wake_at_ns, traffic_due_at(driver)), rest->work_due_at_ns);
 }

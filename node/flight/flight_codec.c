@@ -2,6 +2,7 @@
 #include "flight_codec.h"
 
 #include "flight_fields.h"
+#include "min_max.h"
 
 #include <dgraft/message_fields.h>
 #include <dgraft/record.h>
@@ -494,7 +495,7 @@ uint64_t dgraft_flight_action_kinds(const struct dgraft_actions *actions)
     uint64_t kinds = 0;
     for (uint32_t i = 0; i < actions->count; i++) {
         const uint32_t kind = (uint32_t)actions->items[i].kind;
-        kinds |= UINT64_C(1) << (kind < 63 ? kind : 63);
+        kinds |= UINT64_C(1) << dgraft_min(kind, 63);
     }
     return kinds;
 }

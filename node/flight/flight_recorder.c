@@ -2,6 +2,7 @@
 #include "flight_recorder.h"
 
 #include "flight_codec.h"
+#include "min_max.h"
 
 #include <dgraft/record.h>
 #include <stdio.h>
@@ -40,7 +41,7 @@ static enum dgraft_status size_file(struct dgraft_flight *flight, struct dgraft_
                               (unsigned long long)bytes, (unsigned long long)least);
     }
     const uint64_t count = (bytes - FLIGHT_HEADER_BYTES) / header->block_bytes;
-    header->block_count = (uint32_t)(count < FLIGHT_BLOCKS_MOST ? count : FLIGHT_BLOCKS_MOST);
+    header->block_count = (uint32_t)dgraft_min(count, FLIGHT_BLOCKS_MOST);
     return DGRAFT_OK;
 }
 

@@ -3,6 +3,7 @@
 #include "flight_replay.h"
 #include "flight_codec.h"
 #include "flight_reader.h"
+#include "min_max.h"
 
 #include <dgraft/record.h>
 
@@ -302,7 +303,7 @@ static enum go_on replay_block(struct replay *replay)
     const struct flight_block_header *header = &reader->block_header;
     const uint8_t *end = reader->block + reader->block_bytes;
     const uint32_t begin = flight_records_begin(header->image_bytes);
-    const uint8_t *at = reader->block + (begin < reader->block_bytes ? begin : reader->block_bytes);
+    const uint8_t *at = reader->block + dgraft_min(begin, reader->block_bytes);
     const uint8_t *body = NULL;
     enum go_on what = GO_ON;
     size_t size = 0;

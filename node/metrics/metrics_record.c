@@ -1,6 +1,7 @@
 /* Records durations in histograms, and times a leader's entries until they are committed (metrics_record.h). */
 #include "metrics_record.h"
 
+#include "min_max.h"
 #include "time_units.h"
 
 const dgraft_time_ns dgraft_histogram_bounds_ns[HISTOGRAM_BUCKETS] = {
@@ -44,7 +45,7 @@ static void note_commit(struct metrics *metrics, dgraft_index commit, dgraft_tim
 {
     while (metrics->marks_count > 0 && mark_at(metrics, 0)->first <= commit) {
         struct append_mark *oldest = mark_at(metrics, 0);
-        const dgraft_index last = oldest->last < commit ? oldest->last : commit;
+        const dgraft_index last = dgraft_min(oldest->last, commit);
         dgraft_histogram_add(&metrics->commit, now_ns - oldest->at_ns, last + 1 - oldest->first);
         oldest->first = last + 1;
         if (last == oldest->last) {

@@ -176,7 +176,9 @@ static bool take_bookmark(const struct dgraft_replica *replica, struct dgraft_bo
                           struct dgraft_why *why)
 {
     if (replica->program.bookmark == NULL || dgraft_replica_bookmark_decode(replica->program.bookmark, bookmark)) {
-        bookmark->position.term = bookmark->position.term == REPLICA_RESTORED_TERM ? 0 : bookmark->position.term;
+        if (bookmark->position.term == REPLICA_RESTORED_TERM) {
+            bookmark->position.term = 0;
+        }
         return true;
     }
     (void)dgraft_why_set(

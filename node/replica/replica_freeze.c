@@ -1,6 +1,7 @@
 /* Runs the program's `save` for a frozen view on a thread of its own (replica_save.h). The thread fills a buffer, and
  * waits while it is full; the driver empties it in its turns, and never waits. */
 #include "library_thread.h"
+#include "min_max.h"
 #include "replica_save.h"
 
 #include <stdlib.h>
@@ -28,7 +29,7 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
     struct frozen_save *save = context;
     (void)pthread_mutex_lock(&save->lock);
     while (size > 0 && !save->unwanted) {
-        const size_t part = size < BUFFER_BYTES - save->size ? size : BUFFER_BYTES - save->size;
+        const size_t part = dgraft_min(size, BUFFER_BYTES - save->size);
         memcpy(save->bytes + save->size, bytes, part);
         save->size += part;
         bytes += part;

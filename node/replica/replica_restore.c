@@ -5,6 +5,7 @@
  * such as a full disk or a kill. So until the end, each batch is committed with a bookmark that says "a part of a
  * restore". The next try replaces or refuses a state with that bookmark, and clears no other. */
 #include "marker_files.h"
+#include "min_max.h"
 #include "replica_save.h"
 #include "replica_top.h"
 #include "restore_finish.h"
@@ -294,7 +295,7 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
     } else if (source->skip != 0) {
         what->continues = dgraft_restore_beginning(what);
     }
-    what->version = source->version > 1 ? source->version : 1;
+    what->version = dgraft_max32(source->version, 1);
     what->fingerprint = restoring->machine.digest != NULL ? compute_digest(restoring, what->version) : 0;
     what->origin = (what->fingerprint << 1 | 1) ^ (uint64_t)(what->version - 1) << 32;
     if (dgraft_restore_on(restoring->replica.extras.system, what, why) != DGRAFT_OK) {

@@ -2,6 +2,7 @@
 #include "replica_save.h"
 
 #include "file_errors.h"
+#include "min_max.h"
 #include "replica_call.h"
 #include "snapshot_loader.h"
 
@@ -144,7 +145,7 @@ size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, si
     if (reader->loader != NULL) {
         return dgraft_loader_read(reader->loader, bytes, size);
     }
-    size = size < reader->size ? size : reader->size;
+    size = dgraft_min(size, reader->size);
     if (size > 0) {
         memcpy(bytes, reader->bytes, size);
         reader->bytes += size;

@@ -5,6 +5,7 @@
 #include "last_load.h"
 #include "machine_stream.h"
 #include "marker_files.h"
+#include "min_max.h"
 #include "node_format.h"
 #include "restore_state.h"
 
@@ -97,9 +98,15 @@ static enum dgraft_status publish_files(const struct restore_place *place, struc
     while (result == 0 && (result = fs->ops->list(fs, partial, pick_file, name)) > 0 &&
            (result = move_file(fs, partial, name, directory)) == 0) {
     }
-    result = result == 0 ? fs->ops->sync_directory(fs, directory) : result;
-    result = result == 0 ? move_file(fs, partial, DGRAFT_STATE_FILE, directory) : result;
-    result = result == 0 ? fs->ops->sync_directory(fs, directory) : result;
+    if (result == 0) {
+        result = fs->ops->sync_directory(fs, directory);
+    }
+    if (result == 0) {
+        result = move_file(fs, partial, DGRAFT_STATE_FILE, directory);
+    }
+    if (result == 0) {
+        result = fs->ops->sync_directory(fs, directory);
+    }
     if (result != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "the files in %.200s are whole, and cannot be moved to %.200s: %s",
                               partial, directory, strerror(-result));
@@ -258,7 +265,7 @@ enum dgraft_status dgraft_restore_on(const struct node_system *system, const str
                                   "the loaded state is suspect, and may be wrong; " RESTORE_SUSPECT_TEXT
                                   "load it with `accept_suspect`");
         }
-        const bool same_version = loaded.version == (what->version > 1 ? what->version : 1);
+        const bool same_version = loaded.version == dgraft_max(what->version, 1);
         completed.fingerprint = what->fingerprint != 0 ? what->fingerprint : loaded.fingerprint;
         completed.digest = what->digest == 0 && same_version ? loaded.digest : what->digest;
     }

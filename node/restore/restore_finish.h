@@ -2,6 +2,7 @@
 #ifndef DGRAFT_NODE_RESTORE_FINISH_H
 #define DGRAFT_NODE_RESTORE_FINISH_H
 
+#include "min_max.h"
 #include "node_system.h"
 
 #include <dgraft/restore.h>
@@ -33,9 +34,9 @@ dgraft_stored_state_observe(struct dgraft_fs *fs, const struct dgraft_stored_sou
 static inline void dgraft_log_point_raise(struct dgraft_log_point *point, struct dgraft_position position,
                                           uint64_t log_time_ns)
 {
-    point->position.index = position.index > point->position.index ? position.index : point->position.index;
-    point->position.term = position.term > point->position.term ? position.term : point->position.term;
-    point->log_time_ns = log_time_ns > point->log_time_ns ? log_time_ns : point->log_time_ns;
+    point->position.index = dgraft_max(position.index, point->position.index);
+    point->position.term = dgraft_max(position.term, point->position.term);
+    point->log_time_ns = dgraft_max(log_time_ns, point->log_time_ns);
 }
 
 struct restore_log {

@@ -7,6 +7,7 @@
 
 #include "file_names.h"
 #include "marker_files.h"
+#include "min_max.h"
 #include "only_voter.h"
 #include "restore_finish.h"
 
@@ -81,8 +82,8 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
     if (index <= applied && dgraft_votes_alone(now, &members)) {
         return;
     }
-    dgraft_index known = now->commit > now->snapshot.index ? now->commit : now->snapshot.index;
-    known = known < applied ? known : applied;
+    dgraft_index known = dgraft_max(now->commit, now->snapshot.index);
+    known = dgraft_min(known, applied);
     add_warning(
         warnings,
         "node %u is not its cluster's only voter: what the voters confirmed after entry %" PRIu64 " may be missing%s",

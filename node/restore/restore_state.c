@@ -1,6 +1,7 @@
 /* Writes the term and the snapshot that a restored member begins with (restore_state.h). */
 #include "restore_state.h"
 
+#include "min_max.h"
 #include "segment_size.h"
 #include "whole_snapshot.h"
 
@@ -17,7 +18,7 @@ struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *wh
 static struct saved_digest digest_to_save(const struct dgraft_restore *what, dgraft_index index)
 {
     const struct dgraft_state_machine *machine = what->machine;
-    const uint32_t version = what->version > 1 ? what->version : 1;
+    const uint32_t version = dgraft_max32(what->version, 1);
     const uint64_t own = machine->digest != NULL ? machine->digest(machine->context, version) : DGRAFT_NO_DIGEST;
     return dgraft_saved_digest(index, own == DGRAFT_NO_DIGEST && what->digest != 0 ? what->digest : own);
 }

@@ -57,7 +57,9 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct base *base
         step = dgraft_loader_take_all(&loader);
     }
     if (read && step == LOADER_DONE) {
-        step = machine != NULL ? dgraft_loader_hand_over(&loader) : step;
+        if (machine != NULL) {
+            step = dgraft_loader_hand_over(&loader);
+        }
         dgraft_sessions_free(&stored->sessions);
         stored->sessions = loader.state.sessions;
         base->log_time_ns = stored->sessions.log_time_ns;
@@ -301,7 +303,9 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
                               source->path, source->backup);
     }
     if (base != NULL) {
-        stored->proven = base == backup ? backup_index : stored->proven;
+        if (base == backup) {
+            stored->proven = backup_index;
+        }
         stored->state->applied = base->snapshot.position;
         stored->state->base = base->snapshot.position.index;
         stored->state->suspect = base->suspect;

@@ -267,7 +267,9 @@ static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *w
     } else {
         status = dgraft_stored_load_base(stored, walk, why);
     }
-    stored->gone = stored->needed != needed ? stored->gone : 0;
+    if (stored->needed == needed) {
+        stored->gone = 0;
+    }
     stored->again = stored->needed != needed;
     if (stored->observer != NULL) {
         stored->observer->base = (struct dgraft_log_point){state->applied, stored->sessions.log_time_ns};

@@ -72,7 +72,9 @@ static enum where look_up(const char *text, unsigned *families)
         struct sockaddr_storage address = {0};
         memcpy(&address, addresses[i].bytes, addresses[i].size);
         const enum where where = leads_elsewhere((struct sockaddr *)&address) ? ELSEWHERE : HERE;
-        first = i == 0 ? where : first;
+        if (i == 0) {
+            first = where;
+        }
         *families |= where == first ? family_of((struct sockaddr *)&address) : 0;
     }
     return first;

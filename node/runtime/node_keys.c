@@ -30,7 +30,9 @@ static enum dgraft_status seal_one(struct dgraft_transport **carrier, const stru
 {
     struct dgraft_transport *sealed = NULL;
     enum dgraft_status status = dgraft_sealed_open(*carrier, options, &sealed);
-    *carrier = status == DGRAFT_OK ? sealed : *carrier;
+    if (status == DGRAFT_OK) {
+        *carrier = sealed;
+    }
     return status;
 }
 

@@ -6,6 +6,7 @@
 #include "clock.h"
 #include "driver_private.h"
 #include "library_thread.h"
+#include "min_max.h"
 #include "node_keys.h"
 #include "time_units.h"
 
@@ -148,10 +149,10 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
     static _Thread_local dgraft_time_ns idle_ended_ns;
     dgraft_time_ns now = dgraft_loop_now_ns();
     const dgraft_time_ns least = short_waits == SHORT_WAITS_MIN ? now + LOOK_NS : now;
-    const dgraft_time_ns look_until = busy_until > least ? busy_until : least;
+    const dgraft_time_ns look_until = dgraft_max(busy_until, least);
     short_waits += short_waits < SHORT_WAITS_MIN ? 1 : 0;
     if (look_until > now && now >= polls_from_ns) {
-        if (poll_briefly(polling, files, count, look_until < until ? look_until : until, &polls_from_ns)) {
+        if (poll_briefly(polling, files, count, dgraft_min(look_until, until), &polls_from_ns)) {
             return;
         }
         now = dgraft_loop_now_ns();
@@ -162,8 +163,12 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
     }
     (void)ppoll(files, count, &wait, NULL);
     const dgraft_time_ns slept_ns = dgraft_loop_now_ns() - now;
-    short_waits = slept_ns >= LONG_SLEEP_NS ? 0 : short_waits;
-    idle_ended_ns = slept_ns >= IDLE_SLEEP_NS ? now + slept_ns : idle_ended_ns;
+    if (slept_ns >= LONG_SLEEP_NS) {
+        short_waits = 0;
+    }
+    if (slept_ns >= IDLE_SLEEP_NS) {
+        idle_ended_ns = now + slept_ns;
+    }
 }
 
 static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraft_time_ns at)
@@ -296,9 +301,9 @@ void dgraft_loop_hurry_keys(struct node_loop *loop)
 /* Ends a turn, and releases its lock. Returns when to wake up. */
 static dgraft_time_ns end_turn(struct node_loop *loop, dgraft_time_ns begun_ns, dgraft_time_ns wake_at)
 {
-    const dgraft_time_ns at = wake_at < begun_ns + LONGEST_SLEEP_NS ? wake_at : begun_ns + LONGEST_SLEEP_NS;
+    const dgraft_time_ns at = dgraft_min(wake_at, begun_ns + LONGEST_SLEEP_NS);
     const dgraft_time_ns ended_ns = dgraft_loop_now_ns();
-    loop->turn_due_at_ns = at > ended_ns ? at : ended_ns;
+    loop->turn_due_at_ns = dgraft_max(at, ended_ns);
     (void)pthread_mutex_unlock(&loop->turn);
     return at;
 }
@@ -359,7 +364,7 @@ static void run_loop(struct node_loop *loop, uint32_t self)
     }
     if (at > 0) {
         const dgraft_time_ns quiet_at = dgraft_background_watch_writes(&loop->background, now_ns);
-        sleep_until(loop, busy_until, at < quiet_at ? at : quiet_at);
+        sleep_until(loop, busy_until, dgraft_min(at, quiet_at));
     }
     atomic_store(&loop->asleep, false);
 }

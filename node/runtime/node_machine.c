@@ -1,6 +1,7 @@
 /* Notes the entries that are being applied (node_machine.h). */
 #include "node_machine.h"
 
+#include "min_max.h"
 #include "node_loop.h"
 
 /* So many entries at the end of the log are applied one by one. Each costs a system call. */
@@ -54,7 +55,7 @@ void dgraft_node_machine_apply(void *context, const struct dgraft_applied *entri
         own.log_time_ns = entries[done].log_time_ns;
         apply_marked(machine, &entries[done++], 1, bookmark != NULL ? &own : NULL);
         const dgraft_time_ns took_ns = dgraft_loop_now_ns() - began_ns;
-        machine->singles_ns -= took_ns < machine->singles_ns ? took_ns : machine->singles_ns;
+        machine->singles_ns -= dgraft_min(took_ns, machine->singles_ns);
     }
     apply_marked(machine, &entries[done], count - done, bookmark);
     dgraft_apply_marker_end(&machine->marker);
@@ -68,7 +69,7 @@ void dgraft_node_machine_open(struct node_machine *machine, const struct dgraft_
     const dgraft_index stored = program->bookmark.position.index;
     machine->program = *program;
     machine->scope = (struct apply_marker_scope){
-        .store = found->made_store, .applied = saved > stored ? saved : stored, .last = found->last.index};
+        .store = found->made_store, .applied = dgraft_max(saved, stored), .last = found->last.index};
 }
 
 void dgraft_node_machine_watch(struct node_machine *machine, const char *directory, dgraft_time_ns singles_ns)

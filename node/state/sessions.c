@@ -1,6 +1,7 @@
 /* The table of client sessions (sessions.h). */
 #include "sessions.h"
 
+#include "min_max.h"
 #include "time_units.h"
 
 #include <assert.h>
@@ -153,7 +154,7 @@ static void end_sessions(struct sessions *sessions)
             continue;
         }
         sessions->items[kept++] = session;
-        sessions->none_ends_before_ns = end < sessions->none_ends_before_ns ? end : sessions->none_ends_before_ns;
+        sessions->none_ends_before_ns = dgraft_min(end, sessions->none_ends_before_ns);
     }
     sessions->count = kept;
 }
@@ -165,7 +166,7 @@ void dgraft_sessions_advance(struct sessions *sessions, uint64_t log_time_ns)
     }
     const uint64_t gap = log_time_ns - sessions->log_time_ns;
     sessions->log_time_ns = log_time_ns;
-    sessions->time_ns += gap < SESSION_GAP_MAX_NS ? gap : SESSION_GAP_MAX_NS;
+    sessions->time_ns += dgraft_min(gap, SESSION_GAP_MAX_NS);
     if (sessions->time_ns > sessions->none_ends_before_ns) {
         end_sessions(sessions);
     }
@@ -222,7 +223,7 @@ void dgraft_sessions_apply(struct sessions *sessions, dgraft_index index, const 
         dgraft_sessions_close(sessions, entry.session);
         break;
     case DGRAFT_SESSION_UPGRADE:
-        sessions->upgraded_to = entry.version > sessions->upgraded_to ? entry.version : sessions->upgraded_to;
+        sessions->upgraded_to = dgraft_max32(entry.version, sessions->upgraded_to);
         break;
     }
 }

@@ -1,5 +1,6 @@
 /* Passes a machine's state to the storage in pieces, and waits for each (whole_snapshot.h). */
 #include "whole_snapshot.h"
+#include "min_max.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -31,7 +32,7 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
 {
     struct draft *draft = context;
     for (size_t at = 0; at < size && flush_draft(draft, PIECE_BYTES); at += PIECE_BYTES) {
-        (void)dgraft_snapshot_write(&draft->buffer, bytes + at, size - at < PIECE_BYTES ? size - at : PIECE_BYTES);
+        (void)dgraft_snapshot_write(&draft->buffer, bytes + at, dgraft_min(size - at, PIECE_BYTES));
     }
     return flush_draft(draft, PIECE_BYTES);
 }

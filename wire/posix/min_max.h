@@ -14,6 +14,16 @@ static inline uint64_t dgraft_max(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+static inline uint32_t dgraft_min32(uint32_t a, uint32_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline uint32_t dgraft_max32(uint32_t a, uint32_t b)
+{
+    return a > b ? a : b;
+}
+
 static inline uint64_t dgraft_sub_or_zero(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;

@@ -44,7 +44,9 @@ void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_acti
 {
     assert(apply->first == applier->offered + 1);
     applier->offered = apply->last;
-    applier->awaited = apply->last < applier->awaited ? applier->awaited : 0;
+    if (apply->last >= applier->awaited) {
+        applier->awaited = 0;
+    }
     if (applier->awaited == 0 || dgraft_applier_has_applied(applier, apply->last)) {
         applier->to = apply->last;
     } else if (dgraft_applier_has_applied(applier, applier->to)) {
@@ -130,7 +132,9 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
     state->sessions = (struct sessions){.items = NULL};
     dgraft_peers_set_applied(applier->peers, state->members_index, &state->members);
     dgraft_applier_note_removed(applier, known); /* the snapshot may be of a version that does not record them */
-    applier->loaded_from = is_loaded ? index : applier->loaded_from;
+    if (is_loaded) {
+        applier->loaded_from = index;
+    }
     applier->applied = index;
     applier->stall.taken_to = 0;
     atomic_store(&applier->machine_at, index);
@@ -260,7 +264,9 @@ dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier)
     const dgraft_time_ns times[] = {applier->again_at_ns, applier->stall.at_ns};
     dgraft_time_ns at = dgraft_applier_compare_at(applier);
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
-        at = times[i] > applier->base->now_ns && times[i] < at ? times[i] : at;
+        if (times[i] > applier->base->now_ns && times[i] < at) {
+            at = times[i];
+        }
     }
     return at;
 }

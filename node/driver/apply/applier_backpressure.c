@@ -7,6 +7,7 @@
  * count as growth, or two slow followers would take turns, and the leader would commit at the sum of their speeds. A
  * machine does not count as slow while it saves, loads or rebuilds its state, or has no room for it. */
 #include "applier.h"
+#include "min_max.h"
 
 /* How long the machine may need for its backlog. */
 #define LAG_NS NS_PER_S
@@ -48,11 +49,11 @@ static dgraft_time_ns watch_cost_ns(struct applier *applier)
     }
     const dgraft_time_ns took_ns = applier->base->now_ns - backpressure->at_ns;
     const uint64_t done = applier->applied - backpressure->from;
-    const dgraft_time_ns cost_ns = took_ns / (done > applier->batch_max ? done : applier->batch_max);
+    const dgraft_time_ns cost_ns = took_ns / dgraft_max(done, applier->batch_max);
     if (took_ns >= WATCH_NS && done > 0) {
         begin_watch(applier, cost_ns);
     }
-    return cost_ns > backpressure->cost_ns ? cost_ns : backpressure->cost_ns;
+    return dgraft_max(cost_ns, backpressure->cost_ns);
 }
 
 /* Returns the last entry that the machine can apply in time. */
@@ -64,7 +65,7 @@ static dgraft_index last_in_reach(struct applier *applier)
     }
     const bool durable = applier->base->options.machine.apply_durably != NULL;
     const uint64_t least = durable ? (uint64_t)DURABLE_BATCHES * applier->batch_max : 0;
-    return applier->applied + (LAG_NS / cost_ns > least ? LAG_NS / cost_ns : least);
+    return applier->applied + dgraft_max(LAG_NS / cost_ns, least);
 }
 
 /* Lets the log end at `limit`, and measures the next step from there, or from its end if it is longer already. */
@@ -73,7 +74,7 @@ static void set_limit(struct applier *applier, dgraft_index limit)
     struct apply_backpressure *backpressure = &applier->backpressure;
     const dgraft_index last = applier->log->cache.end - 1;
     backpressure->limit = limit;
-    backpressure->step_from = limit > last ? limit : last;
+    backpressure->step_from = dgraft_max(limit, last);
     backpressure->step_applied = applier->applied;
     backpressure->step_at_ns = applier->base->now_ns + WATCH_NS;
 }
@@ -87,7 +88,7 @@ static void raise_limit(struct applier *applier, dgraft_index in_reach)
     const bool stands_still = now_ns - backpressure->at_ns >= LAG_NS + backpressure->cost_ns;
     const dgraft_index stepped =
         backpressure->step_from + (stands_still ? 1 : (applier->applied - backpressure->step_applied) / 2);
-    const dgraft_index limit = in_reach > stepped ? in_reach : stepped;
+    const dgraft_index limit = dgraft_max(in_reach, stepped);
     if (limit > backpressure->step_from && now_ns >= backpressure->step_at_ns) {
         set_limit(applier, limit);
     }
@@ -103,7 +104,7 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
         return append->count;
     }
     raise_limit(applier, in_reach);
-    const dgraft_index last = backpressure->limit > append->commit ? backpressure->limit : append->commit;
+    const dgraft_index last = dgraft_max(backpressure->limit, append->commit);
     const uint64_t room = last > append->prev.index ? last - append->prev.index : 0;
     if (room >= append->count || append->membership_count > 0) {
         return append->count;

@@ -12,6 +12,7 @@
  * snapshot's state. Until the node has reached the bookmark, no snapshot is made, because the machine's state belongs
  * to a later entry than the sessions. */
 #include "applier.h"
+#include "min_max.h"
 #include "only_voter.h"
 
 #include <remedies.h>
@@ -68,13 +69,13 @@ void dgraft_applier_give_bookmark(struct applier *applier, struct dgraft_positio
         (void)machine->extension->rolled_back(machine->context, &(struct dgraft_bookmark){.cluster = 0}, NULL);
     }
     applier->bookmark = bookmark;
-    applier->stored.handed_to = position.index > applier->stored.handed_to ? position.index : applier->stored.handed_to;
+    applier->stored.handed_to = dgraft_max(position.index, applier->stored.handed_to);
 }
 
 void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last)
 {
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
-    applier->stored.handed_to = last > applier->stored.handed_to ? last : applier->stored.handed_to;
+    applier->stored.handed_to = dgraft_max(last, applier->stored.handed_to);
     dgraft_applier_stamp_state(applier);
 }
 
@@ -86,8 +87,7 @@ void dgraft_applier_defer_empty_mark(struct applier *applier)
 void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state rebuilt)
 {
     applier->stored.rebuilt = rebuilt;
-    applier->stored.handed_to =
-        rebuilt.void_to > applier->stored.handed_to ? rebuilt.void_to : applier->stored.handed_to;
+    applier->stored.handed_to = dgraft_max(rebuilt.void_to, applier->stored.handed_to);
 }
 
 /* The seed differs with each start. */

@@ -162,7 +162,9 @@ static void note_wrong_load(struct applier *applier, dgraft_index index)
     const struct dgraft_machine_extension *extension = applier->base->options.machine.extension;
     char text[DGRAFT_WHY_BYTES];
     checkpoints->load_differs = index;
-    checkpoints->wrong_from = checkpoints->wrong_from != 0 ? checkpoints->wrong_from : index + 1;
+    if (checkpoints->wrong_from == 0) {
+        checkpoints->wrong_from = index + 1;
+    }
     if (extension != NULL && extension->distrust != NULL) {
         extension->distrust(applier->base->options.machine.context);
     }
@@ -201,7 +203,9 @@ static void log_difference(struct applier *applier, enum comparison_aspect aspec
         logged->minority |= difference->minority;
     }
     logged->members = difference->members;
-    logged->minority = difference->members != 0 ? logged->minority : 0;
+    if (difference->members == 0) {
+        logged->minority = 0;
+    }
 }
 
 static void describe_distrust(const struct applier *applier, char text[DGRAFT_WHY_BYTES])
@@ -271,7 +275,9 @@ static void report(struct applier *applier)
     uint32_t count = 0;
     do {
         own[count] = checkpoints->comparison.own.checkpoints[count];
-        own[count].first = checkpoints->wrong_from != 0 ? CHECKPOINT_DISTRUSTED : own[count].first;
+        if (checkpoints->wrong_from != 0) {
+            own[count].first = CHECKPOINT_DISTRUSTED;
+        }
     } while (++count < REPORT_CHECKPOINTS_MAX && checkpoints->comparison.own.checkpoints[count].last != 0);
     dgraft_peers_send_reports(applier->peers, own, count);
     checkpoints->unreported = false;

@@ -1,6 +1,7 @@
 /* Hands committed, locally durable entries to the state machine: from the log cache, or after a restart from
  * segments. */
 #include "applier.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <string.h>
@@ -55,12 +56,12 @@ static inline void answer_applied(struct applier *applier, dgraft_index index, s
 static dgraft_time_ns turn_share_ns(const struct applier *applier)
 {
     const dgraft_time_ns half = applier->base->options.core.heartbeat_interval_ns / 2;
-    return half > SHARE_LEAST_NS ? half : SHARE_LEAST_NS;
+    return dgraft_max(half, SHARE_LEAST_NS);
 }
 
 static void double_batch(struct applier *applier)
 {
-    applier->batch_max = 2 * applier->batch_max < APPLY_BATCH_MAX ? 2 * applier->batch_max : APPLY_BATCH_MAX;
+    applier->batch_max = dgraft_min32(2 * applier->batch_max, APPLY_BATCH_MAX);
 }
 
 /* A durable machine pays for a commit in each call, so only the time beyond twice that cost makes a call slow. The cost
@@ -355,7 +356,9 @@ static void batch_add(struct applier *applier, size_t *commands, const struct to
         applier->in_sessions = true;
         struct driver_command *command = dgraft_forwarder_find(applier->forwarder, &entry->head);
         applier->awaiting[*commands] = command;
-        applied->proposal = command != NULL ? command->context : applied->proposal;
+        if (command != NULL) {
+            applied->proposal = command->context;
+        }
         if (dgraft_machine_answers(&applier->base->options.machine)) {
             applied->remembered = &applier->remembered[*commands];
             applied->remembered->size = 0;
@@ -557,8 +560,10 @@ static size_t take_plain(struct applier *applier, size_t commands, dgraft_index 
     const uint32_t version = dgraft_sessions_version(&applier->sessions);
     struct dgraft_applied *applied = &applier->batch[commands];
     dgraft_index index = first;
-    last = last < room ? last : room;
-    last = last < applier->log->cache.end ? last : applier->log->cache.end - 1;
+    last = dgraft_min(last, room);
+    if (last >= applier->log->cache.end) {
+        last = applier->log->cache.end - 1;
+    }
     for (; index <= last && is_plain(&slots[index & mask], period_end_ns); index++, applied++) {
         const struct log_cache_slot *slot = &slots[index & mask];
         prefetch(slots, mask, index);
@@ -623,9 +628,9 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
     dgraft_index most = applier->batch_max;
     if (dgraft_applier_has_applied(applier, first)) { /* no matter how slow the machine is */
         const dgraft_index left = applier->bookmark.position.index - applier->applied;
-        most = left < APPLY_BATCH_MAX ? left : APPLY_BATCH_MAX;
+        most = dgraft_min(left, APPLY_BATCH_MAX);
     }
-    last = last > applier->applied + most ? applier->applied + most : last;
+    last = dgraft_min(applier->applied + most, last);
     const enum dgraft_status status =
         dgraft_log_read(applier->log, first, last, applier->scratch.capacity, &applier->scratch, &read, pass->why);
     if (status == DGRAFT_STATUS_DAMAGED) {
@@ -672,7 +677,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
     struct apply_pass pass = {.result = APPLY_OK, .why = why};
     const dgraft_index before = applier->applied;
     /* Apply at least as many as arrived in this turn, or a node that lags would never catch up. */
-    const dgraft_index most = applier->arrived > APPLY_PER_TURN ? applier->arrived : APPLY_PER_TURN;
+    const dgraft_index most = dgraft_max(applier->arrived, APPLY_PER_TURN);
     applier->arrived = 0;
     dgraft_sender_flush_appends(applier->sender); /* large payloads return to their owners */
     dgraft_applier_check_loaded(applier);

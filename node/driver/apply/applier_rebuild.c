@@ -4,6 +4,7 @@
  *     NONE -> REPORTED -> WAITS -> REPLAYS -> NONE         snapshotter_rebuild.c replaces the state, or a leader's
  *                 ^-------------------'                    snapshot does */
 #include "applier.h"
+#include "min_max.h"
 
 #define PAUSE_FIRST_NS (250 * NS_PER_MS)
 #define PAUSE_MAX_NS   (30 * NS_PER_S)
@@ -47,7 +48,7 @@ void dgraft_applier_report_loss(struct applier *applier, const char *cause)
 uint32_t dgraft_applier_known_version(const struct applier *applier)
 {
     const uint32_t version = dgraft_sessions_version(&applier->sessions);
-    return version > applier->rebuild.version ? version : applier->rebuild.version;
+    return dgraft_max32(version, applier->rebuild.version);
 }
 
 /* A state counts as rebuilt only beyond the entries at which it was lost, because they may fail again. And reads may
@@ -58,7 +59,7 @@ static void await_attempt(struct applier *applier)
     const dgraft_index reached =
         dgraft_applier_has_applied(applier, applier->to) ? applier->bookmark.position.index : applier->to;
     rebuild->stage = REBUILD_WAITS;
-    rebuild->until = reached > rebuild->until ? reached : rebuild->until;
+    rebuild->until = dgraft_max(reached, rebuild->until);
     rebuild->check_end = 0;
     rebuild->version = dgraft_applier_known_version(applier);
     if (rebuild->why.code == DGRAFT_STATUS_FULL && rebuild->pause_ns > PAUSE_FULL_NS) {
@@ -66,7 +67,7 @@ static void await_attempt(struct applier *applier)
     }
     rebuild->at_ns = applier->base->now_ns + 1 + rebuild->pause_ns; /* a turn for handing over comes first */
     rebuild->pause_ns = rebuild->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * rebuild->pause_ns;
-    rebuild->pause_ns = rebuild->pause_ns < PAUSE_MAX_NS ? rebuild->pause_ns : PAUSE_MAX_NS;
+    rebuild->pause_ns = dgraft_min(rebuild->pause_ns, PAUSE_MAX_NS);
     dgraft_applier_lose_state(applier);
     dgraft_applier_rewind(applier);
     dgraft_base_note_change(applier->base);
@@ -121,8 +122,8 @@ bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
         rebuild->checked_to = after;
         rebuild->check_end = applier->log->durable;
     }
-    const dgraft_index first = (rebuild->checked_to > after ? rebuild->checked_to : after) + 1;
-    const dgraft_index last = rebuild->check_end < applier->log->durable ? rebuild->check_end : applier->log->durable;
+    const dgraft_index first = dgraft_max(rebuild->checked_to, after) + 1;
+    const dgraft_index last = dgraft_min(rebuild->check_end, applier->log->durable);
     if (first > last || applier->base->options.machine.apply_durably == NULL) {
         return true;
     }

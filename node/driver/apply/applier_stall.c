@@ -10,6 +10,7 @@
  * The log may share the state's disk, and would take the room that the state waits for. So this node submits no new
  * commands, and asks its leader whether it may stop storing. Only the leader knows whether a majority commits without it. */
 #include "applier.h"
+#include "min_max.h"
 
 #define PAUSE_FIRST_NS (100 * NS_PER_MS)
 #define PAUSE_MAX_NS   NS_PER_S
@@ -20,9 +21,9 @@
 void dgraft_applier_stall(struct applier *applier, dgraft_index last)
 {
     struct apply_stall *stall = &applier->stall;
-    stall->taken_to = last > stall->taken_to ? last : stall->taken_to;
+    stall->taken_to = dgraft_max(last, stall->taken_to);
     stall->pause_ns = stall->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * stall->pause_ns;
-    stall->pause_ns = stall->pause_ns < PAUSE_MAX_NS ? stall->pause_ns : PAUSE_MAX_NS;
+    stall->pause_ns = dgraft_min(stall->pause_ns, PAUSE_MAX_NS);
     stall->at_ns = applier->base->now_ns + stall->pause_ns;
     if (!stall->logged) {
         stall->logged = true;
@@ -39,7 +40,9 @@ void dgraft_applier_watch_stall(struct applier *applier)
 {
     struct apply_stall *stall = &applier->stall;
     if (dgraft_applier_is_stalled(applier)) {
-        stall->at_ns = applier->base->now_ns < stall->at_ns ? stall->at_ns : 0;
+        if (applier->base->now_ns >= stall->at_ns) {
+            stall->at_ns = 0;
+        }
     } else if (stall->logged) {
         if (stall->taken_to != 0) {
             dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u stores its state again",
@@ -69,7 +72,7 @@ bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leade
     const dgraft_time_ns silent_ns = base->now_ns - (answered ? answer->at_ns : stall->since_ns);
     const bool is_silent = silent_ns > base->options.core.election_timeout_ns;
     if (base->now_ns >= stall->ask_at_ns) {
-        const dgraft_time_ns backoff_ns = silent_ns / 4 < ASK_EVERY_MAX_NS ? silent_ns / 4 : ASK_EVERY_MAX_NS;
+        const dgraft_time_ns backoff_ns = dgraft_min(silent_ns / 4, ASK_EVERY_MAX_NS);
         stall->ask_at_ns = base->now_ns + (is_silent ? backoff_ns : base->options.core.heartbeat_interval_ns / 2);
         dgraft_peers_send_consent(applier->peers, leader, (struct dgraft_consent){.kind = DGRAFT_CONSENT_PAUSE_ASKED});
     }

@@ -47,7 +47,9 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
     if (atomic_exchange_explicit(&watchdog->progressed, false, memory_order_relaxed) || watchdog->since_ns == 0) {
         watchdog->progress_at_ns = base->now_ns;
     }
-    watchdog->since_ns = watchdog->since_ns == 0 ? base->now_ns : watchdog->since_ns;
+    if (watchdog->since_ns == 0) {
+        watchdog->since_ns = base->now_ns;
+    }
     const dgraft_time_ns took_ns = base->now_ns - watchdog->since_ns;
     if (limit_ns == 0 || took_ns < limit_ns / 2) {
         return false;

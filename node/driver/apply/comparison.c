@@ -2,6 +2,7 @@
 #include "comparison.h"
 
 #include "base.h"
+#include "min_max.h"
 #include "time_units.h"
 
 #include <stdio.h>
@@ -130,7 +131,9 @@ void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id 
     } else if (member != NULL && (is_trusted_again || has_other_digest(member, &report->checkpoint))) {
         drop_digests(member);
     }
-    member = member != NULL ? member : find_member(comparison, 0);
+    if (member == NULL) {
+        member = find_member(comparison, 0);
+    }
     if (member != NULL) {
         member->id = id;
         member->instance = report->instance;
@@ -225,9 +228,9 @@ static void note_majority(struct comparison *comparison, const struct question *
     const dgraft_index last = question->own->last;
     const struct answers own = answers_with(comparison, question, question->own_value);
     if (is_majority(comparison, question, own)) {
-        comparison->confirmed = last > comparison->confirmed ? last : comparison->confirmed;
+        comparison->confirmed = dgraft_max(last, comparison->confirmed);
     } else if (find_minority(comparison, question) != 0) {
-        comparison->outvoted = last > comparison->outvoted ? last : comparison->outvoted;
+        comparison->outvoted = dgraft_max(last, comparison->outvoted);
     }
 }
 
@@ -239,7 +242,7 @@ static void judge_member(struct comparison *comparison, const struct question *q
         return;
     }
     member->judged[question->aspect] = last;
-    comparison->compared = last > comparison->compared ? last : comparison->compared;
+    comparison->compared = dgraft_max(last, comparison->compared);
     if (value != question->own_value) {
         note_different(comparison, question, member);
     } else if (question->aspect == ASPECT_STATES) {
@@ -270,7 +273,9 @@ static void judge_aspect(struct comparison *comparison, struct question question
             continue;
         }
         if (question.own->last > comparison->own.judged[question.aspect] && awaits_members(comparison, &question)) {
-            *since_ns = *since_ns != 0 ? *since_ns : now_ns;
+            if (*since_ns == 0) {
+                *since_ns = now_ns;
+            }
             if (now_ns - *since_ns < WAIT_NS) {
                 return;
             }

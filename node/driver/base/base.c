@@ -1,6 +1,7 @@
 /* The options with their defaults, the node's identity, the time, and logging (base.h). */
 #include "base.h"
 #include "marker_files.h"
+#include "min_max.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,7 +13,7 @@
 size_t dgraft_base_chunk_bytes(const struct base *base)
 {
     const size_t fitting = base->options.cache_bytes_max / 4;
-    return fitting < ARENA_CHUNK_MIN ? ARENA_CHUNK_MIN : fitting > ARENA_CHUNK_MAX ? ARENA_CHUNK_MAX : fitting;
+    return fitting < ARENA_CHUNK_MIN ? ARENA_CHUNK_MIN : dgraft_min(ARENA_CHUNK_MAX, fitting);
 }
 
 /* Peers ignore messages with a number that they have already seen, so each start needs other numbers. */
@@ -37,10 +38,18 @@ static void defaults(struct base *base, dgraft_time_ns now_ns)
     if (in_flight != 0 && options->core.inflight_max > (in_flight + 1) / 2) {
         options->core.inflight_max = (in_flight + 1) / 2;
     }
-    options->cache_bytes_max = options->cache_bytes_max != 0 ? options->cache_bytes_max : 16u * 1024 * 1024;
-    options->small_bytes = options->small_bytes != 0 ? options->small_bytes : 1024;
-    options->fragment_seed = options->fragment_seed != 0 ? options->fragment_seed : draw_seed(now_ns);
-    options->proposals_max = options->proposals_max != 0 ? options->proposals_max : 65536;
+    if (options->cache_bytes_max == 0) {
+        options->cache_bytes_max = 16u * 1024 * 1024;
+    }
+    if (options->small_bytes == 0) {
+        options->small_bytes = 1024;
+    }
+    if (options->fragment_seed == 0) {
+        options->fragment_seed = draw_seed(now_ns);
+    }
+    if (options->proposals_max == 0) {
+        options->proposals_max = 65536;
+    }
     /* A small payload and its header must fit into a chunk of the record arena. */
     const size_t small_max = dgraft_base_chunk_bytes(base) / 4;
     if (options->small_bytes > small_max) {
@@ -96,7 +105,7 @@ void dgraft_base_begin_closing(struct base *base)
 
 void dgraft_base_set_time(struct base *base, dgraft_time_ns now_ns, uint64_t wall_ns)
 {
-    base->now_ns = now_ns > base->now_ns ? now_ns : base->now_ns;
+    base->now_ns = dgraft_max(now_ns, base->now_ns);
     base->wall_ns = wall_ns;
     dgraft_base_note_change(base);
     if (base->turns++ == 0) {

@@ -71,7 +71,9 @@ void dgraft_base_run_deferred(struct base *base)
     while (base->calls.first != NULL && !base->calls.machine_runs) {
         struct deferred_call *deferred = base->calls.first;
         base->calls.first = deferred->next;
-        base->calls.last = deferred->next == NULL ? NULL : base->calls.last;
+        if (deferred->next == NULL) {
+            base->calls.last = NULL;
+        }
         deferred->call(base, deferred);
         free(deferred);
     }

@@ -18,7 +18,9 @@ static struct dgraft_buffer *remove_frame(struct early_frames *early, uint32_t a
     struct dgraft_buffer *copy = early->items[at].copy;
     early->count--;
     early->bytes -= copy->capacity;
-    early->due_ns = early->count > 0 ? early->due_ns : 0;
+    if (early->count <= 0) {
+        early->due_ns = 0;
+    }
     memmove(&early->items[at], &early->items[at + 1], (early->count - at) * sizeof *early->items);
     return copy;
 }
@@ -64,7 +66,9 @@ struct dgraft_buffer *dgraft_early_overdue(struct early_frames *early, dgraft_ti
     early->due_ns = 0;
     for (struct early_frame *frame = early->items; frame < early->items + early->count; frame++) {
         if (frame->due_ns != 0 && frame->due_ns <= now_ns) {
-            newest = frame->due_ns >= newest.due_ns ? *frame : newest;
+            if (frame->due_ns >= newest.due_ns) {
+                newest = *frame;
+            }
             frame->due_ns = 0;
         }
         note_deadline(early, frame->due_ns);

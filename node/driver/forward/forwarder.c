@@ -65,7 +65,9 @@ static struct driver_command *pop_waiting(struct forwarder *forwarder)
     struct driver_command *command = forwarder->first_waiting;
     assert(command != NULL);
     forwarder->first_waiting = command->next;
-    forwarder->last_waiting = command->next != NULL ? forwarder->last_waiting : NULL;
+    if (command->next == NULL) {
+        forwarder->last_waiting = NULL;
+    }
     forwarder->waiting--;
     return command;
 }
@@ -91,7 +93,9 @@ void dgraft_forwarder_link(struct forwarder *forwarder, struct driver_command *c
     command->next_in_bucket = *bucket;
     *bucket = command;
     stream->end = end_of(command);
-    stream->cursor = stream->cursor != NULL ? stream->cursor : command;
+    if (stream->cursor == NULL) {
+        stream->cursor = command;
+    }
 }
 
 void dgraft_forwarder_unlink(struct forwarder *forwarder, struct driver_command *command)

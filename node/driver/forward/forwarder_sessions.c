@@ -96,7 +96,9 @@ struct forward_session *dgraft_forwarder_choose_session(struct forwarder *forwar
 /* Gives a session up, and adds the item that closes it unless that is in the stream. Returns whether it has ended. */
 static bool close_session(struct forwarder *forwarder, struct forward_session *session)
 {
-    session->to_close = session->id != 0 ? session->id : session->to_close;
+    if (session->id != 0) {
+        session->to_close = session->id;
+    }
     session->id = 0;
     if (session->to_close == 0 || session->closing) {
         return !session->closing;
@@ -186,7 +188,9 @@ static bool will_end(const struct forwarder *forwarder, struct forward_session *
         return false;
     }
     dgraft_core_status(forwarder->base->core, &core);
-    session->appended_by = session->appended_by != 0 ? session->appended_by : core.last.index;
+    if (session->appended_by == 0) {
+        session->appended_by = core.last.index;
+    }
     return core.commit >= session->appended_by;
 }
 

@@ -5,6 +5,7 @@
  * goal, and a new goal whenever it has applied the old one. It has caught up if that took less than LAG_NS. After a
  * start, a snapshot or a time without a leader, it is behind until it has proved that. */
 #include "assessor.h"
+#include "min_max.h"
 
 #include <remedy_table.h>
 #include <stdio.h>
@@ -19,7 +20,7 @@
 static dgraft_time_ns lately_ns(const struct assessor *assessor)
 {
     const dgraft_time_ns timeouts_ns = 2 * assessor->base->options.core.election_timeout_ns;
-    return timeouts_ns > LATELY_NS ? timeouts_ns : LATELY_NS;
+    return dgraft_max(timeouts_ns, LATELY_NS);
 }
 
 static bool is_recent(const struct assessor *assessor, dgraft_time_ns at_ns, dgraft_time_ns now_ns)
@@ -50,7 +51,7 @@ static void count_listening(struct assessor_listening *listening, dgraft_time_ns
         listening->first_turn_at_ns = now_ns;
     } else {
         const dgraft_time_ns since_ns = now_ns - listening->last_turn_at_ns;
-        listening->lasted_ns += since_ns < DRIVER_LISTEN_STEP_NS ? since_ns : DRIVER_LISTEN_STEP_NS;
+        listening->lasted_ns += dgraft_min(since_ns, DRIVER_LISTEN_STEP_NS);
     }
     listening->last_turn_at_ns = now_ns;
 }
@@ -97,10 +98,9 @@ static struct assessor_progress progress_at(const struct assessor *assessor, dgr
 {
     struct assessor_progress progress = assessor->progress;
     const dgraft_index applied = assessor->applier->applied;
-    const dgraft_index commit =
-        progress.leader_commit > assessor->base->commit ? progress.leader_commit : assessor->base->commit;
+    const dgraft_index commit = dgraft_max(progress.leader_commit, assessor->base->commit);
     const bool in_time = progress.idle || now_ns - progress.goal_at_ns < LAG_NS;
-    progress.goal = progress.goal < commit ? progress.goal : commit;
+    progress.goal = dgraft_min(progress.goal, commit);
     if (applied < progress.goal) {
         progress.caught_up = progress.caught_up && in_time && !progress.idle; /* idle: the state was cleared */
         return progress;
@@ -195,7 +195,9 @@ static void conclude_stuck(struct dgraft_driver_status *status, dgraft_time_ns f
 /* The others may have elected another leader while this node hung. */
 static void disclaim_role(struct dgraft_driver_status *status)
 {
-    status->core.role = status->core.role == DGRAFT_ROLE_LEADER ? DGRAFT_ROLE_FOLLOWER : status->core.role;
+    if (status->core.role == DGRAFT_ROLE_LEADER) {
+        status->core.role = DGRAFT_ROLE_FOLLOWER;
+    }
     status->core.leader = 0;
 }
 
@@ -344,7 +346,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
 {
     const struct dgraft_core_status *core = &status->core;
     const dgraft_time_ns clock_ns = dgraft_base_clock_ns(assessor->base);
-    status->at_ns = clock_ns > assessor->base->now_ns ? clock_ns : assessor->base->now_ns;
+    status->at_ns = dgraft_max(clock_ns, assessor->base->now_ns);
     /* By the turn's time, because a write that it has planned begins only after it, however long it lasts. */
     status->disk_wait_ns = dgraft_assessor_disk_wait_ns(assessor, assessor->base->now_ns);
     status->commit_wait_ns = assessor->base->leads ? assessor->stalls.uncommitted_ns : 0;

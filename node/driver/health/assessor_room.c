@@ -6,6 +6,7 @@
 #include "assessor.h"
 
 #include "file_names.h"
+#include "min_max.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -56,7 +57,7 @@ static bool is_repeat_due(const struct assessor *assessor)
     }
     for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
         const dgraft_time_ns started_at_ns = dgraft_peers_started_at(assessor->peers, member->id);
-        met_at_ns = started_at_ns > met_at_ns ? started_at_ns : met_at_ns;
+        met_at_ns = dgraft_max(started_at_ns, met_at_ns);
     }
     return met_at_ns >= told_at_ns ||
            now_ns - told_at_ns >= (now_ns - met_at_ns < LOOK_IDLE_NS ? LOOK_BUSY_NS : LOOK_IDLE_NS);

@@ -8,6 +8,7 @@
  *   W           a disk hangs, and a follower that stores nothing is stalled
  *   W + 2/5 S   a leader commits nothing */
 #include "assessor.h"
+#include "min_max.h"
 
 #define HANG_MIN_NS     (2 * NS_PER_S)
 #define HANG_DEFAULT_NS (10 * NS_PER_S) /* without a write-stall time */
@@ -21,14 +22,14 @@
 dgraft_time_ns dgraft_assessor_hang_ns(const struct assessor *assessor)
 {
     const dgraft_time_ns stall_ns = assessor->base->options.core.write_stall_ns;
-    return stall_ns == 0 ? HANG_DEFAULT_NS : stall_ns < HANG_MIN_NS ? HANG_MIN_NS : stall_ns;
+    return stall_ns == 0 ? HANG_DEFAULT_NS : dgraft_max(HANG_MIN_NS, stall_ns);
 }
 
 dgraft_time_ns dgraft_assessor_disk_wait_ns(const struct assessor *assessor, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns write_ns = dgraft_log_waits_since(assessor->log);
     const dgraft_time_ns job_ns = dgraft_jobs_waits_since(assessor->jobs);
-    const dgraft_time_ns since_ns = write_ns < job_ns ? write_ns : job_ns;
+    const dgraft_time_ns since_ns = dgraft_min(write_ns, job_ns);
     return now_ns > since_ns ? now_ns - since_ns : 0;
 }
 

@@ -1,5 +1,6 @@
 /* Looks at the node's health up to ten times a second, tells the other members what concerns them, and logs changes. */
 #include "assessor.h"
+#include "min_max.h"
 
 #define LOOK_EVERY_NS (100 * NS_PER_MS)
 #define WAKE_EVERY_NS NS_PER_S
@@ -58,7 +59,7 @@ dgraft_time_ns dgraft_assessor_begin_look(struct assessor *assessor)
 {
     const dgraft_time_ns most_ns = dgraft_peers_silence_ns(assessor->peers) / 2;
     const dgraft_time_ns since_ns = assessor->base->now_ns - assessor->watch.looked_at_ns;
-    const dgraft_time_ns passed_ns = since_ns < most_ns ? since_ns : most_ns; /* this node may have been paused */
+    const dgraft_time_ns passed_ns = dgraft_min(since_ns, most_ns); /* this node may have been paused */
     if (passed_ns < LOOK_EVERY_NS) {
         return 0;
     }

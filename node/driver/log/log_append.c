@@ -2,6 +2,7 @@
  * stands still, because sessions and programs expire things by it. While it is ahead of the leader's clock, it goes on a
  * little slower than real time, so that the clock catches up. */
 #include "log.h"
+#include "min_max.h"
 
 #define SLOWER_BY_ONE_IN 64u
 
@@ -13,7 +14,7 @@ void dgraft_log_see_time(struct log *log, uint64_t log_time_ns)
     if (log_time_ns > log->log_time_ns) {
         const dgraft_time_ns clock_ns = dgraft_base_clock_ns(log->base);
         log->log_time_ns = log_time_ns;
-        log->log_time_at_ns = clock_ns > log->base->now_ns ? clock_ns : log->base->now_ns;
+        log->log_time_at_ns = dgraft_max(clock_ns, log->base->now_ns);
     }
 }
 
@@ -27,7 +28,7 @@ static uint64_t time_now_ns(const struct log *log)
     if (base->wall_ns > continued_ns && base->wall_ns <= DGRAFT_RECORD_NUMBER_MAX) {
         return base->wall_ns;
     }
-    return continued_ns < DGRAFT_RECORD_NUMBER_MAX ? continued_ns : DGRAFT_RECORD_NUMBER_MAX;
+    return dgraft_min(continued_ns, DGRAFT_RECORD_NUMBER_MAX);
 }
 
 uint64_t dgraft_log_stamp(struct log *log)

@@ -1,5 +1,6 @@
 /* The newest records of the log in memory (log_cache.h). */
 #include "log_cache.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -93,7 +94,7 @@ uint64_t dgraft_log_cache_push_records(struct log_cache *cache, const struct dgr
         __builtin_prefetch(&slots[(first + i + LOG_CACHE_SLOTS_AHEAD) & mask], 1);
         slots[(first + i) & mask] = (struct log_cache_slot){.entry = entries[i], .record = records, .buffer = buffer};
         const uint64_t time_ns = dgraft_record_log_time_ns(records);
-        log_time_ns = time_ns > log_time_ns ? time_ns : log_time_ns;
+        log_time_ns = dgraft_max(time_ns, log_time_ns);
         records += dgraft_record_bytes(entries[i].payload_bytes);
     }
     dgraft_log_cache_pushed(cache, count, dgraft_buffer_keep(buffer));
@@ -107,7 +108,7 @@ struct log_cache_slot dgraft_log_cache_pop(struct log_cache *cache)
     assert(newest != NULL);
     const struct log_cache_slot slot = *newest;
     cache->end--;
-    cache->kept = cache->kept < cache->end ? cache->kept : cache->end;
+    cache->kept = dgraft_min(cache->kept, cache->end);
     cache->gathered -= slot.gathered != NULL;
     cache->bytes -= dgraft_log_cache_slot_bytes(&slot, dgraft_log_cache_at(cache, cache->end - 1));
     return slot;
@@ -152,7 +153,7 @@ static void forget_record(struct log_cache *cache, struct log_cache_slot *slot)
 /* Continues after a proposal that waits: frees records, but keeps their slots. */
 static void forget_behind(struct log_cache *cache, dgraft_index durable, size_t bytes_max)
 {
-    dgraft_index index = cache->kept > cache->first ? cache->kept : cache->first;
+    dgraft_index index = dgraft_max(cache->kept, cache->first);
     for (; index != cache->end && index <= durable && cache->bytes > bytes_max; index++) {
         struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
         assert(slot != NULL);
@@ -205,7 +206,7 @@ void dgraft_log_cache_evict_slots(struct log_cache *cache, dgraft_index durable,
 {
     while (cache->end - cache->first > slots_max && cache->first <= durable) {
         const dgraft_index surplus = cache->end - slots_max - 1;
-        if (!free_run(cache, surplus < durable ? surplus : durable)) {
+        if (!free_run(cache, dgraft_min(surplus, durable))) {
             break;
         }
     }

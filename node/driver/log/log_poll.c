@@ -1,5 +1,6 @@
 /* Decides when a node under heavy load polls for a moment, instead of sleeping or beginning a write. */
 #include "log.h"
+#include "min_max.h"
 
 /* After a write, the loop polls for work this long for each entry, and this long at most. Waking a thread takes tens of
  * microseconds, and all commands of the next batch would wait for it. */
@@ -18,7 +19,7 @@ void dgraft_log_stay_busy(struct log *log, uint32_t entries)
     struct log_polling *polling = &log->polling;
     const dgraft_time_ns left_ns = polling->until_ns > base->now_ns ? polling->until_ns - base->now_ns : 0;
     const dgraft_time_ns busy_ns = left_ns + entries * BUSY_PER_ENTRY_NS;
-    polling->until_ns = base->now_ns + (busy_ns < BUSY_MAX_NS ? busy_ns : BUSY_MAX_NS);
+    polling->until_ns = base->now_ns + dgraft_min(busy_ns, BUSY_MAX_NS);
 }
 
 /* Frames do not say that more follow. But a leader fills each datagram of a batch except the last. */

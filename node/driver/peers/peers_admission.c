@@ -194,7 +194,9 @@ static void watch_beginning(struct peers *peers)
     admission->commit_seen = admission->fingerprint != 0 || dgraft_core_membership(base->core)->voters != 0;
     if (admission->commit_seen && base->turns > 1) {
         admit_at_first_commit(peers);
-        admission->handshake_at_ns = admission->fingerprint == 0 ? base->now_ns : admission->handshake_at_ns;
+        if (admission->fingerprint == 0) {
+            admission->handshake_at_ns = base->now_ns;
+        }
     }
 }
 
@@ -607,7 +609,9 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
     const dgraft_node_id id = frame->header.from;
     dgraft_peers_note_sender(peers, id, source);
     struct peer_handshake *peer = load_handshake(peers, id, frame->header.store, source);
-    peer->started_at_ns = frame->about.instance != peer->about.instance ? peers->base->now_ns : peer->started_at_ns;
+    if (frame->about.instance != peer->about.instance) {
+        peer->started_at_ns = peers->base->now_ns;
+    }
     peer->source = *source;
     peer->about = frame->about;
     peer->has_about = true;
@@ -628,7 +632,9 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
         dgraft_peers_hear_about(peers, id, source, &frame->about);
     }
     learn_fingerprint(peers, id);
-    peer->asked = peer->refused_at_ns != 0 && !of_this_cluster(peers, peer) ? peer->asked : 0;
+    if (peer->refused_at_ns == 0 || of_this_cluster(peers, peer)) {
+        peer->asked = 0;
+    }
     if (frame->about.asks) {
         send_answer(peers, id, source);
     }
@@ -755,7 +761,9 @@ dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers)
             const dgraft_time_ns other_ns = peers->of[members->items[j].id].handshake.trip_ns;
             answered += other_ns != 0 && other_ns <= within_ns;
         }
-        trip_ns = answered > members->count / 2 && within_ns != 0 && within_ns < trip_ns ? within_ns : trip_ns;
+        if (answered > members->count / 2 && within_ns != 0 && within_ns < trip_ns) {
+            trip_ns = within_ns;
+        }
     }
     for (uint32_t i = 0; i < members->count; i++) {
         const dgraft_node_id id = members->items[i].id;
@@ -788,5 +796,7 @@ void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *f
     admission->inherited = found->inherited;
     admission->kept_for = UINT64_MAX; /* nothing was kept yet */
     admission->kept = found->birth;
-    admission->fingerprint = found->birth != 0 ? found->birth : admission->fingerprint;
+    if (found->birth != 0) {
+        admission->fingerprint = found->birth;
+    }
 }

@@ -1,5 +1,6 @@
 /* Finds the cluster fingerprint in the log. It is a hash of the cluster's first own entry, the no-op of its first
  * leader: the time in it, in nanoseconds, distinguishes the clusters. */
+#include "min_max.h"
 #include "peers_parts.h"
 
 #include <stdlib.h>
@@ -70,7 +71,7 @@ static dgraft_index end_of_term(const struct peers *peers, dgraft_index first, d
 bool dgraft_peers_reach_own_entry(struct peers *peers)
 {
     struct admission_state *admission = &peers->admission;
-    const dgraft_index last = peers->base->commit < peers->log->durable ? peers->base->commit : peers->log->durable;
+    const dgraft_index last = dgraft_min(peers->base->commit, peers->log->durable);
     while (dgraft_peers_first_own_entry(peers) <= last) {
         if (admission->fingerprint != 0 || read_first_entry(peers, &admission->fingerprint) != FIRST_INHERITED) {
             return true;

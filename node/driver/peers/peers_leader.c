@@ -12,6 +12,7 @@
  *
  * A probe is repeated until it has a result, because a dying process may still receive it. A leader that is slow or
  * paused has an open port, and keeps its whole election timeout. core/election/leader_crash.c acts on the results. */
+#include "min_max.h"
 #include "peers.h"
 
 /* A heartbeat may always be this late, because a busy machine delays threads so long. */
@@ -23,16 +24,6 @@
 #define REPEAT_DOUBLINGS_MAX       2u
 #define FALSE_REPORTS_MAX          6u
 #define FORGIVE_TIMEOUTS           10u /* election timeouts after which one false report is forgotten */
-
-static dgraft_time_ns later(dgraft_time_ns a, dgraft_time_ns b)
-{
-    return a > b ? a : b;
-}
-
-static dgraft_time_ns earlier(dgraft_time_ns a, dgraft_time_ns b)
-{
-    return a < b ? a : b;
-}
 
 /* Returns the shortest time between two probes. */
 static dgraft_time_ns moment_ns(const struct peers *peers)
@@ -124,11 +115,12 @@ static void hear_leader(struct peers *peers, uint64_t round)
     struct leader_watch *watch = &peers->watch;
     const struct dgraft_config *config = &peers->base->options.core;
     const dgraft_time_ns now_ns = peers->base->now_ns;
-    const dgraft_time_ns slack_ns = later(config->heartbeat_interval_ns / 4, SLACK_MIN_NS);
+    const dgraft_time_ns slack_ns = dgraft_max(config->heartbeat_interval_ns / 4, SLACK_MIN_NS);
     if (round != watch->round) {
-        const dgraft_time_ns took_ns = earlier(now_ns - watch->round_at_ns, config->election_timeout_ns);
+        const dgraft_time_ns took_ns = dgraft_min(now_ns - watch->round_at_ns, config->election_timeout_ns);
         watch->round_ns =
-            ((ROUNDS_AVERAGED - 1) * watch->round_ns + later(took_ns, config->heartbeat_interval_ns)) / ROUNDS_AVERAGED;
+            ((ROUNDS_AVERAGED - 1) * watch->round_ns + dgraft_max(took_ns, config->heartbeat_interval_ns)) /
+            ROUNDS_AVERAGED;
         watch->round_at_ns = now_ns;
         watch->round = round;
     }
@@ -136,7 +128,7 @@ static void hear_leader(struct peers *peers, uint64_t round)
         end_probe(peers);
     }
     watch->heard_at_ns = now_ns;
-    watch->due_ns = later(watch->round_at_ns + watch->round_ns, now_ns) + slack_ns;
+    watch->due_ns = dgraft_max(watch->round_at_ns + watch->round_ns, now_ns) + slack_ns;
 }
 
 void dgraft_peers_watch_message(struct peers *peers, const struct dgraft_message *message)
@@ -155,7 +147,7 @@ void dgraft_peers_watch_message(struct peers *peers, const struct dgraft_message
 void dgraft_peers_leader_overdue(struct peers *peers)
 {
     struct leader_watch *watch = &peers->watch;
-    watch->due_ns = earlier(watch->due_ns, watch->heard_at_ns + moment_ns(peers));
+    watch->due_ns = dgraft_min(watch->due_ns, watch->heard_at_ns + moment_ns(peers));
 }
 
 static void send_probe(struct peers *peers)
@@ -173,7 +165,7 @@ void dgraft_peers_probe_ahead(struct peers *peers)
     watch->asked_at_ns = peers->base->now_ns;
     if (watch->follows && watch->probes == 0 && paused && watch->false_reports == 0) {
         send_probe(peers);
-        watch->due_ns = earlier(watch->due_ns, peers->base->now_ns + slow_trip_ns(peers));
+        watch->due_ns = dgraft_min(watch->due_ns, peers->base->now_ns + slow_trip_ns(peers));
     }
 }
 
@@ -185,11 +177,11 @@ static dgraft_time_ns next_probe_at(const struct peers *peers)
     if (!watch->follows || watch->closed) {
         return UINT64_MAX;
     }
-    const uint64_t doublings = earlier(watch->probes / 2, REPEAT_DOUBLINGS_MAX);
-    const dgraft_time_ns at_ns =
-        later(watch->due_ns, watch->probed_at_ns == 0 ? 0 : watch->probed_at_ns + (backoff_ns(peers) << doublings));
+    const uint64_t doublings = dgraft_min(watch->probes / 2, REPEAT_DOUBLINGS_MAX);
+    const dgraft_time_ns at_ns = dgraft_max(
+        watch->due_ns, watch->probed_at_ns == 0 ? 0 : watch->probed_at_ns + (backoff_ns(peers) << doublings));
     const dgraft_time_ns end_ns = watch->heard_at_ns + 2 * peers->base->options.core.election_timeout_ns;
-    return later(at_ns, peers->base->now_ns) < end_ns ? at_ns : UINT64_MAX;
+    return dgraft_max(at_ns, peers->base->now_ns) < end_ns ? at_ns : UINT64_MAX;
 }
 
 /* Returns when a refused datagram proves that the port is closed, if the leader stays silent until then. */
@@ -197,13 +189,13 @@ static dgraft_time_ns refusal_counts_at(const struct peers *peers)
 {
     const struct leader_watch *watch = &peers->watch;
     const bool waits = watch->follows && !watch->closed && watch->refused_at_ns != 0;
-    const dgraft_time_ns since_ns = later(watch->refused_at_ns, watch->heard_at_ns);
+    const dgraft_time_ns since_ns = dgraft_max(watch->refused_at_ns, watch->heard_at_ns);
     return waits ? since_ns + backoff_ns(peers) : UINT64_MAX;
 }
 
 dgraft_time_ns dgraft_peers_probe_at(const struct peers *peers)
 {
-    return earlier(next_probe_at(peers), refusal_counts_at(peers));
+    return dgraft_min(next_probe_at(peers), refusal_counts_at(peers));
 }
 
 /* A refused datagram must have reached the leader's host after the leader sent its last message. The two have then
@@ -239,7 +231,7 @@ bool dgraft_peers_leader_event(struct peers *peers, struct dgraft_event *event)
         watch->closed = true;
     } else if (report == DGRAFT_PORT_OPEN) {
         end_probe(peers);
-        watch->due_ns = later(watch->round_at_ns + watch->round_ns, peers->base->now_ns) + SLACK_MIN_NS;
+        watch->due_ns = dgraft_max(watch->round_at_ns + watch->round_ns, peers->base->now_ns) + SLACK_MIN_NS;
     }
     watch_datagrams(peers);
     if (peers->base->now_ns >= next_probe_at(peers)) {

@@ -8,6 +8,7 @@
  *
  * The transport reaches the members in force, those of the previous membership (removed nodes must still be told), and
  * every other node that has sent a request, at the address that the request came from. */
+#include "min_max.h"
 #include "moved_members.h"
 #include "peers_parts.h"
 #include "sessions.h"
@@ -192,7 +193,7 @@ enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *fra
         } else if (entry->kind == DGRAFT_ENTRY_SESSION) {
             const uint32_t version =
                 dgraft_sessions_upgrade_in(record + DGRAFT_RECORD_HEADER_BYTES, entry->payload_bytes);
-            named->upgrade = version > named->upgrade ? version : named->upgrade;
+            named->upgrade = dgraft_max32(version, named->upgrade);
         }
         record += dgraft_record_bytes(entry->payload_bytes);
     }

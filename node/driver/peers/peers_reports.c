@@ -2,6 +2,7 @@
  * checkpoints. They go only to members that are known to understand them. A member may be replaced by version 0.1 at
  * any time, so one that stops reporting is asked for its ABOUT again. */
 #include "machine_stream.h"
+#include "min_max.h"
 #include "peers_parts.h"
 
 /* A report or an ABOUT counts for this long. */
@@ -110,7 +111,9 @@ uint32_t dgraft_peers_version_of(const struct peers *peers, dgraft_node_id id)
 void dgraft_peers_note_instance(struct peers *peers, dgraft_node_id id, uint32_t instance)
 {
     struct peer_report *report = &peers->of[id].report;
-    report->version = report->instance == instance ? report->version : 0;
+    if (report->instance != instance) {
+        report->version = 0;
+    }
 }
 
 /* A member fails when it has been silent for two election timeouts. One that has just started reports within two
@@ -129,7 +132,7 @@ static enum version_poll poll_member(struct peers *peers, const struct dgraft_pe
         return reported >= version ? VERSION_POLL_PASSED : VERSION_POLL_FAILED;
     }
     const dgraft_time_ns heard_ns = peer->route.heard_at_ns;
-    const dgraft_time_ns silent_ns = heard_ns < since_ns ? heard_ns : since_ns;
+    const dgraft_time_ns silent_ns = dgraft_min(heard_ns, since_ns);
     const dgraft_time_ns from_ns = answered ? since_ns + 2 * REPORT_EVERY_NS : silent_ns;
     if (peers->base->now_ns >= from_ns + 2 * peers->base->options.core.election_timeout_ns) {
         peer->report.version = 0;
@@ -149,7 +152,9 @@ enum version_poll dgraft_peers_poll_version(struct peers *peers, uint32_t versio
     for (uint32_t i = 0; i < core.peer_count && all != VERSION_POLL_FAILED; i++) {
         if (dgraft_members_find(&peers->members.now, core.peers[i].id) != NULL) {
             const enum version_poll one = poll_member(peers, &core.peers[i], version, since_ns, round);
-            all = one == VERSION_POLL_PASSED ? all : one;
+            if (one != VERSION_POLL_PASSED) {
+                all = one;
+            }
         }
     }
     return all;

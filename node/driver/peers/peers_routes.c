@@ -19,6 +19,7 @@
  * translation, or on a host with several addresses, one process has several. So each process draws a number, its
  * instance, and reports it in every ABOUT. A source counts if it has reported the same instance as the listed
  * address. */
+#include "min_max.h"
 #include "peers_parts.h"
 
 #include <remedies.h>
@@ -169,7 +170,9 @@ static struct route_source *find_source(struct peers *peers, dgraft_node_id id, 
     struct route_source *found = &route->sources[0];
     for (uint32_t i = 1; i < ROUTE_SOURCES_MAX && !dgraft_address_equal(&found->address, address); i++) {
         struct route_source *next = &route->sources[i];
-        found = dgraft_address_equal(&next->address, address) || next->heard_at_ns < found->heard_at_ns ? next : found;
+        if (dgraft_address_equal(&next->address, address) || next->heard_at_ns < found->heard_at_ns) {
+            found = next;
+        }
     }
     if (!dgraft_address_equal(&found->address, address)) {
         *found = (struct route_source){.address = *address, .answers = route->answers};
@@ -438,7 +441,7 @@ static void try_next_route(struct peers *peers, dgraft_node_id id)
 {
     const struct peer_record *peer = &peers->of[id];
     const dgraft_time_ns about_at_ns = peer->handshake.about_at_ns;
-    const dgraft_time_ns heard_ns = peer->report.at_ns > about_at_ns ? peer->report.at_ns : about_at_ns;
+    const dgraft_time_ns heard_ns = dgraft_max(peer->report.at_ns, about_at_ns);
     if (!peer->route.uses_other) {
         send_to(peers, id, ROUTE_OTHER);
     } else if (heard_ns != 0 && peers->base->now_ns - heard_ns < dgraft_peers_silence_ns(peers) &&

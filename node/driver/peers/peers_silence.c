@@ -3,6 +3,7 @@
  * Silence counts only while this node can expect to hear from a member. A leader expects to hear all members, and a
  * follower its leader. With a transport that probes its peers, every node expects to hear all others, so a change of
  * leader changes nothing. */
+#include "min_max.h"
 #include "peers.h"
 
 #include <remedy_table.h>
@@ -15,7 +16,7 @@
 dgraft_time_ns dgraft_peers_silence_ns(const struct peers *peers)
 {
     const dgraft_time_ns timeouts_ns = SILENT_TIMEOUTS * peers->base->options.core.election_timeout_ns;
-    return timeouts_ns > SILENT_NS ? timeouts_ns : SILENT_NS;
+    return dgraft_max(timeouts_ns, SILENT_NS);
 }
 
 static dgraft_time_ns last_message_ns(const struct dgraft_core_status *core, dgraft_node_id id)
@@ -48,7 +49,9 @@ static void note_quiet(struct peers *peers, const struct dgraft_member *member, 
 {
     struct peer_contact *contact = &peers->of[member->id].contact;
     contact->quiet_ns += passed_ns;
-    contact->steady_since_ns = contact->quiet_ns < dgraft_peers_silence_ns(peers) / 2 ? contact->steady_since_ns : 0;
+    if (contact->quiet_ns >= dgraft_peers_silence_ns(peers) / 2) {
+        contact->steady_since_ns = 0;
+    }
     if (contact->quiet_ns >= dgraft_peers_silence_ns(peers) && !contact->logged) {
         contact->logged = true;
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING, "node %u at %s has been silent for %llu s: %s", member->id,

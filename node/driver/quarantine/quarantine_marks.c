@@ -83,7 +83,9 @@ static void write_marks(void *owner, struct job_result *result)
         result->status = dgraft_backup_file_mark(storage, &result->why);
     }
     const enum dgraft_status status = write_suspects(quarantine, &quarantine->marks.suspects, &result->why);
-    result->status = status != DGRAFT_OK ? status : result->status;
+    if (status != DGRAFT_OK) {
+        result->status = status;
+    }
 }
 
 static bool finish_marks(void *owner, const struct job_result *result, struct dgraft_event *event)

@@ -1,4 +1,5 @@
 /* Decides whether a new snapshot is suspect, and sets the older one aside if it is (quarantine.h). */
+#include "min_max.h"
 #include "quarantine.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@ static bool is_wrong(const struct quarantine *quarantine)
 static void suspect_draft(struct quarantine *quarantine, dgraft_index index)
 {
     dgraft_quarantine_suspect(quarantine, index);
-    quarantine->suspects.first = index < quarantine->suspects.first ? index : quarantine->suspects.first;
+    quarantine->suspects.first = dgraft_min(index, quarantine->suspects.first);
 }
 
 void dgraft_quarantine_begin_save(struct quarantine *quarantine, dgraft_index index)
@@ -63,7 +64,7 @@ static struct suspect_snapshots suspects_after(const struct quarantine *quaranti
     if (!is_wrong(quarantine) || suspects->first == 0) {
         return (struct suspect_snapshots){0, 0};
     }
-    return (struct suspect_snapshots){trusted + 1, trusted > suspects->last ? trusted : suspects->last};
+    return (struct suspect_snapshots){trusted + 1, dgraft_max(trusted, suspects->last)};
 }
 
 /* A suspect snapshot sets the older one aside, except in the routine saves that follow the first. */

@@ -1,5 +1,6 @@
 /* Encodes the records of this node's proposals, and adds them to the log cache. */
 #include "requests_encode.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <string.h>
@@ -102,7 +103,7 @@ void dgraft_proposals_encode(struct requests *requests, const struct dgraft_acti
 {
     struct pending_proposals *proposals = &requests->proposals;
     const uint64_t log_time_ns = dgraft_log_stamp(requests->log);
-    const uint32_t plain = proposals->plain_count < write->count ? proposals->plain_count : write->count;
+    const uint32_t plain = dgraft_min32(proposals->plain_count, write->count);
     assert(write->skip == 0 && write->first == requests->log->cache.end);
     if (plain > 0) {
         encode_plain(requests, write, plain, log_time_ns);

@@ -12,7 +12,9 @@ static struct dgraft_read *pop_read(struct read_queue *queue)
     struct dgraft_read *read = queue->first;
     if (read != NULL) {
         queue->first = read->next;
-        queue->last = queue->first == NULL ? NULL : queue->last;
+        if (queue->first == NULL) {
+            queue->last = NULL;
+        }
         queue->count--;
     }
     return read;
@@ -141,7 +143,9 @@ static bool lease_over(const struct requests *requests, dgraft_time_ns until_ns)
 static void ask_again(struct requests *requests, struct read_queue reads)
 {
     reads.last->next = requests->reads.queue.first;
-    reads.last = requests->reads.queue.last != NULL ? requests->reads.queue.last : reads.last;
+    if (requests->reads.queue.last != NULL) {
+        reads.last = requests->reads.queue.last;
+    }
     reads.count += requests->reads.queue.count;
     requests->reads.queue = reads;
 }

@@ -3,6 +3,7 @@
  *
  * Nothing is decided before the leader has applied the log that it had when it began to ask. That log may hold an
  * earlier try of the same upgrade, and it holds an entry of the leader's own term. */
+#include "min_max.h"
 #include "requests_parts.h"
 
 static uint32_t version_of(const struct dgraft_proposal *proposal)
@@ -41,7 +42,7 @@ static void begin_asking(struct requests *requests)
     upgrades->asking = upgrades->later;
     upgrades->later = NULL;
     upgrades->since_ns = dgraft_base_clock_ns(requests->base);
-    upgrades->since_ns = upgrades->since_ns > requests->base->now_ns ? upgrades->since_ns : requests->base->now_ns;
+    upgrades->since_ns = dgraft_max(upgrades->since_ns, requests->base->now_ns);
     upgrades->term = core.term;
     upgrades->round = core.round;
     upgrades->last = core.last.index;
@@ -81,7 +82,9 @@ static void approve(struct requests *requests, struct dgraft_proposal *proposal)
     struct proposal_queue *queue = &requests->proposals.queue;
     proposal->next = queue->first;
     queue->first = proposal;
-    queue->last = queue->last != NULL ? queue->last : proposal;
+    if (queue->last == NULL) {
+        queue->last = proposal;
+    }
     queue->count++;
     requests->upgrades.approved = proposal;
     requests->upgrades.approved_in_turn = requests->base->turns;

@@ -1,6 +1,7 @@
 /* Paces the steps of the scrub, and reports what they find (scrubber.h). */
 #include "scrubber.h"
 
+#include "min_max.h"
 #include "shortage.h"
 
 /* How much a step reads, approximately: see storage.h. */
@@ -57,7 +58,7 @@ bool dgraft_scrubber_plan(struct scrubber *scrubber)
         return false;
     }
     const uint64_t pause_ns = STEP_BYTES * NS_PER_S / base->options.scrub_bytes_per_s;
-    scrubber->at_ns = base->now_ns + (pause_ns > STEP_LEAST_NS ? pause_ns : STEP_LEAST_NS);
+    scrubber->at_ns = base->now_ns + dgraft_max(pause_ns, STEP_LEAST_NS);
     if (!dgraft_storage_scrub_plan(scrubber->log->storage)) {
         return false;
     }

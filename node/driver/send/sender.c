@@ -1,4 +1,5 @@
 /* Opens and closes the sender, flushes the transports, and runs the fragments (sender.h). */
+#include "min_max.h"
 #include "sender_parts.h"
 
 #include <stdlib.h>
@@ -9,7 +10,7 @@ static size_t message_bytes_max(const struct dgraft_config *config)
 {
     const size_t append = dgraft_record_bytes(config->entry_bytes_max) + 65536;
     const size_t chunk = (size_t)config->snapshot_chunk_bytes + 8;
-    return DGRAFT_FRAME_HEAD_MAX + (append > chunk ? append : chunk);
+    return DGRAFT_FRAME_HEAD_MAX + dgraft_max(append, chunk);
 }
 
 /* Messages of the largest size for which there is always space. Clients get half of it, and each sends four at once. If
@@ -22,7 +23,7 @@ static size_t fragmented_bytes_max(const struct dgraft_driver_options *options, 
     if (options->fragmented_bytes_max == 0) {
         return (size_t)64 * 1024 * 1024;
     }
-    return options->fragmented_bytes_max > least ? options->fragmented_bytes_max : least;
+    return dgraft_max(options->fragmented_bytes_max, least);
 }
 
 static enum dgraft_status open_fragments(struct sender *sender)
@@ -100,7 +101,7 @@ void dgraft_sender_wake(struct sender *sender)
     sender->fragments_at_ns = dgraft_fragments_wake(sender->fragments, base->now_ns);
     if (sender->client_fragments != NULL) {
         dgraft_time_ns at = dgraft_fragments_wake(sender->client_fragments, base->now_ns);
-        sender->fragments_at_ns = at < sender->fragments_at_ns ? at : sender->fragments_at_ns;
+        sender->fragments_at_ns = dgraft_min(at, sender->fragments_at_ns);
     }
 }
 

@@ -2,6 +2,7 @@
  * copying; for a follower that lags further behind, they are read from the segments. A SEND consists of as many frames
  * as the kernel accepts in one message, each in a datagram that can be used alone, so the core learns only once how far
  * the SEND got. Frames larger than a datagram are sent as fragments; so is a backlog, as sender_flow.c decides. */
+#include "min_max.h"
 #include "sender_parts.h"
 
 /* A follower must find space for all entries of a frame at once, so a frame in fragments takes only this share of the
@@ -67,8 +68,8 @@ static struct packing pack_in_datagrams(const struct sender *sender, const struc
     /* A transport that can hold only a few messages needs each place. */
     const size_t most =
         transport->on_way_max == 0 && datagram < SENDER_FRAGMENTED_BYTES ? SENDER_FRAGMENTED_BYTES : datagram;
-    struct packing packing = pack_as_one(sender, send, bytes < most ? bytes : most);
-    packing.frame_capacity = datagram < packing.send_capacity ? datagram : packing.send_capacity;
+    struct packing packing = pack_as_one(sender, send, dgraft_min(bytes, most));
+    packing.frame_capacity = dgraft_min(datagram, packing.send_capacity);
     packing.entries_max = DGRAFT_FRAME_ENTRIES_MAX;
     return packing;
 }
@@ -109,8 +110,7 @@ static void gather_from_cache(struct sender *sender, const struct packing *packi
 static void read_back(struct sender *sender, struct packing *packing)
 {
     dgraft_index first = packing->message.u.append.prev.index + 1;
-    dgraft_index last =
-        packing->send->last.index < sender->log->durable ? packing->send->last.index : sender->log->durable;
+    dgraft_index last = dgraft_min(packing->send->last.index, sender->log->durable);
     struct log_read read;
     struct dgraft_why why;
     if (first > last) {

@@ -40,7 +40,9 @@ void dgraft_sender_send_fetched(struct sender *sender, const struct dgraft_actio
         answer->count = read.count;
         records = (struct iovec){sender->fetched.bytes, read.bytes};
         answer->here.term = dgraft_log_term_at(sender->log, answer->here.index);
-        answer->here.index = answer->here.term == 0 ? 0 : answer->here.index;
+        if (answer->here.term == 0) {
+            answer->here.index = 0;
+        }
     }
     dgraft_sender_send_payload(sender, &filled, &records, NULL, fetched_key(answer));
 }

@@ -1,5 +1,6 @@
 /* Flow control for appends (sender_flow.h). The delivery rate comes from acknowledged entries. The base round trip time
  * comes from heartbeats, because they are small and do not wait for a disk. */
+#include "min_max.h"
 #include "sender_parts.h"
 
 /* The largest frame of a backlog. One is under way at a time, so a path with a larger window is faster with
@@ -73,8 +74,8 @@ void dgraft_sender_flow_cancel(struct sender *sender, dgraft_node_id id)
 
 static void be_cautious(struct peer_flow *peer, uint64_t bytes)
 {
-    bytes = CAUTION_FACTOR * (bytes < BACKLOG_BYTES_MAX ? bytes : BACKLOG_BYTES_MAX);
-    peer->caution_bytes = bytes > peer->caution_bytes ? bytes : peer->caution_bytes;
+    bytes = CAUTION_FACTOR * dgraft_min(bytes, BACKLOG_BYTES_MAX);
+    peer->caution_bytes = dgraft_max(bytes, peer->caution_bytes);
 }
 
 void dgraft_sender_flow_begin(struct sender *sender, const struct dgraft_action_send *send)
@@ -123,9 +124,13 @@ static size_t datagram_budget(const struct sender *sender, const struct peer_flo
         dgraft_sender_queue_delay_ns(sender), dgraft_node_set_count(sender->peers->members.reached));
     size_t window = dgraft_delivery_window(&peer->delivery, &bounds, DGRAFT_DELIVERY_STEADY);
     const uint64_t earned = bounds.first_bytes + peer->delivered_bytes / CAUTION_FACTOR;
-    window = earned < window ? (size_t)earned : window;
+    if (earned < window) {
+        window = (size_t)earned;
+    }
     const bool fast = window >= BACKLOG_BYTES_MAX && peer->caution_bytes == 0;
-    window = peer->caution_bytes > 0 || window < datagram ? datagram : window;
+    if (peer->caution_bytes > 0 || window < datagram) {
+        window = datagram;
+    }
     const size_t room = window > peer->in_flight_bytes ? window - (size_t)peer->in_flight_bytes : 0;
     return fast || backlog_fits(sender, send, room) ? room : 0;
 }
@@ -135,9 +140,9 @@ static size_t backlog_frame_bytes(const struct sender *sender, const struct peer
 {
     const uint64_t rate = dgraft_delivery_rate(&peer->delivery);
     const size_t accepted = sender->base->options.core.entry_bytes_max;
-    const size_t most = accepted < BACKLOG_BYTES_MAX ? accepted : BACKLOG_BYTES_MAX;
+    const size_t most = dgraft_min(accepted, BACKLOG_BYTES_MAX);
     const size_t bytes = rate < most ? (size_t)rate : most;
-    return bytes > SENDER_FRAGMENTED_BYTES ? bytes : SENDER_FRAGMENTED_BYTES;
+    return dgraft_max(bytes, SENDER_FRAGMENTED_BYTES);
 }
 
 /* Returns whether the first record of a SEND needs fragments in any case. */
@@ -167,16 +172,18 @@ struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct
         }
         if (peer->count == 0) {
             dgraft_delivery_resume(&peer->delivery, sender->base->now_ns);
-            peer->delivered_bytes = peer->delivery.recent_bytes != 0 ? peer->delivered_bytes : 0;
+            if (peer->delivery.recent_bytes == 0) {
+                peer->delivered_bytes = 0;
+            }
         }
         const size_t room = large ? 0 : connected ? SIZE_MAX : datagram_budget(sender, peer, send);
         if (room > 0) {
             choice.in_datagrams |= dgraft_node_set_of(id);
-            choice.datagrams_bytes = room < choice.datagrams_bytes ? room : choice.datagrams_bytes;
+            choice.datagrams_bytes = dgraft_min(room, choice.datagrams_bytes);
         } else if (peer->count == 0 || (large && !peer->newest.fragmented)) {
             const size_t bytes = backlog_frame_bytes(sender, peer);
             choice.in_fragments |= dgraft_node_set_of(id);
-            choice.fragments_bytes = bytes < choice.fragments_bytes ? bytes : choice.fragments_bytes;
+            choice.fragments_bytes = dgraft_min(bytes, choice.fragments_bytes);
         }
     }
     return choice;
@@ -207,7 +214,7 @@ static void end_round_trip(struct peer_flow *peer, dgraft_time_ns now_ns)
     if (base_ns == 0 || trip_ns < base_ns) {
         peer->delivery.base_ns = trip_ns;
     } else if (peer->timed_alone) { /* the path may have become longer, or the peer was busy for a moment */
-        peer->delivery.base_ns += (trip_ns - base_ns < base_ns ? trip_ns - base_ns : base_ns) / 4;
+        peer->delivery.base_ns += dgraft_min(trip_ns - base_ns, base_ns) / 4;
     }
     peer->timed_round = 0;
 }
@@ -236,7 +243,7 @@ void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_
     }
     peer->in_flight_bytes -= bytes;
     peer->delivered_bytes += bytes;
-    peer->caution_bytes -= bytes < peer->caution_bytes ? bytes : peer->caution_bytes;
+    peer->caution_bytes -= dgraft_min(bytes, peer->caution_bytes);
     dgraft_delivery_add(&peer->delivery, sender->base->now_ns, bytes);
     if (peer->count == 0) {
         forget_flights(&sender->flow, message->from);

@@ -3,6 +3,7 @@
  * The calling thread itself writes each full slice to the disk, so memory is bounded, and the call never waits for the
  * loop. It has the snapshot files to itself: no job is under way when it begins, and brief turns plan none. The parts
  * of a leader's snapshot that arrive meanwhile wait in their queue. */
+#include "min_max.h"
 #include "snapshotter_parts.h"
 
 #include <assert.h>
@@ -64,7 +65,7 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
             continue;
         }
         const size_t room = SNAPSHOT_SLICE_BYTES - buffer->size;
-        const size_t part = size < room ? size : room;
+        const size_t part = dgraft_min(size, room);
         (void)dgraft_snapshot_write(buffer, bytes, part); /* sets `failed` */
         bytes += part;
         size -= part;

@@ -2,6 +2,7 @@
  * node needs no second copy of the state if the machine has a `stream`. The file's header has the size and the digest,
  * and is read last. */
 #include "backup_file.h"
+#include "min_max.h"
 #include "snapshotter_parts.h"
 
 #include <stdlib.h>
@@ -140,7 +141,7 @@ enum dgraft_status dgraft_backup_stream_read(struct snapshotter *snapshotter, st
         if (!fill_buffer(snapshotter, piece->size)) {
             return DGRAFT_STATUS_IO;
         }
-        piece->size = buffer->size - at < piece->size ? buffer->size - at : piece->size;
+        piece->size = dgraft_min(buffer->size - at, piece->size);
         if (piece->size > 0) {
             memcpy(piece->bytes, buffer->bytes + at, piece->size);
         }

@@ -1,6 +1,7 @@
 /* Translates between the structs of a program, which may be older or newer than this library, and the library's own.
  * All calls that take a struct pass through here (see replica_abi.h), so no other file knows of other sizes. A
  * struct of the library's own size is not copied. */
+#include "min_max.h"
 #include "replica_call.h"
 
 #include <stdio.h>
@@ -22,7 +23,7 @@ struct sized_pair {
 
 static size_t common_bytes(struct sized_pair pair)
 {
-    return pair.their_bytes < pair.own_bytes ? pair.their_bytes : pair.own_bytes;
+    return dgraft_min(pair.their_bytes, pair.own_bytes);
 }
 
 static bool is_shared(struct sized_pair pair)

@@ -20,7 +20,9 @@ static struct unsettled_operation *place_of(struct dgraft_replica *replica, cons
         if (is_for(&all[i], operation)) {
             return &all[i];
         }
-        oldest = all[i].tries.newest_ns < oldest->tries.newest_ns ? &all[i] : oldest;
+        if (all[i].tries.newest_ns < oldest->tries.newest_ns) {
+            oldest = &all[i];
+        }
     }
     return oldest;
 }

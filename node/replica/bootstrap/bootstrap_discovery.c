@@ -335,7 +335,9 @@ static const struct discovery_peer *peer_to_explain(const struct discovery *disc
         const bool tells_more = peer->reason != found->reason
                                     ? peer->reason > found->reason
                                     : peer->name.result.count == 0 && found->name.result.count > 0;
-        found = !peer->is_new && (found->is_new || tells_more) ? peer : found;
+        if (!peer->is_new && (found->is_new || tells_more)) {
+            found = peer;
+        }
     }
     return found;
 }

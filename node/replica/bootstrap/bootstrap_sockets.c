@@ -2,6 +2,7 @@
 #include "bootstrap_sockets.h"
 
 #include "forks.h"
+#include "min_max.h"
 #include "time_units.h"
 
 #include <dgraft/fragment.h>
@@ -38,7 +39,9 @@ static enum dgraft_status seal_transport(struct dgraft_transport **transport, co
     struct dgraft_transport *sealed = *transport;
     const enum dgraft_status status =
         options->key != NULL ? dgraft_sealed_open(*transport, options, &sealed) : DGRAFT_OK;
-    *transport = status == DGRAFT_OK ? sealed : *transport;
+    if (status == DGRAFT_OK) {
+        *transport = sealed;
+    }
     return status;
 }
 
@@ -166,7 +169,7 @@ static void send_due_requests(struct bootstrap_sockets *sockets, dgraft_time_ns 
     const bool due = now_ns >= sockets->due_ns;
     if (due) {
         sockets->due_ns = now_ns + sockets->pause_ns;
-        sockets->pause_ns = 2 * sockets->pause_ns < PAUSE_MAX_NS ? 2 * sockets->pause_ns : PAUSE_MAX_NS;
+        sockets->pause_ns = dgraft_min(2 * sockets->pause_ns, PAUSE_MAX_NS);
     }
     for (uint32_t i = 0; i < discovery->count; i++) {
         struct discovery_peer *peer = &discovery->peers[i];
@@ -225,7 +228,9 @@ static void receive_datagrams(struct discovery *discovery, const struct channel 
 
 void dgraft_bootstrap_sockets_turn(struct bootstrap_sockets *sockets, dgraft_time_ns now_ns)
 {
-    sockets->began_ns = sockets->began_ns != 0 ? sockets->began_ns : now_ns;
+    if (sockets->began_ns == 0) {
+        sockets->began_ns = now_ns;
+    }
     send_due_requests(sockets, now_ns);
     sockets->system->await_datagram(sockets->system->context, sockets->client.transport, sockets->server, TURN_MS);
     if (sockets->server != sockets->own.transport) {

@@ -2,6 +2,7 @@
  *
  * The call stays in place meanwhile. A new read would get a later index, which a member that lags might never reach in
  * time, and a retry would send its command over a slow link once more. */
+#include "min_max.h"
 #include "replica_call.h"
 
 #include <string.h>
@@ -16,7 +17,7 @@
 
 static dgraft_time_ns look_every_ns(const struct call_patience *patience)
 {
-    return patience->timeout_ns / 4 < LOOK_EVERY_NS ? patience->timeout_ns / 4 : LOOK_EVERY_NS;
+    return dgraft_min(patience->timeout_ns / 4, LOOK_EVERY_NS);
 }
 
 dgraft_time_ns dgraft_patience_first_look(const struct call_patience *patience)
@@ -28,13 +29,13 @@ dgraft_time_ns dgraft_patience_first_look(const struct call_patience *patience)
 static struct call_progress measure_progress(const struct dgraft_driver_status *status, uint64_t program)
 {
     const struct dgraft_core_status *core = &status->core;
-    struct call_progress progress = {
-        .done = core->commit + core->applied,
-        .transferred = core->received_bytes + status->fragments.peer_bytes,
-        .program = program,
-        .failed = status->snapshots.failed,
-        .receiving = core->receiving.position.index > core->applied ? core->receiving.digest : 0,
-        .goal = status->leader_commit > core->commit ? status->leader_commit : core->commit};
+    struct call_progress progress = {.done = core->commit + core->applied,
+                                     .transferred = core->received_bytes + status->fragments.peer_bytes,
+                                     .program = program,
+                                     .failed = status->snapshots.failed,
+                                     .receiving =
+                                         core->receiving.position.index > core->applied ? core->receiving.digest : 0,
+                                     .goal = dgraft_max(status->leader_commit, core->commit)};
     for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
         progress.transferred += peer->voter ? peer->match + peer->snapshot_offset : 0;
     }
@@ -108,10 +109,12 @@ dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_
     if (patience->advanced_at_ns == 0) { /* it takes two looks to judge, however late the first one is */
         patience->advanced_at_ns = now_ns;
         patience->losses = atomic_load(&replica->losses);
-        patience->until_ns = patience->until_ns > next_ns ? patience->until_ns : next_ns;
+        patience->until_ns = dgraft_max(patience->until_ns, next_ns);
     } else if (!fails_to_store(replica, patience, &status)) {
         const bool advanced = has_advanced(&patience->progress, &progress, &status);
-        patience->advanced_at_ns = advanced ? now_ns : patience->advanced_at_ns;
+        if (advanced) {
+            patience->advanced_at_ns = now_ns;
+        }
         const bool works =
             status.health != DGRAFT_HEALTH_DISK_HANGS && (program_changes_state(replica) || stores_backlog(&status));
         if (advanced || (works && now_ns - patience->advanced_at_ns < UNSEEN_WORK_NS)) {
@@ -119,5 +122,5 @@ dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_
         }
     }
     patience->progress = progress;
-    return next_ns < patience->until_ns ? next_ns : patience->until_ns;
+    return dgraft_min(next_ns, patience->until_ns);
 }

@@ -281,7 +281,7 @@ static void expire_calls(struct dgraft_replica *replica)
             next_ns = call->deadline_ns;
         }
     }
-    next_ns = next_ns > now_ns + EXPIRE_EVERY_NS ? next_ns : now_ns + EXPIRE_EVERY_NS;
+    next_ns = dgraft_max(next_ns, now_ns + EXPIRE_EVERY_NS);
     pool->expire_at_ns = withdrew ? now_ns : next_ns;
 }
 

@@ -72,7 +72,9 @@ enum command_state dgraft_calls_wait(struct call *call)
             call->deadline_ns = dgraft_patience_look(replica, call->patience);
         }
         const bool late = now_ns >= call->deadline_ns || atomic_load(&replica->closing);
-        state = late ? dgraft_calls_withdraw(call) : state;
+        if (late) {
+            state = dgraft_calls_withdraw(call);
+        }
         if (late && state != COMMAND_RUNNING) {
             return state;
         }

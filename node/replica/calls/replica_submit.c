@@ -213,7 +213,9 @@ enum dgraft_replica_end dgraft_replica_submit_with_own(struct dgraft_replica *re
     const struct call_arguments arguments = command_arguments(command, size, call != NULL ? call : &defaults);
     const struct dgraft_replica_result *earlier = arguments.options->retry;
     struct dgraft_replica_result own = {.size = 0};
-    result = result != NULL ? result : &own;
+    if (result == NULL) {
+        result = &own;
+    }
     if (earlier == NULL) {
         memset(result, 0, sizeof *result);
     } else if (earlier != result) {

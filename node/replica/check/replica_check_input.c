@@ -66,7 +66,9 @@ static bool take_commands(struct check *check, struct dgraft_why *why)
         last.payload = given->bytes != NULL ? given->bytes : (const void *)"";
         last.payload_bytes = (uint32_t)given->size;
         last.log_time_ns = given->time_ns != 0 ? given->time_ns : last.log_time_ns + TIME_STEP_NS;
-        last.version = given->version != 0 ? given->version : last.version;
+        if (given->version != 0) {
+            last.version = given->version;
+        }
         check->input.no_memory = !add_command(&check->input, &last);
     }
     return true;

@@ -307,7 +307,9 @@ static void renew_view(size_t index)
 
 static void apply_and_roll_back(size_t from, size_t to)
 {
-    to = to - from > CHECK_BATCH_MAX ? from + CHECK_BATCH_MAX : to;
+    if (to - from > CHECK_BATCH_MAX) {
+        to = from + CHECK_BATCH_MAX;
+    }
     apply_without_comparing(from, to);
     dgraft_check_roll_back(self.check, to);
 }

@@ -1,6 +1,7 @@
 /* Saves and loads the state in the process of a run (replica_check.h). Saved bytes go to the check's memory file. */
 #include "replica_check.h"
 
+#include "min_max.h"
 #include "replica_save.h"
 #include "snapshot_state.h"
 #include "write_all.h"
@@ -70,7 +71,7 @@ static bool buffer_bytes(void *context, const uint8_t *bytes, size_t size)
     struct save_buffer *buffer = context;
     for (size_t done = 0; done < size;) {
         const size_t room = BUFFER_BYTES - buffer->used;
-        const size_t piece = size - done < room ? size - done : room;
+        const size_t piece = dgraft_min(size - done, room);
         memcpy(buffer->bytes + buffer->used, bytes + done, piece);
         buffer->used += piece;
         done += piece;

@@ -1,5 +1,6 @@
 /* Takes the operations that save the state to their end (replica_operate.h). */
 #include "driver_backup.h"
+#include "min_max.h"
 #include "replica_operate.h"
 
 #include <unistd.h>
@@ -13,7 +14,7 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     struct operation *save = dgraft_calls_operation(call);
     if (save->save_index == 0) {
         const dgraft_index ahead = dgraft_driver_state_index(driver);
-        save->save_index = ahead > status->core.applied ? ahead : status->core.applied;
+        save->save_index = dgraft_max(ahead, status->core.applied);
     }
     if (save->save_index == 0 && dgraft_driver_lacks_first_save(driver)) {
         save->save_index = 1;
@@ -60,7 +61,9 @@ static bool step_backup(struct call *call, struct dgraft_driver *driver, const s
 {
     struct operation *backup = dgraft_calls_operation(call);
     struct dgraft_why why;
-    backup->backup_id = backup->backup_id != 0 ? backup->backup_id : ++call->replica->operating->backups;
+    if (backup->backup_id == 0) {
+        backup->backup_id = ++call->replica->operating->backups;
+    }
     const uint64_t id = backup->backup_id;
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_driver_backup_end(driver, id);

@@ -44,7 +44,9 @@ static struct call *pop_oldest(struct replica_operating *operating)
 {
     struct call *call = operating->queue.first;
     operating->queue.first = call->next;
-    operating->queue.last = call->next != NULL ? operating->queue.last : NULL;
+    if (call->next == NULL) {
+        operating->queue.last = NULL;
+    }
     operating->progress = (struct operation_progress){.stage = STAGE_IDLE};
     return call;
 }
