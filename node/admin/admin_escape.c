@@ -25,7 +25,7 @@ static bool is_unseen(uint32_t code)
 /* Returns the length in bytes of the UTF-8 character that begins here; 0 if it is invalid or invisible. */
 static size_t character_bytes(const uint8_t *from, size_t left)
 {
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
+    static const uint32_t min[] = {0, 0, 0x80, 0x800, 0x10000};
     const size_t length = from[0] >= 0xf0 ? 4 : from[0] >= 0xe0 ? 3 : 2;
     uint32_t code = from[0] & (0x7fu >> length);
     if (from[0] < 0xc2 || from[0] > 0xf4 || length > left) {
@@ -37,7 +37,7 @@ static size_t character_bytes(const uint8_t *from, size_t left)
         }
         code = code << 6 | (from[i] & 0x3fu);
     }
-    return code < least[length] || is_unseen(code) ? 0 : length;
+    return code < min[length] || is_unseen(code) ? 0 : length;
 }
 
 /* Writes the text for one byte (at most 4 characters, not terminated) and returns its length. */

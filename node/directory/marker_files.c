@@ -118,7 +118,7 @@ static enum dgraft_status fail_io(const char *verb, const char *path, int error,
     return meaning.status;
 }
 
-void dgraft_marker_place(const struct dgraft_fs *fs, const char *directory, char place[PATH_MAX])
+void dgraft_marker_path(const struct dgraft_fs *fs, const char *directory, char place[PATH_MAX])
 {
     char here[PATH_MAX];
     if (directory[0] == '/' || fs->ops->hold == NULL || getcwd(here, sizeof here) == NULL ||
@@ -344,7 +344,7 @@ enum dgraft_status dgraft_suspects_write(struct dgraft_fs *fs, const char *direc
 }
 
 enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                    struct loss_marks *marks, struct dgraft_why *why)
+                                    struct loss_markers *marks, struct dgraft_why *why)
 {
     struct marker_bytes lost;
     struct marker_bytes unsaved = {.exists = false};
@@ -360,12 +360,12 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     if (status == DGRAFT_OK) {
         status = read_marker_file(fs, directory, DGRAFT_EMPTY_FILE, &empty, why);
     }
-    *marks = (struct loss_marks){.lost = lost.exists,
-                                 .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
-                                 .damaged = rebuilt.damaged,
-                                 .beginning = empty.exists     ? BEGINNING_EMPTY
-                                              : unsaved.exists ? BEGINNING_UNSAVED
-                                                               : BEGINNING_UNKNOWN};
+    *marks = (struct loss_markers){.lost = lost.exists,
+                                   .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
+                                   .damaged = rebuilt.damaged,
+                                   .initial_state = empty.exists     ? INITIAL_STATE_EMPTY
+                                                    : unsaved.exists ? INITIAL_STATE_UNSAVED
+                                                                     : INITIAL_STATE_UNKNOWN};
     return status;
 }
 
@@ -373,7 +373,7 @@ enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, const char *direct
                                         struct rebuilt_state rebuilt)
 {
     const struct marker marker = {
-        .kind = MARKER_REBUILT, .disk_id = disk_id, .numbers = {rebuilt.void_to, rebuilt.stamp}};
+        .kind = MARKER_REBUILT, .disk_id = disk_id, .numbers = {rebuilt.invalid_through, rebuilt.stamp}};
     return write_marker(fs, directory, marker, NULL);
 }
 
@@ -394,10 +394,11 @@ enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
     return write_empty(fs, directory, DGRAFT_LOST_FILE, why);
 }
 
-enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory, enum state_beginning beginning,
-                                         struct dgraft_why *why)
+enum dgraft_status dgraft_initial_state_mark(struct dgraft_fs *fs, const char *directory,
+                                             enum initial_state initial_state, struct dgraft_why *why)
 {
-    return write_empty(fs, directory, beginning == BEGINNING_EMPTY ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE, why);
+    return write_empty(fs, directory, initial_state == INITIAL_STATE_EMPTY ? DGRAFT_EMPTY_FILE : DGRAFT_UNSAVED_FILE,
+                       why);
 }
 
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory)

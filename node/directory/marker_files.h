@@ -62,7 +62,7 @@ struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size);
 struct marker dgraft_marker_decode(enum marker_kind kind, uint64_t disk_id, const uint8_t *bytes, size_t size);
 
 /* Writes a path to the directory that does not depend on the working directory, which a program may change. */
-void dgraft_marker_place(const struct dgraft_fs *fs, const char *directory, char place[PATH_MAX]);
+void dgraft_marker_path(const struct dgraft_fs *fs, const char *directory, char place[PATH_MAX]);
 
 /* Returns the name of the first damaged marker file other than suspect.mark, or NULL if all are intact. */
 const char *dgraft_marker_find_damaged(struct dgraft_fs *fs, const char *directory);
@@ -107,30 +107,31 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_suspects_write(struct dgraft_fs *fs, c
 
 /* Tells the bookmarks of a stored state from those of the states that it has replaced. */
 struct rebuilt_state {
-    dgraft_index void_to; /* the highest index that those can have */
-    uint64_t stamp;       /* up to there, its own have this in place of the disk id */
+    dgraft_index invalid_through; /* the highest index that those can have */
+    uint64_t stamp;               /* up to there, its own have this in place of the disk id */
 };
 
 /* Whether a stored state can be built from the log alone. */
-enum state_beginning {
-    BEGINNING_UNKNOWN = 0,
-    BEGINNING_EMPTY,  /* `is_empty` or the operator has said so */
-    BEGINNING_UNSAVED /* the state may have data from before the first start, which the log lacks */
+enum initial_state {
+    INITIAL_STATE_UNKNOWN = 0,
+    INITIAL_STATE_EMPTY,  /* `is_empty` or the operator has said so */
+    INITIAL_STATE_UNSAVED /* the state may have data from before the first start, which the log lacks */
 };
 
 /* What a directory says about the state that its program stores. */
-struct loss_marks {
+struct loss_markers {
     bool lost; /* the state was lost, or was being replaced, or was loaded wrongly */
     struct rebuilt_state rebuilt;
     bool damaged; /* that file is, so `rebuilt` is unknown */
-    enum state_beginning beginning;
+    enum initial_state initial_state;
 };
 
 /* Returns whether the state with this bookmark must be replaced. */
-static inline bool dgraft_loss_voids(const struct loss_marks *marks, const struct dgraft_bookmark *bookmark)
+static inline bool dgraft_loss_voids(const struct loss_markers *marks, const struct dgraft_bookmark *bookmark)
 {
     const dgraft_index index = bookmark->position.index;
-    return marks->lost || (index != 0 && index <= marks->rebuilt.void_to && bookmark->store != marks->rebuilt.stamp);
+    return marks->lost ||
+           (index != 0 && index <= marks->rebuilt.invalid_through && bookmark->store != marks->rebuilt.stamp);
 }
 
 /* Returns OK, FULL or IO. */
@@ -139,15 +140,15 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, co
 
 /* Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                                    struct loss_marks *marks, struct dgraft_why *why);
+                                                    struct loss_markers *marks, struct dgraft_why *why);
 
 /* Sets `lost` durably. Its file is empty, so that a full disk can take it. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
                                                     struct dgraft_why *why);
 
-/* The same for a `beginning` that is known. */
-DGRAFT_MUST_USE enum dgraft_status dgraft_beginning_mark(struct dgraft_fs *fs, const char *directory,
-                                                         enum state_beginning beginning, struct dgraft_why *why);
+/* The same for a `initial_state` that is known. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_initial_state_mark(struct dgraft_fs *fs, const char *directory,
+                                                             enum initial_state initial_state, struct dgraft_why *why);
 
 /* Clears `lost`. If that fails or is not durable, the next start only rebuilds the state again. */
 void dgraft_loss_unmark(struct dgraft_fs *fs, const char *directory);

@@ -17,7 +17,7 @@ static bool has_members(struct dgraft_storage *storage, const struct dgraft_snap
     const bool begun = dgraft_loader_begin(&loader, NULL, snapshot);
     loader.source = (struct loader_source){read_snapshot, storage};
     const bool intact = begun && dgraft_loader_take_all(&loader) == LOADER_DONE &&
-                        dgraft_snapshot_members_sum(loader.state.members_index, &loader.state.members) == sum;
+                        dgraft_snapshot_members_checksum(loader.state.members_index, &loader.state.members) == sum;
     dgraft_loader_end(&loader);
     return intact;
 }
@@ -29,7 +29,7 @@ struct dgraft_storage *dgraft_quick_start(struct dgraft_fs *fs, const char *dire
     struct dgraft_storage *storage = NULL;
     struct dgraft_found found;
     struct dgraft_why why;
-    struct loss_marks loss;
+    struct loss_markers loss;
     uint64_t sum = 0;
     options.unchecked_to = machine->bookmark.position.index;
     options.complete = true;

@@ -65,7 +65,7 @@ const struct sessions *dgraft_driver_sessions(const struct dgraft_driver *driver
 void dgraft_driver_answer(struct dgraft_driver *driver, const struct dgraft_address *to,
                           const struct dgraft_client_answer *answer)
 {
-    const struct driver_caller *caller = &driver->base.calls.caller;
+    const struct driver_upper_layer *caller = &driver->base.calls.upper_layer;
     if (to->size == 0 && caller->answered != NULL) {
         caller->answered(caller->context, answer);
         return;
@@ -215,9 +215,9 @@ bool dgraft_driver_read_members(const struct dgraft_driver *driver, dgraft_index
     return dgraft_log_read_members(&driver->log, index, members, &why) == DGRAFT_OK;
 }
 
-void dgraft_driver_set_caller(struct dgraft_driver *driver, const struct driver_caller *caller)
+void dgraft_driver_set_upper_layer(struct dgraft_driver *driver, const struct driver_upper_layer *caller)
 {
-    dgraft_base_set_caller(&driver->base, caller);
+    dgraft_base_set_upper_layer(&driver->base, caller);
 }
 
 void dgraft_driver_submit(struct dgraft_driver *driver, struct driver_command *command)
@@ -310,7 +310,7 @@ void dgraft_driver_note_joined(struct dgraft_driver *driver, dgraft_index index)
     dgraft_assessor_note_joined(&driver->assessor, index);
 }
 
-enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver)
+enum driver_participation dgraft_driver_participation(const struct dgraft_driver *driver)
 {
-    return dgraft_assessor_standing(&driver->assessor);
+    return dgraft_assessor_participation(&driver->assessor);
 }

@@ -9,13 +9,13 @@ static bool can_apply(const struct dgraft_driver *driver, const struct dgraft_co
     if (applier->state_lost || core->repairing || damage->noticed || damage->reported) {
         return false; /* a rebuild or a repair comes first */
     }
-    if (applier->keeps_room || driver->snapshotter.making.saving != NULL) {
+    if (applier->keeps_slot || driver->snapshotter.making.saving != NULL) {
         return false; /* a snapshot may come first */
     }
-    if (applier->again_at_ns > driver->base.now_ns || applier->stall.at_ns > driver->base.now_ns) {
+    if (applier->retry_at_ns > driver->base.now_ns || applier->unstored_batch.at_ns > driver->base.now_ns) {
         return false; /* the applier has set a time for its next attempt */
     }
-    return applier->applied < applier->to;
+    return applier->applied < applier->apply_limit;
 }
 
 static const char *check_wake_up(const struct dgraft_driver *driver, const struct dgraft_core_status *core)

@@ -47,10 +47,10 @@ void dgraft_driver_watch_health(struct dgraft_driver *driver)
     dgraft_log_watch_bound(&driver->log);
     dgraft_assessor_note_progress(&driver->assessor);
     dgraft_driver_prefer_leaders(driver);
-    const dgraft_time_ns passed_ns = dgraft_assessor_begin_look(&driver->assessor);
+    const dgraft_time_ns passed_ns = dgraft_assessor_begin_check(&driver->assessor);
     if (passed_ns != 0) {
         struct dgraft_driver_status status;
         dgraft_driver_status(driver, &status);
-        dgraft_assessor_end_look(&driver->assessor, &status, passed_ns);
+        dgraft_assessor_end_check(&driver->assessor, &status, passed_ns);
     }
 }

@@ -15,16 +15,17 @@ static void append_items(struct dgraft_driver *driver, dgraft_node_id from, cons
 
 void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget)
 {
-    const struct driver_caller *caller = &driver->base.calls.caller;
+    const struct driver_upper_layer *caller = &driver->base.calls.upper_layer;
     struct dgraft_forward own;
     if (caller->collect != NULL) {
         (void)caller->collect(caller->context, driver);
     }
     const bool has_commands = driver->forwarder.first != NULL || driver->forwarder.first_waiting != NULL;
-    const enum driver_standing standing = has_commands ? dgraft_driver_standing(driver) : STANDING_TAKES_PART;
-    if (standing != STANDING_TAKES_PART) {
-        dgraft_forwarder_give_up(&driver->forwarder,
-                                 standing == STANDING_REMOVED ? DGRAFT_OUTCOME_NOT_LEADER : DGRAFT_OUTCOME_DISK);
+    const enum driver_participation participation =
+        has_commands ? dgraft_driver_participation(driver) : PARTICIPATION_ACTIVE;
+    if (participation != PARTICIPATION_ACTIVE) {
+        dgraft_forwarder_give_up(&driver->forwarder, participation == PARTICIPATION_REMOVED ? DGRAFT_OUTCOME_NOT_LEADER
+                                                                                            : DGRAFT_OUTCOME_DISK);
     }
     while (dgraft_forwarder_send(&driver->forwarder, budget, &own)) {
         append_items(driver, driver->base.identity.node, &own);
@@ -81,9 +82,9 @@ void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraf
     }
 }
 
-void dgraft_driver_serve_caller(struct dgraft_driver *driver)
+void dgraft_driver_serve_upper_layer(struct dgraft_driver *driver)
 {
-    const struct driver_caller caller = driver->base.calls.caller;
+    const struct driver_upper_layer caller = driver->base.calls.upper_layer;
     if (caller.collect == NULL) {
         return;
     }

@@ -94,7 +94,7 @@ static bool offers_to_lead(const struct dgraft_driver *driver, const struct dgra
         return false;
     }
     return dgraft_leaders_rank(&leaders->list, core->self) < dgraft_leaders_rank(&leaders->list, core->leader) ||
-           dgraft_peers_wishes_handover(&driver->peers, core->leader, leaders->since_ns);
+           dgraft_peers_intends_handover(&driver->peers, core->leader, leaders->since_ns);
 }
 
 /* Returns the voters of the list to which this node could hand over now. */
@@ -136,10 +136,10 @@ static void accept_offer(struct dgraft_driver *driver, const struct dgraft_core_
     for (uint32_t rank = 0; rank < own_rank; rank++) {
         const dgraft_node_id id = leaders->list.ids[rank];
         if (!dgraft_node_set_has(candidates, id) ||
-            !dgraft_peers_wishes_handover(&driver->peers, id, leaders->since_ns)) {
+            !dgraft_peers_intends_handover(&driver->peers, id, leaders->since_ns)) {
             continue;
         }
-        const struct peer_wish *offer = &driver->peers.of[id].wish;
+        const struct peer_handover_intent *offer = &driver->peers.of[id].handover_intent;
         const dgraft_time_ns due_ns =
             dgraft_max(dgraft_max(offer->since_ns, leaders->since_ns), leaders->attempts[rank].newest_ns) +
             pause_ns(driver, rank);
@@ -172,7 +172,7 @@ void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
     } else if (driver->leaving.stage == LEAVING_NOT) {
         accept_offer(driver, &core);
     }
-    dgraft_peers_wish_handover(&driver->peers, wished);
+    dgraft_peers_intend_handover(&driver->peers, wished);
 }
 
 static bool is_young(const struct dgraft_driver *driver, dgraft_node_id id)
@@ -192,7 +192,7 @@ bool dgraft_driver_awaits_offers(struct dgraft_driver *driver)
         if (!dgraft_node_set_has(candidates, list->ids[rank]) || is_young(driver, list->ids[rank])) {
             continue;
         }
-        if (dgraft_peers_wishes_handover(&driver->peers, list->ids[rank], asked_at_ns)) {
+        if (dgraft_peers_intends_handover(&driver->peers, list->ids[rank], asked_at_ns)) {
             driver->leaving.preferred = true;
             hand_over(driver, rank);
             return false;

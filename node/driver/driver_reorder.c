@@ -14,11 +14,11 @@
  * is known to reorder (RFC 8985). */
 static dgraft_time_ns gap_wait_ns(const struct dgraft_driver *driver, dgraft_node_id from)
 {
-    const dgraft_time_ns most_ns = driver->base.options.core.heartbeat_interval_ns / 2;
-    const dgraft_time_ns quarter_ns = dgraft_peers_trip_ns(&driver->peers, from) / 4;
+    const dgraft_time_ns max_ns = driver->base.options.core.heartbeat_interval_ns / 2;
+    const dgraft_time_ns quarter_ns = dgraft_peers_rtt_ns(&driver->peers, from) / 4;
     const uint64_t quarters = driver->base.now_ns < driver->reorder.reorders_until_ns[from] ? 3 : 1;
     const dgraft_time_ns wait_ns = quarters * dgraft_max(quarter_ns, GAP_WAIT_MIN_NS);
-    return dgraft_min(wait_ns, most_ns);
+    return dgraft_min(wait_ns, max_ns);
 }
 
 /* A leader keeps only forwarded commands, and a follower only its leader's appends. */

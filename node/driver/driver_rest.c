@@ -7,13 +7,13 @@
 #include "min_max.h"
 
 #define QUIET_TIMEOUTS 3u
-#define REST_MAX_NS    (230 * NS_PER_MS) /* between two looks, plus the wait for a heartbeat */
+#define IDLE_MAX_NS    (230 * NS_PER_MS) /* between two looks, plus the wait for a heartbeat */
 
 void dgraft_driver_note_frame(struct dgraft_driver *driver, const struct dgraft_frame *frame)
 {
     const unsigned type = frame->header.type;
     if (type != DGRAFT_MESSAGE_APPEND && type != DGRAFT_MESSAGE_APPEND_ACK && type != DGRAFT_FRAME_REPORT) {
-        driver->rest.active_at_ns = driver->base.now_ns;
+        driver->idle.active_at_ns = driver->base.now_ns;
     }
 }
 
@@ -26,16 +26,16 @@ static bool is_heartbeat_or_answer(const struct dgraft_action_send *send)
 void dgraft_driver_note_action(struct dgraft_driver *driver, const struct dgraft_action *action)
 {
     if (action->kind != DGRAFT_ACTION_SEND || !is_heartbeat_or_answer(&action->u.send)) {
-        driver->rest.active_at_ns = driver->base.now_ns;
+        driver->idle.active_at_ns = driver->base.now_ns;
     }
 }
 
-bool dgraft_driver_may_rest(const struct dgraft_driver *driver, dgraft_time_ns now_ns)
+bool dgraft_driver_may_idle(const struct dgraft_driver *driver, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns timeout_ns = driver->base.options.core.election_timeout_ns;
     const struct assessor_watch *watch = &driver->assessor.watch;
-    return now_ns >= driver->rest.active_at_ns + QUIET_TIMEOUTS * timeout_ns && watch->cause == HEALTH_CAUSE_NONE &&
-           now_ns < watch->looked_at_ns + dgraft_min(timeout_ns, REST_MAX_NS) &&
+    return now_ns >= driver->idle.active_at_ns + QUIET_TIMEOUTS * timeout_ns && watch->cause == HEALTH_CAUSE_NONE &&
+           now_ns < watch->looked_at_ns + dgraft_min(timeout_ns, IDLE_MAX_NS) &&
            now_ns < driver->applier.checkpoints.report_at_ns && !driver->base.calls.machine_runs &&
            !atomic_load(&driver->leaving.asked);
 }

@@ -17,7 +17,7 @@ void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dg
     }
 }
 
-static void report_standing(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+static void report_participation(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
 {
     status->poisoned = driver->base.health.poisoned;
     status->files_lost = driver->assessor.stop.files_lost;
@@ -80,7 +80,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
         dgraft_flight_stats(driver->recorder.flight, &status->flight);
     }
     status->scrub_found = driver->scrubber.found;
-    report_standing(driver, status);
+    report_participation(driver, status);
     status->strangers = dgraft_peers_foreign(&driver->peers);
     status->remembered_by = driver->peers.admission.remembered_by;
     status->understood = dgraft_peers_understood(&driver->peers);
@@ -94,7 +94,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     dgraft_applier_report_comparison(&driver->applier, &status->comparison);
     dgraft_peers_report_silence(&driver->peers, status);
     status->room_is_short =
-        driver->assessor.room.kind == DGRAFT_CONSENT_ROOM_SHORT && !dgraft_applier_is_stalled(&driver->applier);
+        driver->assessor.room.kind == DGRAFT_CONSENT_ROOM_SHORT && !dgraft_applier_has_unstored_batch(&driver->applier);
     status->majority_lacks_room = dgraft_assessor_majority_lacks_room(&driver->assessor, status);
     dgraft_driver_report_leaders(driver, status);
     dgraft_assessor_judge_health(&driver->assessor, status);
@@ -140,7 +140,7 @@ size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, siz
     struct dgraft_driver_status status;
     struct metrics_source source = {.status = &status, .now_ns = driver->base.now_ns, .wall_ns = driver->base.wall_ns};
     dgraft_driver_status(driver, &status);
-    atomic_bool *reads = (atomic_bool *)(uintptr_t)&driver->base.health.turn_reads;
+    atomic_bool *reads = (atomic_bool *)(uintptr_t)&driver->base.health.turn_waits_for_disk;
     atomic_store(reads, true);
     dgraft_driver_measure(driver, &source.usage);
     atomic_store(reads, false);

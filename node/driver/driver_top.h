@@ -9,7 +9,7 @@
  *   driver.c          open and close
  *   driver_calls.c    the functions of driver.h that one module answers
  *   driver_turn.c     the order of a turn, and when the next one is due
- *   driver_rest.c     when an idle node skips most of a turn
+ *   driver_idle.c     when an idle node skips most of a turn
  *   driver_receive.c  turns datagrams into events and clients' requests
  *   driver_crowd.c    when clients' requests are dropped, so that the members hear each other
  *   driver_reorder.c  keeps appends and forwarded commands that come early
@@ -127,7 +127,7 @@ struct driver_leaving {
     bool preferred;          /* it has begun one to a member of `leaders` */
 };
 
-struct driver_rest {
+struct driver_idle {
     dgraft_time_ns active_at_ns;   /* when the node last did more than routine */
     dgraft_time_ns work_due_at_ns; /* as the first idle turn after a whole one has found it; 0: unknown */
 };
@@ -135,7 +135,7 @@ struct driver_rest {
 struct dgraft_driver {
     struct dgraft_core *core;
     struct dgraft_actions *actions;
-    struct driver_rest rest;
+    struct driver_idle idle;
     struct driver_event_queue events;
     struct driver_recorder recorder;
     struct driver_scratch scratch;
@@ -185,12 +185,12 @@ void dgraft_driver_complete_write(struct dgraft_driver *driver);
 void dgraft_driver_begin_write(struct dgraft_driver *driver);
 void dgraft_driver_apply(struct dgraft_driver *driver);
 
-/* driver_rest.c */
+/* driver_idle.c */
 
 /* These end the rest unless the received frame, or the core's action, is routine. */
 void dgraft_driver_note_frame(struct dgraft_driver *driver, const struct dgraft_frame *frame);
 void dgraft_driver_note_action(struct dgraft_driver *driver, const struct dgraft_action *action);
-bool dgraft_driver_may_rest(const struct dgraft_driver *driver, dgraft_time_ns now_ns);
+bool dgraft_driver_may_idle(const struct dgraft_driver *driver, dgraft_time_ns now_ns);
 
 /* driver_jobs.c */
 
@@ -211,7 +211,7 @@ void dgraft_driver_gather_forward(struct dgraft_driver *driver, const struct dgr
 /* Appends the commands that members have forwarded in this turn, and answers them. */
 void dgraft_driver_append_forwarded(struct dgraft_driver *driver);
 /* Lets the layer above the node call the program. */
-void dgraft_driver_serve_caller(struct dgraft_driver *driver);
+void dgraft_driver_serve_upper_layer(struct dgraft_driver *driver);
 
 /* driver_receive.c */
 

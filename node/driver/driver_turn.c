@@ -58,7 +58,7 @@ static void step_next_proposals(struct dgraft_driver *driver, uint32_t count, si
 /* Steps only proposals that wait now: an answer's callback may propose again, and this would never end. */
 static void step_proposals(struct dgraft_driver *driver, size_t *budget)
 {
-    if (driver->base.calls.caller.collect != NULL) {
+    if (driver->base.calls.upper_layer.collect != NULL) {
         size_t callers_budget = *budget; /* other processes must not starve the member's own commands */
         dgraft_proposals_refuse_stale(&driver->requests, driver->forwarder.term);
         step_next_proposals(driver, dgraft_proposals_take_in(&driver->requests), &callers_budget);
@@ -122,7 +122,7 @@ void dgraft_driver_apply(struct dgraft_driver *driver)
     struct dgraft_why why;
     const dgraft_index before = driver->applier.applied;
     const bool replays = driver->applier.rebuild.stage == REBUILD_REPLAYS; /* its snapshot may be news to the core */
-    if (dgraft_applier_puts_off(&driver->applier)) {
+    if (dgraft_applier_yields(&driver->applier)) {
         return;
     }
     switch (dgraft_applier_run(&driver->applier, driver->snapshotter.making.saving, &why)) {
@@ -217,7 +217,7 @@ static void whole_turn(struct dgraft_driver *driver)
     dgraft_driver_apply(driver);
     dgraft_applier_compare(&driver->applier);
     dgraft_proposals_let_propose(&driver->requests, unanswered);
-    dgraft_driver_serve_caller(driver);
+    dgraft_driver_serve_upper_layer(driver);
     dgraft_driver_continue_leaving(driver);
     if (dgraft_inbox_waits(&driver->requests) || driver->base.options.forward) {
         /* Programs often propose again when they are answered. */
@@ -234,7 +234,7 @@ static void whole_turn(struct dgraft_driver *driver)
 
 void dgraft_driver_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
 {
-    driver->rest.work_due_at_ns = 0;
+    driver->idle.work_due_at_ns = 0;
     dgraft_base_set_time(&driver->base, now_ns, wall_ns);
     if (driver->base.calls.machine_runs) {
         brief_turn(driver);
@@ -278,7 +278,7 @@ static dgraft_time_ns traffic_due_at(const struct dgraft_driver *driver)
     if (driver->base.calls.machine_runs) {
         return at;
     }
-    const bool has_more = driver->base.more_waits || dgraft_base_has_lines(&driver->base);
+    const bool has_more = driver->base.turn_requested || dgraft_base_has_lines(&driver->base);
     return has_more ? 0 : dgraft_min(at, driver->peers.admission.handshake_at_ns);
 }
 
@@ -290,8 +290,8 @@ dgraft_time_ns dgraft_driver_wake_at(const struct dgraft_driver *driver)
 
 dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time_ns now_ns, uint64_t wall_ns)
 {
-    struct driver_rest *rest = &driver->rest;
-    if (!dgraft_driver_may_rest(driver, now_ns) || traffic_due_at(driver) <= now_ns) {
+    struct driver_idle *rest = &driver->idle;
+    if (!dgraft_driver_may_idle(driver, now_ns) || traffic_due_at(driver) <= now_ns) {
         return 0;
     }
     if (rest->work_due_at_ns == 0) {
@@ -307,7 +307,7 @@ dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time
     wake(driver);
     dgraft_sender_flush_all(&driver->sender);
     dgraft_base_end_turn(&driver->base);
-    if (!dgraft_driver_may_rest(driver, now_ns)) {
+    if (!dgraft_driver_may_idle(driver, now_ns)) {
         return 0; /* more than routine has happened: a whole turn follows */
     }
     check_invariants(driver);

@@ -12,10 +12,10 @@
 #include <xxhash.h>
 
 /* The smallest size of an entry and of a pair, which limits how many the remaining bytes can hold. */
-#define ENTRY_BYTES_LEAST 5u
-#define PAIR_BYTES_LEAST  2u
+#define ENTRY_BYTES_MIN 5u
+#define PAIR_BYTES_MIN  2u
 
-#define NUMBER_BYTES_MOST 10u
+#define NUMBER_BYTES_MAX 10u
 
 /* The forms of an entry. */
 enum { ENTRY_NEXT = 0, ENTRY_SAME = 1, ENTRY_OTHER = 2 };
@@ -54,7 +54,7 @@ static uint8_t *put_short(uint8_t *at, uint64_t value)
 /* The same result as dgraft_flight_put for each number. */
 static uint8_t *put_numbers(uint8_t *at, const uint8_t *end, const uint64_t *values, uint32_t count)
 {
-    if (at == NULL || (size_t)(end - at) < (size_t)count * NUMBER_BYTES_MOST) {
+    if (at == NULL || (size_t)(end - at) < (size_t)count * NUMBER_BYTES_MAX) {
         for (uint32_t i = 0; i < count; i++) {
             at = dgraft_flight_put(at, end, values[i]);
         }
@@ -252,10 +252,10 @@ static void take_fields(struct source *source, const struct flight_layout *layou
     }
 }
 
-/* Allocates memory for `count` elements, each of which takes at least `least` of the remaining bytes. */
-static void *reserve(struct source *source, struct flight_array *array, uint64_t count, size_t least, size_t each)
+/* Allocates memory for `count` elements, each of which takes at least `min` of the remaining bytes. */
+static void *reserve(struct source *source, struct flight_array *array, uint64_t count, size_t min, size_t each)
 {
-    if (source->at == NULL || count > (size_t)(source->end - source->at) / least) {
+    if (source->at == NULL || count > (size_t)(source->end - source->at) / min) {
         source->at = NULL;
         return NULL;
     }
@@ -317,7 +317,7 @@ static void take_entry(struct source *source, const struct dgraft_entry *before,
 static const struct dgraft_entry *take_entries(struct source *source, struct flight_decoded *out, uint32_t count)
 {
     static const struct dgraft_entry none;
-    struct dgraft_entry *entries = reserve(source, &out->array, count, ENTRY_BYTES_LEAST, sizeof *entries);
+    struct dgraft_entry *entries = reserve(source, &out->array, count, ENTRY_BYTES_MIN, sizeof *entries);
     for (uint32_t i = 0; i < count && entries != NULL && source->at != NULL; i++) {
         take_entry(source, i == 0 ? &none : &entries[i - 1], &entries[i]);
     }
@@ -343,7 +343,7 @@ static void take_start(struct source *source, struct flight_decoded *out)
     struct dgraft_event_start *start = &out->event.u.start;
     const uint64_t pairs = (uint64_t)start->run_count + 2 * (uint64_t)start->damage_count;
     _Static_assert(2 * sizeof(struct dgraft_term_run) == sizeof(struct dgraft_damage), "one array has room for both");
-    struct dgraft_term_run *runs = reserve(source, &out->array, pairs, PAIR_BYTES_LEAST, sizeof *runs);
+    struct dgraft_term_run *runs = reserve(source, &out->array, pairs, PAIR_BYTES_MIN, sizeof *runs);
     struct dgraft_term_run before = {0, 0};
     for (uint32_t i = 0; i < start->run_count && runs != NULL && source->at != NULL; i++) {
         before.first += take(source);

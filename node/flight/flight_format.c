@@ -70,7 +70,7 @@ enum dgraft_status dgraft_flight_header_decode(const uint8_t bytes[FLIGHT_HEADER
                                   .cluster = dgraft_get_u64(bytes + AT_CLUSTER),
                                   .node = dgraft_get_u32(bytes + AT_NODE)};
     if (out->block_bytes < 2 * FLIGHT_BLOCK_HEADER_BYTES || out->block_bytes > FLIGHT_BLOCK_BYTES_MAX ||
-        out->block_bytes % 8 != 0 || out->block_count < FLIGHT_BLOCKS_LEAST || out->block_count > FLIGHT_BLOCKS_MOST) {
+        out->block_bytes % 8 != 0 || out->block_count < FLIGHT_BLOCKS_MIN || out->block_count > FLIGHT_BLOCKS_MAX) {
         return DGRAFT_STATUS_DAMAGED;
     }
     return DGRAFT_OK;

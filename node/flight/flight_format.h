@@ -29,10 +29,10 @@
 #define FLIGHT_HEADER_BYTES        4096u
 #define FLIGHT_BLOCK_HEADER_BYTES  512u
 #define FLIGHT_BLOCK_BYTES_MAX     (16u * 1024 * 1024)
-#define FLIGHT_BLOCKS_LEAST        4u
-#define FLIGHT_BLOCKS_MOST         (1u << 20)
+#define FLIGHT_BLOCKS_MIN          4u
+#define FLIGHT_BLOCKS_MAX          (1u << 20)
 #define FLIGHT_LIBRARY_BYTES       24u
-#define FLIGHT_RECORD_BYTES_LEAST  6u
+#define FLIGHT_RECORD_BYTES_MIN    6u
 #define FLIGHT_RECORD_OVERHEAD_MAX 9u /* length and sum of the longest record */
 
 enum flight_record {

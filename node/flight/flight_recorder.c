@@ -34,14 +34,14 @@ static enum dgraft_status size_file(struct dgraft_flight *flight, struct dgraft_
     const uint64_t bytes = flight->options.bytes != 0 ? flight->options.bytes : DEFAULT_BYTES;
     struct flight_header *header = &flight->header;
     header->block_bytes = block_bytes_for(&flight->config);
-    const uint64_t least = FLIGHT_HEADER_BYTES + (uint64_t)FLIGHT_BLOCKS_LEAST * header->block_bytes;
-    if (bytes < least) {
+    const uint64_t min = FLIGHT_HEADER_BYTES + (uint64_t)FLIGHT_BLOCKS_MIN * header->block_bytes;
+    if (bytes < min) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                               "a flight record of %llu bytes is too small: %llu are the least here",
-                              (unsigned long long)bytes, (unsigned long long)least);
+                              (unsigned long long)bytes, (unsigned long long)min);
     }
     const uint64_t count = (bytes - FLIGHT_HEADER_BYTES) / header->block_bytes;
-    header->block_count = (uint32_t)dgraft_min(count, FLIGHT_BLOCKS_MOST);
+    header->block_count = (uint32_t)dgraft_min(count, FLIGHT_BLOCKS_MAX);
     return DGRAFT_OK;
 }
 

@@ -42,10 +42,10 @@ static void put_seconds(struct writer *out, uint64_t seconds, uint64_t ns)
 static int utf8_length(const unsigned char *at)
 {
     const int length = *at < 0x80 ? 1 : *at < 0xc2 ? 0 : *at < 0xe0 ? 2 : *at < 0xf0 ? 3 : *at < 0xf5 ? 4 : 0;
-    const unsigned least = *at == 0xe0 ? 0xa0 : *at == 0xf0 ? 0x90 : 0x80;
-    const unsigned most = *at == 0xed ? 0x9f : *at == 0xf4 ? 0x8f : 0xbf;
+    const unsigned min = *at == 0xe0 ? 0xa0 : *at == 0xf0 ? 0x90 : 0x80;
+    const unsigned max = *at == 0xed ? 0x9f : *at == 0xf4 ? 0x8f : 0xbf;
     for (int i = 1; i < length; i++) {
-        if (at[i] < (i == 1 ? least : 0x80) || at[i] > (i == 1 ? most : 0xbf)) {
+        if (at[i] < (i == 1 ? min : 0x80) || at[i] > (i == 1 ? max : 0xbf)) {
             return 0;
         }
     }

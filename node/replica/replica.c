@@ -100,7 +100,7 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
                                  replica->id, options->members, dgraft_words()->id);
             return false;
         }
-        replica->list_sum = dgraft_members_checksum(replica->list);
+        replica->list_checksum = dgraft_members_checksum(replica->list);
         if (!has_address) {
             (void)dgraft_listen_default(replica->list, replica->id, address);
         }
@@ -111,7 +111,7 @@ static bool take_options(struct dgraft_replica *replica, const struct dgraft_rep
     replica->program.listen = strdup(has_address ? options->listen : standard);
     replica->program.flight_path = options->flight_path != NULL ? strdup(options->flight_path) : NULL;
     if (replica->program.directory == NULL || replica->program.listen == NULL ||
-        !dgraft_replica_place_mark(replica, replica->extras.system->fs, options->directory) ||
+        !dgraft_replica_locate_marker(replica, replica->private_options.system->fs, options->directory) ||
         (options->flight_path != NULL && replica->program.flight_path == NULL)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return false;
@@ -214,7 +214,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
     const uint64_t save_after_mib =
         replica->program.save_after_mib != 0 ? replica->program.save_after_mib : SAVE_AFTER_MIB;
     const dgraft_time_ns timeout_ns = election_timeout_ns(&replica->program);
-    const struct node_system *system = replica->extras.system;
+    const struct node_system *system = replica->private_options.system;
     struct dgraft_node_options options = {.directory = replica->program.directory,
                                           .fs = system->fs,
                                           .listen = replica->program.listen,
@@ -237,8 +237,8 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
                                           .forward = true};
     struct dgraft_driver_status status;
     replica->extension.may_predate_log = replica->program.commit != NULL && replica->program.save != NULL &&
-                                         replica->extras.past != REPLICA_PAST_BEGAN_EMPTY;
-    replica->extension.copies_state = replica->extras.past != REPLICA_PAST_BEGAN_EMPTY;
+                                         replica->private_options.past != REPLICA_PAST_BEGAN_EMPTY;
+    replica->extension.copies_state = replica->private_options.past != REPLICA_PAST_BEGAN_EMPTY;
     if (!take_bookmark(replica, &options.machine.bookmark, why)) {
         return false;
     }
@@ -254,7 +254,7 @@ static bool open_node(struct dgraft_replica *replica, const struct dgraft_key *k
         dgraft_replica_explain_refusal(replica, &options.machine.bookmark, opened, why);
         return false;
     }
-    replica->place = realpath(replica->program.directory, NULL);
+    replica->path = realpath(replica->program.directory, NULL);
     dgraft_node_status(replica->node, &status);
     if (!compare_members(replica, &status, why)) {
         return false;
@@ -298,7 +298,7 @@ static void free_parts(struct dgraft_replica *replica)
     free((void *)(uintptr_t)replica->program.directory);
     free((void *)(uintptr_t)replica->program.listen);
     free((void *)(uintptr_t)replica->program.flight_path);
-    free(replica->place);
+    free(replica->path);
     free(replica->list);
 }
 
@@ -312,7 +312,7 @@ void dgraft_abandon_replica(struct dgraft_replica *replica)
 
 static dgraft_time_ns read_clock(void *replica)
 {
-    return dgraft_system_now_ns(((struct dgraft_replica *)replica)->extras.system);
+    return dgraft_system_now_ns(((struct dgraft_replica *)replica)->private_options.system);
 }
 
 static void wake_node(void *replica)
@@ -328,23 +328,23 @@ static void read_status(void *replica, struct dgraft_driver_status *status)
 /* Lets the open node serve the calls. The time of day keeps the requests of different starts apart. */
 static void attach_calls(struct dgraft_replica *replica)
 {
-    const struct node_system *system = replica->extras.system;
+    const struct node_system *system = replica->private_options.system;
     replica->operating->sequence = system->wall_ns(system->context) / NS_PER_US;
     replica->host =
         (struct replica_host){.clock = read_clock, .wake = wake_node, .status = read_status, .context = replica};
-    const struct driver_caller caller = dgraft_operate_attach(replica, dgraft_node_recorded(replica->node));
+    const struct driver_upper_layer caller = dgraft_operate_attach(replica, dgraft_node_recorded(replica->node));
     dgraft_node_set_caller(replica->node, &caller);
 }
 
 static struct dgraft_replica *open_replica(const struct dgraft_replica_options *options,
-                                           const struct replica_extras *extras, struct dgraft_why *why)
+                                           const struct replica_private_options *extras, struct dgraft_why *why)
 {
     *why = (struct dgraft_why){.text = "out of memory"};
     struct dgraft_replica *replica = calloc(1, sizeof *replica);
     if (replica != NULL) {
         dgraft_replica_note_process(replica);
-        replica->extras = *extras;
-        replica->extras.system = extras->system != NULL ? extras->system : dgraft_system_posix();
+        replica->private_options = *extras;
+        replica->private_options.system = extras->system != NULL ? extras->system : dgraft_system_posix();
         atomic_store(&replica->opener, (uintptr_t)pthread_self());
         replica->list = calloc(1, sizeof *replica->list);
         replica->operating = calloc(1, sizeof *replica->operating);
@@ -363,7 +363,7 @@ static struct dgraft_replica *open_replica(const struct dgraft_replica_options *
 }
 
 struct dgraft_replica *dgraft_open_replica(const struct dgraft_replica_options *options,
-                                           const struct replica_extras *extras, struct dgraft_why *why)
+                                           const struct replica_private_options *extras, struct dgraft_why *why)
 {
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
@@ -378,7 +378,7 @@ struct dgraft_replica *dgraft_replica_open_own(const struct dgraft_replica_optio
 {
     struct dgraft_why cause;
     struct dgraft_replica *replica =
-        dgraft_open_replica(options, &(struct replica_extras){.past = REPLICA_PAST_UNKNOWN}, &cause);
+        dgraft_open_replica(options, &(struct replica_private_options){.past = REPLICA_PAST_UNKNOWN}, &cause);
     if (replica == NULL && why != NULL) {
         (void)snprintf(why, why_bytes, "%s", cause.text);
     }

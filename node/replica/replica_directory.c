@@ -11,7 +11,7 @@
 /* `state` is the last file that leaves `partial`. */
 bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica)
 {
-    const struct node_system *system = replica->extras.system;
+    const struct node_system *system = replica->private_options.system;
     const char *directory = replica->program.directory;
     return dgraft_system_has_file(system, directory, DGRAFT_RESTORE_FOLDER "/" DGRAFT_STATE_FILE) &&
            !dgraft_system_has_file(system, directory, DGRAFT_STATE_FILE);
@@ -45,7 +45,7 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
                                            struct dgraft_why *why)
 {
     const struct dgraft_replica_options *program = &replica->program;
-    struct dgraft_fs *fs = replica->extras.system->fs;
+    struct dgraft_fs *fs = replica->private_options.system->fs;
     struct dgraft_inspect_summary made;
     const struct dgraft_restore what = {.directory = program->directory,
                                         .cluster = REPLICA_CLUSTER,
@@ -53,12 +53,12 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
                                         .node = replica->id,
                                         .machine = machine,
                                         .version = program->is_empty != NULL ? program->version : 0};
-    enum dgraft_status status = dgraft_restore_on(replica->extras.system, &what, why);
+    enum dgraft_status status = dgraft_restore_on(replica->private_options.system, &what, why);
     if (status == DGRAFT_OK) {
         status = dgraft_program_claim(fs, program->directory, program->program, why);
     }
     if (status == DGRAFT_OK) {
-        status = dgraft_beginning_mark(fs, program->directory, BEGINNING_UNSAVED, why);
+        status = dgraft_initial_state_mark(fs, program->directory, INITIAL_STATE_UNSAVED, why);
     }
     if (status == DGRAFT_OK) {
         status = dgraft_inspect(fs, program->directory, &(struct dgraft_inspect_visitor){.context = NULL}, &made, why);
@@ -128,8 +128,8 @@ static bool is_only_voter(const struct dgraft_replica *replica)
     if (replica->list->count <= 1) {
         return true;
     }
-    return dgraft_directory_may_repair(replica->extras.system->fs, replica->program.directory, &repair, &unread) ==
-               DGRAFT_OK &&
+    return dgraft_directory_may_repair(replica->private_options.system->fs, replica->program.directory, &repair,
+                                       &unread) == DGRAFT_OK &&
            repair != START_REPAIRS_ALL;
 }
 

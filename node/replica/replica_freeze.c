@@ -101,10 +101,10 @@ static void *freeze(void *context, uint32_t version)
         return NULL;
     }
     replica->frozen = save;
-    replica->puts_off = false;
+    replica->save_later = false;
     dgraft_replica_enter(replica, "freeze");
     save->view = replica->program.freeze(replica->program.state);
-    replica->puts_off = replica->puts_off && save->view == NULL;
+    replica->save_later = replica->save_later && save->view == NULL;
     dgraft_replica_return(replica);
     set_stage(save, FROZEN_SAVING);
     return save->view != NULL ? save : NULL;

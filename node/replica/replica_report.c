@@ -70,18 +70,18 @@ void dgraft_replica_save_later(uint64_t progress)
 {
     struct dgraft_replica *running = dgraft_replica_running();
     if (dgraft_replica_entered(running)) {
-        running->puts_off = true;
+        running->save_later = true;
         running->progress = progress;
     }
 }
 
-bool dgraft_replica_puts_off(void *context, uint64_t *progress)
+bool dgraft_replica_saves_later(void *context, uint64_t *progress)
 {
     struct dgraft_replica *replica = context;
-    const bool puts_off = replica->puts_off;
-    replica->puts_off = false;
+    const bool save_later = replica->save_later;
+    replica->save_later = false;
     *progress = replica->progress;
-    return puts_off;
+    return save_later;
 }
 
 void dgraft_replica_note_size(uint64_t bytes)

@@ -133,7 +133,7 @@ static uint64_t compute_digest(void *restoring, uint32_t version)
 static bool read_files(struct restoring *restoring, const struct dgraft_state_machine *machine,
                        struct dgraft_stored_state *state, struct dgraft_why *why)
 {
-    struct dgraft_fs *fs = restoring->replica.extras.system->fs;
+    struct dgraft_fs *fs = restoring->replica.private_options.system->fs;
     const struct dgraft_replica_source *source = restoring->source;
     const struct dgraft_stored_source files = {.path = source->path,
                                                .backup = source->backup,
@@ -234,13 +234,14 @@ static void clear_failed_load(struct restoring *restoring, struct dgraft_why *wh
 /* A directory of 0.3.0 does not say whether its state had data before its first start. */
 static void warn_of_earlier_data(struct restoring *restoring, const struct dgraft_stored_state *state)
 {
-    struct loss_marks marks;
+    struct loss_markers marks;
     if (state->base != 0 || restoring->replica.program.commit == NULL) {
         return; /* a snapshot has such data, and a state in memory never had any */
     }
-    const enum dgraft_status status = dgraft_loss_read(restoring->replica.extras.system->fs, restoring->source->path,
-                                                       state->summary.identity.store, &marks, NULL);
-    if (status != DGRAFT_OK || marks.beginning != BEGINNING_EMPTY) {
+    const enum dgraft_status status =
+        dgraft_loss_read(restoring->replica.private_options.system->fs, restoring->source->path,
+                         state->summary.identity.store, &marks, NULL);
+    if (status != DGRAFT_OK || marks.initial_state != INITIAL_STATE_EMPTY) {
         dgraft_replica_log(&restoring->replica,
                            "the state is restored from the log alone. If the old one had data before its first start, "
                            "that data is missing: restore from a backup, or to a later point");
@@ -252,7 +253,7 @@ static bool restore_from_files(struct restoring *restoring, struct dgraft_why *w
 {
     const struct dgraft_replica_source *source = restoring->source;
     const struct dgraft_restore *what = &restoring->what;
-    const struct node_system *system = restoring->replica.extras.system;
+    const struct node_system *system = restoring->replica.private_options.system;
     struct dgraft_stored_state state;
     if (dgraft_program_admit(system->fs, source->path, what->program, why) != DGRAFT_OK ||
         !read_files(restoring, NULL, &state, why)) {
@@ -298,7 +299,7 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
     what->version = dgraft_max32(source->version, 1);
     what->fingerprint = restoring->machine.digest != NULL ? compute_digest(restoring, what->version) : 0;
     what->origin = (what->fingerprint << 1 | 1) ^ (uint64_t)(what->version - 1) << 32;
-    if (dgraft_restore_on(restoring->replica.extras.system, what, why) != DGRAFT_OK) {
+    if (dgraft_restore_on(restoring->replica.private_options.system, what, why) != DGRAFT_OK) {
         return false;
     }
     if (source->version == 0 && restoring->replica.program.version > 1) {
@@ -362,7 +363,7 @@ bool dgraft_restore_replica(const struct dgraft_replica_options *options, const 
     static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct restoring restoring = {.replica = {.program = *options,
                                               .id = options->id != 0 ? options->id : 1,
-                                              .extras.system = system,
+                                              .private_options.system = system,
                                               .batch.is_final = true,
                                               .lock = PTHREAD_MUTEX_INITIALIZER},
                                   .source = source,

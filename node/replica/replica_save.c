@@ -34,8 +34,8 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
     struct dgraft_replica *replica = context;
     const struct dgraft_replica_options *program = &replica->program;
     struct dgraft_replica_writer writer = {.to = to};
-    replica->puts_off = is_cancelled(replica);
-    if (replica->puts_off || atomic_load(&replica->lost)) {
+    replica->save_later = is_cancelled(replica);
+    if (replica->save_later || atomic_load(&replica->lost)) {
         return false;
     }
     dgraft_replica_enter(replica, "save");
@@ -44,7 +44,7 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
     const bool saved = (view != NULL || program->freeze == NULL) && program->save(view, &writer);
     dgraft_replica_return(replica);
     if (is_cancelled(replica) || (!saved && file_error_is_shortage(errno) && dgraft_replica_is_opener(replica))) {
-        replica->puts_off = true;
+        replica->save_later = true;
         return false;
     }
     return saved && !atomic_load(&replica->lost);
@@ -74,7 +74,7 @@ static void begin_replacing(struct dgraft_replica *replica, const char *function
     dgraft_replica_await_thaw(replica);
     dgraft_callers_replies_clear(&replica->pool->callers.replies);
     atomic_store(&replica->lost, false);
-    atomic_store(&replica->mark.applies, true);
+    atomic_store(&replica->marker.applies, true);
     dgraft_replica_distrust(replica);
     atomic_store(&replica->batch.lacks_room, false);
     replica->batch.open = replica->batch.replaces = replica->program.commit != NULL;
@@ -109,7 +109,7 @@ static void make_room_for_load(struct dgraft_replica *replica)
     if (!atomic_load(&replica->batch.lacks_room) || replica->program.commit == NULL || replica->program.clear == NULL) {
         return;
     }
-    if (replica->batch.is_final || replica->extras.makes_room) {
+    if (replica->batch.is_final || replica->private_options.makes_room) {
         return; /* a restore has no lost.mark, and such a program knows when clearing would not help */
     }
     (void)call_clear(replica);
@@ -188,13 +188,14 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .clear = program->clear != NULL ? call_clear : NULL,
         .is_empty = program->is_empty != NULL ? call_is_empty : NULL,
         .rolled_back = dgraft_replica_rolled_back,
-        .puts_off = dgraft_replica_puts_off,
+        .save_later = dgraft_replica_saves_later,
         .distrust = dgraft_replica_distrust,
         .trust = dgraft_replica_trust,
         .takes_calls = dgraft_replica_takes_calls(program),
-        .is_past_bookmark = replica->extras.is_past_bookmark,
-        .ahead = {replica->extras.ahead_to, replica->extras.keep_ahead, replica->extras.keeper},
-        .reserve = replica->extras.reserve.lend != NULL ? &replica->extras.reserve : NULL};
+        .is_past_bookmark = replica->private_options.is_past_bookmark,
+        .ahead = {replica->private_options.ahead_to, replica->private_options.keep_ahead,
+                  replica->private_options.keeper},
+        .reserve = replica->private_options.reserve.lend != NULL ? &replica->private_options.reserve : NULL};
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);
     }

@@ -21,7 +21,7 @@ uint64_t dgraft_replica_call_digest(void *context, uint32_t version);
 /* replica_report.c: the functions of the same names in the state machine and its extension. */
 
 bool dgraft_replica_rolled_back(void *context, struct dgraft_bookmark *stored, struct dgraft_why *why);
-bool dgraft_replica_puts_off(void *context, uint64_t *progress);
+bool dgraft_replica_saves_later(void *context, uint64_t *progress);
 uint64_t dgraft_replica_state_bytes(void *context);
 
 /* replica_freeze.c */

@@ -23,7 +23,7 @@ const char *dgraft_stored_entry_text(dgraft_index index, uint64_t time_ns, char 
     return text;
 }
 
-void dgraft_stored_close_base(struct stored *stored, struct base *base)
+void dgraft_stored_close_base(struct stored *stored, struct start_snapshot *base)
 {
     if (base->file >= 0) {
         (void)stored->fs->ops->close(stored->fs, base->file);
@@ -43,7 +43,7 @@ static bool read_file(void *context, uint64_t offset, uint8_t *bytes, size_t siz
 }
 
 /* Loads a snapshot's sessions and its time, and its state unless `machine` is NULL. */
-static enum dgraft_status load_snapshot(struct stored *stored, struct base *base,
+static enum dgraft_status load_snapshot(struct stored *stored, struct start_snapshot *base,
                                         const struct dgraft_state_machine *machine, struct dgraft_why *why)
 {
     struct snapshot_loader loader = {.bytes = NULL};
@@ -58,7 +58,7 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct base *base
     }
     if (read && step == LOADER_DONE) {
         if (machine != NULL) {
-            step = dgraft_loader_hand_over(&loader);
+            step = dgraft_loader_restore(&loader);
         }
         dgraft_sessions_free(&stored->sessions);
         stored->sessions = loader.state.sessions;
@@ -137,7 +137,7 @@ static enum dgraft_status refuse_backup(const struct dgraft_stored_source *sourc
 static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
 {
     const struct dgraft_stored_source *source = stored->source;
-    struct base *backup = &stored->backup;
+    struct start_snapshot *backup = &stored->backup;
     struct dgraft_inspect_summary summary;
     enum dgraft_status status =
         dgraft_inspect(stored->fs, source->backup, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, why);
@@ -149,8 +149,8 @@ static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk 
                               "%.300s is not an intact backup file; `raftctl inspect` says what it is", source->backup);
     }
     dgraft_stored_close_base(stored, backup);
-    *backup = (struct base){.snapshot = {.position = summary.snapshot, .size = summary.snapshot_bytes},
-                            .file = stored->fs->ops->open(stored->fs, source->backup, DGRAFT_FS_READ)};
+    *backup = (struct start_snapshot){.snapshot = {.position = summary.snapshot, .size = summary.snapshot_bytes},
+                                      .file = stored->fs->ops->open(stored->fs, source->backup, DGRAFT_FS_READ)};
     (void)snprintf(backup->path, sizeof backup->path, "%s", source->backup);
     (void)dgraft_stored_is_suspect(stored->fs, source->backup, &summary, &backup->suspect);
     status = load_snapshot(stored, backup, NULL, why);
@@ -162,7 +162,7 @@ static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk 
 }
 
 /* Compares the state that was just loaded with its saved digest. */
-static enum dgraft_status check_digest(struct stored *stored, const struct base *base, struct dgraft_why *why)
+static enum dgraft_status check_digest(struct stored *stored, const struct start_snapshot *base, struct dgraft_why *why)
 {
     const struct dgraft_state_machine *machine = stored->machine;
     struct dgraft_stored_state *state = stored->state;
@@ -207,7 +207,7 @@ static bool has_other_disks(const struct stored *stored)
     return named && !shared;
 }
 
-static bool is_usable(const struct stored *stored, const struct base *base)
+static bool is_usable(const struct stored *stored, const struct start_snapshot *base)
 {
     const dgraft_index index = base->snapshot.position.index;
     return index != 0 && within_limits(stored->source, index, base->log_time_ns);
@@ -227,13 +227,13 @@ static dgraft_index find_needed(const struct stored *stored, struct dgraft_walk 
 }
 
 /* Checks that the log was applied to an empty state. */
-static enum dgraft_status check_empty_beginning(const struct stored *stored, struct dgraft_why *why)
+static enum dgraft_status check_empty_initial_state(const struct stored *stored, struct dgraft_why *why)
 {
     const char *path = stored->source->path;
-    struct loss_marks marks;
+    struct loss_markers marks;
     const enum dgraft_status status =
         dgraft_loss_read(stored->fs, path, stored->state->summary.identity.store, &marks, why);
-    if (status != DGRAFT_OK || marks.beginning != BEGINNING_UNSAVED) {
+    if (status != DGRAFT_OK || marks.initial_state != INITIAL_STATE_UNSAVED) {
         return status;
     }
     (void)dgraft_why_set(
@@ -272,8 +272,8 @@ static enum dgraft_status open_span(struct stored *stored, struct dgraft_walk *w
 enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
 {
     const struct dgraft_stored_source *source = stored->source;
-    struct base *own = &stored->own;
-    struct base *backup = &stored->backup;
+    struct start_snapshot *own = &stored->own;
+    struct start_snapshot *backup = &stored->backup;
     const dgraft_index own_index = own->snapshot.position.index;
     enum dgraft_status status = source->backup != NULL ? open_backup(stored, walk, why) : DGRAFT_OK;
     if (status == DGRAFT_OK && own_index != 0 && has_limit(source)) {
@@ -291,7 +291,7 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
         return status;
     }
     const dgraft_index backup_index = backup->snapshot.position.index;
-    struct base *base = is_usable(stored, own) ? own : NULL;
+    struct start_snapshot *base = is_usable(stored, own) ? own : NULL;
     const bool has_log = stored->state->summary.segments != 0 || stored->span != NULL;
     const bool is_continued = has_log || backup_index == source->last_index;
     if (is_usable(stored, backup) && (backup_index > own_index || (base == NULL && is_continued))) {
@@ -313,7 +313,7 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
         return status == DGRAFT_OK ? check_digest(stored, base, why) : status;
     }
     if (own_index == 0 || (stored->gone == 0 && has_log)) {
-        return check_empty_beginning(stored, why);
+        return check_empty_initial_state(stored, why);
     }
     return dgraft_stored_refuse_early(source->path, own_index, own->log_time_ns, why);
 }

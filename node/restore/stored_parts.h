@@ -11,7 +11,7 @@
 enum { ENTRY_TEXT_BYTES = 80 };
 
 /* A snapshot with which the loading may begin. */
-struct base {
+struct start_snapshot {
     struct dgraft_snapshot snapshot; /* index 0: no snapshot */
     char path[1024];
     int file; /* -1: not open */
@@ -26,8 +26,8 @@ struct stored {
     const struct dgraft_state_machine *machine;
     struct dgraft_stored_state *state;
     struct sessions sessions;
-    struct base own; /* the newest intact snapshot in source->path */
-    struct base backup;
+    struct start_snapshot own; /* the newest intact snapshot in source->path */
+    struct start_snapshot backup;
     struct load_observer *observer; /* may be NULL */
     struct dgraft_history_view view;
     struct dgraft_walk *span; /* entries before a gap, which are applied instead of the log's; NULL: none are */
@@ -63,7 +63,7 @@ static inline bool read_entry(struct dgraft_walk *walk, dgraft_index index, stru
 const char *dgraft_stored_entry_text(dgraft_index index, uint64_t time_ns, char text[ENTRY_TEXT_BYTES]);
 enum dgraft_status dgraft_stored_refuse_early(const char *path, dgraft_index index, uint64_t time_ns,
                                               struct dgraft_why *why);
-void dgraft_stored_close_base(struct stored *stored, struct base *base);
+void dgraft_stored_close_base(struct stored *stored, struct start_snapshot *base);
 
 /* stored_refusal.c: says which points a directory can restore, because the wanted one is not among them. */
 enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struct dgraft_why *why);

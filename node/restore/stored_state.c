@@ -41,7 +41,7 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
 /* Opens the snapshot that the log continues. Returns false if a running node has replaced it. */
 static bool open_snapshot(struct stored *stored, dgraft_index index)
 {
-    struct base *own = &stored->own;
+    struct start_snapshot *own = &stored->own;
     dgraft_stored_close_base(stored, own);
     if (index != 0 && own->snapshot.position.index == index) {
         own->file = stored->fs->ops->open(stored->fs, own->path, DGRAFT_FS_READ);

@@ -16,7 +16,7 @@
 
 enum { STRETCHES_TOLD = 3 };
 
-struct judging {
+struct verdict_builder {
     struct dgraft_fs *fs;
     const char *path;
     const struct dgraft_state_machine *machine; /* may be NULL */
@@ -48,26 +48,26 @@ static struct dgraft_finding *add_finding(struct dgraft_verdict *verdict, enum d
 static void note_place(void *context, const char *path, uint64_t offset, enum dgraft_severity severity,
                        const char *text, const char *remedy)
 {
-    struct judging *judging = context;
-    const size_t length = strlen(judging->path);
+    struct verdict_builder *verdict_builder = context;
+    const size_t length = strlen(verdict_builder->path);
     (void)text, (void)remedy;
-    judging->verdict->is_newer = judging->verdict->is_newer || severity == DGRAFT_SEVERITY_NEWER;
+    verdict_builder->verdict->is_newer = verdict_builder->verdict->is_newer || severity == DGRAFT_SEVERITY_NEWER;
     if (severity != DGRAFT_SEVERITY_DAMAGE || strlen(path) <= length + 1) {
         return;
     }
     const char *name = strrchr(path, '/') + 1;
-    const bool is_at_end = dgraft_name_is_segment(name) && offset != 0 && offset != judging->bad_batch;
-    if (judging->first_damage[0] == '\0' || (judging->may_be_intact && !is_at_end)) {
-        (void)snprintf(judging->first_damage, sizeof judging->first_damage, "%s", name);
-        judging->may_be_intact = is_at_end;
+    const bool is_at_end = dgraft_name_is_segment(name) && offset != 0 && offset != verdict_builder->bad_batch;
+    if (verdict_builder->first_damage[0] == '\0' || (verdict_builder->may_be_intact && !is_at_end)) {
+        (void)snprintf(verdict_builder->first_damage, sizeof verdict_builder->first_damage, "%s", name);
+        verdict_builder->may_be_intact = is_at_end;
     }
 }
 
 static void note_batch(void *context, const char *path, const struct dgraft_batch *batch)
 {
-    struct judging *judging = context;
+    struct verdict_builder *verdict_builder = context;
     (void)path;
-    judging->bad_batch = batch->refusal != DGRAFT_ACCEPT ? batch->offset : 0;
+    verdict_builder->bad_batch = batch->refusal != DGRAFT_ACCEPT ? batch->offset : 0;
 }
 
 /* With this in the visitor, each payload's own checksum is checked, as at a start. */
@@ -78,21 +78,22 @@ static void skip_record(void *context, const char *path, uint64_t offset, const 
 }
 
 /* A running node may replace its snapshot before the members in it are read. They are then unknown. */
-static enum dgraft_status read_files(struct judging *judging, struct dgraft_why *why)
+static enum dgraft_status read_files(struct verdict_builder *verdict_builder, struct dgraft_why *why)
 {
-    struct dgraft_verdict *verdict = judging->verdict;
+    struct dgraft_verdict *verdict = verdict_builder->verdict;
     const struct dgraft_inspect_visitor visitor = {
-        .context = judging, .batch = note_batch, .record = skip_record, .finding = note_place};
+        .context = verdict_builder, .batch = note_batch, .record = skip_record, .finding = note_place};
     dgraft_index index;
-    verdict->is_file = judging->fs->ops->list(judging->fs, judging->path, dgraft_stop_listing, NULL) == -ENOTDIR;
+    verdict->is_file = verdict_builder->fs->ops->list(verdict_builder->fs, verdict_builder->path, dgraft_stop_listing,
+                                                      NULL) == -ENOTDIR;
     if (!verdict->is_file) {
         const enum dgraft_status status = dgraft_directory_visit_members(
-            judging->fs, judging->path, &visitor, &verdict->summary, &verdict->members, &index, why);
+            verdict_builder->fs, verdict_builder->path, &visitor, &verdict->summary, &verdict->members, &index, why);
         if (status != DGRAFT_STATUS_IO || !verdict->summary.running) {
             return status;
         }
     }
-    return dgraft_inspect(judging->fs, judging->path, &visitor, &verdict->summary, why);
+    return dgraft_inspect(verdict_builder->fs, verdict_builder->path, &visitor, &verdict->summary, why);
 }
 
 static enum dgraft_start_outcome foresee_start(const struct dgraft_verdict *verdict)
@@ -180,19 +181,19 @@ static void append_missing(const struct dgraft_inspect_summary *summary, char te
     append(text, "%s", count > STRETCHES_TOLD ? " and more" : "");
 }
 
-static void judge_damage(const struct judging *judging)
+static void judge_damage(const struct verdict_builder *verdict_builder)
 {
-    struct dgraft_verdict *verdict = judging->verdict;
+    struct dgraft_verdict *verdict = verdict_builder->verdict;
     const struct dgraft_inspect_summary *summary = &verdict->summary;
     if (summary->damages == 0) {
         return;
     }
     struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_DAMAGE, "", "");
     append(finding->text, "damage in %u place%s", summary->damages, summary->damages == 1 ? "" : "s");
-    if (judging->may_be_intact) {
-        append(finding->text, ": the end of `%s` is missing, or the segment after it", judging->first_damage);
-    } else if (judging->first_damage[0] != '\0') {
-        append(finding->text, ", %sin `%s`", summary->damages == 1 ? "" : "such as ", judging->first_damage);
+    if (verdict_builder->may_be_intact) {
+        append(finding->text, ": the end of `%s` is missing, or the segment after it", verdict_builder->first_damage);
+    } else if (verdict_builder->first_damage[0] != '\0') {
+        append(finding->text, ", %sin `%s`", summary->damages == 1 ? "" : "such as ", verdict_builder->first_damage);
     }
     if (summary->missing_count > 0) {
         append(finding->text, "; ");
@@ -226,47 +227,48 @@ static void judge_promises(struct dgraft_verdict *verdict)
 
 /* Faulty memory can change a state after its digest was computed, and the file's checksum then covers the wrong bytes.
  * A machine that cannot load the snapshot gives UNSUPPORTED, too, but then `saved_version` stays 0. */
-static bool loads_differently(const struct judging *judging)
+static bool loads_differently(const struct verdict_builder *verdict_builder)
 {
-    const struct dgraft_stored_source source = {.path = judging->path,
-                                                .last_index = judging->verdict->summary.snapshot.index};
+    const struct dgraft_stored_source source = {.path = verdict_builder->path,
+                                                .last_index = verdict_builder->verdict->summary.snapshot.index};
     struct dgraft_stored_state state = {.saved_version = 0};
     struct dgraft_why why;
-    return judging->machine != NULL && source.last_index != 0 &&
-           dgraft_stored_state_load_to(judging->fs, &source, judging->machine, &state, &why) ==
+    return verdict_builder->machine != NULL && source.last_index != 0 &&
+           dgraft_stored_state_load_to(verdict_builder->fs, &source, verdict_builder->machine, &state, &why) ==
                DGRAFT_STATUS_UNSUPPORTED &&
            state.saved_version != 0;
 }
 
-static void judge_trust(const struct judging *judging)
+static void judge_trust(const struct verdict_builder *verdict_builder)
 {
-    struct dgraft_verdict *verdict = judging->verdict;
+    struct dgraft_verdict *verdict = verdict_builder->verdict;
     const struct dgraft_inspect_summary *summary = &verdict->summary;
     const char *remedy = dgraft_remedy_for(TROUBLE_STATE_DIFFERS, CLUSTER_UNKNOWN);
     struct suspect_snapshots suspects = {0, 0};
     struct dgraft_why cause;
-    const bool is_marked = dgraft_stored_is_suspect(judging->fs, judging->path, summary, &cause);
-    if (is_marked || loads_differently(judging)) {
+    const bool is_marked = dgraft_stored_is_suspect(verdict_builder->fs, verdict_builder->path, summary, &cause);
+    if (is_marked || loads_differently(verdict_builder)) {
         struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_SUSPECT, "", remedy);
         append(finding->text, "%s is suspect: %s, so a restore refuses it by default",
                verdict->is_file ? "this file" : "its snapshot",
                is_marked ? "it may hold a wrong state" : "its digest after loading differs from the saved one");
-    } else if (!verdict->is_file && (dgraft_suspects_read(judging->fs, judging->path, summary->identity.store,
-                                                          &suspects, &cause) == DGRAFT_STATUS_DAMAGED ||
-                                     dgraft_suspects_reach(&suspects, summary->snapshot.index))) {
+    } else if (!verdict->is_file &&
+               (dgraft_suspects_read(verdict_builder->fs, verdict_builder->path, summary->identity.store, &suspects,
+                                     &cause) == DGRAFT_STATUS_DAMAGED ||
+                dgraft_suspects_reach(&suspects, summary->snapshot.index))) {
         add_finding(verdict, DGRAFT_FINDING_WRONG_STATE,
                     "this node's state counts as wrong until a majority has confirmed it; its log is not affected",
                     remedy);
     }
 }
 
-static void judge_markers(const struct judging *judging)
+static void judge_markers(const struct verdict_builder *verdict_builder)
 {
-    struct dgraft_verdict *verdict = judging->verdict;
-    struct loss_marks loss;
-    const bool is_lost =
-        dgraft_loss_read(judging->fs, judging->path, verdict->summary.identity.store, &loss, NULL) == DGRAFT_OK &&
-        loss.lost;
+    struct dgraft_verdict *verdict = verdict_builder->verdict;
+    struct loss_markers loss;
+    const bool is_lost = dgraft_loss_read(verdict_builder->fs, verdict_builder->path, verdict->summary.identity.store,
+                                          &loss, NULL) == DGRAFT_OK &&
+                         loss.lost;
     if (is_lost && verdict->summary.running) {
         add_finding(verdict, DGRAFT_FINDING_STATE_LOST,
                     "the state that its program stores is being replaced, or is lost",
@@ -274,13 +276,13 @@ static void judge_markers(const struct judging *judging)
     } else if (is_lost) {
         add_finding(
             verdict, DGRAFT_FINDING_STATE_LOST, "the state that its program stores is lost, or half replaced",
-            loss.beginning == BEGINNING_UNSAVED && verdict->summary.snapshot.index == 0
+            loss.initial_state == INITIAL_STATE_UNSAVED && verdict->summary.snapshot.index == 0
                 ? "keep that state, which was never saved, and see \"A first start with data\" in docs/state-on-disk.md"
                 : "do not use or copy that state; the node rebuilds it when it runs");
     }
-    const char *name = dgraft_moved_is_damaged(judging->fs, judging->path)
+    const char *name = dgraft_moved_is_damaged(verdict_builder->fs, verdict_builder->path)
                            ? DGRAFT_MOVED_FILE
-                           : dgraft_marker_find_damaged(judging->fs, judging->path);
+                           : dgraft_marker_find_damaged(verdict_builder->fs, verdict_builder->path);
     if (name != NULL) {
         struct dgraft_finding *finding =
             add_finding(verdict, DGRAFT_FINDING_MARKER, "", "check the disk, and delete that file");
@@ -291,15 +293,15 @@ static void judge_markers(const struct judging *judging)
 }
 
 /* A missing segment may have been in the log or among the kept ones. */
-static void judge_history(const struct judging *judging)
+static void judge_history(const struct verdict_builder *verdict_builder)
 {
-    const struct dgraft_history_report *history = &judging->verdict->history;
+    const struct dgraft_history_report *history = &verdict_builder->verdict->history;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     if (history->damaged_segment == 0) {
         return;
     }
     struct dgraft_finding *finding =
-        add_finding(judging->verdict, DGRAFT_FINDING_HISTORY, "its history has a gap, because ",
+        add_finding(verdict_builder->verdict, DGRAFT_FINDING_HISTORY, "its history has a gap, because ",
                     "check the disk, and make a backup");
     dgraft_segment_name(history->damaged_segment, name);
     if (history->is_missing) {
@@ -313,9 +315,9 @@ static void judge_history(const struct judging *judging)
 enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path, const struct dgraft_state_machine *machine,
                                 struct dgraft_verdict *verdict, struct dgraft_why *why)
 {
-    struct judging judging = {.fs = fs, .path = path, .machine = machine, .verdict = verdict};
+    struct verdict_builder verdict_builder = {.fs = fs, .path = path, .machine = machine, .verdict = verdict};
     *verdict = (struct dgraft_verdict){.count = 0};
-    enum dgraft_status status = read_files(&judging, why);
+    enum dgraft_status status = read_files(&verdict_builder, why);
     if (status == DGRAFT_OK && !verdict->is_file) {
         verdict->start = foresee_start(verdict);
         status = dgraft_history_check(fs, path, &verdict->summary, &verdict->history, why);
@@ -323,14 +325,14 @@ enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path, const st
     if (status != DGRAFT_OK) {
         return status;
     }
-    judge_damage(&judging);
+    judge_damage(&verdict_builder);
     if (!verdict->is_file) {
         judge_promises(verdict);
     }
-    judge_trust(&judging);
+    judge_trust(&verdict_builder);
     if (!verdict->is_file && !verdict->is_newer) {
-        judge_markers(&judging);
-        judge_history(&judging);
+        judge_markers(&verdict_builder);
+        judge_history(&verdict_builder);
     }
     return DGRAFT_OK;
 }

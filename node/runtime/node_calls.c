@@ -139,10 +139,10 @@ void dgraft_node_note_joined(struct dgraft_node *node, dgraft_index index)
     (void)pthread_mutex_unlock(&node->loop.turn);
 }
 
-void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_caller *caller)
+void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_upper_layer *caller)
 {
     (void)pthread_mutex_lock(&node->loop.turn);
-    dgraft_driver_set_caller(node->loop.driver, caller);
+    dgraft_driver_set_upper_layer(node->loop.driver, caller);
     (void)pthread_mutex_unlock(&node->loop.turn);
     dgraft_loop_wake(&node->loop);
 }

@@ -37,7 +37,7 @@
 #define STEADY_NS     (20 * NS_PER_MS)
 
 /* How long a thread may be without the processor after it yielded, and how long it does not yield again. */
-#define YIELD_MOST_NS  (2 * NS_PER_MS)
+#define YIELD_MAX_NS   (2 * NS_PER_MS)
 #define YIELD_EVERY_NS (50 * NS_PER_US)
 
 /* How long a request for a status waits for the turn to end, before it gets an older one; and how often that is
@@ -107,7 +107,7 @@ static void yield_processor(void)
     }
     (void)sched_yield();
     const dgraft_time_ns took_ns = clock_now_ns(CLOCK_MONOTONIC) - begun_ns;
-    not_before_ns = begun_ns + (took_ns > YIELD_MOST_NS ? 100 * took_ns : took_ns + YIELD_EVERY_NS);
+    not_before_ns = begun_ns + (took_ns > YIELD_MAX_NS ? 100 * took_ns : took_ns + YIELD_EVERY_NS);
 }
 
 /* An answer often wakes a thread that proposes once more, and then waits for the next answer. If that thread takes the
@@ -131,7 +131,7 @@ static void let_propose(void *context)
 /* When this thread may poll again. */
 static _Thread_local dgraft_time_ns polls_from_ns;
 
-static const struct brief_poll polling = {.clock = CLOCK_BOOTTIME, .late_ns = YIELD_MOST_NS};
+static const struct brief_poll polling = {.clock = CLOCK_BOOTTIME, .late_ns = YIELD_MAX_NS};
 
 /* Polls for a peer's datagram, while a write waits. The last yield may have let one arrive. */
 static bool await_peers(void *context, dgraft_time_ns until)
@@ -148,8 +148,8 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
     static _Thread_local uint32_t short_waits; /* in a row, up to SHORT_WAITS_MIN */
     static _Thread_local dgraft_time_ns idle_ended_ns;
     dgraft_time_ns now = dgraft_loop_now_ns();
-    const dgraft_time_ns least = short_waits == SHORT_WAITS_MIN ? now + LOOK_NS : now;
-    const dgraft_time_ns look_until = dgraft_max(busy_until, least);
+    const dgraft_time_ns min = short_waits == SHORT_WAITS_MIN ? now + LOOK_NS : now;
+    const dgraft_time_ns look_until = dgraft_max(busy_until, min);
     short_waits += short_waits < SHORT_WAITS_MIN ? 1 : 0;
     if (look_until > now && now >= polls_from_ns) {
         if (poll_briefly(polling, files, count, dgraft_min(look_until, until), &polls_from_ns)) {

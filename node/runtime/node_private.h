@@ -5,7 +5,7 @@
 
 #include <dgraft/node.h>
 
-struct driver_caller;
+struct driver_upper_layer;
 struct node_system;
 
 /* As dgraft_node_open, for a state machine whose `snapshot` and `restore` may take long: SNAPSHOT_CALLS_LIKE_APPLY in
@@ -40,8 +40,8 @@ dgraft_node_set dgraft_node_removed(struct dgraft_node *node);
 /* As dgraft_driver_note_joined. */
 void dgraft_node_note_joined(struct dgraft_node *node, dgraft_index index);
 
-/* As dgraft_driver_set_caller. */
-void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_caller *caller);
+/* As dgraft_driver_set_upper_layer. */
+void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_upper_layer *caller);
 
 /* Makes the node take a turn, because its caller has work. It may be called in callbacks, too. */
 void dgraft_node_wake(struct dgraft_node *node);

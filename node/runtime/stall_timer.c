@@ -35,9 +35,9 @@ static void set_timer(const struct stall_timer *timer, long in_ns)
 void dgraft_stall_timer_start(struct stall_timer *timer)
 {
     (void)pthread_mutex_lock(&timer->lock);
-    const dgraft_time_ns least_ns = clock_now_ns(CLOCK_MONOTONIC) + STALL_NS;
-    if (timer->due_ns < least_ns) {
-        timer->due_ns = least_ns + STALL_NS;
+    const dgraft_time_ns min_ns = clock_now_ns(CLOCK_MONOTONIC) + STALL_NS;
+    if (timer->due_ns < min_ns) {
+        timer->due_ns = min_ns + STALL_NS;
         set_timer(timer, 2 * STALL_NS);
     }
     (void)pthread_mutex_unlock(&timer->lock);

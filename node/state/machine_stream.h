@@ -39,7 +39,7 @@ struct dgraft_machine_extension {
      * batch if that was handed over in parts. The machine applies nothing until it was asked. */
     bool (*rolled_back)(void *context, struct dgraft_bookmark *stored, struct dgraft_why *why);
     /* Returns whether the last save was put off instead of failing. */
-    bool (*puts_off)(void *context, uint64_t *progress);
+    bool (*save_later)(void *context, uint64_t *progress);
 
     /* Make the next start replace the stored state, and undo that. The machine itself does the first when the state is
      * lost, and before it is replaced. The second has no effect on a state that is lost. */

@@ -369,11 +369,11 @@ bool dgraft_sessions_has_timeout(const struct sessions *sessions, dgraft_index i
 }
 
 uint32_t dgraft_sessions_list(const struct sessions *sessions, uint64_t timeout_ns, dgraft_index unused_after,
-                              dgraft_index *ids, uint32_t most)
+                              dgraft_index *ids, uint32_t max)
 {
     uint32_t count = 0;
     for (const struct session *session = sessions->oldest; session != NULL; session = session->after) {
-        if (has_timeout(session, timeout_ns) && count++ < most && session->heard <= unused_after) {
+        if (has_timeout(session, timeout_ns) && count++ < max && session->heard <= unused_after) {
             ids[count - 1] = session->id;
         }
     }

@@ -145,10 +145,10 @@ bool dgraft_sessions_has_other_token(const struct sessions *sessions, dgraft_ind
 /* Returns whether a session exists, and was opened with this timeout of whole seconds and any token. */
 bool dgraft_sessions_has_timeout(const struct sessions *sessions, dgraft_index id, uint64_t timeout_ns);
 
-/* Returns how many sessions have such a timeout. Writes the ids of up to `most` that no entry after `unused_after` has
+/* Returns how many sessions have such a timeout. Writes the ids of up to `max` that no entry after `unused_after` has
  * used, the one unused longest first. */
 uint32_t dgraft_sessions_list(const struct sessions *sessions, uint64_t timeout_ns, dgraft_index unused_after,
-                              dgraft_index *ids, uint32_t most);
+                              dgraft_index *ids, uint32_t max);
 
 /* Returns a hash of everything except the statistics. Equal tables have equal digests. */
 uint64_t dgraft_sessions_digest(const struct sessions *sessions);
@@ -159,7 +159,7 @@ uint64_t dgraft_sessions_digest(const struct sessions *sessions);
 #define SESSIONS_ENCODED_MAX (40u + SESSIONS_MAX * (48u + SESSION_WINDOW * (24u + DGRAFT_SESSION_ANSWER_BYTES_MAX)))
 
 /* Returns whether the encoding has a place for `removed` and `saved`. */
-static inline bool dgraft_sessions_have_room(const struct sessions *sessions)
+static inline bool dgraft_sessions_have_slot(const struct sessions *sessions)
 {
     return sessions->count < SESSIONS_MAX;
 }

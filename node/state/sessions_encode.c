@@ -49,7 +49,7 @@ static size_t padded(size_t size)
 
 static bool has_metadata_session(const struct sessions *sessions)
 {
-    return (sessions->removed != 0 || sessions->saved.index != 0) && dgraft_sessions_have_room(sessions);
+    return (sessions->removed != 0 || sessions->saved.index != 0) && dgraft_sessions_have_slot(sessions);
 }
 
 size_t dgraft_sessions_encoded_bytes(const struct sessions *sessions)

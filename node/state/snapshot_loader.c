@@ -9,9 +9,9 @@
 #define SLICE_BYTES ((size_t)1024 * 1024)
 #define FRONT_BYTES ((size_t)64 * 1024) /* usually enough for the members and sessions */
 
-static size_t at_most(uint64_t bytes, size_t most)
+static size_t at_most(uint64_t bytes, size_t max)
 {
-    return bytes < most ? (size_t)bytes : most;
+    return bytes < max ? (size_t)bytes : max;
 }
 
 bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_state_machine *machine,
@@ -162,7 +162,7 @@ size_t dgraft_loader_read(struct snapshot_loader *loader, uint8_t *bytes, size_t
     return done;
 }
 
-enum loader_step dgraft_loader_hand_over(struct snapshot_loader *loader)
+enum loader_step dgraft_loader_restore(struct snapshot_loader *loader)
 {
     void *loading = loader->loading;
     loader->loading = NULL;

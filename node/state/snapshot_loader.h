@@ -2,7 +2,7 @@
  * The caller reads the bytes:
  *
  *     begin; then, while take returns MORE: read `size` bytes at offset `at` of the snapshot into `bytes`, take them
- *     DONE: the state can be used (dgraft_loader_hand_over)
+ *     DONE: the state can be used (dgraft_loader_restore)
  *     end, in any case
  *
  * Without a state machine it is DONE as soon as members and sessions are read. So it is with `restore_from`, which reads
@@ -58,7 +58,7 @@ enum loader_step dgraft_loader_take(struct snapshot_loader *loader);
 void dgraft_loader_limit(struct snapshot_loader *loader, size_t piece_max);
 
 /* Replaces the state machine's state with what was read. Returns DONE, MACHINE or MACHINE_MEMORY. */
-enum loader_step dgraft_loader_hand_over(struct snapshot_loader *loader);
+enum loader_step dgraft_loader_restore(struct snapshot_loader *loader);
 
 /* Reads from `source` until the step is not MORE, or `unreadable` is set. */
 enum loader_step dgraft_loader_take_all(struct snapshot_loader *loader);

@@ -83,7 +83,7 @@ bool dgraft_snapshot_state_begin(struct dgraft_snapshot_writer *writer, dgraft_i
     return true;
 }
 
-uint64_t dgraft_snapshot_members_sum(dgraft_index members_index, const struct dgraft_members *members)
+uint64_t dgraft_snapshot_members_checksum(dgraft_index members_index, const struct dgraft_members *members)
 {
     uint8_t encoded[8 + DGRAFT_MEMBERSHIP_BYTES_MAX];
     dgraft_put_u64(encoded, members_index);

@@ -39,7 +39,7 @@ bool dgraft_snapshot_state_begin(struct dgraft_snapshot_writer *writer, dgraft_i
                                  const struct dgraft_members *members, const struct sessions *sessions);
 
 /* Returns a checksum of a snapshot's members, which is never 0. */
-uint64_t dgraft_snapshot_members_sum(dgraft_index members_index, const struct dgraft_members *members);
+uint64_t dgraft_snapshot_members_checksum(dgraft_index members_index, const struct dgraft_members *members);
 
 /* Returns the size of everything before the machine's state, from a snapshot's first SNAPSHOT_STATE_HEAD_BYTES. */
 uint64_t dgraft_snapshot_front_bytes(const uint8_t *head);

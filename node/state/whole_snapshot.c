@@ -17,9 +17,9 @@ struct draft {
 };
 
 /* Writes the buffer if it has at least so many bytes. Returns false after any failure. */
-static bool flush_draft(struct draft *draft, size_t least_bytes)
+static bool flush_draft(struct draft *draft, size_t min_bytes)
 {
-    if (draft->status == DGRAFT_OK && draft->buffer.size >= least_bytes) {
+    if (draft->status == DGRAFT_OK && draft->buffer.size >= min_bytes) {
         draft->status = dgraft_storage_snapshot_write(draft->storage, DGRAFT_SNAPSHOT_OWN, draft->written,
                                                       draft->buffer.bytes, draft->buffer.size, draft->why);
         draft->written += draft->buffer.size;

@@ -145,7 +145,7 @@ static void open_program(struct program *program, struct small_node *node)
     *program = (struct program){.replica = {.id = node->options.core.self,
                                             .list = &list,
                                             .operating = &program->operating,
-                                            .list_sum = dgraft_members_checksum(&list),
+                                            .list_checksum = dgraft_members_checksum(&list),
                                             .lock = PTHREAD_MUTEX_INITIALIZER,
                                             .changed = PTHREAD_COND_INITIALIZER,
                                             .host.clock = read_clock},
@@ -232,7 +232,7 @@ static void send_request(unsigned node, unsigned variant, struct input *input)
     request.sequence = input_number(input);
     request.payload_bytes = read_payload(input, body);
     if (variant == 1) {
-        dgraft_put_u64(body, programs[node].replica.list_sum);
+        dgraft_put_u64(body, programs[node].replica.list_checksum);
     } else if (variant == 2) {
         dgraft_put_u64(body + 8, 300 * SMALL_MS); /* a backup's ticket */
     } else if (variant == 3) {
@@ -412,11 +412,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     small_cluster_start(&cluster);
     for (unsigned i = 0; i < SMALL_NODES && (flags & 2) == 0; i++) {
-        const struct driver_caller caller = {.collect = collect,
-                                             .deliver = call_program,
-                                             .answered = dgraft_operate_take_answer,
-                                             .context = &programs[i].replica};
-        dgraft_driver_set_caller(cluster.nodes[i].driver, &caller);
+        const struct driver_upper_layer caller = {.collect = collect,
+                                                  .deliver = call_program,
+                                                  .answered = dgraft_operate_take_answer,
+                                                  .context = &programs[i].replica};
+        dgraft_driver_set_upper_layer(cluster.nodes[i].driver, &caller);
     }
     if ((flags & 1) == 0) {
         small_cluster_pass(&cluster, 400 * SMALL_MS);

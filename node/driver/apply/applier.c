@@ -26,8 +26,8 @@ bool dgraft_applier_open(struct applier *applier, struct forwarder *forwarder)
 
 void dgraft_applier_reset(struct applier *applier)
 {
-    applier->offered = applier->to = applier->applied;
-    applier->again_at_ns = 0;
+    applier->offered = applier->apply_limit = applier->applied;
+    applier->retry_at_ns = 0;
 }
 
 void dgraft_applier_close(struct applier *applier)
@@ -48,9 +48,9 @@ void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_acti
         applier->awaited = 0;
     }
     if (applier->awaited == 0 || dgraft_applier_has_applied(applier, apply->last)) {
-        applier->to = apply->last;
-    } else if (dgraft_applier_has_applied(applier, applier->to)) {
-        applier->to = applier->bookmark.position.index;
+        applier->apply_limit = apply->last;
+    } else if (dgraft_applier_has_applied(applier, applier->apply_limit)) {
+        applier->apply_limit = applier->bookmark.position.index;
     }
 }
 
@@ -63,7 +63,7 @@ enum dgraft_status dgraft_applier_note_log_end(struct applier *applier, dgraft_i
     const enum dgraft_status status = ahead->keep(ahead->context, why);
     if (status == DGRAFT_OK) {
         applier->awaited = 0;
-        applier->to = applier->offered;
+        applier->apply_limit = applier->offered;
         dgraft_applier_report_loss(applier, "it may have a command that the log no longer has");
     }
     return status;
@@ -83,14 +83,14 @@ void dgraft_applier_note_arrived(struct applier *applier, uint32_t count)
     applier->arrived += count;
 }
 
-void dgraft_applier_keep_room(struct applier *applier)
+void dgraft_applier_keep_slot(struct applier *applier)
 {
-    applier->keeps_room = true;
+    applier->keeps_slot = true;
 }
 
-void dgraft_applier_release_room(struct applier *applier)
+void dgraft_applier_release_slot(struct applier *applier)
 {
-    applier->keeps_room = false;
+    applier->keeps_slot = false;
 }
 
 /* Returns whether the state machine needs the snapshot's state. */
@@ -104,8 +104,9 @@ static bool is_newer(const struct applier *applier, const struct snapshot_loader
 
 void dgraft_applier_await_restore(struct applier *applier, const struct snapshot_loader *loader)
 {
-    applier->offered = applier->to = loader->snapshot.position.index;
-    if (applier->to >= applier->awaited || (!dgraft_base_is_starting(applier->base) && is_newer(applier, loader))) {
+    applier->offered = applier->apply_limit = loader->snapshot.position.index;
+    if (applier->apply_limit >= applier->awaited ||
+        (!dgraft_base_is_starting(applier->base) && is_newer(applier, loader))) {
         applier->awaited = 0; /* another member's snapshot cannot be compared with the entry */
     }
     dgraft_log_see_time(applier->log, loader->state.sessions.log_time_ns);
@@ -136,7 +137,7 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
         applier->loaded_from = index;
     }
     applier->applied = index;
-    applier->stall.taken_to = 0;
+    applier->unstored_batch.taken_to = 0;
     atomic_store(&applier->machine_at, index);
     dgraft_applier_restart_checkpoints(applier);
     dgraft_applier_restart_watch(applier);
@@ -149,7 +150,7 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
     if (newer) {
         dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
     }
-    const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
+    const enum loader_step step = newer ? dgraft_loader_restore(loader) : LOADER_DONE;
     const bool tries_again =
         step != LOADER_DONE && dgraft_applier_notice_loss(applier) &&
         (!dgraft_base_is_starting(applier->base) || applier->rebuild.why.code == DGRAFT_STATUS_FULL);
@@ -173,13 +174,13 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
         (void)dgraft_base_write_lines(applier->base); /* `load` may take long, or end the process */
     }
     dgraft_applier_begin_snapshot_call(applier);
-    const enum loader_step step = newer ? dgraft_loader_hand_over(loader) : LOADER_DONE;
+    const enum loader_step step = newer ? dgraft_loader_restore(loader) : LOADER_DONE;
     dgraft_applier_end_snapshot_call(applier);
     const bool tries_again = step != LOADER_DONE && dgraft_applier_notice_loss(applier);
     if (step == LOADER_DONE || tries_again) {
         adopt_snapshot(applier, loader, newer);
     } else {
-        applier->again_at_ns = UINT64_MAX; /* the entries committed meanwhile do not fit the machine's state */
+        applier->retry_at_ns = UINT64_MAX; /* the entries committed meanwhile do not fit the machine's state */
     }
     if (tries_again) {
         dgraft_applier_note_not_replaced(applier, "the program could not load the saved state");
@@ -234,7 +235,7 @@ void dgraft_applier_clear(struct applier *applier)
     machine->stream->state_clear(machine->context);
     dgraft_applier_rewind(applier);
     dgraft_applier_forget_cluster(applier);
-    applier->offered = applier->to = 0;
+    applier->offered = applier->apply_limit = 0;
     applier->state_lost = false;
 }
 
@@ -245,7 +246,7 @@ void dgraft_applier_rewind(struct applier *applier)
     dgraft_sessions_free(&applier->sessions);
     applier->sessions = cleared;
     applier->applied = 0;
-    applier->stall.taken_to = 0;
+    applier->unstored_batch.taken_to = 0;
     atomic_store(&applier->machine_at, 0);
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
     applier->backpressure = (struct apply_backpressure){.from = 0};
@@ -261,7 +262,7 @@ void dgraft_applier_forget_cluster(struct applier *applier)
 
 dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier)
 {
-    const dgraft_time_ns times[] = {applier->again_at_ns, applier->stall.at_ns};
+    const dgraft_time_ns times[] = {applier->retry_at_ns, applier->unstored_batch.at_ns};
     dgraft_time_ns at = dgraft_applier_compare_at(applier);
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
         if (times[i] > applier->base->now_ns && times[i] < at) {
@@ -274,10 +275,11 @@ dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier)
 const char *dgraft_applier_check(const struct applier *applier, const struct dgraft_core_status *core)
 {
     const struct peers_members *members = &applier->peers->members;
-    if (applier->applied > applier->to || applier->to > applier->offered || applier->offered > core->commit) {
+    if (applier->applied > applier->apply_limit || applier->apply_limit > applier->offered ||
+        applier->offered > core->commit) {
         return "applied <= to <= offered <= commit index";
     }
-    if (applier->to != applier->offered && applier->awaited == 0) {
+    if (applier->apply_limit != applier->offered && applier->awaited == 0) {
         return "offered entries are held back only while one is awaited";
     }
     if (applier->state_lost || dgraft_applier_rebuilds(applier)) {
@@ -286,7 +288,7 @@ const char *dgraft_applier_check(const struct applier *applier, const struct dgr
     if (applier->applied != core->applied || applier->applied < core->compacted.index) {
         return "the core has the applier's index, and has compacted nothing after it";
     }
-    if (members->applied_index > applier->applied && members->applied_index > applier->stall.taken_to) {
+    if (members->applied_index > applier->applied && members->applied_index > applier->unstored_batch.taken_to) {
         return "the applied members are those of an applied entry";
     }
     if (members->index <= applier->applied && members->applied_index != members->index) {

@@ -69,7 +69,7 @@ struct apply_rebuild {
     dgraft_index until;
     uint32_t version; /* the highest of any state that was lost */
     dgraft_time_ns at_ns;
-    dgraft_time_ns pause_ns; /* before the attempt after the next */
+    dgraft_time_ns backoff_ns; /* before the attempt after the next */
     dgraft_time_ns ended_ns;
     dgraft_index checked_to; /* for the next attempt, the log was read up to here, */
     dgraft_index check_end;  /* and must be up to here; 0: that has not begun */
@@ -77,20 +77,20 @@ struct apply_rebuild {
 };
 
 /* A batch that the state machine could not store (applier_stall.c). */
-struct apply_stall {
+struct unstored_batch {
     dgraft_index taken_to; /* the sessions and the members include the entries up to here; 0: there is no such batch */
     dgraft_time_ns at_ns;  /* when to apply again; 0: applying goes on */
-    dgraft_time_ns pause_ns; /* the last wait for that */
-    dgraft_node_id leader;   /* which was last asked whether this node may stop storing, */
-    dgraft_time_ns since_ns; /* from this time on */
+    dgraft_time_ns backoff_ns; /* the last wait for that */
+    dgraft_node_id leader;     /* which was last asked whether this node may stop storing, */
+    dgraft_time_ns since_ns;   /* from this time on */
     dgraft_time_ns ask_at_ns;
     bool logged;
     struct dgraft_why why;
 };
 
-/* The replacements of a state that the program stores (quarantine_marks.c). */
+/* The replacements of a state that the program stores (quarantine_markers.c). */
 struct apply_stored {
-    bool owes_empty_mark;
+    bool owes_empty_marker;
     dgraft_index handed_to; /* the highest bookmark that the program may have stored */
     struct rebuilt_state rebuilt;
     uint32_t stamps;  /* drawn since the start */
@@ -119,17 +119,17 @@ struct applier {
     dgraft_index applied;
     _Atomic dgraft_index machine_at; /* what the state machine has applied, for threads that ask outside of a turn */
     struct sessions sessions;        /* after entry `applied` */
-    bool state_lost;      /* the state machine says so, or freed state for a snapshot that was not installed */
-    dgraft_index offered; /* the core wants entries applied up to here */
-    dgraft_index to;      /* the same, but not beyond the bookmark while an entry is awaited */
-    dgraft_index awaited; /* `last` of struct dgraft_machine_ahead, until it is offered or replaced; 0: none */
-    bool put_off;         /* applying was postponed in the last turn, because of a write */
-    uint64_t arrived;     /* entries from a leader since the last applying */
-    apply_hook *hook;     /* NULL: none */
+    bool state_lost;          /* the state machine says so, or freed state for a snapshot that was not installed */
+    dgraft_index offered;     /* the core wants entries applied up to here */
+    dgraft_index apply_limit; /* the same, but not beyond the bookmark while an entry is awaited */
+    dgraft_index awaited;     /* `last` of struct dgraft_machine_ahead, until it is offered or replaced; 0: none */
+    bool yielded;             /* applying was postponed in the last turn, because of a write */
+    uint64_t arrived;         /* entries from a leader since the last applying */
+    apply_hook *hook;         /* NULL: none */
     void *hook_context;
     uint32_t batch_max;    /* how many commands the state machine gets at once, depending on its speed */
     bool in_sessions;      /* the batch has a command of a session */
-    bool keeps_room;       /* see dgraft_applier_keep_room */
+    bool keeps_slot;       /* see dgraft_applier_keep_slot */
     bool in_snapshot_call; /* `snapshot` or `restore` runs, and another thread runs brief turns */
     dgraft_time_ns warn_at_ns;
     struct dgraft_applied *batch;
@@ -139,12 +139,13 @@ struct applier {
     uint64_t disk_id;                /* the disk id when the directory was made, for bookmarks */
     struct dgraft_bookmark bookmark; /* the newest one of a machine that is durable by itself; otherwise all zero */
     dgraft_index loaded_from;        /* the last entry of the snapshot that the machine was last given; 0: none */
-    struct dgraft_position doubted;  /* the machine may have applied up to here before the start; index 0: it has not */
-    dgraft_time_ns again_at_ns;      /* entries could not be read: do not try before this time */
+    struct dgraft_position
+        may_have_applied;       /* the machine may have applied up to here before the start; index 0: it has not */
+    dgraft_time_ns retry_at_ns; /* entries could not be read: do not try before this time */
     struct apply_backpressure backpressure;
     struct apply_watchdog watchdog;
     struct apply_rebuild rebuild;
-    struct apply_stall stall;
+    struct unstored_batch unstored_batch;
     struct apply_stored stored;
     struct apply_cost cost;
     struct apply_cache cache;
@@ -174,8 +175,8 @@ void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep);
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count);
 void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *context);
 /* Makes applying pause before an entry that may take the last place in the session table, or ends that. */
-void dgraft_applier_keep_room(struct applier *applier);
-void dgraft_applier_release_room(struct applier *applier);
+void dgraft_applier_keep_slot(struct applier *applier);
+void dgraft_applier_release_slot(struct applier *applier);
 /* Uses a loaded snapshot: the state machine's state, the sessions (owned from then on) and the members. Returns DONE;
  * or MACHINE or MACHINE_MEMORY if the state machine fails. */
 enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot_loader *loader);
@@ -205,7 +206,7 @@ const char *dgraft_applier_check(const struct applier *applier, const struct dgr
 /* applier_entries.c */
 
 /* Returns whether applying should wait for the next turn, because a write is more urgent. */
-bool dgraft_applier_puts_off(struct applier *applier);
+bool dgraft_applier_yields(struct applier *applier);
 /* Applies committed entries, and answers their proposals. `saving` is the state machine's handle of a snapshot that it
  * is writing; NULL: none. Unless the result is OK, `why` has the cause. */
 enum apply_result dgraft_applier_run(struct applier *applier, void *saving, struct dgraft_why *why);
@@ -216,15 +217,15 @@ bool dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_positio
 /* applier_stall.c */
 
 /* Returns whether a batch was rolled back, and has not been stored since. The state is whole, but behind the sessions. */
-static inline bool dgraft_applier_is_stalled(const struct applier *applier)
+static inline bool dgraft_applier_has_unstored_batch(const struct applier *applier)
 {
-    return applier->stall.taken_to > applier->applied;
+    return applier->unstored_batch.taken_to > applier->applied;
 }
 
 /* Notes that the entries up to `last` were taken, and are to be applied again later. */
-void dgraft_applier_stall(struct applier *applier, dgraft_index last);
+void dgraft_applier_keep_unstored_batch(struct applier *applier, dgraft_index last);
 /* Ends the stall if those entries are applied, or the state was replaced. */
-void dgraft_applier_watch_stall(struct applier *applier);
+void dgraft_applier_watch_unstored_batch(struct applier *applier);
 /* Call it for each APPEND and SNAPSHOT_CHUNK of a leader. Returns whether their contents are to be dropped. */
 bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leader);
 
@@ -274,9 +275,9 @@ void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state
 /* Notes that the program has another state, whose bookmarks must differ from all that it was given. */
 void dgraft_applier_stamp_state(struct applier *applier);
 /* At a start: ignores the bookmark. The program may have stored any up to `last`. */
-void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last);
+void dgraft_applier_invalidate_bookmark(struct applier *applier, dgraft_index last);
 /* Writes empty.mark just before the first command. Until then, version 0.3.0 would accept another state, with data. */
-void dgraft_applier_defer_empty_mark(struct applier *applier);
+void dgraft_applier_defer_empty_marker(struct applier *applier);
 /* Notes that the next start need not replace the state. */
 void dgraft_applier_confirm_state(struct applier *applier);
 /* Logs why a stored state is about to be replaced by the snapshot that ends with `index`; 0: by an empty one. */
@@ -307,7 +308,7 @@ void dgraft_applier_restart_checkpoints(struct applier *applier);
 /* Checks the digest of a state that was just loaded. It must be called before further entries are applied. */
 void dgraft_applier_check_loaded(struct applier *applier);
 /* Takes the state for wrong from `first` on, until a majority confirms it at `last` or later. */
-void dgraft_applier_distrust(struct applier *applier, dgraft_index first, dgraft_index last);
+void dgraft_applier_mark_state_wrong(struct applier *applier, dgraft_index first, dgraft_index last);
 /* Returns the digest for a snapshot of the current state, if there is one. Version 0.1 ignores it. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */

@@ -24,7 +24,7 @@ static void begin_watch(struct applier *applier, dgraft_time_ns cost_ns)
 {
     struct apply_backpressure *backpressure = &applier->backpressure;
     backpressure->from = applier->applied;
-    backpressure->to = applier->to;
+    backpressure->to = applier->apply_limit;
     backpressure->at_ns = applier->base->now_ns;
     backpressure->cost_ns = cost_ns;
 }
@@ -39,7 +39,7 @@ void dgraft_applier_restart_watch(struct applier *applier)
 static dgraft_time_ns watch_cost_ns(struct applier *applier)
 {
     const struct apply_backpressure *backpressure = &applier->backpressure;
-    if (applier->in_snapshot_call || dgraft_applier_rebuilds(applier) || dgraft_applier_is_stalled(applier)) {
+    if (applier->in_snapshot_call || dgraft_applier_rebuilds(applier) || dgraft_applier_has_unstored_batch(applier)) {
         begin_watch(applier, backpressure->cost_ns);
         return 0;
     }
@@ -64,8 +64,8 @@ static dgraft_index last_in_reach(struct applier *applier)
         return UINT64_MAX;
     }
     const bool durable = applier->base->options.machine.apply_durably != NULL;
-    const uint64_t least = durable ? (uint64_t)DURABLE_BATCHES * applier->batch_max : 0;
-    return applier->applied + dgraft_max(LAG_NS / cost_ns, least);
+    const uint64_t min = durable ? (uint64_t)DURABLE_BATCHES * applier->batch_max : 0;
+    return applier->applied + dgraft_max(LAG_NS / cost_ns, min);
 }
 
 /* Lets the log end at `limit`, and measures the next step from there, or from its end if it is longer already. */
@@ -114,7 +114,7 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
         dgraft_base_log(
             applier->base, DGRAFT_LOG_WARNING,
             "the state machine has %llu entries to apply: this node takes new ones only as fast as it applies",
-            (unsigned long long)(applier->to - applier->applied));
+            (unsigned long long)(applier->apply_limit - applier->applied));
     }
     return (uint32_t)room;
 }

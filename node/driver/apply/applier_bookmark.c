@@ -35,8 +35,8 @@ bool dgraft_applier_machine_ahead(const struct applier *applier)
 bool dgraft_applier_may_be_ahead(const struct applier *applier)
 {
     return dgraft_applier_machine_ahead(applier) ||
-           (applier->applied < applier->doubted.index &&
-            dgraft_log_term_at(applier->log, applier->applied) <= applier->doubted.term);
+           (applier->applied < applier->may_have_applied.index &&
+            dgraft_log_term_at(applier->log, applier->applied) <= applier->may_have_applied.term);
 }
 
 /* The parts of a batch share its stamp. */
@@ -50,8 +50,8 @@ struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier,
 {
     const struct rebuilt_state *rebuilt = &applier->stored.rebuilt;
     return (struct dgraft_bookmark){.cluster = applier->base->identity.cluster,
-                                    .store = begins_by(applier, position, rebuilt->void_to) ? rebuilt->stamp
-                                                                                            : applier->disk_id,
+                                    .store = begins_by(applier, position, rebuilt->invalid_through) ? rebuilt->stamp
+                                                                                                    : applier->disk_id,
                                     .position = position,
                                     .log_time_ns = log_time_ns};
 }
@@ -72,22 +72,22 @@ void dgraft_applier_give_bookmark(struct applier *applier, struct dgraft_positio
     applier->stored.handed_to = dgraft_max(position.index, applier->stored.handed_to);
 }
 
-void dgraft_applier_void_bookmark(struct applier *applier, dgraft_index last)
+void dgraft_applier_invalidate_bookmark(struct applier *applier, dgraft_index last)
 {
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
     applier->stored.handed_to = dgraft_max(last, applier->stored.handed_to);
     dgraft_applier_stamp_state(applier);
 }
 
-void dgraft_applier_defer_empty_mark(struct applier *applier)
+void dgraft_applier_defer_empty_marker(struct applier *applier)
 {
-    applier->stored.owes_empty_mark = true;
+    applier->stored.owes_empty_marker = true;
 }
 
 void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state rebuilt)
 {
     applier->stored.rebuilt = rebuilt;
-    applier->stored.handed_to = dgraft_max(rebuilt.void_to, applier->stored.handed_to);
+    applier->stored.handed_to = dgraft_max(rebuilt.invalid_through, applier->stored.handed_to);
 }
 
 /* The seed differs with each start. */
@@ -188,7 +188,7 @@ void dgraft_applier_load_identity(struct applier *applier, const struct dgraft_f
 {
     applier->disk_id = found->made_store;
     if (dgraft_base_is_starting(applier->base) && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
-        applier->doubted = found->last;
+        applier->may_have_applied = found->last;
     }
 }
 

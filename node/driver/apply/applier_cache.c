@@ -22,8 +22,8 @@ static bool prepare_cache(struct applier *applier)
     const struct peers_members *members = &applier->peers->members;
     struct dgraft_snapshot_writer *writer = &applier->cache.writer;
     if (!dgraft_machine_starts_quickly(&applier->base->options.machine) || dgraft_applier_rebuilds(applier) ||
-        dgraft_applier_is_stalled(applier) || applier->applied != applier->bookmark.position.index ||
-        applier->applied <= applier->cache.index || !dgraft_sessions_have_room(&applier->sessions) ||
+        dgraft_applier_has_unstored_batch(applier) || applier->applied != applier->bookmark.position.index ||
+        applier->applied <= applier->cache.index || !dgraft_sessions_have_slot(&applier->sessions) ||
         !is_outdated(applier)) {
         return false;
     }
@@ -42,7 +42,7 @@ static void write_cache(void *owner, struct job_result *result)
     const struct applier *applier = owner;
     const struct dgraft_driver_options *options = &applier->base->options;
     (void)result;
-    dgraft_session_cache_write(options->fs, applier->base->place,
+    dgraft_session_cache_write(options->fs, applier->base->path,
                                (struct iovec){applier->cache.writer.bytes, applier->cache.writer.size});
 }
 
@@ -74,7 +74,7 @@ void dgraft_applier_load_cache(struct applier *applier)
     const struct dgraft_driver_options *options = &applier->base->options;
     struct session_cache cache;
     if (!dgraft_machine_starts_quickly(&options->machine) ||
-        !dgraft_session_cache_read(options->fs, applier->base->place, &cache)) {
+        !dgraft_session_cache_read(options->fs, applier->base->path, &cache)) {
         return;
     }
     struct snapshot_loader loader = {.snapshot.position = cache.position, .state = cache.state};

@@ -35,7 +35,7 @@ static bool has_others(const struct applier *applier)
  * state is replaced. */
 static bool lacks_state(const struct applier *applier)
 {
-    return applier->state_lost || dgraft_applier_is_stalled(applier) ||
+    return applier->state_lost || dgraft_applier_has_unstored_batch(applier) ||
            dgraft_machine_state_is_lost(&applier->base->options.machine);
 }
 
@@ -43,7 +43,7 @@ static bool lacks_state(const struct applier *applier)
 static bool can_digest(const struct applier *applier)
 {
     return applier->base->options.machine.digest != NULL && !lacks_state(applier) &&
-           !dgraft_applier_may_be_ahead(applier) && applier->again_at_ns != UINT64_MAX;
+           !dgraft_applier_may_be_ahead(applier) && applier->retry_at_ns != UINT64_MAX;
 }
 
 /* Calls the state machine. Another thread may run brief turns meanwhile. */
@@ -187,7 +187,7 @@ void dgraft_applier_check_loaded(struct applier *applier)
     if (applier->loaded_from == saved.index || !has_others(applier)) {
         note_wrong_load(applier, saved.index);
     } else if (checkpoints->wrong_from == 0) {
-        dgraft_applier_distrust(applier, saved.index + 1, saved.index);
+        dgraft_applier_mark_state_wrong(applier, saved.index + 1, saved.index);
     }
 }
 
@@ -216,7 +216,7 @@ static void describe_distrust(const struct applier *applier, char text[DGRAFT_WH
                    applier->base->identity.node);
 }
 
-void dgraft_applier_distrust(struct applier *applier, dgraft_index first, dgraft_index last)
+void dgraft_applier_mark_state_wrong(struct applier *applier, dgraft_index first, dgraft_index last)
 {
     char text[DGRAFT_WHY_BYTES];
     applier->checkpoints.wrong_from = first;

@@ -13,7 +13,7 @@
  * heartbeat interval, and then hands over fewer commands at once. */
 #define APPLY_PER_TURN      4096u
 #define APPLY_SCRATCH_BYTES (256u * 1024)
-#define SHARE_LEAST_NS      (100 * NS_PER_US)
+#define SHARE_MIN_NS        (100 * NS_PER_US)
 
 /* How many records ahead to prefetch. */
 #define APPLY_AHEAD UINT64_C(16)
@@ -22,7 +22,7 @@
 #define WARN_EVERY_NS (10 * NS_PER_S)
 
 /* When to try again after entries could not be read. */
-#define READ_AGAIN_NS (200 * NS_PER_MS)
+#define READ_RETRY_NS (200 * NS_PER_MS)
 
 /* An entry to apply, from the log cache or a segment. It must not point to a slot: a brief turn may move the slots while
  * the batch before the entry is applied. */
@@ -56,7 +56,7 @@ static inline void answer_applied(struct applier *applier, dgraft_index index, s
 static dgraft_time_ns turn_share_ns(const struct applier *applier)
 {
     const dgraft_time_ns half = applier->base->options.core.heartbeat_interval_ns / 2;
-    return dgraft_max(half, SHARE_LEAST_NS);
+    return dgraft_max(half, SHARE_MIN_NS);
 }
 
 static void double_batch(struct applier *applier)
@@ -117,9 +117,9 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_base_before_answer(applier->base);
     }
     const bool beside = dgraft_base_begin_apply(applier->base);
-    if (applier->stored.owes_empty_mark && commands > 0) {
-        applier->stored.owes_empty_mark =
-            dgraft_beginning_mark(applier->base->options.fs, applier->base->place, BEGINNING_EMPTY, NULL) != DGRAFT_OK;
+    if (applier->stored.owes_empty_marker && commands > 0) {
+        applier->stored.owes_empty_marker = dgraft_initial_state_mark(applier->base->options.fs, applier->base->path,
+                                                                      INITIAL_STATE_EMPTY, NULL) != DGRAFT_OK;
     }
     if (applier->hook != NULL) {
         applier->hook(applier->hook_context, applier->batch, commands,
@@ -134,7 +134,7 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_applier_resume(applier);
     }
     const bool rolled_back = machine->extension != NULL && machine->extension->rolled_back != NULL &&
-                             machine->extension->rolled_back(machine->context, &stored, &applier->stall.why);
+                             machine->extension->rolled_back(machine->context, &stored, &applier->unstored_batch.why);
     if (!dgraft_applier_notice_loss(applier) && machine->apply_durably != NULL &&
         !dgraft_applier_has_applied(applier, stored.position.index)) {
         applier->bookmark = stored;
@@ -233,7 +233,7 @@ static void finish_in_sessions(struct applier *applier, size_t commands)
                 applier->checkpoints.results += hash_answer(applied);
             }
         }
-        if (applied->position.index <= applier->doubted.index) {
+        if (applied->position.index <= applier->may_have_applied.index) {
             dgraft_applier_omit_results(applier, applied->position.index);
         }
         if (applied->session != 0 && applier->awaiting[i] != NULL) {
@@ -295,7 +295,7 @@ static void finish_batch(struct applier *applier, size_t commands, dgraft_index 
 
 static bool is_halted(const struct applier *applier)
 {
-    return applier->state_lost || applier->stall.at_ns != 0;
+    return applier->state_lost || applier->unstored_batch.at_ns != 0;
 }
 
 /* Hands a batch to the state machine. It has the commands among the entries up to `last`. */
@@ -307,7 +307,7 @@ static void apply_batch(struct applier *applier, size_t commands, dgraft_index l
     } else if (stored == commands) {
         finish_batch(applier, commands, last);
     } else {
-        dgraft_applier_stall(applier, last);
+        dgraft_applier_keep_unstored_batch(applier, last);
         finish_batch(applier, stored, applier->batch[stored].position.index - 1);
     }
 }
@@ -399,9 +399,9 @@ static bool is_understood(const struct applier *applier, struct apply_pass *pass
     return false;
 }
 
-static bool holds_last_place(const struct applier *applier)
+static bool holds_last_slot(const struct applier *applier)
 {
-    return applier->keeps_room && applier->sessions.count == SESSIONS_MAX - 1 && !applier->base->closing;
+    return applier->keeps_slot && applier->sessions.count == SESSIONS_MAX - 1 && !applier->base->closing;
 }
 
 /* Returns false if the state is lost, or the batch was not stored. */
@@ -428,13 +428,13 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
     const struct dgraft_position position = entry->position;
     bool alone = false;
     const uint64_t log_time_ns = dgraft_record_log_time_ns(entry->record);
-    if (position.index <= applier->stall.taken_to) { /* all else was done before its batch was rolled back */
+    if (position.index <= applier->unstored_batch.taken_to) { /* all else was done before its batch was rolled back */
         if (entry->kind == DGRAFT_ENTRY_COMMAND) {
             batch_add(applier, &pass->commands, entry);
         }
         return true;
     }
-    if ((entry->kind == DGRAFT_ENTRY_SESSION && (holds_last_place(applier) || !is_understood(applier, pass, entry) ||
+    if ((entry->kind == DGRAFT_ENTRY_SESSION && (holds_last_slot(applier) || !is_understood(applier, pass, entry) ||
                                                  !dgraft_sessions_reserve(&applier->sessions))) ||
         !is_the_machines(applier, pass, entry)) {
         return false;
@@ -625,20 +625,20 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
 {
     struct log_read read;
     dgraft_index first = applier->applied + 1;
-    dgraft_index most = applier->batch_max;
+    dgraft_index max = applier->batch_max;
     if (dgraft_applier_has_applied(applier, first)) { /* no matter how slow the machine is */
         const dgraft_index left = applier->bookmark.position.index - applier->applied;
-        most = dgraft_min(left, APPLY_BATCH_MAX);
+        max = dgraft_min(left, APPLY_BATCH_MAX);
     }
-    last = dgraft_min(applier->applied + most, last);
+    last = dgraft_min(applier->applied + max, last);
     const enum dgraft_status status =
         dgraft_log_read(applier->log, first, last, applier->scratch.capacity, &applier->scratch, &read, pass->why);
     if (status == DGRAFT_STATUS_DAMAGED) {
-        applier->again_at_ns = applier->base->now_ns + READ_AGAIN_NS; /* a snapshot may have to come first */
+        applier->retry_at_ns = applier->base->now_ns + READ_RETRY_NS; /* a snapshot may have to come first */
         pass->result = APPLY_DAMAGED;
     } else if (status == DGRAFT_STATUS_IO || status == DGRAFT_STATUS_NO_MEMORY) {
         dgraft_health_notice_unreadable(applier->base, first, status, pass->why);
-        applier->again_at_ns = applier->base->now_ns + READ_AGAIN_NS;
+        applier->retry_at_ns = applier->base->now_ns + READ_RETRY_NS;
     } else if (status != DGRAFT_OK) {
         pass->result = APPLY_FATAL;
     }
@@ -668,8 +668,8 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
 static bool may_apply(const struct applier *applier, void *saving)
 {
     const struct base *base = applier->base;
-    return applier->applied < applier->to && !base->health.damage.reported && !is_halted(applier) &&
-           base->now_ns >= applier->again_at_ns && !dgraft_machine_save_is_urgent(&base->options.machine, saving);
+    return applier->applied < applier->apply_limit && !base->health.damage.reported && !is_halted(applier) &&
+           base->now_ns >= applier->retry_at_ns && !dgraft_machine_save_is_urgent(&base->options.machine, saving);
 }
 
 enum apply_result dgraft_applier_run(struct applier *applier, void *saving, struct dgraft_why *why)
@@ -677,11 +677,11 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
     struct apply_pass pass = {.result = APPLY_OK, .why = why};
     const dgraft_index before = applier->applied;
     /* Apply at least as many as arrived in this turn, or a node that lags would never catch up. */
-    const dgraft_index most = dgraft_max(applier->arrived, APPLY_PER_TURN);
+    const dgraft_index max = dgraft_max(applier->arrived, APPLY_PER_TURN);
     applier->arrived = 0;
     dgraft_sender_flush_appends(applier->sender); /* large payloads return to their owners */
     dgraft_applier_check_loaded(applier);
-    dgraft_applier_watch_stall(applier);
+    dgraft_applier_watch_unstored_batch(applier);
     if (!may_apply(applier, saving)) {
         return APPLY_OK;
     }
@@ -690,16 +690,17 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
         return APPLY_OK;
     }
     const dgraft_time_ns until_ns = dgraft_base_clock_ns(applier->base) + turn_share_ns(applier);
-    while (may_apply(applier, saving) && applier->applied - before < most &&
+    while (may_apply(applier, saving) && applier->applied - before < max &&
            dgraft_base_clock_ns(applier->base) < until_ns) {
         const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, applier->applied + 1);
         const bool here = slot != NULL && slot->record != NULL;
-        if (!(here ? apply_from_cache(applier, &pass, applier->to) : apply_from_storage(applier, &pass, applier->to))) {
+        if (!(here ? apply_from_cache(applier, &pass, applier->apply_limit)
+                   : apply_from_storage(applier, &pass, applier->apply_limit))) {
             break;
         }
     }
     dgraft_applier_watch_loss(applier);
-    dgraft_applier_watch_stall(applier);
+    dgraft_applier_watch_unstored_batch(applier);
     if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.poisoned) {
         dgraft_base_request_turn(applier->base);
     }
@@ -708,15 +709,15 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
 
 /* A follower writes first: the leader waits for the write, but no client here for the applied
  * entries. Not twice in a row, or a follower that always has something to write would never apply anything. */
-bool dgraft_applier_puts_off(struct applier *applier)
+bool dgraft_applier_yields(struct applier *applier)
 {
     const bool waits = applier->base->leads || applier->requests->proposals.unanswered > 0 ||
                        applier->requests->reads.groups_count > 0 || applier->requests->reads.indexed.first != NULL ||
                        applier->forwarder->first != NULL;
-    applier->put_off = !applier->put_off && !waits && applier->applied < applier->to &&
+    applier->yielded = !applier->yielded && !waits && applier->applied < applier->apply_limit &&
                        dgraft_log_write_state(applier->log) == WRITE_READY;
-    if (applier->put_off) {
+    if (applier->yielded) {
         dgraft_base_request_turn(applier->base);
     }
-    return applier->put_off;
+    return applier->yielded;
 }

@@ -6,14 +6,14 @@
 #include "applier.h"
 #include "min_max.h"
 
-#define PAUSE_FIRST_NS (250 * NS_PER_MS)
-#define PAUSE_MAX_NS   (30 * NS_PER_S)
+#define BACKOFF_MIN_NS (250 * NS_PER_MS)
+#define BACKOFF_MAX_NS (30 * NS_PER_S)
 
 /* If the state had no room, which may be made at any time. */
-#define PAUSE_FULL_NS (2 * NS_PER_S)
+#define BACKOFF_FULL_NS (2 * NS_PER_S)
 
 /* A state that has lasted this long is rebuilt at once when it is lost again. */
-#define QUIET_NS (2 * PAUSE_MAX_NS)
+#define QUIET_NS (2 * BACKOFF_MAX_NS)
 
 /* How much of the log one turn checks. */
 #define CHECK_BYTES ((size_t)1024 * 1024)
@@ -30,7 +30,7 @@ bool dgraft_applier_notice_loss(struct applier *applier)
     struct apply_rebuild *rebuild = &applier->rebuild;
     if (!applier->state_lost && reports_loss(applier)) {
         if (rebuild->stage == REBUILD_NONE && applier->base->now_ns - rebuild->ended_ns >= QUIET_NS) {
-            rebuild->pause_ns = 0;
+            rebuild->backoff_ns = 0;
         }
         rebuild->stage = REBUILD_REPORTED;
         dgraft_applier_lose_state(applier);
@@ -56,18 +56,19 @@ uint32_t dgraft_applier_known_version(const struct applier *applier)
 static void await_attempt(struct applier *applier)
 {
     struct apply_rebuild *rebuild = &applier->rebuild;
-    const dgraft_index reached =
-        dgraft_applier_has_applied(applier, applier->to) ? applier->bookmark.position.index : applier->to;
+    const dgraft_index reached = dgraft_applier_has_applied(applier, applier->apply_limit)
+                                     ? applier->bookmark.position.index
+                                     : applier->apply_limit;
     rebuild->stage = REBUILD_WAITS;
     rebuild->until = dgraft_max(reached, rebuild->until);
     rebuild->check_end = 0;
     rebuild->version = dgraft_applier_known_version(applier);
-    if (rebuild->why.code == DGRAFT_STATUS_FULL && rebuild->pause_ns > PAUSE_FULL_NS) {
-        rebuild->pause_ns = PAUSE_FULL_NS;
+    if (rebuild->why.code == DGRAFT_STATUS_FULL && rebuild->backoff_ns > BACKOFF_FULL_NS) {
+        rebuild->backoff_ns = BACKOFF_FULL_NS;
     }
-    rebuild->at_ns = applier->base->now_ns + 1 + rebuild->pause_ns; /* a turn for handing over comes first */
-    rebuild->pause_ns = rebuild->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * rebuild->pause_ns;
-    rebuild->pause_ns = dgraft_min(rebuild->pause_ns, PAUSE_MAX_NS);
+    rebuild->at_ns = applier->base->now_ns + 1 + rebuild->backoff_ns; /* a turn for handing over comes first */
+    rebuild->backoff_ns = rebuild->backoff_ns == 0 ? BACKOFF_MIN_NS : 2 * rebuild->backoff_ns;
+    rebuild->backoff_ns = dgraft_min(rebuild->backoff_ns, BACKOFF_MAX_NS);
     dgraft_applier_lose_state(applier);
     dgraft_applier_rewind(applier);
     dgraft_base_note_change(applier->base);
@@ -93,7 +94,7 @@ void dgraft_applier_watch_loss(struct applier *applier)
 
 void dgraft_applier_note_replaced(struct applier *applier)
 {
-    applier->doubted.index = 0;
+    applier->may_have_applied.index = 0;
     if (dgraft_machine_starts_quickly(&applier->base->options.machine)) {
         dgraft_applier_stamp_state(applier);
     }

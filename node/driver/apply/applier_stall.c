@@ -12,19 +12,19 @@
 #include "applier.h"
 #include "min_max.h"
 
-#define PAUSE_FIRST_NS (100 * NS_PER_MS)
-#define PAUSE_MAX_NS   NS_PER_S
+#define BACKOFF_MIN_NS (100 * NS_PER_MS)
+#define BACKOFF_MAX_NS NS_PER_S
 
 /* A leader of an older version never answers, and is asked this seldom in the end. */
 #define ASK_EVERY_MAX_NS (10 * NS_PER_S)
 
-void dgraft_applier_stall(struct applier *applier, dgraft_index last)
+void dgraft_applier_keep_unstored_batch(struct applier *applier, dgraft_index last)
 {
-    struct apply_stall *stall = &applier->stall;
+    struct unstored_batch *stall = &applier->unstored_batch;
     stall->taken_to = dgraft_max(last, stall->taken_to);
-    stall->pause_ns = stall->pause_ns == 0 ? PAUSE_FIRST_NS : 2 * stall->pause_ns;
-    stall->pause_ns = dgraft_min(stall->pause_ns, PAUSE_MAX_NS);
-    stall->at_ns = applier->base->now_ns + stall->pause_ns;
+    stall->backoff_ns = stall->backoff_ns == 0 ? BACKOFF_MIN_NS : 2 * stall->backoff_ns;
+    stall->backoff_ns = dgraft_min(stall->backoff_ns, BACKOFF_MAX_NS);
+    stall->at_ns = applier->base->now_ns + stall->backoff_ns;
     if (!stall->logged) {
         stall->logged = true;
         dgraft_forwarder_hold(applier->forwarder);
@@ -36,10 +36,10 @@ void dgraft_applier_stall(struct applier *applier, dgraft_index last)
     }
 }
 
-void dgraft_applier_watch_stall(struct applier *applier)
+void dgraft_applier_watch_unstored_batch(struct applier *applier)
 {
-    struct apply_stall *stall = &applier->stall;
-    if (dgraft_applier_is_stalled(applier)) {
+    struct unstored_batch *stall = &applier->unstored_batch;
+    if (dgraft_applier_has_unstored_batch(applier)) {
         if (applier->base->now_ns >= stall->at_ns) {
             stall->at_ns = 0;
         }
@@ -48,7 +48,7 @@ void dgraft_applier_watch_stall(struct applier *applier)
             dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u stores its state again",
                             applier->base->identity.node);
         }
-        *stall = (struct apply_stall){.taken_to = 0};
+        *stall = (struct unstored_batch){.taken_to = 0};
         dgraft_forwarder_release(applier->forwarder);
         dgraft_base_note_change(applier->base);
     }
@@ -58,9 +58,9 @@ void dgraft_applier_watch_stall(struct applier *applier)
  * that has nothing to apply again, as while its log is repaired, must store, or it would never find its room. */
 bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leader)
 {
-    struct apply_stall *stall = &applier->stall;
+    struct unstored_batch *stall = &applier->unstored_batch;
     const struct base *base = applier->base;
-    if (!dgraft_applier_is_stalled(applier) || applier->to <= applier->applied) {
+    if (!dgraft_applier_has_unstored_batch(applier) || applier->apply_limit <= applier->applied) {
         return false;
     }
     if (leader != stall->leader) {

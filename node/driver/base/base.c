@@ -64,7 +64,7 @@ void dgraft_base_open(struct base *base, const struct dgraft_driver_options *opt
     *base = (struct base){.options = *options, .driver = driver, .identity.node = options->core.self, .now_ns = now_ns};
     base->options.addresses = NULL; /* these are borrowed for the call */
     base->options.leaders = NULL;
-    dgraft_marker_place(options->fs, options->directory, base->place);
+    dgraft_marker_path(options->fs, options->directory, base->path);
     defaults(base, now_ns);
 }
 
@@ -116,7 +116,7 @@ void dgraft_base_set_time(struct base *base, dgraft_time_ns now_ns, uint64_t wal
 void dgraft_base_begin_turn(struct base *base)
 {
     atomic_store_explicit(&base->calls.thread, (uintptr_t)pthread_self(), memory_order_relaxed);
-    base->more_waits = false;
+    base->turn_requested = false;
 }
 
 void dgraft_base_end_turn(struct base *base)

@@ -35,39 +35,39 @@ struct base_callbacks {
     uint32_t requests;    /* number of clients' requests among them */
     size_t request_bytes; /* of their payloads */
     struct driver_threads threads;
-    struct driver_caller caller; /* all NULL: none */
+    struct driver_upper_layer upper_layer; /* all NULL: none */
 };
 
 /* Entries that cannot be read because of an I/O error, not because they are damaged. */
 struct health_unread {
-    atomic_bool turn_reads; /* a turn is waiting for the disk, and not for the program */
+    atomic_bool turn_waits_for_disk; /* a turn is waiting for the disk, and not for the program */
     dgraft_time_ns since_ns;
     dgraft_time_ns newest_ns;
 };
 
 struct health_damage {
-    atomic_bool turn_reads; /* a turn is waiting for the disk, and not for the program */
-    bool noticed;           /* an entry could not be read: the core must be told */
-    bool saves_first;       /* before that, a snapshot should be made that includes the damaged entries */
-    bool reported;          /* the core was told: nothing more is read before the storage is opened again */
-    bool fatal;             /* the damage cannot be repaired: this node must stop taking part */
+    atomic_bool turn_waits_for_disk; /* a turn is waiting for the disk, and not for the program */
+    bool noticed;                    /* an entry could not be read: the core must be told */
+    bool saves_first;                /* before that, a snapshot should be made that includes the damaged entries */
+    bool reported;                   /* the core was told: nothing more is read before the storage is opened again */
+    bool fatal;                      /* the damage cannot be repaired: this node must stop taking part */
     struct dgraft_why why;
     struct health_unread unread;
 };
 
 struct health {
-    atomic_bool turn_reads; /* a turn is waiting for the disk, and not for the program */
-    bool poisoned;          /* this node acknowledges nothing more */
-    bool reported_full;     /* what the core was last told about the disk's space */
-    bool reluctant;         /* what it was last told about leading */
-    bool reopen_wanted;     /* the core has asked for the storage to be opened again */
-    bool save_failed;       /* the newest attempt to make a snapshot */
+    atomic_bool turn_waits_for_disk; /* a turn is waiting for the disk, and not for the program */
+    bool poisoned;                   /* this node acknowledges nothing more */
+    bool reported_full;              /* what the core was last told about the disk's space */
+    bool reluctant;                  /* what it was last told about leading */
+    bool reopen_wanted;              /* the core has asked for the storage to be opened again */
+    bool save_failed;                /* the newest attempt to make a snapshot */
     struct health_damage damage;
 };
 
 struct base {
     struct dgraft_driver_options options; /* with defaults */
-    char place[PATH_MAX];                 /* the directory, for marker files: see dgraft_marker_place */
+    char path[PATH_MAX];                  /* the directory, for marker files: see dgraft_marker_path */
     struct dgraft_driver *driver;         /* only to be passed to the program's callbacks */
     const struct dgraft_core *core;
     struct dgraft_identity identity;
@@ -78,9 +78,9 @@ struct base {
     uint64_t last_id;    /* of the requests that the core was given */
     dgraft_index commit; /* from the core's notices */
     bool leads;
-    bool more_waits; /* the next turn is due at once */
+    bool turn_requested; /* the next turn is due at once */
     bool closing;
-    enum state_beginning beginning; /* see snapshotter_first.c */
+    enum initial_state initial_state; /* see snapshotter_first.c */
     struct base_callbacks calls;
     struct base_lines lines;
     struct health health;
@@ -138,7 +138,7 @@ struct dgraft_frame_header dgraft_base_frame_header(const struct base *base, dgr
 /* Makes the next turn due at once. */
 static inline void dgraft_base_request_turn(struct base *base)
 {
-    base->more_waits = true;
+    base->turn_requested = true;
 }
 
 /* Returns a new id for a request to the core. */
@@ -160,7 +160,7 @@ void dgraft_base_call_changed(struct base *base, const struct dgraft_change *cha
 void dgraft_base_call_notice(struct base *base, const struct dgraft_action_notice *notice);
 void dgraft_base_call_request(struct base *base, const struct dgraft_request *request);
 void dgraft_base_set_threads(struct base *base, const struct driver_threads *threads);
-void dgraft_base_set_caller(struct base *base, const struct driver_caller *caller);
+void dgraft_base_set_upper_layer(struct base *base, const struct driver_upper_layer *caller);
 /* Lets another thread run brief turns while the state machine applies commands. Returns false if there is no such
  * thread; otherwise dgraft_base_end_apply must follow. */
 bool dgraft_base_begin_apply(struct base *base);

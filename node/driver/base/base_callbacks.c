@@ -225,9 +225,9 @@ void dgraft_base_set_threads(struct base *base, const struct driver_threads *thr
     }
 }
 
-void dgraft_base_set_caller(struct base *base, const struct driver_caller *caller)
+void dgraft_base_set_upper_layer(struct base *base, const struct driver_upper_layer *caller)
 {
-    base->calls.caller = *caller;
+    base->calls.upper_layer = *caller;
 }
 
 bool dgraft_base_begin_apply(struct base *base)

@@ -23,8 +23,8 @@ void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const 
         return;
     }
     const size_t bytes = strlen(text) + 1;
-    const size_t most = level <= DGRAFT_LOG_WARNING ? LINES_BYTES_MAX : LINES_BYTES_MAX / 2;
-    struct queued_line *line = lines->bytes < most ? malloc(sizeof *line + bytes) : NULL;
+    const size_t max = level <= DGRAFT_LOG_WARNING ? LINES_BYTES_MAX : LINES_BYTES_MAX / 2;
+    struct queued_line *line = lines->bytes < max ? malloc(sizeof *line + bytes) : NULL;
     if (line == NULL) {
         lines->dropped++;
         return;

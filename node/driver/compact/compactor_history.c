@@ -3,8 +3,8 @@
 #include "file_names.h"
 
 /* How often the free space is checked while the log grows, and otherwise. */
-#define LOOK_BUSY_NS (100 * NS_PER_MS)
-#define LOOK_IDLE_NS NS_PER_S
+#define CHECK_BUSY_NS (100 * NS_PER_MS)
+#define CHECK_IDLE_NS NS_PER_S
 
 /* A disk that is too small for the wanted history is short after every snapshot. */
 #define WARN_EVERY_NS (600 * NS_PER_S)
@@ -12,7 +12,7 @@
 /* The next snapshot and the log before it must fit this many times. */
 #define RESERVE_TIMES 2u
 
-static void tend_history(void *owner, struct job_result *result)
+static void tick_history(void *owner, struct job_result *result)
 {
     struct compactor *compactor = owner;
     (void)result;
@@ -68,11 +68,11 @@ static bool finish_history(void *owner, const struct job_result *result, struct 
 
 bool dgraft_compactor_plan_history(struct compactor *compactor, uint64_t log_bytes)
 {
-    static const struct job_kind history_job = {.work = tend_history, .finish = finish_history};
+    static const struct job_kind history_job = {.work = tick_history, .finish = finish_history};
     const struct base *base = compactor->base;
     struct compactor_history *history = &compactor->history;
     struct dgraft_storage *storage = compactor->log->storage;
-    const dgraft_time_ns pause_ns = history->durable != compactor->log->durable ? LOOK_BUSY_NS : LOOK_IDLE_NS;
+    const dgraft_time_ns pause_ns = history->durable != compactor->log->durable ? CHECK_BUSY_NS : CHECK_IDLE_NS;
     if (history->known.sequence != 0 && history->limits.breaks.noted != dgraft_kept_breaks(storage)->noted) {
         history->is_stale = true;
     }
@@ -91,7 +91,7 @@ bool dgraft_compactor_plan_history(struct compactor *compactor, uint64_t log_byt
 
 dgraft_time_ns dgraft_compactor_wake_at(const struct compactor *compactor)
 {
-    const dgraft_time_ns at_ns = compactor->history.looked_at_ns + LOOK_IDLE_NS;
+    const dgraft_time_ns at_ns = compactor->history.looked_at_ns + CHECK_IDLE_NS;
     return compactor->history.kept_segments != 0 && at_ns > compactor->base->now_ns ? at_ns : UINT64_MAX;
 }
 

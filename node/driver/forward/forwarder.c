@@ -298,7 +298,7 @@ void dgraft_forwarder_end(struct forwarder *forwarder)
 
 dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder)
 {
-    const struct driver_caller *caller = &forwarder->base->calls.caller;
+    const struct driver_upper_layer *caller = &forwarder->base->calls.upper_layer;
     const dgraft_time_ns due_in_ns = caller->due_in_ns != NULL ? caller->due_in_ns(caller->context) : UINT64_MAX;
     const dgraft_time_ns at = due_in_ns == UINT64_MAX ? UINT64_MAX
                               : due_in_ns == 0        ? 0

@@ -47,7 +47,7 @@ struct forward_sessions {
     uint64_t checked_in_turn; /* when the current one was last found in the session table */
     uint32_t opening;
     uint64_t draws;
-    struct forward_session blank; /* takes no commands: see dgraft_forwarder_make_room */
+    struct forward_session blank; /* takes no commands: see dgraft_forwarder_free_slot */
 };
 
 /* What this node has sent to its leader. */
@@ -57,9 +57,9 @@ struct forward_stream {
     uint64_t acked;
     uint64_t window;    /* how many bytes may be unacknowledged */
     uint64_t threshold; /* below it the window doubles in each round trip */
-    dgraft_time_ns trip_ns;
+    dgraft_time_ns rtt_ns;
     dgraft_time_ns raised_at_ns; /* when that last grew */
-    dgraft_time_ns base_trip_ns; /* the shortest */
+    dgraft_time_ns min_rtt_ns;   /* the shortest */
     dgraft_time_ns reduced_at_ns;
     dgraft_time_ns rewound_at_ns;
     dgraft_time_ns due_at_ns; /* when the leader is overdue; 0: the wait has not begun */
@@ -190,7 +190,7 @@ bool dgraft_forwarder_can_close(const struct forwarder *forwarder);
 bool dgraft_forwarder_close_sessions(struct forwarder *forwarder);
 /* Frees a place in a full session table, unless that is under way. It opens a session and closes it again, so the table
  * itself chooses the session to evict, as in every version. */
-void dgraft_forwarder_make_room(struct forwarder *forwarder);
+void dgraft_forwarder_free_slot(struct forwarder *forwarder);
 
 /* forwarder_stream.c */
 

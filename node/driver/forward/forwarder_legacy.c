@@ -84,7 +84,7 @@ void dgraft_forwarder_send_legacy(struct forwarder *forwarder)
     uint8_t seen[(1u << THREAD_HASH_BITS) / CHAR_BIT] = {0};
     struct dgraft_address to;
     dgraft_peers_ask_about(forwarder->peers, forwarder->leader); /* it does not announce an upgrade */
-    if (base->calls.caller.collect == NULL) { /* the leader's program would take the requests for its clients' */
+    if (base->calls.upper_layer.collect == NULL) { /* the leader's program would take the requests for its clients' */
         dgraft_forwarder_give_up(forwarder, DGRAFT_OUTCOME_NOT_LEADER);
         return;
     }
@@ -116,7 +116,7 @@ bool dgraft_forwarder_take_answer(struct forwarder *forwarder, const struct dgra
             dgraft_forwarder_end_opening(forwarder, session, answer->index);
         }
     }
-    const struct driver_caller *caller = &forwarder->base->calls.caller;
+    const struct driver_upper_layer *caller = &forwarder->base->calls.upper_layer;
     if (caller->answered != NULL) {
         caller->answered(caller->context, answer);
     }

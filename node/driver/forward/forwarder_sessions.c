@@ -209,7 +209,7 @@ bool dgraft_forwarder_close_sessions(struct forwarder *forwarder)
     return ended;
 }
 
-void dgraft_forwarder_make_room(struct forwarder *forwarder)
+void dgraft_forwarder_free_slot(struct forwarder *forwarder)
 {
     struct forward_session *blank = &forwarder->sessions.blank;
     if (close_session(forwarder, blank) && !blank->opening) {

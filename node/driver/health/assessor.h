@@ -1,4 +1,4 @@
-/* The node's health and standing: whether it can do its part, whether it is still a member, and why it has stopped.
+/* The node's health and participation: whether it can do its part, whether it is still a member, and why it has stopped.
  * The modules below report their faults to `base`, or show them in their fields. This one reads all that, adds what only
  * time can tell, and comes to one judgement. It steps nothing: driver_fitness.c passes its events to the core.
  *
@@ -18,9 +18,9 @@ struct assessor_stop {
     bool restart_helps;
     struct dgraft_why why;
     dgraft_time_ns poisoned_at_ns;
-    dgraft_time_ns resume_at_ns; /* poisoned because the disk is full: when to check again; 0: it is not */
-    uint64_t came_back;          /* how often it has resumed */
-    dgraft_time_ns look_at_ns;   /* when to check whether the directory still exists */
+    dgraft_time_ns resume_at_ns;  /* poisoned because the disk is full: when to check again; 0: it is not */
+    uint64_t came_back;           /* how often it has resumed */
+    dgraft_time_ns next_check_ns; /* when to check whether the directory still exists */
 };
 
 /* How long the node has been able to hear a leader since its start. */
@@ -109,10 +109,10 @@ bool dgraft_assessor_majority_lacks_room(const struct assessor *assessor, const 
 
 void dgraft_assessor_open(struct assessor *assessor, const struct quarantine *quarantine);
 /* Returns the time since the last look at the node's health if the next one is due, and otherwise 0. */
-dgraft_time_ns dgraft_assessor_begin_look(struct assessor *assessor);
+dgraft_time_ns dgraft_assessor_begin_check(struct assessor *assessor);
 /* Follows it, with a status that was taken after it: tells the members and the log. */
-void dgraft_assessor_end_look(struct assessor *assessor, const struct dgraft_driver_status *status,
-                              dgraft_time_ns passed_ns);
+void dgraft_assessor_end_check(struct assessor *assessor, const struct dgraft_driver_status *status,
+                               dgraft_time_ns passed_ns);
 /* Returns when a turn is needed for a look; UINT64_MAX: never. */
 dgraft_time_ns dgraft_assessor_wake_at(const struct assessor *assessor);
 const char *dgraft_assessor_check(const struct assessor *assessor);
@@ -160,7 +160,7 @@ dgraft_node_set dgraft_assessor_removed(const struct assessor *assessor);
 dgraft_index dgraft_assessor_removal_of(const struct assessor *assessor, dgraft_node_id id, uint64_t disk_id);
 void dgraft_assessor_note_removal(struct assessor *assessor, dgraft_index index);
 void dgraft_assessor_note_joined(struct assessor *assessor, dgraft_index index);
-enum driver_standing dgraft_assessor_standing(const struct assessor *assessor);
+enum driver_participation dgraft_assessor_participation(const struct assessor *assessor);
 
 /* assessor_stop.c */
 

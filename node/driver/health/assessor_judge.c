@@ -365,9 +365,9 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     } else if (dgraft_applier_rebuilds(assessor->applier)) {
         conclude(status, DGRAFT_HEALTH_STATE_LOST, "this member's state is lost, and not rebuilt yet: %.400s",
                  assessor->applier->rebuild.why.text);
-    } else if (dgraft_applier_is_stalled(assessor->applier)) {
+    } else if (dgraft_applier_has_unstored_batch(assessor->applier)) {
         conclude(status, DGRAFT_HEALTH_NOT_STORED, "this member cannot store its state, which is whole (%.360s)",
-                 assessor->applier->stall.why.text);
+                 assessor->applier->unstored_batch.why.text);
         advise(status, TROUBLE_STATE_FULL);
     } else if (dgraft_quarantine_forbids_sending(assessor->quarantine) &&
                dgraft_assessor_commits_stall(assessor, status->unfit)) {
@@ -424,7 +424,7 @@ void dgraft_assessor_status_age(const struct assessor *assessor, struct dgraft_d
     if (now_ns <= status->at_ns + LAG_NS) {
         return;
     }
-    if (atomic_load(&assessor->base->health.turn_reads) && !status->poisoned) {
+    if (atomic_load(&assessor->base->health.turn_waits_for_disk) && !status->poisoned) {
         status->disk_wait_ns += now_ns - status->at_ns;
         conclude_disk(status);
     } else if (status->healthy) {

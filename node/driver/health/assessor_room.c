@@ -11,8 +11,8 @@
 #include <limits.h>
 #include <stdio.h>
 
-#define LOOK_BUSY_NS (10 * NS_PER_MS)
-#define LOOK_IDLE_NS NS_PER_S /* a notice is repeated as often */
+#define CHECK_BUSY_NS (10 * NS_PER_MS)
+#define CHECK_IDLE_NS NS_PER_S /* a notice is repeated as often */
 
 #define SNAPSHOT_HEADER_BYTES 4096u
 
@@ -24,18 +24,18 @@ static enum dgraft_consent_kind find_room(const struct assessor *assessor)
         return DGRAFT_CONSENT_ROOM_ENDS;
     }
     const bool is_short =
-        dgraft_applier_is_stalled(assessor->applier) ||
+        dgraft_applier_has_unstored_batch(assessor->applier) ||
         (options->fs->ops->free_bytes != NULL && dgraft_storage_free_bytes(assessor->log->storage) < segment);
     return is_short ? DGRAFT_CONSENT_ROOM_SHORT : DGRAFT_CONSENT_ROOM_AGAIN;
 }
 
 /* Returns whether the notice has changed. */
-static bool look_at_room(struct assessor *assessor)
+static bool check_room(struct assessor *assessor)
 {
     const struct base *base = assessor->base;
     struct assessor_room *room = &assessor->room;
     const bool is_busy = base->commit != room->commit || room->kind != DGRAFT_CONSENT_ROOM_AGAIN;
-    if (base->now_ns - room->looked_at_ns < (is_busy ? LOOK_BUSY_NS : LOOK_IDLE_NS)) {
+    if (base->now_ns - room->looked_at_ns < (is_busy ? CHECK_BUSY_NS : CHECK_IDLE_NS)) {
         return false;
     }
     const enum dgraft_consent_kind before = room->kind != 0 ? room->kind : DGRAFT_CONSENT_ROOM_AGAIN;
@@ -60,7 +60,7 @@ static bool is_repeat_due(const struct assessor *assessor)
         met_at_ns = dgraft_max(started_at_ns, met_at_ns);
     }
     return met_at_ns >= told_at_ns ||
-           now_ns - told_at_ns >= (now_ns - met_at_ns < LOOK_IDLE_NS ? LOOK_BUSY_NS : LOOK_IDLE_NS);
+           now_ns - told_at_ns >= (now_ns - met_at_ns < CHECK_IDLE_NS ? CHECK_BUSY_NS : CHECK_IDLE_NS);
 }
 
 /* Returns the space that a file of the directory takes; 0: it is missing, or that is unknown. */
@@ -101,10 +101,10 @@ void dgraft_assessor_watch_room(struct assessor *assessor)
     const struct base *base = assessor->base;
     const struct dgraft_members *members = &assessor->peers->members.now;
     if (base->now_ns >= assessor->room.measure_at_ns) {
-        assessor->room.measure_at_ns = base->now_ns + LOOK_IDLE_NS;
+        assessor->room.measure_at_ns = base->now_ns + CHECK_IDLE_NS;
         assessor->room.snapshot_lacks_room = snapshot_lacks_room(assessor);
     }
-    if (base->options.machine.apply_durably == NULL || !(look_at_room(assessor) || is_repeat_due(assessor))) {
+    if (base->options.machine.apply_durably == NULL || !(check_room(assessor) || is_repeat_due(assessor))) {
         return;
     }
     assessor->room.told_at_ns = base->now_ns;

@@ -59,10 +59,10 @@ bool dgraft_assessor_is_removed(const struct assessor *assessor)
     return (told || logged) && (assessor->progress.caught_up || !dgraft_assessor_hears_leader(assessor));
 }
 
-enum driver_standing dgraft_assessor_standing(const struct assessor *assessor)
+enum driver_participation dgraft_assessor_participation(const struct assessor *assessor)
 {
     if (assessor->base->health.poisoned && assessor->stop.resume_at_ns == 0) {
-        return STANDING_STOPPED;
+        return PARTICIPATION_STOPPED;
     }
-    return dgraft_assessor_is_removed(assessor) ? STANDING_REMOVED : STANDING_TAKES_PART;
+    return dgraft_assessor_is_removed(assessor) ? PARTICIPATION_REMOVED : PARTICIPATION_ACTIVE;
 }

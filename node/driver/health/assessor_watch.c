@@ -2,8 +2,8 @@
 #include "assessor.h"
 #include "min_max.h"
 
-#define LOOK_EVERY_NS (100 * NS_PER_MS)
-#define WAKE_EVERY_NS NS_PER_S
+#define CHECK_INTERVAL_NS (100 * NS_PER_MS)
+#define WAKE_EVERY_NS     NS_PER_S
 
 void dgraft_assessor_open(struct assessor *assessor, const struct quarantine *quarantine)
 {
@@ -17,7 +17,7 @@ void dgraft_assessor_open(struct assessor *assessor, const struct quarantine *qu
 }
 
 /* Returns how long a cause must last before it is logged. Each start and each election passes through some of them. */
-static dgraft_time_ns patience_ns(const struct assessor *assessor, enum dgraft_health health)
+static dgraft_time_ns progress_timeout_ns(const struct assessor *assessor, enum dgraft_health health)
 {
     switch (health) {
     case DGRAFT_HEALTH_POISONED:
@@ -37,7 +37,7 @@ static dgraft_time_ns patience_ns(const struct assessor *assessor, enum dgraft_h
     case DGRAFT_HEALTH_WRITES_WAIT:
         break;
     }
-    return LOOK_EVERY_NS; /* a process that was paused in a write finds its disk well by then */
+    return CHECK_INTERVAL_NS; /* a process that was paused in a write finds its disk well by then */
 }
 
 /* Both lines are warnings, so that every log with the first has the second, too. */
@@ -47,7 +47,7 @@ static void log_health(struct assessor *assessor, const struct dgraft_driver_sta
     const enum health_cause cause = dgraft_health_cause(status);
     watch->lasted_ns = cause == watch->cause ? watch->lasted_ns + passed_ns : 0;
     watch->cause = cause;
-    if (cause == watch->logged || watch->lasted_ns < patience_ns(assessor, status->health)) {
+    if (cause == watch->logged || watch->lasted_ns < progress_timeout_ns(assessor, status->health)) {
         return;
     }
     watch->logged = cause;
@@ -55,12 +55,12 @@ static void log_health(struct assessor *assessor, const struct dgraft_driver_sta
                     status->healthy ? "healthy again" : "not healthy: ", status->unhealthy_why);
 }
 
-dgraft_time_ns dgraft_assessor_begin_look(struct assessor *assessor)
+dgraft_time_ns dgraft_assessor_begin_check(struct assessor *assessor)
 {
-    const dgraft_time_ns most_ns = dgraft_peers_silence_ns(assessor->peers) / 2;
+    const dgraft_time_ns max_ns = dgraft_peers_silence_ns(assessor->peers) / 2;
     const dgraft_time_ns since_ns = assessor->base->now_ns - assessor->watch.looked_at_ns;
-    const dgraft_time_ns passed_ns = dgraft_min(since_ns, most_ns); /* this node may have been paused */
-    if (passed_ns < LOOK_EVERY_NS) {
+    const dgraft_time_ns passed_ns = dgraft_min(since_ns, max_ns); /* this node may have been paused */
+    if (passed_ns < CHECK_INTERVAL_NS) {
         return 0;
     }
     assessor->watch.looked_at_ns = assessor->base->now_ns;
@@ -68,8 +68,8 @@ dgraft_time_ns dgraft_assessor_begin_look(struct assessor *assessor)
     return passed_ns;
 }
 
-void dgraft_assessor_end_look(struct assessor *assessor, const struct dgraft_driver_status *status,
-                              dgraft_time_ns passed_ns)
+void dgraft_assessor_end_check(struct assessor *assessor, const struct dgraft_driver_status *status,
+                               dgraft_time_ns passed_ns)
 {
     dgraft_assessor_watch_stalls(assessor, &status->core, passed_ns);
     const struct own_notices notices = {.unheard = assessor->stalls.unheard,

@@ -229,12 +229,12 @@ static bool add_gathered(struct pieces *pieces, const struct log_cache_slot *slo
 }
 
 struct log_cache_run dgraft_pieces_add_run(struct pieces *pieces, const struct log_cache *cache, dgraft_index first,
-                                           struct log_cache_run most)
+                                           struct log_cache_run max)
 {
     const struct log_cache_slot *head = dgraft_log_cache_at(cache, first);
-    assert(head != NULL && head->record != NULL && most.count > 0);
+    assert(head != NULL && head->record != NULL && max.count > 0);
     const uint64_t there = cache->end - first;
-    const uint32_t count_max = there < most.count ? (uint32_t)there : most.count;
+    const uint32_t count_max = there < max.count ? (uint32_t)there : max.count;
     struct log_cache_run run = {.count = 1, .bytes = dgraft_record_bytes(head->entry.payload_bytes)};
     if (head->gathered != NULL) {
         return add_gathered(pieces, head) ? run : (struct log_cache_run){0};
@@ -243,7 +243,7 @@ struct log_cache_run dgraft_pieces_add_run(struct pieces *pieces, const struct l
         const struct log_cache_slot *slot = &cache->slots[(first + run.count) & (cache->capacity - 1)];
         const uint64_t bytes = run.bytes + dgraft_record_bytes(slot->entry.payload_bytes);
         if (slot->record != head->record + run.bytes || slot->buffer != head->buffer || slot->gathered != NULL ||
-            bytes > most.bytes) {
+            bytes > max.bytes) {
             break;
         }
         run.bytes = bytes;

@@ -121,9 +121,9 @@ struct log_cache_run {
 };
 
 /* Adds the records from `first` on, which must be in memory, as far as they follow each other in one buffer. It adds no
- * more than `most` allows, except that the first record may have any size. Returns what was added; nothing if there is
+ * more than `max` allows, except that the first record may have any size. Returns what was added; nothing if there is
  * no memory. */
 struct log_cache_run dgraft_pieces_add_run(struct pieces *pieces, const struct log_cache *cache, dgraft_index first,
-                                           struct log_cache_run most);
+                                           struct log_cache_run max);
 
 #endif

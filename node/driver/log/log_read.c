@@ -16,9 +16,9 @@ enum dgraft_status dgraft_log_read(const struct log *log, dgraft_index first, dg
         if (!dgraft_bytes_reserve(buffer, room)) {
             return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         }
-        atomic_store(&log->base->health.turn_reads, true);
+        atomic_store(&log->base->health.turn_waits_for_disk, true);
         status = dgraft_storage_read(log->storage, first, last, buffer->bytes, room, &read->count, &read->bytes, why);
-        atomic_store(&log->base->health.turn_reads, false);
+        atomic_store(&log->base->health.turn_waits_for_disk, false);
         room = read->bytes; /* of the first record, if that is too large */
         last = first;
     }

@@ -27,8 +27,8 @@ struct peer_handshake {
     uint32_t asked; /* requests since its last answer */
     struct dgraft_about about;
     dgraft_time_ns asked_at_ns;
-    bool asked_once;        /* so that it is known which request is answered */
-    dgraft_time_ns trip_ns; /* time from a request to its answer; 0: unknown */
+    bool asked_once;       /* so that it is known which request is answered */
+    dgraft_time_ns rtt_ns; /* time from a request to its answer; 0: unknown */
     dgraft_time_ns about_at_ns;
     dgraft_time_ns started_at_ns; /* when the first ABOUT with this instance arrived */
     dgraft_time_ns heard_at_ns;   /* until it is admitted */
@@ -101,14 +101,14 @@ struct peer_consent {
     dgraft_time_ns at_ns; /* 0: it has sent none */
 };
 
-/* A member's wish for a handover between it and this node (peers_handover.c). */
-struct peer_wish {
+/* A member's intent of a handover between it and this node (peers_handover.c). */
+struct peer_handover_intent {
     dgraft_time_ns at_ns;    /* when it was last received; 0: the member has none */
     dgraft_time_ns since_ns; /* since when one process has repeated it */
     uint32_t instance;       /* of that process */
 };
 
-struct own_wish {
+struct own_handover_intent {
     dgraft_node_set with;
     dgraft_time_ns sent_at_ns;
 };
@@ -132,7 +132,7 @@ struct peer_record {
     struct peer_consent pause_answer;
     struct peer_consent withheld;
     struct peer_consent room;
-    struct peer_wish wish;
+    struct peer_handover_intent handover_intent;
     struct configured_address configured;
     uint64_t lag_bytes; /* as last reported */
 };
@@ -166,10 +166,10 @@ struct admission_state {
 
 struct route_state {
     dgraft_node_set rerouted; /* members with a `source` */
-    dgraft_time_ns look_at_ns;
-    dgraft_time_ns trip_at_ns; /* when to check next how long answers take */
-    uint32_t far_looks;        /* consecutive checks at which they took too long */
-    dgraft_term trip_term;     /* at the last of these checks */
+    dgraft_time_ns next_check_ns;
+    dgraft_time_ns rtt_at_ns; /* when to check next how long answers take */
+    uint32_t far_checks;      /* consecutive checks at which they took too long */
+    dgraft_term rtt_term;     /* at the last of these checks */
 };
 
 /* A follower's watch on its leader (peers_leader.c). */
@@ -199,7 +199,7 @@ struct peers {
     struct leader_watch watch;
     dgraft_node_set watched; /* the other members, when their silence was last checked */
     struct own_notices notices;
-    struct own_wish wish;
+    struct own_handover_intent handover_intent;
     uint64_t frames_sent;
     struct peer_record of[DGRAFT_NODE_ID_MAX + 1]; /* by id */
 };
@@ -259,7 +259,7 @@ dgraft_node_set dgraft_peers_applied_ids(const struct peers *peers);
 /* peers_admission.c */
 
 /* Reads the cluster fingerprint, and that of the state that this node was restored with. `disk_id` is its first one. */
-enum dgraft_status dgraft_peers_load_marks(struct peers *peers, uint64_t disk_id, struct dgraft_why *why);
+enum dgraft_status dgraft_peers_load_markers(struct peers *peers, uint64_t disk_id, struct dgraft_why *why);
 /* Returns the cluster fingerprint; 0 until this node knows that its entry is committed. */
 uint64_t dgraft_peers_fingerprint(const struct peers *peers);
 /* Takes what a storage that was just opened says about its cluster. */
@@ -305,7 +305,7 @@ void dgraft_peers_leader_overdue(struct peers *peers);
 /* Called before commands are forwarded: probes the leader if none were for a heartbeat interval. */
 void dgraft_peers_probe_ahead(struct peers *peers);
 /* Returns the round trip time to a peer, or a guess if the transport does not know it. */
-dgraft_time_ns dgraft_peers_trip_ns(const struct peers *peers, dgraft_node_id id);
+dgraft_time_ns dgraft_peers_rtt_ns(const struct peers *peers, dgraft_node_id id);
 /* Notes the leader that the core follows; 0: none. */
 void dgraft_peers_follow_leader(struct peers *peers, dgraft_node_id leader);
 /* Notes a message that the core has stepped. */
@@ -348,10 +348,10 @@ bool dgraft_peers_would_all_lead(const struct peers *peers);
 
 /* peers_handover.c */
 
-/* Once a turn: tells these members that this node wishes a handover, and withdraws that from the others. */
-void dgraft_peers_wish_handover(struct peers *peers, dgraft_node_set with);
-/* Returns whether a member wishes one, and has said so after a time. */
-bool dgraft_peers_wishes_handover(const struct peers *peers, dgraft_node_id id, dgraft_time_ns after_ns);
+/* Once a turn: tells these members that this node intends a handover, and withdraws that from the others. */
+void dgraft_peers_intend_handover(struct peers *peers, dgraft_node_set with);
+/* Returns whether a member intends one, and has said so after a time. */
+bool dgraft_peers_intends_handover(const struct peers *peers, dgraft_node_id id, dgraft_time_ns after_ns);
 
 /* peers_reports.c */
 

@@ -51,7 +51,7 @@
 enum { ADVICE_BYTES = 80 };
 
 /* The driver does not wait for answers that take longer. */
-#define TRIP_NS_MAX UINT64_C(900000000)
+#define RTT_MAX_NS UINT64_C(900000000)
 
 /* How long an answer is valid, and a refused node is reported, in election timeouts. */
 #define HOLDS_TIMEOUTS 8u
@@ -238,7 +238,7 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
     const struct dgraft_about about = {
         .birth = load_fingerprint(peers),
         .knows_store = named_disk_id == 0 && peer->admitted ? peer->disk_id : named_disk_id,
-        .understands = UNDERSTANDS | dgraft_peers_notices_for(peers, id) | dgraft_peers_wish_for(peers, id) |
+        .understands = UNDERSTANDS | dgraft_peers_notices_for(peers, id) | dgraft_peers_handover_intent_for(peers, id) |
                        own_origin(peers) << ORIGIN_SHIFT,
         .settled = settled,
         .asks = kind == ABOUT_QUESTION,
@@ -274,7 +274,7 @@ static void ask(struct peers *peers, dgraft_node_id id)
     if (peer->asked_at_ns != 0 && base->now_ns - peer->asked_at_ns < timeout_ns(peers) / 4) {
         return;
     }
-    peer->asked_once = base->now_ns - peer->asked_at_ns > TRIP_NS_MAX;
+    peer->asked_once = base->now_ns - peer->asked_at_ns > RTT_MAX_NS;
     peer->asked_at_ns = base->now_ns;
     peer->asked += peer->asked < ASKS_OF_ANOTHER_DISK;
     send_question(peers, id);
@@ -283,7 +283,7 @@ static void ask(struct peers *peers, dgraft_node_id id)
 /* The same, but leaves time for an answer, whose delay is measured. */
 static void ask_slowly(struct peers *peers, dgraft_node_id id)
 {
-    if (peers->base->now_ns - peers->of[id].handshake.asked_at_ns > TRIP_NS_MAX) {
+    if (peers->base->now_ns - peers->of[id].handshake.asked_at_ns > RTT_MAX_NS) {
         ask(peers, id);
     }
 }
@@ -620,11 +620,11 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
         dgraft_peers_note_instance(peers, id, frame->about.instance);
         if (dgraft_peers_belongs(peers, id)) {
             dgraft_peers_take_notices(peers, id, &frame->about);
-            dgraft_peers_take_wish(peers, id, &frame->about);
+            dgraft_peers_take_handover_intent(peers, id, &frame->about);
         }
     }
     if (!frame->about.asks && peer->asked_once) {
-        peer->trip_ns = peers->base->now_ns - peer->asked_at_ns;
+        peer->rtt_ns = peers->base->now_ns - peer->asked_at_ns;
         peer->asked_once = false;
     }
     if ((dgraft_peers_belongs(peers, id) || !peers->admission.commit_seen) &&
@@ -750,19 +750,19 @@ bool dgraft_peers_find_old(struct peers *peers, dgraft_node_id *old)
     return known;
 }
 
-dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers)
+dgraft_time_ns dgraft_peers_ask_rtt(struct peers *peers)
 {
     const struct dgraft_members *members = &peers->members.now;
-    dgraft_time_ns trip_ns = UINT64_MAX;
+    dgraft_time_ns rtt_ns = UINT64_MAX;
     for (uint32_t i = 0; i < members->count; i++) {
-        const dgraft_time_ns within_ns = peers->of[members->items[i].id].handshake.trip_ns;
+        const dgraft_time_ns within_ns = peers->of[members->items[i].id].handshake.rtt_ns;
         uint32_t answered = 1; /* this node itself */
         for (uint32_t j = 0; j < members->count; j++) {
-            const dgraft_time_ns other_ns = peers->of[members->items[j].id].handshake.trip_ns;
+            const dgraft_time_ns other_ns = peers->of[members->items[j].id].handshake.rtt_ns;
             answered += other_ns != 0 && other_ns <= within_ns;
         }
-        if (answered > members->count / 2 && within_ns != 0 && within_ns < trip_ns) {
-            trip_ns = within_ns;
+        if (answered > members->count / 2 && within_ns != 0 && within_ns < rtt_ns) {
+            rtt_ns = within_ns;
         }
     }
     for (uint32_t i = 0; i < members->count; i++) {
@@ -771,10 +771,10 @@ dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers)
             ask_slowly(peers, id);
         }
     }
-    return trip_ns != UINT64_MAX ? trip_ns : 0;
+    return rtt_ns != UINT64_MAX ? rtt_ns : 0;
 }
 
-enum dgraft_status dgraft_peers_load_marks(struct peers *peers, uint64_t disk_id, struct dgraft_why *why)
+enum dgraft_status dgraft_peers_load_markers(struct peers *peers, uint64_t disk_id, struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &peers->base->options;
     struct admission_state *admission = &peers->admission;

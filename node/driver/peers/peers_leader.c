@@ -44,18 +44,18 @@ static bool can_probe(const struct peers *peers)
            !options->no_early_election;
 }
 
-dgraft_time_ns dgraft_peers_trip_ns(const struct peers *peers, dgraft_node_id id)
+dgraft_time_ns dgraft_peers_rtt_ns(const struct peers *peers, dgraft_node_id id)
 {
     const struct dgraft_transport *transport = peers->base->options.transport;
-    const dgraft_time_ns trip_ns =
+    const dgraft_time_ns rtt_ns =
         transport->ops->peer_trip_ns != NULL ? transport->ops->peer_trip_ns(transport, id) : 0;
-    return trip_ns != 0 ? trip_ns : moment_ns(peers);
+    return rtt_ns != 0 ? rtt_ns : moment_ns(peers);
 }
 
 /* Returns the round trip to the leader, and a quarter more because it varies. */
-static dgraft_time_ns slow_trip_ns(const struct peers *peers)
+static dgraft_time_ns slow_rtt_ns(const struct peers *peers)
 {
-    const dgraft_time_ns quarter_ns = dgraft_peers_trip_ns(peers, peers->watch.leader) / 4;
+    const dgraft_time_ns quarter_ns = dgraft_peers_rtt_ns(peers, peers->watch.leader) / 4;
     return 5 * quarter_ns;
 }
 
@@ -105,7 +105,7 @@ static bool was_overtaken(const struct peers *peers)
 {
     const struct leader_watch *watch = &peers->watch;
     return watch->refused_at_ns != 0 && !watch->closed &&
-           peers->base->now_ns - watch->refused_at_ns < dgraft_peers_trip_ns(peers, watch->leader) / 2;
+           peers->base->now_ns - watch->refused_at_ns < dgraft_peers_rtt_ns(peers, watch->leader) / 2;
 }
 
 /* A leader begins a round at least once in its heartbeat interval. That interval may be longer than this node's, so it
@@ -165,7 +165,7 @@ void dgraft_peers_probe_ahead(struct peers *peers)
     watch->asked_at_ns = peers->base->now_ns;
     if (watch->follows && watch->probes == 0 && paused && watch->false_reports == 0) {
         send_probe(peers);
-        watch->due_ns = dgraft_min(watch->due_ns, peers->base->now_ns + slow_trip_ns(peers));
+        watch->due_ns = dgraft_min(watch->due_ns, peers->base->now_ns + slow_rtt_ns(peers));
     }
 }
 
@@ -210,7 +210,7 @@ static void watch_datagrams(struct peers *peers)
     }
     const dgraft_time_ns sent_ns = transport->ops->port_watch(transport, watch->follows ? watch->leader : 0, now_ns);
     if (sent_ns != 0 && watch->refused_at_ns == 0 &&
-        sent_ns + slow_trip_ns(peers) + SLACK_MIN_NS >= watch->heard_at_ns) {
+        sent_ns + slow_rtt_ns(peers) + SLACK_MIN_NS >= watch->heard_at_ns) {
         watch->refused_at_ns = now_ns;
         watch->due_ns = 0;
     }

@@ -28,7 +28,7 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
                              enum about_kind kind);
 /* Returns the time within which enough members answered for a majority; 0: unknown. Asks them again, for the next call,
  * which should be a second later. */
-dgraft_time_ns dgraft_peers_ask_trip(struct peers *peers);
+dgraft_time_ns dgraft_peers_ask_rtt(struct peers *peers);
 
 /* peers_notices.c */
 
@@ -84,7 +84,7 @@ uint64_t dgraft_peers_fingerprint_in_log(const struct peers *peers);
 /* peers_handover.c */
 
 /* Returns the bits that an ABOUT for this node adds to `understands`. */
-uint32_t dgraft_peers_wish_for(const struct peers *peers, dgraft_node_id id);
-void dgraft_peers_take_wish(struct peers *peers, dgraft_node_id id, const struct dgraft_about *about);
+uint32_t dgraft_peers_handover_intent_for(const struct peers *peers, dgraft_node_id id);
+void dgraft_peers_take_handover_intent(struct peers *peers, dgraft_node_id id, const struct dgraft_about *about);
 
 #endif

@@ -32,9 +32,9 @@
  * and the listed address answers this often again, both processes run: one has not merely followed the other. */
 #define SUSPECT_AFTER_ANSWERS 3u
 
-#define TRIP_EVERY_NS (1000 * NS_PER_MS)
-#define FAR_LOOKS     3u
-#define TIMEOUT_TRIPS 5u
+#define RTT_INTERVAL_NS (1000 * NS_PER_MS)
+#define FAR_CHECKS      3u
+#define TIMEOUT_RTTS    5u
 
 static dgraft_time_ns timeout_ns(const struct peers *peers)
 {
@@ -79,7 +79,7 @@ static void send_to(struct peers *peers, dgraft_node_id id, enum route_choice ch
 }
 
 /* The listed address may be a name, whose meaning can change. */
-static void look_at_list(struct peers *peers, dgraft_node_id id)
+static void check_list(struct peers *peers, dgraft_node_id id)
 {
     const struct dgraft_transport *transport = peers->base->options.transport;
     struct peer_route *route = &peers->of[id].route;
@@ -93,7 +93,7 @@ void dgraft_peers_reset_route(struct peers *peers, dgraft_node_id id)
     struct peer_route *route = &peers->of[id].route;
     peers->routes.rerouted &= ~dgraft_node_set_of(id);
     *route = (struct peer_route){.heard_at_ns = route->heard_at_ns};
-    look_at_list(peers, id);
+    check_list(peers, id);
     if (dgraft_peers_address_in_log(peers, id) != NULL && !peers->base->options.transport->one_send_for_all) {
         route->heard_at_ns = peers->base->now_ns; /* the given address is tried first */
         peers->routes.rerouted |= dgraft_node_set_of(id);
@@ -137,7 +137,7 @@ static bool is_listed(struct peers *peers, dgraft_node_id id, const struct dgraf
 {
     const struct peer_route *route = &peers->of[id].route;
     if (!dgraft_address_equal(source, &route->listed)) {
-        look_at_list(peers, id);
+        check_list(peers, id);
     }
     return dgraft_address_equal(source, &route->listed);
 }
@@ -395,7 +395,7 @@ void dgraft_peers_use_held_sources(struct peers *peers)
 
 /* Returns how long it takes until a majority has answered; 0: unknown. If the transport does not measure it, members
  * are asked as long as no leader lasts. */
-static dgraft_time_ns majority_trip(struct peers *peers)
+static dgraft_time_ns majority_rtt(struct peers *peers)
 {
     const struct dgraft_driver_options *options = &peers->base->options;
     struct dgraft_transport_stats stats;
@@ -405,31 +405,31 @@ static dgraft_time_ns majority_trip(struct peers *peers)
         return stats.majority_trip_ns;
     }
     dgraft_core_status(peers->base->core, &core);
-    const bool lasts = core.leader != 0 && core.term == peers->routes.trip_term;
-    peers->routes.trip_term = core.term;
-    return lasts ? 0 : dgraft_peers_ask_trip(peers);
+    const bool lasts = core.leader != 0 && core.term == peers->routes.rtt_term;
+    peers->routes.rtt_term = core.term;
+    return lasts ? 0 : dgraft_peers_ask_rtt(peers);
 }
 
 /* Logs once that no leader lasts here, and what to do. An election timeout must be several round trips long, because
  * candidates ask twice, and others begin meanwhile. */
-static void look_at_trips(struct peers *peers)
+static void check_rtts(struct peers *peers)
 {
     struct route_state *routes = &peers->routes;
-    if (routes->far_looks == FAR_LOOKS || peers->base->now_ns < routes->trip_at_ns) {
+    if (routes->far_checks == FAR_CHECKS || peers->base->now_ns < routes->rtt_at_ns) {
         return;
     }
-    routes->trip_at_ns = peers->base->now_ns + TRIP_EVERY_NS;
-    const dgraft_time_ns trip_ns = majority_trip(peers);
-    routes->far_looks = 2 * trip_ns > timeout_ns(peers) ? routes->far_looks + 1 : 0;
-    if (routes->far_looks == FAR_LOOKS) {
-        const unsigned long long trip_ms = trip_ns / NS_PER_MS;
+    routes->rtt_at_ns = peers->base->now_ns + RTT_INTERVAL_NS;
+    const dgraft_time_ns rtt_ns = majority_rtt(peers);
+    routes->far_checks = 2 * rtt_ns > timeout_ns(peers) ? routes->far_checks + 1 : 0;
+    if (routes->far_checks == FAR_CHECKS) {
+        const unsigned long long rtt_ms = rtt_ns / NS_PER_MS;
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
                         "it takes %llu ms until a majority of the members answers, which is too long for an election "
                         "timeout of %llu ms: there may be no leader, or none that lasts. Start all nodes with "
                         "%s%s %llu%s",
-                        trip_ms, (unsigned long long)(timeout_ns(peers) / NS_PER_MS),
+                        rtt_ms, (unsigned long long)(timeout_ns(peers) / NS_PER_MS),
                         dgraft_remedy("`election_timeout_ns`", dgraft_words()->election_timeout, "--election-timeout"),
-                        dgraft_remedy(" set to", " set to", ""), (TIMEOUT_TRIPS * trip_ms + 99) / 100 * 100,
+                        dgraft_remedy(" set to", " set to", ""), (TIMEOUT_RTTS * rtt_ms + 99) / 100 * 100,
                         dgraft_remedy("000000", "", ""));
     }
 }
@@ -455,11 +455,11 @@ static void try_next_route(struct peers *peers, dgraft_node_id id)
 void dgraft_peers_probe_routes(struct peers *peers)
 {
     struct route_state *routes = &peers->routes;
-    look_at_trips(peers);
-    if (routes->rerouted == 0 || peers->base->now_ns < routes->look_at_ns) {
+    check_rtts(peers);
+    if (routes->rerouted == 0 || peers->base->now_ns < routes->next_check_ns) {
         return;
     }
-    routes->look_at_ns = peers->base->now_ns + timeout_ns(peers);
+    routes->next_check_ns = peers->base->now_ns + timeout_ns(peers);
     routes->rerouted &= peers->members.reached & ~peers->members.non_members;
     for (dgraft_node_set left = routes->rerouted; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);

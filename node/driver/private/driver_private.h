@@ -103,7 +103,7 @@ struct driver_command {
 /* The layer above a node with the option `forward`, which keeps calls of its own. A driver that has one also forwards
  * to leaders of version 0.1.1. It forwards only what dgraft_driver_submit is given: proposals go to its own log, and a
  * command only in the term of the `collect` before it. */
-struct driver_caller {
+struct driver_upper_layer {
     /* Passes new calls to the driver, several times in a turn. Returns whether `deliver` has work. */
     bool (*collect)(void *context, struct dgraft_driver *driver);
     /* Calls the program. Brief turns run meanwhile, as during `apply`. */
@@ -221,15 +221,15 @@ struct sessions;
 /* Returns the session table, which may be ahead of the state machine, and the last entry that the machine has applied. */
 const struct sessions *dgraft_driver_sessions(const struct dgraft_driver *driver, dgraft_index *applied);
 
-enum driver_standing {
-    STANDING_TAKES_PART = 0, /* or will do so again by itself */
-    STANDING_REMOVED,
-    STANDING_STOPPED /* for good: its files are lost, its disk has failed, or its program is too old */
+enum driver_participation {
+    PARTICIPATION_ACTIVE = 0, /* or will do so again by itself */
+    PARTICIPATION_REMOVED,
+    PARTICIPATION_STOPPED /* for good: its files are lost, its disk has failed, or its program is too old */
 };
 
 /* Unless a node takes part, it ends every command at once: as UNKNOWN if it was sent, otherwise as REFUSED, with the
  * reason NOT_LEADER if the node was removed, and DISK if it has stopped. */
-enum driver_standing dgraft_driver_standing(const struct dgraft_driver *driver);
+enum driver_participation dgraft_driver_participation(const struct dgraft_driver *driver);
 
 /* The way on for an only voter whose directory is of no use, and whose program has stored its state. */
 #define FROM_STATE_TEXT "make a new directory from the state, with dgraft_replica_restore and `from_state`"
@@ -274,7 +274,7 @@ void dgraft_driver_ask(struct dgraft_driver *driver, dgraft_node_id id, const st
 /* Reads a MEMBERSHIP entry from the log. Returns false if that fails. */
 bool dgraft_driver_read_members(const struct dgraft_driver *driver, dgraft_index index, struct dgraft_members *members);
 
-void dgraft_driver_set_caller(struct dgraft_driver *driver, const struct driver_caller *caller);
+void dgraft_driver_set_upper_layer(struct dgraft_driver *driver, const struct driver_upper_layer *caller);
 
 /* Accepts a command, which is retained until `ended`. */
 void dgraft_driver_submit(struct dgraft_driver *driver, struct driver_command *command);

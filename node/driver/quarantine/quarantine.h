@@ -29,11 +29,11 @@ enum quarantine_stage {
 };
 
 /* What the files say, or are about to. It changes only while no job is under way. */
-struct quarantine_marks {
+struct quarantine_markers {
     struct suspect_snapshots suspects; /* as last given to the marker file */
     dgraft_index header;               /* the same for the header of the snapshot that ends here */
     bool failed;                       /* the last job, so they may say less */
-    dgraft_time_ns again_at_ns;        /* when to write again after a failure */
+    dgraft_time_ns retry_at_ns;        /* when to write again after a failure */
 };
 
 /* For the job that publishes a snapshot. */
@@ -61,11 +61,11 @@ struct quarantine {
     struct applier *applier; /* knows from which entry on the state is wrong */
     enum quarantine_stage stage;
     struct suspect_snapshots suspects;
-    struct quarantine_marks marks;
+    struct quarantine_markers markers;
     struct quarantine_publish publish;
     struct quarantine_older older;
     dgraft_index unloaded; /* the newest snapshot, if a trusted member has sent it and it was not loaded; otherwise 0 */
-    dgraft_time_ns look_at_ns;                             /* when to measure the log again */
+    dgraft_time_ns next_check_ns;                          /* when to measure the log again */
     dgraft_time_ns received_at_ns;                         /* when a snapshot last arrived */
     dgraft_time_ns withheld_at_ns[DGRAFT_NODE_ID_MAX + 1]; /* when each node last needed the suspect snapshot */
 };
@@ -102,7 +102,7 @@ bool dgraft_quarantine_withholds(const struct quarantine *quarantine);
 /* Returns whether it must not be sent. That also holds if its load has differed: `save` may have the bug. */
 bool dgraft_quarantine_forbids_sending(const struct quarantine *quarantine);
 /* Once a turn, before a snapshot may begin: begins or ends the quarantine. */
-enum quarantine_demand dgraft_quarantine_tend(struct quarantine *quarantine, const struct quarantine_saves *saves);
+enum quarantine_demand dgraft_quarantine_tick(struct quarantine *quarantine, const struct quarantine_saves *saves);
 /* Follows it, when its demand is met: allows a snapshot of the wrong state if there is no other way. */
 void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct quarantine_saves *saves);
 
@@ -117,7 +117,7 @@ void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_in
 void dgraft_quarantine_set_aside(struct quarantine *quarantine);
 void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced);
 
-/* quarantine_marks.c */
+/* quarantine_markers.c */
 
 /* Reads which snapshots are suspect, at a start and before a snapshot is loaded. Returns OK, or why they cannot be read. */
 enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,
@@ -125,7 +125,7 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
 /* Once a turn, after applying: removes the mark of a stored state that was replaced, and found to be right. */
 void dgraft_quarantine_confirm(struct quarantine *quarantine);
 /* Plans a job that writes the marks of the suspect snapshots, if they have changed. Returns whether it has. */
-bool dgraft_quarantine_plan_mark(struct quarantine *quarantine);
+bool dgraft_quarantine_plan_marker(struct quarantine *quarantine);
 /* In the job that publishes a snapshot, before that: notes whether it is suspect. Returns OK, FULL or IO. */
 enum dgraft_status dgraft_quarantine_mark_draft(struct quarantine *quarantine, struct dgraft_why *why);
 

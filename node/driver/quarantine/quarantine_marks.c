@@ -8,17 +8,17 @@
  * So the new state's bookmarks up to entry 90 have a stamp, and rebuilt.mark voids those without it. */
 #include "quarantine.h"
 
-#define WRITE_AGAIN_NS NS_PER_S
+#define WRITE_RETRY_NS NS_PER_S
 
 /* A damaged mark may have named any snapshot and state. */
 enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct dgraft_why *why)
 {
     struct base *base = quarantine->base;
-    struct quarantine_marks *marks = &quarantine->marks;
+    struct quarantine_markers *marks = &quarantine->markers;
     const dgraft_index newest = found->snapshot.position.index;
     enum dgraft_status status =
-        dgraft_suspects_read(base->options.fs, base->place, quarantine->applier->disk_id, &marks->suspects, why);
+        dgraft_suspects_read(base->options.fs, base->path, quarantine->applier->disk_id, &marks->suspects, why);
     marks->header = dgraft_backup_file_trust(quarantine->log->storage) == SNAPSHOT_SUSPECT ? newest : 0;
     quarantine->suspects = marks->suspects;
     if (status == DGRAFT_STATUS_DAMAGED) {
@@ -48,13 +48,14 @@ void dgraft_quarantine_confirm(struct quarantine *quarantine)
     const struct dgraft_state_machine *machine = &base->options.machine;
     const struct rebuilt_state rebuilt = applier->stored.rebuilt;
     if (!applier->stored.unconfirmed || applier->state_lost || applier->checkpoints.loaded.index != 0 ||
-        applier->checkpoints.load_differs != 0 || base->now_ns < quarantine->marks.again_at_ns) {
+        applier->checkpoints.load_differs != 0 || base->now_ns < quarantine->markers.retry_at_ns) {
         return;
     }
-    const bool is_needed = rebuilt.void_to != 0 && rebuilt.void_to >= dgraft_quarantine_newest(quarantine);
+    const bool is_needed =
+        rebuilt.invalid_through != 0 && rebuilt.invalid_through >= dgraft_quarantine_newest(quarantine);
     dgraft_applier_begin_snapshot_call(applier);
     const bool written =
-        !is_needed || dgraft_rebuilt_write(base->options.fs, base->place, applier->disk_id, rebuilt) == DGRAFT_OK;
+        !is_needed || dgraft_rebuilt_write(base->options.fs, base->path, applier->disk_id, rebuilt) == DGRAFT_OK;
     if (written && machine->extension->trust != NULL) {
         machine->extension->trust(machine->context);
     }
@@ -62,7 +63,7 @@ void dgraft_quarantine_confirm(struct quarantine *quarantine)
     if (written) {
         dgraft_applier_confirm_state(applier);
     } else {
-        quarantine->marks.again_at_ns = base->now_ns + WRITE_AGAIN_NS;
+        quarantine->markers.retry_at_ns = base->now_ns + WRITE_RETRY_NS;
     }
     dgraft_applier_resume(applier);
 }
@@ -71,27 +72,27 @@ static enum dgraft_status write_suspects(const struct quarantine *quarantine, co
                                          struct dgraft_why *why)
 {
     const struct base *base = quarantine->base;
-    return dgraft_suspects_write(base->options.fs, base->place, quarantine->applier->disk_id, suspects, why);
+    return dgraft_suspects_write(base->options.fs, base->path, quarantine->applier->disk_id, suspects, why);
 }
 
 /* The header comes first, because it needs no free space. */
-static void write_marks(void *owner, struct job_result *result)
+static void write_markers(void *owner, struct job_result *result)
 {
     const struct quarantine *quarantine = owner;
     struct dgraft_storage *storage = quarantine->log->storage;
-    if (quarantine->marks.header != 0 && dgraft_backup_file_trust(storage) != SNAPSHOT_SUSPECT) {
+    if (quarantine->markers.header != 0 && dgraft_backup_file_trust(storage) != SNAPSHOT_SUSPECT) {
         result->status = dgraft_backup_file_mark(storage, &result->why);
     }
-    const enum dgraft_status status = write_suspects(quarantine, &quarantine->marks.suspects, &result->why);
+    const enum dgraft_status status = write_suspects(quarantine, &quarantine->markers.suspects, &result->why);
     if (status != DGRAFT_OK) {
         result->status = status;
     }
 }
 
-static bool finish_marks(void *owner, const struct job_result *result, struct dgraft_event *event)
+static bool finish_markers(void *owner, const struct job_result *result, struct dgraft_event *event)
 {
     struct quarantine *quarantine = owner;
-    struct quarantine_marks *marks = &quarantine->marks;
+    struct quarantine_markers *marks = &quarantine->markers;
     (void)event;
     if (result->status != DGRAFT_OK && !marks->failed) {
         dgraft_base_log(quarantine->base, DGRAFT_LOG_ERROR,
@@ -99,23 +100,23 @@ static bool finish_marks(void *owner, const struct job_result *result, struct dg
                         quarantine->base->identity.node, result->why.text);
     }
     marks->failed = result->status != DGRAFT_OK;
-    marks->again_at_ns = marks->failed ? quarantine->base->now_ns + WRITE_AGAIN_NS : 0;
+    marks->retry_at_ns = marks->failed ? quarantine->base->now_ns + WRITE_RETRY_NS : 0;
     return false;
 }
 
-bool dgraft_quarantine_plan_mark(struct quarantine *quarantine)
+bool dgraft_quarantine_plan_marker(struct quarantine *quarantine)
 {
-    static const struct job_kind mark_job = {.work = write_marks, .finish = finish_marks};
-    struct quarantine_marks *marks = &quarantine->marks;
+    static const struct job_kind marker_job = {.work = write_markers, .finish = finish_markers};
+    struct quarantine_markers *marks = &quarantine->markers;
     const dgraft_index header = dgraft_quarantine_withholds(quarantine) ? dgraft_quarantine_newest(quarantine) : 0;
     const bool changed = marks->suspects.first != quarantine->suspects.first ||
                          marks->suspects.last != quarantine->suspects.last || (header != 0 && header != marks->header);
-    if (!changed && !(marks->failed && quarantine->base->now_ns >= marks->again_at_ns)) {
+    if (!changed && !(marks->failed && quarantine->base->now_ns >= marks->retry_at_ns)) {
         return false;
     }
     marks->suspects = quarantine->suspects;
     marks->header = header;
-    dgraft_jobs_plan(quarantine->jobs, &mark_job, quarantine);
+    dgraft_jobs_plan(quarantine->jobs, &marker_job, quarantine);
     return true;
 }
 

@@ -83,7 +83,7 @@ bool dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index i
         (struct quarantine_publish){.which = DGRAFT_SNAPSHOT_OWN, .suspect = suspect, .sets_aside = sets_aside};
     if (suspect) {
         suspect_draft(quarantine, index);
-        quarantine->publish.suspects = quarantine->marks.suspects = quarantine->suspects;
+        quarantine->publish.suspects = quarantine->markers.suspects = quarantine->suspects;
     }
     return true;
 }
@@ -133,7 +133,7 @@ void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index r
 {
     const struct quarantine_publish *publish = &quarantine->publish;
     const dgraft_index newest = dgraft_quarantine_newest(quarantine);
-    quarantine->marks.header = publish->suspect ? newest : 0;
+    quarantine->markers.header = publish->suspect ? newest : 0;
     quarantine->unloaded = publish->which == DGRAFT_SNAPSHOT_RECEIVED ? newest : 0;
     if (!publish->suspect && (!is_wrong(quarantine) || quarantine->unloaded != 0)) {
         quarantine->suspects = suspects_after(quarantine, newest);

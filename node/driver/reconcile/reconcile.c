@@ -8,13 +8,13 @@
 #include <assert.h>
 
 /* What a start learns while it asks the table. */
-struct inquiry {
+struct reconcile_state {
     struct applier *applier;
     const struct dgraft_found *found;
     struct reconcile_facts facts;
-    struct state_sum sum;    /* of what `save` gives */
-    uint64_t log_time_ns;    /* of the snapshot's last entry, if the state is that snapshot's */
-    struct dgraft_why cause; /* why the bookmark is foreign, or why there is no backup */
+    struct state_checksum sum; /* of what `save` gives */
+    uint64_t log_time_ns;      /* of the snapshot's last entry, if the state is that snapshot's */
+    struct dgraft_why cause;   /* why the bookmark is foreign, or why there is no backup */
 };
 
 /* The members are not loaded yet, so this reads the log. */
@@ -24,7 +24,7 @@ static bool is_only_member(const struct base *base)
     struct dgraft_members members;
     struct dgraft_why unread;
     dgraft_index index;
-    return dgraft_directory_members(base->options.fs, base->place, &summary, &members, &index, &unread) != DGRAFT_OK ||
+    return dgraft_directory_members(base->options.fs, base->path, &summary, &members, &index, &unread) != DGRAFT_OK ||
            members.count == 1;
 }
 
@@ -37,7 +37,7 @@ static enum reconcile_source find_source(const struct log *log, const struct dgr
 }
 
 static struct reconcile_facts gather_facts(const struct applier *applier, const struct dgraft_found *found,
-                                           const struct loss_marks *marks)
+                                           const struct loss_markers *marks)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
     struct reconcile_facts facts = {
@@ -45,7 +45,7 @@ static struct reconcile_facts gather_facts(const struct applier *applier, const 
         .bookmark = dgraft_reconcile_bookmark(machine->bookmark.position, found->snapshot.position.index),
         .is_lost = dgraft_loss_voids(marks, &machine->bookmark),
         .is_past_bookmark = machine->extension->is_past_bookmark,
-        .is_unsaved = marks->beginning == BEGINNING_UNSAVED,
+        .is_unsaved = marks->initial_state == INITIAL_STATE_UNSAVED,
         .is_log_damaged = found->damage_count > 0,
         .has_save = dgraft_machine_saves(machine),
         .has_clear = machine->extension->clear != NULL,
@@ -58,54 +58,56 @@ static struct reconcile_facts gather_facts(const struct applier *applier, const 
 }
 
 /* Tells why `save` or the backup has failed with this status. A loss that the program has reported becomes the cause. */
-static enum reconcile_copy classify_failure(struct inquiry *inquiry, enum dgraft_status status)
+static enum reconcile_copy classify_failure(struct reconcile_state *reconcile_state, enum dgraft_status status)
 {
-    const struct dgraft_state_machine *machine = &inquiry->applier->base->options.machine;
+    const struct dgraft_state_machine *machine = &reconcile_state->applier->base->options.machine;
     uint64_t progress;
     if (status == DGRAFT_STATUS_BUSY) {
         return COPY_FAILED;
     }
-    if (status != DGRAFT_STATUS_UNSUPPORTED || machine->extension->puts_off(machine->context, &progress)) {
+    if (status != DGRAFT_STATUS_UNSUPPORTED || machine->extension->save_later(machine->context, &progress)) {
         return COPY_BLOCKED;
     }
-    return machine->extension->is_lost(machine->context, &inquiry->cause) ? COPY_DAMAGED : COPY_FAILED;
+    return machine->extension->is_lost(machine->context, &reconcile_state->cause) ? COPY_DAMAGED : COPY_FAILED;
 }
 
-static enum reconcile_copy compare_state(struct inquiry *inquiry)
+static enum reconcile_copy compare_state(struct reconcile_state *reconcile_state)
 {
-    const struct applier *applier = inquiry->applier;
-    const enum dgraft_status status = dgraft_state_sum(&applier->base->options.machine, &inquiry->sum, &inquiry->cause);
-    if (status != DGRAFT_OK) {
-        return classify_failure(inquiry, status);
-    }
-    return dgraft_state_is_snapshot(applier->log->storage, &inquiry->sum, &inquiry->log_time_ns) ? COPY_IS_SNAPSHOT
-                                                                                                 : COPY_DIFFERS;
-}
-
-static enum reconcile_copy back_up_state(struct inquiry *inquiry, enum snapshot_trust trust)
-{
-    const struct applier *applier = inquiry->applier;
+    const struct applier *applier = reconcile_state->applier;
     const enum dgraft_status status =
-        dgraft_state_back_up(applier->base, applier->log->storage, &inquiry->sum, trust, &inquiry->cause);
-    return status == DGRAFT_OK ? COPY_MADE : classify_failure(inquiry, status);
+        dgraft_state_checksum(&applier->base->options.machine, &reconcile_state->sum, &reconcile_state->cause);
+    if (status != DGRAFT_OK) {
+        return classify_failure(reconcile_state, status);
+    }
+    return dgraft_state_is_snapshot(applier->log->storage, &reconcile_state->sum, &reconcile_state->log_time_ns)
+               ? COPY_IS_SNAPSHOT
+               : COPY_DIFFERS;
+}
+
+static enum reconcile_copy back_up_state(struct reconcile_state *reconcile_state, enum snapshot_trust trust)
+{
+    const struct applier *applier = reconcile_state->applier;
+    const enum dgraft_status status = dgraft_state_back_up(applier->base, applier->log->storage, &reconcile_state->sum,
+                                                           trust, &reconcile_state->cause);
+    return status == DGRAFT_OK ? COPY_MADE : classify_failure(reconcile_state, status);
 }
 
 /* Asks the table until it needs no further fact. A backup is durable when this returns, and so before lost.mark is. */
-static struct reconcile_decision inquire(struct inquiry *inquiry, enum snapshot_trust trust)
+static struct reconcile_decision inquire(struct reconcile_state *reconcile_state, enum snapshot_trust trust)
 {
-    const struct dgraft_state_machine *machine = &inquiry->applier->base->options.machine;
-    struct reconcile_facts *facts = &inquiry->facts;
+    const struct dgraft_state_machine *machine = &reconcile_state->applier->base->options.machine;
+    struct reconcile_facts *facts = &reconcile_state->facts;
     struct reconcile_decision decision = dgraft_reconcile_decide(facts);
     if (decision.verdict == RECONCILE_ASK_IS_EMPTY) {
         facts->contents = machine->extension->is_empty(machine->context) ? CONTENTS_EMPTY : CONTENTS_DATA;
         decision = dgraft_reconcile_decide(facts);
     }
     if (decision.verdict == RECONCILE_COMPARE) {
-        facts->copy = compare_state(inquiry);
+        facts->copy = compare_state(reconcile_state);
         decision = dgraft_reconcile_decide(facts);
     }
     if (decision.verdict == RECONCILE_BACK_UP) {
-        facts->copy = back_up_state(inquiry, trust);
+        facts->copy = back_up_state(reconcile_state, trust);
         decision = dgraft_reconcile_decide(facts);
     }
     return decision;
@@ -122,9 +124,10 @@ static void log_row(struct base *base, struct reconcile_decision decision)
                     verdicts[decision.verdict], decision.row);
 }
 
-static enum dgraft_status refuse_start(const struct inquiry *inquiry, unsigned row, struct dgraft_why *why)
+static enum dgraft_status refuse_start(const struct reconcile_state *reconcile_state, unsigned row,
+                                       struct dgraft_why *why)
 {
-    const struct dgraft_why *cause = &inquiry->cause;
+    const struct dgraft_why *cause = &reconcile_state->cause;
     if (row == 1) {
         *why = *cause;
         return cause->code;
@@ -132,14 +135,15 @@ static enum dgraft_status refuse_start(const struct inquiry *inquiry, unsigned r
     if (row == 6) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);
     }
-    if (inquiry->facts.copy == COPY_NOT_TRIED) {
+    if (reconcile_state->facts.copy == COPY_NOT_TRIED) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
     }
     return dgraft_why_set(
         why, cause->code == DGRAFT_STATUS_FULL ? cause->code : DGRAFT_STATUS_FOREIGN,
         "the state may hold data that the log and the snapshot lack, and cannot be copied (%.200s). "
         "Correct that; or move the state away, and start with an empty state%s",
-        cause->text, inquiry->facts.has_is_empty ? "" : ". A program with `is_empty` needs no copy of an empty one");
+        cause->text,
+        reconcile_state->facts.has_is_empty ? "" : ". A program with `is_empty` needs no copy of an empty one");
 }
 
 static const char *why_it_waits(const struct reconcile_facts *facts)
@@ -172,24 +176,24 @@ static enum dgraft_status clear_at_start(struct applier *applier, struct dgraft_
     return dgraft_why_set(why, DGRAFT_STATUS_IO, "the state has no `bookmark`, and the program's `clear` has failed");
 }
 
-static enum dgraft_status act_at_start(const struct inquiry *inquiry, struct reconcile_decision decision,
-                                       struct dgraft_why *why)
+static enum dgraft_status act_at_start(const struct reconcile_state *reconcile_state,
+                                       struct reconcile_decision decision, struct dgraft_why *why)
 {
-    struct applier *applier = inquiry->applier;
-    const struct reconcile_facts *facts = &inquiry->facts;
+    struct applier *applier = reconcile_state->applier;
+    const struct reconcile_facts *facts = &reconcile_state->facts;
     if (decision.verdict == RECONCILE_REFUSE) {
-        return refuse_start(inquiry, decision.row, why);
+        return refuse_start(reconcile_state, decision.row, why);
     }
     if (facts->copy == COPY_DAMAGED || (facts->copy == COPY_FAILED && facts->is_alone && facts->has_save)) {
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
                         "the state is lost or has no bookmark, and is replaced without a backup: %s",
-                        inquiry->cause.text);
+                        reconcile_state->cause.text);
     }
     if (facts->is_lost) {
-        dgraft_applier_void_bookmark(applier, inquiry->found->last.index);
+        dgraft_applier_invalidate_bookmark(applier, reconcile_state->found->last.index);
     }
     if (decision.verdict == RECONCILE_ADOPT) {
-        dgraft_applier_give_bookmark(applier, inquiry->found->snapshot.position, inquiry->log_time_ns);
+        dgraft_applier_give_bookmark(applier, reconcile_state->found->snapshot.position, reconcile_state->log_time_ns);
     } else if (decision.verdict == RECONCILE_WAIT) {
         dgraft_applier_report_loss(applier, why_it_waits(facts));
     } else if (decision.verdict == RECONCILE_REPLACE && facts->source != SOURCE_SNAPSHOT) {
@@ -198,10 +202,10 @@ static enum dgraft_status act_at_start(const struct inquiry *inquiry, struct rec
     return DGRAFT_OK;
 }
 
-static enum dgraft_status recall_marks(struct applier *applier, struct loss_marks *marks, struct dgraft_why *why)
+static enum dgraft_status recall_markers(struct applier *applier, struct loss_markers *marks, struct dgraft_why *why)
 {
     struct base *base = applier->base;
-    if (dgraft_loss_read(base->options.fs, base->place, applier->disk_id, marks, why) != DGRAFT_OK) {
+    if (dgraft_loss_read(base->options.fs, base->path, applier->disk_id, marks, why) != DGRAFT_OK) {
         return why->code;
     }
     if (marks->damaged) {
@@ -211,28 +215,28 @@ static enum dgraft_status recall_marks(struct applier *applier, struct loss_mark
                         base->options.directory);
     }
     dgraft_applier_recall_rebuilt(applier, marks->rebuilt);
-    base->beginning = marks->beginning;
+    base->initial_state = marks->initial_state;
     return DGRAFT_OK;
 }
 
 enum dgraft_status dgraft_reconcile_start(struct applier *applier, const struct dgraft_found *found,
                                           enum snapshot_trust trust, struct dgraft_why *why)
 {
-    struct inquiry inquiry = {.applier = applier, .found = found};
-    struct loss_marks marks;
+    struct reconcile_state reconcile_state = {.applier = applier, .found = found};
+    struct loss_markers marks;
     if (!dgraft_base_is_starting(applier->base) || !dgraft_machine_starts_quickly(&applier->base->options.machine)) {
         return dgraft_applier_check_bookmark(applier, found, why); /* the state is in use, or is not ours to replace */
     }
-    if (recall_marks(applier, &marks, why) != DGRAFT_OK) {
+    if (recall_markers(applier, &marks, why) != DGRAFT_OK) {
         return why->code;
     }
-    inquiry.facts = gather_facts(applier, found, &marks);
-    if (dgraft_applier_check_bookmark(applier, found, &inquiry.cause) != DGRAFT_OK) {
-        inquiry.facts.bookmark = BOOKMARK_FOREIGN;
+    reconcile_state.facts = gather_facts(applier, found, &marks);
+    if (dgraft_applier_check_bookmark(applier, found, &reconcile_state.cause) != DGRAFT_OK) {
+        reconcile_state.facts.bookmark = BOOKMARK_FOREIGN;
     }
-    const struct reconcile_decision decision = inquire(&inquiry, trust);
+    const struct reconcile_decision decision = inquire(&reconcile_state, trust);
     log_row(applier->base, decision);
-    return act_at_start(&inquiry, decision, why);
+    return act_at_start(&reconcile_state, decision, why);
 }
 
 bool dgraft_reconcile_rebuild(struct applier *applier, dgraft_index snapshot)
@@ -241,7 +245,7 @@ bool dgraft_reconcile_rebuild(struct applier *applier, dgraft_index snapshot)
     const struct reconcile_facts facts = {.source = snapshot != 0 ? SOURCE_SNAPSHOT : SOURCE_LOG,
                                           .bookmark = BOOKMARK_FITS, /* the state has been in use */
                                           .is_lost = true,
-                                          .is_unsaved = base->beginning == BEGINNING_UNSAVED,
+                                          .is_unsaved = base->initial_state == INITIAL_STATE_UNSAVED,
                                           .has_clear = base->options.machine.extension->clear != NULL};
     const struct reconcile_decision decision = dgraft_reconcile_decide(&facts);
     log_row(base, decision);

@@ -21,7 +21,7 @@
 #define SUSPECT_SUFFIX ".suspect"
 #define NAME_BYTES     64u
 
-struct summing {
+struct state_hasher {
     XXH3_state_t *hasher;
     uint64_t bytes;
 };
@@ -32,37 +32,37 @@ struct earlier_backups {
     unsigned count; /* of those with the same trust as the wanted one */
 };
 
-static bool begin_sum(struct summing *summing)
+static bool begin_sum(struct state_hasher *state_hasher)
 {
-    *summing = (struct summing){.hasher = XXH3_createState()};
-    return summing->hasher != NULL && XXH3_64bits_reset(summing->hasher) == XXH_OK;
+    *state_hasher = (struct state_hasher){.hasher = XXH3_createState()};
+    return state_hasher->hasher != NULL && XXH3_64bits_reset(state_hasher->hasher) == XXH_OK;
 }
 
 static bool add_to_sum(void *context, const uint8_t *bytes, size_t size)
 {
-    struct summing *summing = context;
-    summing->bytes += size;
-    return size == 0 || XXH3_64bits_update(summing->hasher, bytes, size) == XXH_OK;
+    struct state_hasher *state_hasher = context;
+    state_hasher->bytes += size;
+    return size == 0 || XXH3_64bits_update(state_hasher->hasher, bytes, size) == XXH_OK;
 }
 
-static struct state_sum end_sum(struct summing *summing)
+static struct state_checksum end_sum(struct state_hasher *state_hasher)
 {
-    const struct state_sum sum = {.bytes = summing->bytes, .hash = XXH3_64bits_digest(summing->hasher)};
-    (void)XXH3_freeState(summing->hasher);
+    const struct state_checksum sum = {.bytes = state_hasher->bytes, .hash = XXH3_64bits_digest(state_hasher->hasher)};
+    (void)XXH3_freeState(state_hasher->hasher);
     return sum;
 }
 
-enum dgraft_status dgraft_state_sum(const struct dgraft_state_machine *machine, struct state_sum *sum,
-                                    struct dgraft_why *why)
+enum dgraft_status dgraft_state_checksum(const struct dgraft_state_machine *machine, struct state_checksum *sum,
+                                         struct dgraft_why *why)
 {
-    struct summing summing;
+    struct state_hasher state_hasher;
     struct dgraft_snapshot_writer writer = {
-        .pass_on = add_to_sum, .context = &summing, .version = dgraft_machine_version(machine)};
-    if (!begin_sum(&summing)) {
+        .pass_on = add_to_sum, .context = &state_hasher, .version = dgraft_machine_version(machine)};
+    if (!begin_sum(&state_hasher)) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
     const bool saved = machine->snapshot != NULL && machine->snapshot(machine->context, &writer);
-    *sum = end_sum(&summing);
+    *sum = end_sum(&state_hasher);
     return saved ? DGRAFT_OK
                  : dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                                   "`save` is missing, has failed, lacks room, or was put off or cancelled");
@@ -74,24 +74,24 @@ static bool read_snapshot(void *storage, uint64_t offset, uint8_t *bytes, size_t
     return dgraft_storage_snapshot_read(storage, offset, bytes, size, &got, NULL) == DGRAFT_OK;
 }
 
-static bool snapshot_ends_with(struct dgraft_storage *storage, uint64_t offset, const struct state_sum *state)
+static bool snapshot_ends_with(struct dgraft_storage *storage, uint64_t offset, const struct state_checksum *state)
 {
     uint8_t bytes[16384];
     size_t got = 0;
-    struct summing summing;
-    if (offset + state->bytes != dgraft_storage_snapshot(storage).size || !begin_sum(&summing)) {
+    struct state_hasher state_hasher;
+    if (offset + state->bytes != dgraft_storage_snapshot(storage).size || !begin_sum(&state_hasher)) {
         return false;
     }
-    while (summing.bytes < state->bytes &&
-           dgraft_storage_snapshot_read(storage, offset + summing.bytes, bytes, sizeof bytes, &got, NULL) ==
+    while (state_hasher.bytes < state->bytes &&
+           dgraft_storage_snapshot_read(storage, offset + state_hasher.bytes, bytes, sizeof bytes, &got, NULL) ==
                DGRAFT_OK &&
            got > 0) {
-        (void)add_to_sum(&summing, bytes, got);
+        (void)add_to_sum(&state_hasher, bytes, got);
     }
-    return end_sum(&summing).hash == state->hash;
+    return end_sum(&state_hasher).hash == state->hash;
 }
 
-bool dgraft_state_is_snapshot(struct dgraft_storage *storage, const struct state_sum *sum, uint64_t *log_time_ns)
+bool dgraft_state_is_snapshot(struct dgraft_storage *storage, const struct state_checksum *sum, uint64_t *log_time_ns)
 {
     const struct dgraft_snapshot snapshot = dgraft_storage_snapshot(storage);
     struct snapshot_loader loader;
@@ -119,16 +119,17 @@ static int note_backup(void *context, const char *name)
 }
 
 /* Writes the name of a backup, and returns whether that file is whole. A kill may have preceded the sync of its name. */
-static bool find_backup(const struct base *base, const struct state_sum *sum, const char *suffix, char name[NAME_BYTES])
+static bool find_backup(const struct base *base, const struct state_checksum *sum, const char *suffix,
+                        char name[NAME_BYTES])
 {
     struct dgraft_fs *fs = base->options.fs;
     struct dgraft_inspect_summary summary;
     char path[PATH_MAX + NAME_BYTES];
     (void)snprintf(name, NAME_BYTES, DGRAFT_REPLACED_PREFIX "%" PRIu64 "-%016" PRIx64 "%s", sum->bytes, sum->hash,
                    suffix);
-    (void)snprintf(path, sizeof path, "%s/%s", base->place, name);
+    (void)snprintf(path, sizeof path, "%s/%s", base->path, name);
     return dgraft_inspect(fs, path, &(struct dgraft_inspect_visitor){.context = NULL}, &summary, NULL) == DGRAFT_OK &&
-           summary.snapshot.index != 0 && fs->ops->sync_directory(fs, base->place) == 0;
+           summary.snapshot.index != 0 && fs->ops->sync_directory(fs, base->path) == 0;
 }
 
 /* The cluster's version is unknown, and only the program's own is sure to show all of the state. */
@@ -152,7 +153,7 @@ static bool has_place(const struct base *base, struct dgraft_storage *storage, c
 {
     struct dgraft_fs *fs = base->options.fs;
     struct earlier_backups earlier = {.wanted = name, .bytes_min = bytes / 2};
-    (void)fs->ops->list(fs, base->place, note_backup, &earlier);
+    (void)fs->ops->list(fs, base->path, note_backup, &earlier);
     if (earlier.count == 0) {
         return true;
     }
@@ -161,8 +162,9 @@ static bool has_place(const struct base *base, struct dgraft_storage *storage, c
 
 /* The hash serves as the backup's cluster id. So no log continues it, and members that are restored from different ones
  * refuse each other. */
-enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage, const struct state_sum *sum,
-                                        enum snapshot_trust trust, struct dgraft_why *why)
+enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage *storage,
+                                        const struct state_checksum *sum, enum snapshot_trust trust,
+                                        struct dgraft_why *why)
 {
     char name[NAME_BYTES];
     if (!find_backup(base, sum, "", name) &&

@@ -221,7 +221,7 @@ static bool stays_in_reach(struct requests *requests, struct dgraft_change *chan
 static bool new_member_gets_all(struct requests *requests, struct dgraft_change *change,
                                 const struct dgraft_core_status *core)
 {
-    if (requests->base->beginning != BEGINNING_UNSAVED || core->compacted.index != 0 ||
+    if (requests->base->initial_state != INITIAL_STATE_UNSAVED || core->compacted.index != 0 ||
         (change->kind != DGRAFT_CHANGE_ADD_LEARNER && change->kind != DGRAFT_CHANGE_ADD_VOTER)) {
         return true;
     }

@@ -8,7 +8,7 @@
 #define STEP_BYTES UINT64_C(262144)
 
 /* Steps are never more frequent than this. */
-#define STEP_LEAST_NS NS_PER_MS
+#define STEP_MIN_NS NS_PER_MS
 
 void dgraft_scrubber_open(struct scrubber *scrubber, struct snapshotter *snapshotter)
 {
@@ -58,7 +58,7 @@ bool dgraft_scrubber_plan(struct scrubber *scrubber)
         return false;
     }
     const uint64_t pause_ns = STEP_BYTES * NS_PER_S / base->options.scrub_bytes_per_s;
-    scrubber->at_ns = base->now_ns + dgraft_max(pause_ns, STEP_LEAST_NS);
+    scrubber->at_ns = base->now_ns + dgraft_max(pause_ns, STEP_MIN_NS);
     if (!dgraft_storage_scrub_plan(scrubber->log->storage)) {
         return false;
     }

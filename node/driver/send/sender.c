@@ -19,11 +19,11 @@ enum { INCOMING_MESSAGES_MIN = 32, OUTGOING_MESSAGES_MIN = 6 };
 
 static size_t fragmented_bytes_max(const struct dgraft_driver_options *options, size_t messages_min)
 {
-    const size_t least = messages_min * message_bytes_max(&options->core);
+    const size_t min = messages_min * message_bytes_max(&options->core);
     if (options->fragmented_bytes_max == 0) {
         return (size_t)64 * 1024 * 1024;
     }
-    return dgraft_max(options->fragmented_bytes_max, least);
+    return dgraft_max(options->fragmented_bytes_max, min);
 }
 
 static enum dgraft_status open_fragments(struct sender *sender)

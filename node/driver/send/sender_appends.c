@@ -29,7 +29,7 @@ static uint64_t append_key(const struct dgraft_message *message, dgraft_index la
 }
 
 /* A SEND of entries that is being divided into frames. */
-struct packing {
+struct append_builder {
     const struct dgraft_action_send *send;
     struct dgraft_message message; /* of the next frame */
     uint64_t bytes;                /* bytes of records sent so far; 0: the next frame is the first */
@@ -49,52 +49,54 @@ struct gathered {
 };
 
 /* Prepares to send records of up to `bytes` in one frame, whatever the size of a datagram. */
-static struct packing pack_as_one(const struct sender *sender, const struct dgraft_action_send *send, size_t bytes)
+static struct append_builder pack_as_one(const struct sender *sender, const struct dgraft_action_send *send,
+                                         size_t bytes)
 {
     const size_t room = bytes < send->max_bytes ? bytes : (size_t)send->max_bytes;
-    return (struct packing){.send = send,
-                            .message = send->message,
-                            .frame_capacity = room,
-                            .send_capacity = room,
-                            .entries_max = (uint32_t)(sender->log->cache.capacity_max / SLOTS_SHARE) + 1};
+    return (struct append_builder){.send = send,
+                                   .message = send->message,
+                                   .frame_capacity = room,
+                                   .send_capacity = room,
+                                   .entries_max = (uint32_t)(sender->log->cache.capacity_max / SLOTS_SHARE) + 1};
 }
 
 /* Prepares to send records of up to `bytes` in frames that each fit into a datagram. */
-static struct packing pack_in_datagrams(const struct sender *sender, const struct dgraft_action_send *send,
-                                        size_t bytes)
+static struct append_builder pack_in_datagrams(const struct sender *sender, const struct dgraft_action_send *send,
+                                               size_t bytes)
 {
     const struct dgraft_transport *transport = sender->base->options.transport;
     const size_t datagram = dgraft_transport_peer_bytes(transport) - DGRAFT_FRAME_HEAD_MAX;
     /* A transport that can hold only a few messages needs each place. */
-    const size_t most =
+    const size_t max =
         transport->on_way_max == 0 && datagram < SENDER_FRAGMENTED_BYTES ? SENDER_FRAGMENTED_BYTES : datagram;
-    struct packing packing = pack_as_one(sender, send, dgraft_min(bytes, most));
-    packing.frame_capacity = dgraft_min(datagram, packing.send_capacity);
-    packing.entries_max = DGRAFT_FRAME_ENTRIES_MAX;
-    return packing;
+    struct append_builder append_builder = pack_as_one(sender, send, dgraft_min(bytes, max));
+    append_builder.frame_capacity = dgraft_min(datagram, append_builder.send_capacity);
+    append_builder.entries_max = DGRAFT_FRAME_ENTRIES_MAX;
+    return append_builder;
 }
 
 /* Returns whether a record fits into the frame. The first record of a SEND always does, as a datagram or in
  * fragments. */
-static bool fits(const struct packing *packing, const struct gathered *gathered, uint64_t bytes)
+static bool fits(const struct append_builder *append_builder, const struct gathered *gathered, uint64_t bytes)
 {
-    return (packing->bytes == 0 && gathered->count == 0) || gathered->bytes + bytes <= gathered->room;
+    return (append_builder->bytes == 0 && gathered->count == 0) || gathered->bytes + bytes <= gathered->room;
 }
 
-static void gather_from_cache(struct sender *sender, const struct packing *packing, struct gathered *gathered)
+static void gather_from_cache(struct sender *sender, const struct append_builder *append_builder,
+                              struct gathered *gathered)
 {
-    const dgraft_index last = packing->send->last.index;
-    dgraft_index index = packing->message.u.append.prev.index + 1;
-    while (index <= last && gathered->count < packing->entries_max) {
+    const dgraft_index last = append_builder->send->last.index;
+    dgraft_index index = append_builder->message.u.append.prev.index + 1;
+    while (index <= last && gathered->count < append_builder->entries_max) {
         const struct log_cache_slot *slot = dgraft_log_cache_at(&sender->log->cache, index);
         if (slot == NULL || slot->record == NULL ||
-            !fits(packing, gathered, dgraft_record_bytes(slot->entry.payload_bytes))) {
+            !fits(append_builder, gathered, dgraft_record_bytes(slot->entry.payload_bytes))) {
             return;
         }
-        const uint32_t places = packing->entries_max - gathered->count;
-        const struct log_cache_run most = {.count = last - index < places ? (uint32_t)(last - index) + 1 : places,
-                                           .bytes = gathered->room - gathered->bytes};
-        const struct log_cache_run run = dgraft_pieces_add_run(&sender->pieces, &sender->log->cache, index, most);
+        const uint32_t places = append_builder->entries_max - gathered->count;
+        const struct log_cache_run max = {.count = last - index < places ? (uint32_t)(last - index) + 1 : places,
+                                          .bytes = gathered->room - gathered->bytes};
+        const struct log_cache_run run = dgraft_pieces_add_run(&sender->pieces, &sender->log->cache, index, max);
         slot = dgraft_log_cache_at(&sender->log->cache, index + run.count - 1);
         if (run.count == 0 || slot == NULL) {
             return;
@@ -107,17 +109,17 @@ static void gather_from_cache(struct sender *sender, const struct packing *packi
 }
 
 /* Reads records that are no longer in the log cache, for all frames of the SEND at once. */
-static void read_back(struct sender *sender, struct packing *packing)
+static void read_back(struct sender *sender, struct append_builder *append_builder)
 {
-    dgraft_index first = packing->message.u.append.prev.index + 1;
-    dgraft_index last = dgraft_min(packing->send->last.index, sender->log->durable);
+    dgraft_index first = append_builder->message.u.append.prev.index + 1;
+    dgraft_index last = dgraft_min(append_builder->send->last.index, sender->log->durable);
     struct log_read read;
     struct dgraft_why why;
     if (first > last) {
         return;
     }
     dgraft_sender_flush_appends(sender); /* an earlier append may refer to the same buffer */
-    size_t room = packing->send_capacity;
+    size_t room = append_builder->send_capacity;
     if (!dgraft_bytes_reserve(&sender->scratch, room)) {
         room = sender->scratch.capacity;
     }
@@ -127,47 +129,48 @@ static void read_back(struct sender *sender, struct packing *packing)
     } else if (status != DGRAFT_OK) {
         dgraft_health_notice_unreadable(sender->base, first, status, &why);
     } else {
-        packing->stored = sender->scratch.bytes;
-        packing->stored_bytes = read.bytes;
+        append_builder->stored = sender->scratch.bytes;
+        append_builder->stored_bytes = read.bytes;
     }
 }
 
-static void gather_from_storage(struct sender *sender, struct packing *packing, struct gathered *gathered)
+static void gather_from_storage(struct sender *sender, struct append_builder *append_builder, struct gathered *gathered)
 {
-    if (packing->bytes == 0) {
-        read_back(sender, packing);
+    if (append_builder->bytes == 0) {
+        read_back(sender, append_builder);
     }
     struct dgraft_record record;
-    while (gathered->bytes < packing->stored_bytes && gathered->count < packing->entries_max &&
-           dgraft_record_decode_header(packing->stored + gathered->bytes, packing->stored_bytes - gathered->bytes,
-                                       &record) == DGRAFT_ACCEPT) {
+    while (gathered->bytes < append_builder->stored_bytes && gathered->count < append_builder->entries_max &&
+           dgraft_record_decode_header(append_builder->stored + gathered->bytes,
+                                       append_builder->stored_bytes - gathered->bytes, &record) == DGRAFT_ACCEPT) {
         const uint64_t bytes = dgraft_record_bytes(record.entry.payload_bytes);
-        if (!fits(packing, gathered, bytes)) {
+        if (!fits(append_builder, gathered, bytes)) {
             break;
         }
         gathered->count++;
         gathered->bytes += bytes;
         gathered->last_term = record.entry.term;
     }
-    if (gathered->count == 0 || !dgraft_pieces_add(&sender->pieces, packing->stored, gathered->bytes)) {
+    if (gathered->count == 0 || !dgraft_pieces_add(&sender->pieces, append_builder->stored, gathered->bytes)) {
         gathered->count = 0;
         return;
     }
-    packing->stored += gathered->bytes;
-    packing->stored_bytes -= gathered->bytes;
+    append_builder->stored += gathered->bytes;
+    append_builder->stored_bytes -= gathered->bytes;
 }
 
 /* Returns whether the first and the last entry still have the terms that the core named: the log may have been
  * overwritten since. */
-static bool ends_hold(const struct sender *sender, const struct packing *packing, const struct gathered *gathered)
+static bool ends_hold(const struct sender *sender, const struct append_builder *append_builder,
+                      const struct gathered *gathered)
 {
-    struct dgraft_position prev = packing->message.u.append.prev;
-    const struct dgraft_position last = packing->send->last;
+    struct dgraft_position prev = append_builder->message.u.append.prev;
+    const struct dgraft_position last = append_builder->send->last;
     const struct log_cache_slot *slot = dgraft_log_cache_at(&sender->log->cache, prev.index);
     if (slot != NULL && slot->entry.term != prev.term) {
         return false;
     }
-    if (slot == NULL && prev.index > 0 && packing->bytes == 0 &&
+    if (slot == NULL && prev.index > 0 && append_builder->bytes == 0 &&
         dgraft_storage_term_at(sender->log->storage, prev.index) != prev.term) {
         return false;
     }
@@ -178,53 +181,54 @@ static bool ends_hold(const struct sender *sender, const struct packing *packing
 }
 
 /* Gathers the records of the next frame after the place for its head. Returns false if there is nothing to send. */
-static bool gather(struct sender *sender, struct packing *packing, struct gathered *gathered)
+static bool gather(struct sender *sender, struct append_builder *append_builder, struct gathered *gathered)
 {
     struct pieces *pieces = &sender->pieces;
     pieces->items[0] = (struct iovec){.iov_base = sender->heads, .iov_len = 0};
     pieces->count = 1;
-    *gathered = (struct gathered){.room = packing->frame_capacity};
-    if (packing->stored_bytes == 0) {
-        gather_from_cache(sender, packing, gathered);
+    *gathered = (struct gathered){.room = append_builder->frame_capacity};
+    if (append_builder->stored_bytes == 0) {
+        gather_from_cache(sender, append_builder, gathered);
     }
     if (gathered->count == 0) {
         pieces->count = 1;
-        gather_from_storage(sender, packing, gathered);
+        gather_from_storage(sender, append_builder, gathered);
     }
     /* Not earlier, because reading records may have flushed. */
     if (sender->heads_count == SENDER_HEADS_MAX) {
         dgraft_sender_flush(sender);
     }
     pieces->items[0].iov_base = sender->heads[sender->heads_count];
-    return gathered->count > 0 && ends_hold(sender, packing, gathered);
+    return gathered->count > 0 && ends_hold(sender, append_builder, gathered);
 }
 
 /* Sends entries to some receivers of a SEND, and tells the core. Returns those that were sent any. */
-static dgraft_node_set send_entries(struct sender *sender, dgraft_node_set receivers, struct packing packing)
+static dgraft_node_set send_entries(struct sender *sender, dgraft_node_set receivers,
+                                    struct append_builder append_builder)
 {
-    const struct dgraft_action_send *send = packing.send;
-    struct dgraft_append *append = &packing.message.u.append;
+    const struct dgraft_action_send *send = append_builder.send;
+    struct dgraft_append *append = &append_builder.message.u.append;
     struct gathered gathered;
     struct flow_sent newest = {.prev = append->prev};
     const struct dgraft_outgoing frame = {
         .to = receivers, .class_ = DGRAFT_SEND_ONE_WAY, .life = DGRAFT_PIECES_UNTIL_FLUSH};
     dgraft_node_set taken = 0;
     bool more = receivers != 0;
-    while (more && gather(sender, &packing, &gathered)) {
+    while (more && gather(sender, &append_builder, &gathered)) {
         append->count = gathered.count;
         const dgraft_index last = append->prev.index + gathered.count;
-        const struct frame_sent sent =
-            dgraft_sender_send_pieces(sender, &packing.message, frame, append_key(&packing.message, last));
+        const struct frame_sent sent = dgraft_sender_send_pieces(sender, &append_builder.message, frame,
+                                                                 append_key(&append_builder.message, last));
         taken = sent.taken;
         sender->heads_count += sent.fragmented ? 0 : 1;
-        packing.bytes += gathered.bytes;
+        append_builder.bytes += gathered.bytes;
         newest.fragmented = sent.fragmented;
         append->prev = (struct dgraft_position){.index = last, .term = gathered.last_term};
         more = !sent.fragmented && last < send->last.index &&
-               packing.bytes + packing.frame_capacity <= packing.send_capacity;
+               append_builder.bytes + append_builder.frame_capacity <= append_builder.send_capacity;
     }
     newest.last = append->prev.index;
-    newest.bytes = packing.bytes;
+    newest.bytes = append_builder.bytes;
     dgraft_sender_flow_sent(sender, taken, &newest);
     report_sent(sender, send, taken, newest.last, newest.bytes);
     return taken;

@@ -54,7 +54,7 @@ uint64_t dgraft_sender_flow_completed(const struct sender *sender, dgraft_node_i
                : 0;
 }
 
-static void forget_flights(struct sender_flow *flow, dgraft_node_id id)
+static void forget_inflights(struct sender_flow *flow, dgraft_node_id id)
 {
     flow->peers[id].count = 0;
     flow->peers[id].in_flight_bytes = 0;
@@ -69,7 +69,7 @@ void dgraft_sender_flow_cancel(struct sender *sender, dgraft_node_id id)
     if (peer->count > 0 && peer->newest.fragmented && transport->ops->peer_address(transport, id, &address)) {
         dgraft_fragments_cancel(sender->fragments, &address);
     }
-    forget_flights(&sender->flow, id);
+    forget_inflights(&sender->flow, id);
 }
 
 static void be_cautious(struct peer_flow *peer, uint64_t bytes)
@@ -87,7 +87,7 @@ void dgraft_sender_flow_begin(struct sender *sender, const struct dgraft_action_
         struct peer_flow *peer = &flow->peers[id];
         if (peer->term != send->message.term) {
             *peer = (struct peer_flow){.term = send->message.term};
-            forget_flights(flow, id);
+            forget_inflights(flow, id);
         }
         if (round > peer->round && peer->timed_round == 0 && send->last.index <= send->message.u.append.prev.index) {
             peer->timed_round = round;
@@ -140,8 +140,8 @@ static size_t backlog_frame_bytes(const struct sender *sender, const struct peer
 {
     const uint64_t rate = dgraft_delivery_rate(&peer->delivery);
     const size_t accepted = sender->base->options.core.entry_bytes_max;
-    const size_t most = dgraft_min(accepted, BACKLOG_BYTES_MAX);
-    const size_t bytes = rate < most ? (size_t)rate : most;
+    const size_t max = dgraft_min(accepted, BACKLOG_BYTES_MAX);
+    const size_t bytes = rate < max ? (size_t)rate : max;
     return dgraft_max(bytes, SENDER_FRAGMENTED_BYTES);
 }
 
@@ -195,12 +195,12 @@ void dgraft_sender_flow_sent(struct sender *sender, dgraft_node_set receivers, c
     sender->flow.busy |= receivers;
     for (dgraft_node_set left = receivers; left != 0; left &= left - 1) {
         struct peer_flow *peer = &sender->flow.peers[dgraft_node_set_first(left)];
-        if (peer->count < FLIGHTS_MAX) {
-            peer->flights[(peer->first + peer->count++) % FLIGHTS_MAX].bytes = 0;
+        if (peer->count < INFLIGHT_MAX) {
+            peer->inflights[(peer->first + peer->count++) % INFLIGHT_MAX].bytes = 0;
         }
-        struct flight *flight = &peer->flights[(peer->first + peer->count - 1) % FLIGHTS_MAX];
-        flight->last = sent->last;
-        flight->bytes += sent->bytes;
+        struct inflight *inflight = &peer->inflights[(peer->first + peer->count - 1) % INFLIGHT_MAX];
+        inflight->last = sent->last;
+        inflight->bytes += sent->bytes;
         peer->in_flight_bytes += sent->bytes;
         peer->newest = *sent;
         peer->overtaken = overtaken;
@@ -209,12 +209,12 @@ void dgraft_sender_flow_sent(struct sender *sender, dgraft_node_set receivers, c
 
 static void end_round_trip(struct peer_flow *peer, dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns trip_ns = now_ns - peer->timed_ns + 1;
+    const dgraft_time_ns rtt_ns = now_ns - peer->timed_ns + 1;
     const dgraft_time_ns base_ns = peer->delivery.base_ns;
-    if (base_ns == 0 || trip_ns < base_ns) {
-        peer->delivery.base_ns = trip_ns;
+    if (base_ns == 0 || rtt_ns < base_ns) {
+        peer->delivery.base_ns = rtt_ns;
     } else if (peer->timed_alone) { /* the path may have become longer, or the peer was busy for a moment */
-        peer->delivery.base_ns += dgraft_min(trip_ns - base_ns, base_ns) / 4;
+        peer->delivery.base_ns += dgraft_min(rtt_ns - base_ns, base_ns) / 4;
     }
     peer->timed_round = 0;
 }
@@ -234,9 +234,9 @@ void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_
         }
         end_round_trip(peer, sender->base->now_ns);
     }
-    for (; peer->count > 0 && peer->flights[peer->first].last <= ack->match; peer->count--) {
-        bytes += peer->flights[peer->first].bytes;
-        peer->first = (peer->first + 1) % FLIGHTS_MAX;
+    for (; peer->count > 0 && peer->inflights[peer->first].last <= ack->match; peer->count--) {
+        bytes += peer->inflights[peer->first].bytes;
+        peer->first = (peer->first + 1) % INFLIGHT_MAX;
     }
     if (bytes == 0) {
         return;
@@ -246,7 +246,7 @@ void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_
     peer->caution_bytes -= dgraft_min(bytes, peer->caution_bytes);
     dgraft_delivery_add(&peer->delivery, sender->base->now_ns, bytes);
     if (peer->count == 0) {
-        forget_flights(&sender->flow, message->from);
+        forget_inflights(&sender->flow, message->from);
         /* A link that lost fragments would lose a burst of datagrams, too. */
         if (peer->newest.fragmented && fragments_lost(sender) > peer->overtaken) {
             be_cautious(peer, bytes);

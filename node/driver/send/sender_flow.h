@@ -11,7 +11,7 @@
 
 #include <dgraft/driver.h>
 
-#define FLIGHTS_MAX 32u
+#define INFLIGHT_MAX 32u
 
 struct sender;
 
@@ -32,15 +32,15 @@ struct flow_sent {
 };
 
 /* Entries in flight, up to `last`. */
-struct flight {
+struct inflight {
     dgraft_index last;
     uint64_t bytes;
 };
 
 struct peer_flow {
     struct dgraft_delivery delivery;
-    dgraft_term term;                   /* of the leadership that the other fields are about */
-    struct flight flights[FLIGHTS_MAX]; /* a ring; if it is full, the newest one grows */
+    dgraft_term term;                        /* of the leadership that the other fields are about */
+    struct inflight inflights[INFLIGHT_MAX]; /* a ring; if it is full, the newest one grows */
     uint32_t first;
     uint32_t count;
     uint64_t in_flight_bytes;

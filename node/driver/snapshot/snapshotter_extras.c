@@ -9,12 +9,12 @@
 #include "snapshotter_parts.h"
 
 /* Enough for two commits on a slow disk, and well below the time that `save` and backups wait by default. */
-#define ROOM_WAIT_NS (3 * NS_PER_S)
+#define SLOT_WAIT_NS (3 * NS_PER_S)
 
-bool dgraft_extras_lack_room(const struct snapshotter *snapshotter)
+bool dgraft_extras_lack_slot(const struct snapshotter *snapshotter)
 {
     const struct applier *applier = snapshotter->applier;
-    return !dgraft_sessions_have_room(&applier->sessions) &&
+    return !dgraft_sessions_have_slot(&applier->sessions) &&
            (applier->sessions.removed != 0 || dgraft_applier_saves_digest(applier));
 }
 
@@ -31,27 +31,27 @@ bool dgraft_extras_will_follow(const struct snapshotter *snapshotter)
            dgraft_forwarder_can_close(snapshotter->applier->forwarder);
 }
 
-bool dgraft_extras_make_room(struct snapshotter *snapshotter)
+bool dgraft_extras_free_slot(struct snapshotter *snapshotter)
 {
     struct forwarder *forwarder = snapshotter->applier->forwarder;
     if (!dgraft_forwarder_can_close(forwarder)) {
         return false;
     }
-    dgraft_forwarder_make_room(forwarder);
-    dgraft_applier_keep_room(snapshotter->applier);
+    dgraft_forwarder_free_slot(forwarder);
+    dgraft_applier_keep_slot(snapshotter->applier);
     return true;
 }
 
-bool dgraft_extras_await_room(struct snapshotter *snapshotter)
+bool dgraft_extras_await_slot(struct snapshotter *snapshotter)
 {
     struct snapshot_making *making = &snapshotter->making;
-    if (!dgraft_extras_make_room(snapshotter)) {
+    if (!dgraft_extras_free_slot(snapshotter)) {
         return false;
     }
-    if (making->room_until_ns == 0) {
-        making->room_until_ns = snapshotter->base->now_ns + ROOM_WAIT_NS;
+    if (making->slot_until_ns == 0) {
+        making->slot_until_ns = snapshotter->base->now_ns + SLOT_WAIT_NS;
     }
-    return snapshotter->base->now_ns < making->room_until_ns;
+    return snapshotter->base->now_ns < making->slot_until_ns;
 }
 
 /* Returns those of some former or present members that a snapshot names neither as members nor as removed. */
@@ -132,7 +132,7 @@ enum dgraft_status dgraft_extras_load(struct snapshotter *snapshotter, struct sn
     const struct dgraft_driver_options *options = &snapshotter->base->options;
     struct snapshot_extras extras;
     const enum dgraft_status status =
-        dgraft_extras_read(options->fs, snapshotter->base->place, snapshotter->applier->disk_id, &extras, why);
+        dgraft_extras_read(options->fs, snapshotter->base->path, snapshotter->applier->disk_id, &extras, why);
     dgraft_extras_add(snapshotter, loader, &extras);
     return status;
 }

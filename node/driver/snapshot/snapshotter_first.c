@@ -15,16 +15,16 @@ static bool is_alone(const struct snapshotter *snapshotter, const struct dgraft_
     return members->count == 1 && members->items[0].id == found->identity.node;
 }
 
-static void mark_beginning(struct base *base, enum state_beginning beginning)
+static void mark_initial_state(struct base *base, enum initial_state initial_state)
 {
     struct dgraft_why why;
-    base->beginning = beginning;
-    if (dgraft_beginning_mark(base->options.fs, base->place, beginning, &why) != DGRAFT_OK) {
+    base->initial_state = initial_state;
+    if (dgraft_initial_state_mark(base->options.fs, base->path, initial_state, &why) != DGRAFT_OK) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "%s", why.text);
     }
 }
 
-static bool needs_beginning(const struct snapshotter *snapshotter, const struct dgraft_found *found)
+static bool needs_initial_state(const struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     const struct base *base = snapshotter->base;
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
@@ -34,7 +34,7 @@ static bool needs_beginning(const struct snapshotter *snapshotter, const struct 
     if (found->snapshot.position.index != 0) {
         return false; /* the snapshot has any earlier data */
     }
-    return base->beginning == BEGINNING_UNKNOWN && !snapshotter->applier->state_lost;
+    return base->initial_state == INITIAL_STATE_UNKNOWN && !snapshotter->applier->state_lost;
 }
 
 /* Decides whether the state had data before the log. The first row that fits counts.
@@ -44,14 +44,14 @@ static bool needs_beginning(const struct snapshotter *snapshotter, const struct 
  *   `is_empty` has vouched for the state     EMPTY, which the applier marks later
  *   otherwise                                UNSAVED
  *
- * A start without a bookmark has asked `is_empty`, or cleared the state. If the beginning cannot be marked, the next
+ * A start without a bookmark has asked `is_empty`, or cleared the state. If the initial state cannot be marked, the next
  * start assumes data, unless the state is lost by then. */
-void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const struct dgraft_found *found)
+void dgraft_snapshotter_mark_initial_state(struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     struct base *base = snapshotter->base;
     struct applier *applier = snapshotter->applier;
     const struct dgraft_machine_extension *extension = base->options.machine.extension;
-    if (!needs_beginning(snapshotter, found)) {
+    if (!needs_initial_state(snapshotter, found)) {
         return;
     }
     const bool has_bookmark = applier->bookmark.position.index != 0;
@@ -60,30 +60,30 @@ void dgraft_snapshotter_mark_beginning(struct snapshotter *snapshotter, const st
     const bool is_rebuilt_from_log = !has_bookmark && (has_command || applier->stored.unconfirmed);
     if (!is_alone(snapshotter, found)) {
         if (is_vouched_for) {
-            mark_beginning(base, BEGINNING_EMPTY);
+            mark_initial_state(base, INITIAL_STATE_EMPTY);
         }
     } else if (is_rebuilt_from_log) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
                         "the state is built from the log alone, and so lacks any data from before its first start");
-        mark_beginning(base, BEGINNING_EMPTY);
+        mark_initial_state(base, INITIAL_STATE_EMPTY);
     } else if (is_vouched_for) {
-        base->beginning = BEGINNING_EMPTY;
-        dgraft_applier_defer_empty_mark(applier);
+        base->initial_state = INITIAL_STATE_EMPTY;
+        dgraft_applier_defer_empty_marker(applier);
     } else {
-        mark_beginning(base, BEGINNING_UNSAVED);
+        mark_initial_state(base, INITIAL_STATE_UNSAVED);
     }
 }
 
 bool dgraft_first_is_missing(const struct snapshotter *snapshotter)
 {
-    return snapshotter->base->beginning == BEGINNING_UNSAVED &&
+    return snapshotter->base->initial_state == INITIAL_STATE_UNSAVED &&
            dgraft_storage_snapshot(snapshotter->log->storage).position.index == 0;
 }
 
 /* After one attempt, snapshotter_retry.c decides. */
 bool dgraft_first_is_due(const struct snapshotter *snapshotter)
 {
-    return snapshotter->base->beginning == BEGINNING_UNSAVED && snapshotter->making.tried == 0 &&
+    return snapshotter->base->initial_state == INITIAL_STATE_UNSAVED && snapshotter->making.begun_index == 0 &&
            dgraft_machine_saves(&snapshotter->base->options.machine);
 }
 
@@ -92,11 +92,11 @@ bool dgraft_first_is_due(const struct snapshotter *snapshotter)
 dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    const enum state_beginning beginning = snapshotter->base->beginning;
-    if (beginning == BEGINNING_UNSAVED) {
+    const enum initial_state initial_state = snapshotter->base->initial_state;
+    if (initial_state == INITIAL_STATE_UNSAVED) {
         return 1; /* the log is not the whole history, so a new member needs the snapshot */
     }
-    if (!dgraft_machine_starts_quickly(machine) || beginning == BEGINNING_EMPTY) {
+    if (!dgraft_machine_starts_quickly(machine) || initial_state == INITIAL_STATE_EMPTY) {
         return 0; /* the state began empty */
     }
     const bool may_have_had_data = machine->extension->is_empty == NULL || machine->extension->may_predate_log;

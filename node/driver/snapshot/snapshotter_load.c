@@ -9,7 +9,7 @@ void dgraft_snapshotter_end_saves(struct snapshotter *snapshotter)
 {
     if (snapshotter->making.saving != NULL ||
         (snapshotter->backups.stream.saving != NULL && dgraft_machine_freezes(&snapshotter->base->options.machine))) {
-        dgraft_snapshotter_drop_made(snapshotter);
+        dgraft_snapshotter_drop_buffer(snapshotter);
     }
 }
 
@@ -18,7 +18,7 @@ enum loader_step dgraft_snapshotter_restore(struct snapshotter *snapshotter, str
     dgraft_snapshotter_end_saves(snapshotter);
     const enum loader_step step = dgraft_applier_restore(snapshotter->applier, loader);
     if (step == LOADER_DONE) {
-        snapshotter->making.tried = loader->snapshot.position.index;
+        snapshotter->making.begun_index = loader->snapshot.position.index;
     }
     return step;
 }
@@ -41,9 +41,9 @@ struct loader_source dgraft_snapshotter_source(struct snapshotter *snapshotter)
 static void follow_quick_start(struct snapshotter *snapshotter, const struct snapshot_loader *loader)
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
-    const uint64_t sum = dgraft_snapshot_members_sum(loader->state.members_index, &loader->state.members);
+    const uint64_t sum = dgraft_snapshot_members_checksum(loader->state.members_index, &loader->state.members);
     struct dgraft_why why;
-    if (dgraft_marker_save_hash(options->fs, snapshotter->base->place, MARKER_MEMBERS, snapshotter->applier->disk_id,
+    if (dgraft_marker_save_hash(options->fs, snapshotter->base->path, MARKER_MEMBERS, snapshotter->applier->disk_id,
                                 sum, &why) != DGRAFT_OK) {
         dgraft_base_log(snapshotter->base, DGRAFT_LOG_INFO, "the next start reads all of the snapshot: %s", why.text);
     }
@@ -148,7 +148,7 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
         dgraft_applier_reset(snapshotter->applier);
     } else if (snapshotter->applier->state_lost) {
         dgraft_applier_clear(snapshotter->applier);
-        snapshotter->making.tried = 0;
+        snapshotter->making.begun_index = 0;
     }
     const bool is_newer = found->snapshot.position.index > snapshotter->applier->applied;
     const bool begins = is_newer || snapshotter->applier->applied == 0;

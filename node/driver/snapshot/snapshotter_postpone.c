@@ -7,19 +7,19 @@
 #include "snapshotter_parts.h"
 
 /* After a snapshot, the next one waits at most this many times as long as that one took. */
-#define REST_TIMES 7u
+#define POSTPONE_TIMES 7u
 
 /* The most log that may follow a snapshot, and the least free space, as multiples of the snapshot's size. */
 #define LOG_TIMES  4u
 #define FREE_TIMES 8u
 
 /* How often the free space is checked. */
-#define LOOK_EVERY_NS (100 * NS_PER_MS)
+#define CHECK_INTERVAL_NS (100 * NS_PER_MS)
 
-void dgraft_snapshotter_rest(struct snapshotter *snapshotter, dgraft_time_ns begun_ns)
+void dgraft_snapshotter_postpone_next(struct snapshotter *snapshotter, dgraft_time_ns begun_ns)
 {
     snapshotter->postponing = (struct snapshot_postponing){
-        .until_ns = snapshotter->base->now_ns + REST_TIMES * (snapshotter->base->now_ns - begun_ns)};
+        .until_ns = snapshotter->base->now_ns + POSTPONE_TIMES * (snapshotter->base->now_ns - begun_ns)};
 }
 
 bool dgraft_snapshotter_postpones(struct snapshotter *snapshotter, uint64_t log_bytes)
@@ -30,12 +30,12 @@ bool dgraft_snapshotter_postpones(struct snapshotter *snapshotter, uint64_t log_
     if (base->now_ns >= postponing->until_ns || log_bytes / LOG_TIMES >= size || base->health.reported_full) {
         return false;
     }
-    if (base->now_ns >= postponing->look_at_ns) {
+    if (base->now_ns >= postponing->next_check_ns) {
         if (dgraft_storage_free_bytes(snapshotter->log->storage) / FREE_TIMES < size) {
             *postponing = (struct snapshot_postponing){0};
             return false;
         }
-        postponing->look_at_ns = base->now_ns + LOOK_EVERY_NS;
+        postponing->next_check_ns = base->now_ns + CHECK_INTERVAL_NS;
     }
     return true;
 }

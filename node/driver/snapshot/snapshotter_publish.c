@@ -5,32 +5,32 @@
 static enum dgraft_status save_fingerprint(const struct snapshotter *snapshotter, struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
-    return dgraft_marker_save_hash(options->fs, snapshotter->base->place, MARKER_CLUSTER, snapshotter->applier->disk_id,
-                                   snapshotter->marks.fingerprint, why);
+    return dgraft_marker_save_hash(options->fs, snapshotter->base->path, MARKER_CLUSTER, snapshotter->applier->disk_id,
+                                   snapshotter->markers.fingerprint, why);
 }
 
 void dgraft_snapshotter_prepare_publish(struct snapshotter *snapshotter, const struct snapshot_extras *extras,
-                                        uint64_t members_sum)
+                                        uint64_t members_checksum)
 {
     const bool starts_quickly = dgraft_machine_starts_quickly(&snapshotter->base->options.machine);
-    snapshotter->marks = (struct snapshot_marks){.extras = *extras,
-                                                 .fingerprint = dgraft_peers_fingerprint(snapshotter->peers),
-                                                 .members_sum = starts_quickly ? members_sum : 0};
+    snapshotter->markers = (struct snapshot_markers){.extras = *extras,
+                                                     .fingerprint = dgraft_peers_fingerprint(snapshotter->peers),
+                                                     .members_checksum = starts_quickly ? members_checksum : 0};
 }
 
 enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, enum dgraft_snapshot_draft which,
                                               struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
-    const struct snapshot_marks *marks = &snapshotter->marks;
+    const struct snapshot_markers *marks = &snapshotter->markers;
     const uint64_t disk_id = snapshotter->applier->disk_id;
     enum dgraft_status status = save_fingerprint(snapshotter, why);
     if (status == DGRAFT_OK) {
-        status = dgraft_marker_save_hash(options->fs, snapshotter->base->place, MARKER_MEMBERS, disk_id,
-                                         marks->members_sum, why);
+        status = dgraft_marker_save_hash(options->fs, snapshotter->base->path, MARKER_MEMBERS, disk_id,
+                                         marks->members_checksum, why);
     }
     if (status == DGRAFT_OK && has_extras(&marks->extras)) {
-        status = dgraft_extras_write(options->fs, snapshotter->base->place, disk_id, &marks->extras, why);
+        status = dgraft_extras_write(options->fs, snapshotter->base->path, disk_id, &marks->extras, why);
     }
     if (status == DGRAFT_OK) {
         status = dgraft_quarantine_mark_draft(snapshotter->quarantine, why);
@@ -52,7 +52,7 @@ void dgraft_snapshotter_adopt(struct snapshotter *snapshotter, enum dgraft_snaps
     if (which == DGRAFT_SNAPSHOT_OWN || dgraft_quarantine_newest(snapshotter->quarantine) > replaced) {
         dgraft_quarantine_end_publish(snapshotter->quarantine, replaced);
         dgraft_retry_note_stored(snapshotter);
-        dgraft_snapshotter_trust(snapshotter);
+        dgraft_snapshotter_reset_verify(snapshotter);
     }
 }
 
@@ -70,7 +70,7 @@ bool dgraft_snapshotter_plan_fingerprint(struct snapshotter *snapshotter)
         return false;
     }
     snapshotter->marked = fingerprint;
-    snapshotter->marks = (struct snapshot_marks){.fingerprint = fingerprint};
+    snapshotter->markers = (struct snapshot_markers){.fingerprint = fingerprint};
     dgraft_jobs_plan(snapshotter->jobs, &fingerprint_job, snapshotter);
     return true;
 }

@@ -45,7 +45,7 @@ static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft
         return true; /* the snapshot may be damaged */
     }
     return snapshot->position.index >
-           applier->to; /* one that was received may be ahead of what the core has handed out */
+           applier->apply_limit; /* one that was received may be ahead of what the core has handed out */
 }
 
 void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
@@ -61,11 +61,11 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
     if (applier->rebuild.stage != REBUILD_WAITS || !dgraft_jobs_idle(snapshotter->jobs)) {
         return;
     }
-    dgraft_snapshotter_drop_made(snapshotter);
+    dgraft_snapshotter_drop_buffer(snapshotter);
     if (must_wait(snapshotter, &snapshot)) {
         return;
     }
-    snapshotter->making.tried = snapshot.position.index;
+    snapshotter->making.begun_index = snapshot.position.index;
     dgraft_health_note_save(snapshotter->base, true);
     if (snapshot.position.index != 0 && !snapshotter->rebuild_verified) {
         snapshotter->rebuild_verified = snapshotter->unverified = true;

@@ -27,16 +27,16 @@ static enum dgraft_status store_slices(struct save_call *call)
 {
     struct snapshotter *snapshotter = call->snapshotter;
     struct snapshot_making *making = &snapshotter->making;
-    const size_t rest = making->made.size % SNAPSHOT_SLICE_BYTES;
-    const size_t size = making->made.size - rest;
+    const size_t rest = making->buffer.size % SNAPSHOT_SLICE_BYTES;
+    const size_t size = making->buffer.size - rest;
     enum dgraft_status status = call->has_file ? DGRAFT_OK : begin_file(call);
     call->has_file = true;
     if (status == DGRAFT_OK) {
         status = dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, making->written,
-                                               making->made.bytes, size, &call->written->why);
+                                               making->buffer.bytes, size, &call->written->why);
     }
-    memmove(making->made.bytes, making->made.bytes + size, rest);
-    making->made.size = rest;
+    memmove(making->buffer.bytes, making->buffer.bytes + size, rest);
+    making->buffer.size = rest;
     making->written += size;
     return status;
 }
@@ -44,7 +44,7 @@ static enum dgraft_status store_slices(struct save_call *call)
 static bool is_abandoned(const struct save_call *call)
 {
     const struct snapshotter *snapshotter = call->snapshotter;
-    return call->written->status != DGRAFT_OK || snapshotter->making.made.failed ||
+    return call->written->status != DGRAFT_OK || snapshotter->making.buffer.failed ||
            atomic_load(&snapshotter->making.stopped);
 }
 
@@ -52,7 +52,7 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
 {
     struct save_call *call = context;
     struct snapshotter *snapshotter = call->snapshotter;
-    struct dgraft_snapshot_writer *buffer = &snapshotter->making.made;
+    struct dgraft_snapshot_writer *buffer = &snapshotter->making.buffer;
     while (size > 0) {
         dgraft_applier_note_progress(snapshotter->applier);
         if (is_abandoned(call)) {

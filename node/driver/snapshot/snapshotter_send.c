@@ -43,10 +43,10 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     }
     dgraft_sender_flow_cancel(snapshotter->sender, dgraft_node_set_first(send->receivers));
     watch_receivers(snapshotter, send->receivers, chunk->offset, chunk->bytes);
-    atomic_store(&snapshotter->base->health.turn_reads, true);
+    atomic_store(&snapshotter->base->health.turn_waits_for_disk, true);
     const enum dgraft_status status =
         dgraft_storage_snapshot_read(storage, chunk->offset, snapshotter->chunk.bytes, chunk->bytes, &got, &why);
-    atomic_store(&snapshotter->base->health.turn_reads, false);
+    atomic_store(&snapshotter->base->health.turn_waits_for_disk, false);
     if (status != DGRAFT_OK || got != chunk->bytes) {
         snapshotter->unverified = true;
         return;

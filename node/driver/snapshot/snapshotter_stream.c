@@ -50,7 +50,7 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter, struct s
     const struct peers_members *members = &snapshotter->peers->members;
     struct dgraft_core_status core;
     if (applier->state_lost || dgraft_applier_rebuilds(applier) || dgraft_applier_machine_ahead(applier) ||
-        dgraft_applier_is_stalled(applier) || members->applied_index == 0) {
+        dgraft_applier_has_unstored_batch(applier) || members->applied_index == 0) {
         return "it has no complete state in memory";
     }
     /* A log that could not be opened again no longer knows the entry's term. A restore does not depend on it. */

@@ -2,9 +2,9 @@
 #include "shortage.h"
 #include "snapshotter_parts.h"
 
-#define VERIFY_AGAIN_NS NS_PER_S
+#define VERIFY_RETRY_NS NS_PER_S
 
-void dgraft_snapshotter_trust(struct snapshotter *snapshotter)
+void dgraft_snapshotter_reset_verify(struct snapshotter *snapshotter)
 {
     snapshotter->making.replace = false;
     snapshotter->unverified = false;
@@ -40,7 +40,7 @@ static bool finish_part(void *owner, const struct job_result *result, struct dgr
     struct snapshotter *snapshotter = owner;
     (void)event;
     if (result->status != DGRAFT_OK && dgraft_why_is_shortage(&result->why)) {
-        snapshotter->verify_again_ns = snapshotter->base->now_ns + VERIFY_AGAIN_NS;
+        snapshotter->verify_retry_ns = snapshotter->base->now_ns + VERIFY_RETRY_NS;
     } else if (result->status == DGRAFT_STATUS_DAMAGED || result->status == DGRAFT_STATUS_IO) {
         dgraft_snapshotter_replace(snapshotter, &result->why);
     } else if (result->status != DGRAFT_OK || result->complete) {
@@ -56,7 +56,7 @@ bool dgraft_snapshotter_plan_verify(struct snapshotter *snapshotter)
         snapshotter->verify_at_ns = 0;
         snapshotter->unverified = true;
     }
-    if (!snapshotter->unverified || snapshotter->base->now_ns < snapshotter->verify_again_ns) {
+    if (!snapshotter->unverified || snapshotter->base->now_ns < snapshotter->verify_retry_ns) {
         return false;
     }
     dgraft_jobs_plan(snapshotter->jobs, &verify_job, snapshotter);

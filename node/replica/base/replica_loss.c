@@ -1,33 +1,33 @@
 /* Remembers that the program has reported its state as lost (replica_state.h). A stored state still has its bookmark, so
- * a marker file tells the next start. The driver decides when that is removed (quarantine_marks.c). */
+ * a marker file tells the next start. The driver decides when that is removed (quarantine_markers.c). */
 #include "marker_files.h"
 #include "replica_state.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-bool dgraft_replica_place_mark(struct dgraft_replica *replica, struct dgraft_fs *fs, const char *directory)
+bool dgraft_replica_locate_marker(struct dgraft_replica *replica, struct dgraft_fs *fs, const char *directory)
 {
     char place[PATH_MAX];
     static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
     const void *bookmark = replica->program.bookmark;
-    dgraft_marker_place(fs, directory, place);
-    replica->mark = (struct replica_mark){.fs = replica->program.commit != NULL ? fs : NULL,
-                                          .place = strdup(place),
-                                          .applies = bookmark != NULL && memcmp(bookmark, none, sizeof none) != 0,
-                                          .lock = PTHREAD_MUTEX_INITIALIZER};
-    return replica->mark.place != NULL;
+    dgraft_marker_path(fs, directory, place);
+    replica->marker = (struct replica_marker){.fs = replica->program.commit != NULL ? fs : NULL,
+                                              .path = strdup(place),
+                                              .applies = bookmark != NULL && memcmp(bookmark, none, sizeof none) != 0,
+                                              .lock = PTHREAD_MUTEX_INITIALIZER};
+    return replica->marker.path != NULL;
 }
 
 void dgraft_replica_distrust(void *context)
 {
-    struct replica_mark *mark = &((struct dgraft_replica *)context)->mark;
+    struct replica_marker *mark = &((struct dgraft_replica *)context)->marker;
     if (mark->fs == NULL || !atomic_load(&mark->applies)) {
         return;
     }
     (void)pthread_mutex_lock(&mark->lock);
     if (!mark->wanted || atomic_load(&mark->missing)) {
-        atomic_store(&mark->missing, dgraft_loss_mark(mark->fs, mark->place, NULL) != DGRAFT_OK);
+        atomic_store(&mark->missing, dgraft_loss_mark(mark->fs, mark->path, NULL) != DGRAFT_OK);
     }
     mark->wanted = true;
     (void)pthread_mutex_unlock(&mark->lock);
@@ -37,13 +37,13 @@ void dgraft_replica_distrust(void *context)
 void dgraft_replica_trust(void *context)
 {
     struct dgraft_replica *replica = context;
-    struct replica_mark *mark = &replica->mark;
+    struct replica_marker *mark = &replica->marker;
     if (mark->fs == NULL) {
         return;
     }
     (void)pthread_mutex_lock(&mark->lock);
     if (!atomic_load(&replica->lost)) {
-        dgraft_loss_unmark(mark->fs, mark->place);
+        dgraft_loss_unmark(mark->fs, mark->path);
         mark->wanted = false;
         atomic_store(&mark->missing, false);
     }
@@ -73,9 +73,9 @@ bool dgraft_replica_is_lost(void *context, struct dgraft_why *why)
     (void)pthread_mutex_lock(&replica->lock);
     (void)dgraft_why_set(why, atomic_load(&replica->batch.lacks_room) ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_DAMAGED,
                          "%.300s%s", replica->lost_why != NULL ? replica->lost_why : "the program has not said why",
-                         atomic_load(&replica->mark.missing) ? "; " DGRAFT_LOST_FILE
-                                                               " cannot be written, so a start would trust it"
-                                                             : "");
+                         atomic_load(&replica->marker.missing) ? "; " DGRAFT_LOST_FILE
+                                                                 " cannot be written, so a start would trust it"
+                                                               : "");
     (void)pthread_mutex_unlock(&replica->lock);
     return true;
 }

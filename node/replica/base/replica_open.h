@@ -15,7 +15,7 @@ enum replica_past {
     REPLICA_PAST_BEGAN_EMPTY /* the directory exists, and the program never begins with data of its own */
 };
 
-struct replica_extras {
+struct replica_private_options {
     const struct node_system *system; /* NULL: the operating system */
     enum replica_past past;
     struct dgraft_storage_reserve reserve; /* for the log; all zero: none */
@@ -29,7 +29,7 @@ struct replica_extras {
 
 /* As dgraft_replica_open. After a failure, the code in `why` is FULL if a file has found no room. */
 struct dgraft_replica *dgraft_open_replica(const struct dgraft_replica_options *options,
-                                           const struct replica_extras *extras, struct dgraft_why *why);
+                                           const struct replica_private_options *extras, struct dgraft_why *why);
 
 /* Frees a replica on which no call is under way, without handing over. For a process that the simulator has killed. */
 void dgraft_abandon_replica(struct dgraft_replica *replica);

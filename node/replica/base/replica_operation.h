@@ -61,7 +61,7 @@ struct unsettled_operation {
     enum operation_kind kind; /* 0: the place is free */
     dgraft_node_id id;
     uint32_t version;
-    uint32_t address_sum;
+    uint32_t address_checksum;
     struct operation_tries tries;
 };
 

@@ -49,9 +49,9 @@ struct replica_leader {
 };
 
 /* The file that makes the next start replace a stored state (replica_loss.c). */
-struct replica_mark {
+struct replica_marker {
     struct dgraft_fs *fs; /* NULL: there is no such file, because no state is stored or there is no directory */
-    char *place;          /* of the directory */
+    char *path;           /* of the directory */
     /* The state has had a bookmark, or its replacement has begun. Before that, it may have data that no log has, and
      * the file would let the next start erase it without a backup. */
     atomic_bool applies;
@@ -78,12 +78,12 @@ struct dgraft_replica {
     /* Of its strings only `directory`, `listen` and `flight_path` are valid, which are copies. The others may still be
      * compared with NULL. */
     struct dgraft_replica_options program;
-    char *place; /* the directory's absolute path, because the program may call chdir; NULL: unknown */
+    char *path; /* the directory's absolute path, because the program may call chdir; NULL: unknown */
     char name[DGRAFT_PROGRAM_NAME_BYTES]; /* a copy of the option `program`; empty: none */
     dgraft_node_id id;
-    struct replica_extras extras;
+    struct replica_private_options private_options;
     struct dgraft_members *list; /* the members, as the program gave them */
-    uint32_t list_sum;           /* the same for all members with the same list; 0: no list */
+    uint32_t list_checksum;      /* the same for all members with the same list; 0: no list */
     bool sealed;
     struct dgraft_key key; /* the clients' key */
     atomic_uint leader;    /* 0: unknown */
@@ -95,9 +95,9 @@ struct dgraft_replica {
     atomic_bool lost;           /* from dgraft_replica_state_lost until the state is replaced */
     atomic_uint losses;         /* how often that was set */
     char *lost_why;             /* protected by the lock; NULL: not reported since the start */
-    struct replica_mark mark;
+    struct replica_marker marker;
     struct replica_batch batch;
-    bool puts_off;                /* the last save was, */
+    bool save_later;              /* the last save was, */
     uint64_t progress;            /* with this progress */
     _Atomic uint64_t state_bytes; /* see dgraft_replica_note_size; 0: unknown */
 
@@ -155,7 +155,7 @@ void dgraft_replica_enter_apart(struct dgraft_replica *replica);
 struct dgraft_replica *dgraft_replica_running(void);
 
 /* Before the node opens: names the directory for the mark of a stored state. Returns false if there is no memory. */
-bool dgraft_replica_place_mark(struct dgraft_replica *replica, struct dgraft_fs *fs, const char *directory);
+bool dgraft_replica_locate_marker(struct dgraft_replica *replica, struct dgraft_fs *fs, const char *directory);
 /* The `distrust` and `trust` of the replica's extension. */
 void dgraft_replica_distrust(void *context);
 void dgraft_replica_trust(void *context);

@@ -8,7 +8,7 @@ static bool is_for(const struct unsettled_operation *unsettled, const struct ope
 {
     return unsettled->kind == operation->kind && unsettled->id == operation->id &&
            unsettled->version == operation->version &&
-           unsettled->address_sum == dgraft_crc32c(0, operation->address, strlen(operation->address));
+           unsettled->address_checksum == dgraft_crc32c(0, operation->address, strlen(operation->address));
 }
 
 /* Returns the place of an operation; if it has none, the one that was tried longest ago. Called with the lock held. */
@@ -44,12 +44,12 @@ void dgraft_unsettled_note(struct dgraft_replica *replica, const struct operatio
                            const struct operation_tries *tries)
 {
     (void)pthread_mutex_lock(&replica->lock);
-    *place_of(replica, operation) =
-        (struct unsettled_operation){.kind = operation->kind,
-                                     .id = operation->id,
-                                     .version = operation->version,
-                                     .address_sum = dgraft_crc32c(0, operation->address, strlen(operation->address)),
-                                     .tries = *tries};
+    *place_of(replica, operation) = (struct unsettled_operation){
+        .kind = operation->kind,
+        .id = operation->id,
+        .version = operation->version,
+        .address_checksum = dgraft_crc32c(0, operation->address, strlen(operation->address)),
+        .tries = *tries};
     (void)pthread_mutex_unlock(&replica->lock);
 }
 

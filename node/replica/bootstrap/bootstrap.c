@@ -29,12 +29,12 @@ struct deadline {
 
 static dgraft_time_ns read_clock(const struct dgraft_replica *replica)
 {
-    return dgraft_system_now_ns(replica->extras.system);
+    return dgraft_system_now_ns(replica->private_options.system);
 }
 
 static void sleep_ms(const struct dgraft_replica *replica, int ms)
 {
-    replica->extras.system->await_datagram(replica->extras.system->context, NULL, NULL, ms);
+    replica->private_options.system->await_datagram(replica->private_options.system->context, NULL, NULL, ms);
 }
 
 static struct deadline deadline_of(const struct dgraft_replica *replica)
@@ -109,7 +109,7 @@ static bool await_own_name(const struct dgraft_replica *replica, struct deadline
 static struct discovery *run_discovery(const struct dgraft_replica *replica, enum request_kind kind,
                                        const struct dgraft_key *keys, struct deadline *deadline, struct dgraft_why *why)
 {
-    const struct node_system *system = replica->extras.system;
+    const struct node_system *system = replica->private_options.system;
     const struct bootstrap_sockets_options options = {.system = system,
                                                       .listen = kind == REPLICA_WHO ? replica->program.listen : NULL,
                                                       .client_key = replica->sealed ? &replica->key : NULL,
@@ -126,7 +126,7 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
     }
     dgraft_discovery_init(discovery, kind, replica->list, replica->id, dgraft_session_random_block(drawn));
     discovery->version = replica->program.version;
-    discovery->has_run = replica->extras.past == REPLICA_PAST_HAS_RUN;
+    discovery->has_run = replica->private_options.past == REPLICA_PAST_HAS_RUN;
     struct bootstrap_sockets *sockets = dgraft_bootstrap_sockets_open(&options, discovery, why);
     for (bool waits = sockets != NULL; waits;) {
         dgraft_bootstrap_sockets_turn(sockets, read_clock(replica));
@@ -158,7 +158,8 @@ static enum dgraft_status refuse_to_form(const struct dgraft_replica *replica, s
 
 static struct format_target target_of(const struct dgraft_replica *replica)
 {
-    return (struct format_target){replica->extras.system, replica->program.directory, REPLICA_CLUSTER, replica->id};
+    return (struct format_target){replica->private_options.system, replica->program.directory, REPLICA_CLUSTER,
+                                  replica->id};
 }
 
 static enum dgraft_status form_cluster(const struct dgraft_replica *replica, const char *list, struct dgraft_why *why)
@@ -215,7 +216,7 @@ bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraf
     if (!check_start(replica, &deadline, why)) {
         return false;
     }
-    if (replica->list->count <= 1 && replica->extras.past == REPLICA_PAST_HAS_RUN) {
+    if (replica->list->count <= 1 && replica->private_options.past == REPLICA_PAST_HAS_RUN) {
         return refuse_to_form(replica, why) == DGRAFT_OK;
     }
     if (replica->list->count <= 1) {

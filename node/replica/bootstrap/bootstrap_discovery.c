@@ -25,7 +25,7 @@ void dgraft_discovery_init(struct discovery *discovery, enum request_kind kind, 
     discovery->kind = kind;
     discovery->self = self;
     discovery->sequence = sequence;
-    discovery->list_sum = dgraft_members_checksum(list);
+    discovery->list_checksum = dgraft_members_checksum(list);
     discovery->list_cluster = dgraft_cluster_id(REPLICA_CLUSTER, list);
     for (uint32_t i = 0; i < list->count; i++) {
         if (list->items[i].id != self) {
@@ -38,7 +38,7 @@ void dgraft_discovery_init(struct discovery *discovery, enum request_kind kind, 
             discovery->kind = REPLICA_LEARN;
         }
     }
-    discovery->others_sum = dgraft_members_checksum(&others);
+    discovery->others_checksum = dgraft_members_checksum(&others);
 }
 
 size_t dgraft_discovery_request(const struct discovery *discovery, const struct discovery_peer *peer,
@@ -49,8 +49,8 @@ size_t dgraft_discovery_request(const struct discovery *discovery, const struct 
     const bool has_payload =
         kind == REPLICA_WHO || kind == REPLICA_NEWCOMER || (asks_to_join(kind) && discovery->version > 1);
     dgraft_put_u64(payload, asks_to_join(kind)         ? discovery->version
-                            : kind == REPLICA_NEWCOMER ? discovery->others_sum
-                                                       : discovery->list_sum);
+                            : kind == REPLICA_NEWCOMER ? discovery->others_checksum
+                                                       : discovery->list_checksum);
     const struct dgraft_frame_header header = {.cluster = 0};
     const struct dgraft_client_request request = {.client = discovery->self,
                                                   .sequence = discovery->sequence + peer->member->id,
@@ -71,7 +71,7 @@ static size_t answer_who(const struct discovery *discovery, const struct dgraft_
     static const uint8_t lost[REPLICA_KNOWN_BYTES + 1] = "its data is lost";
     size_t padding = 0;
     const bool same =
-        request->payload_bytes == REPLICA_WHO_BYTES && dgraft_get_u64(request->payload) == discovery->list_sum;
+        request->payload_bytes == REPLICA_WHO_BYTES && dgraft_get_u64(request->payload) == discovery->list_checksum;
     const uint8_t *payload = discovery->has_run ? lost : nothing;
     const struct dgraft_frame_header header = {.from = discovery->self};
     struct dgraft_client_answer answer =

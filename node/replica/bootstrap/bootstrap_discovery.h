@@ -71,9 +71,9 @@ struct discovery {
     uint32_t version; /* that the program understands; the caller may set it. 0: 1 */
     bool has_run;     /* the caller may set it */
     uint64_t sequence;
-    uint32_t list_sum;
-    uint32_t others_sum;   /* of the list without this member */
-    uint64_t list_cluster; /* the cluster that the program's list forms */
+    uint32_t list_checksum;
+    uint32_t others_checksum; /* of the list without this member */
+    uint64_t list_cluster;    /* the cluster that the program's list forms */
     uint32_t count;
     struct discovery_peer peers[DGRAFT_MEMBERS_MAX];
     char stray[DISCOVERY_REASON_BYTES]; /* about a datagram with another key from an address that is not in the list */

@@ -178,7 +178,7 @@ static bool has_acceptable_list(const struct dgraft_replica *replica, const stru
     if (request->payload_bytes != REPLICA_WHO_BYTES) {
         return false;
     }
-    return dgraft_get_u64(request->payload) == replica->list_sum || (was_added && !never_led(driver));
+    return dgraft_get_u64(request->payload) == replica->list_checksum || (was_added && !never_led(driver));
 }
 
 /* Answers whether there is a cluster, and whether it knows the disk of the member that asks. */
@@ -208,7 +208,7 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
 }
 
 /* Returns the checksum of the members in force, as it would be for a program's list with these learners. */
-static uint32_t sum_as_list(struct dgraft_members members, dgraft_node_set learners)
+static uint32_t checksum_as_list(struct dgraft_members members, dgraft_node_set learners)
 {
     for (uint32_t i = 0; i < members.count; i++) {
         members.items[i].roles =
@@ -229,8 +229,8 @@ void dgraft_replica_answer_newcomer(const struct dgraft_replica *replica, struct
         request->request.payload_bytes == REPLICA_WHO_BYTES ? dgraft_get_u64(request->request.payload) : 0;
     dgraft_driver_status(driver, &status);
     const dgraft_node_set learners = status.core.membership.learners & ~status.core.membership.promote;
-    const bool is_same = sum == replica->list_sum || sum == sum_as_list(status.members, learners) ||
-                         sum == sum_as_list(status.members, 0);
+    const bool is_same = sum == replica->list_checksum || sum == checksum_as_list(status.members, learners) ||
+                         sum == checksum_as_list(status.members, 0);
     if (sum == 0 || !is_same || status.members.count == 0 || never_led(driver) ||
         dgraft_members_find(&status.members, (dgraft_node_id)request->request.client) != NULL) {
         return;

@@ -9,8 +9,8 @@
 
 #include <stdlib.h>
 
-#define PAUSE_FIRST_NS (25 * NS_PER_MS) /* between two requests to a member; it doubles */
-#define PAUSE_MAX_NS   (250 * NS_PER_MS)
+#define BACKOFF_MIN_NS (25 * NS_PER_MS) /* between two requests to a member; it doubles */
+#define BACKOFF_MAX_NS (250 * NS_PER_MS)
 #define OWN_AFTER_NS   NS_PER_S /* after this time requests also leave from the member's own address */
 
 enum { TURN_MS = 20, BATCH = 8, BATCHES_PER_TURN = 64, SOCKET_BYTES = 256 * 1024, MESSAGE_BYTES_MAX = 64 * 1024 };
@@ -30,7 +30,7 @@ struct bootstrap_sockets {
     struct node_loop forks;          /* only for forks.h, so that children close that socket */
     dgraft_time_ns began_ns;
     dgraft_time_ns due_ns;
-    dgraft_time_ns pause_ns;
+    dgraft_time_ns backoff_ns;
 };
 
 /* Replaces *transport by a sealed one, if there is a key. */
@@ -95,7 +95,7 @@ struct bootstrap_sockets *dgraft_bootstrap_sockets_open(const struct bootstrap_s
     }
     sockets->system = options->system;
     sockets->discovery = discovery;
-    sockets->pause_ns = PAUSE_FIRST_NS;
+    sockets->backoff_ns = BACKOFF_MIN_NS;
     if (open_udp(options->system, NULL, &sockets->client.transport, why) &&
         (options->listen == NULL || open_udp(options->system, options->listen, &sockets->server, why))) {
         sockets->forks.udp = options->system == dgraft_system_posix() ? sockets->server : NULL;
@@ -168,8 +168,8 @@ static void send_due_requests(struct bootstrap_sockets *sockets, dgraft_time_ns 
     struct discovery *discovery = sockets->discovery;
     const bool due = now_ns >= sockets->due_ns;
     if (due) {
-        sockets->due_ns = now_ns + sockets->pause_ns;
-        sockets->pause_ns = dgraft_min(2 * sockets->pause_ns, PAUSE_MAX_NS);
+        sockets->due_ns = now_ns + sockets->backoff_ns;
+        sockets->backoff_ns = dgraft_min(2 * sockets->backoff_ns, BACKOFF_MAX_NS);
     }
     for (uint32_t i = 0; i < discovery->count; i++) {
         struct discovery_peer *peer = &discovery->peers[i];

@@ -71,7 +71,7 @@ bool dgraft_callers_propose(struct caller_request *request)
     return status == DGRAFT_OK;
 }
 
-static bool has_room_for_session(const struct callers *callers, uint32_t callers_sessions)
+static bool has_session_slot(const struct callers *callers, uint32_t callers_sessions)
 {
     return callers_sessions + callers->openings < CALLER_SESSIONS_MAX + callers->evictions;
 }
@@ -95,7 +95,7 @@ static bool evict_idle_sessions(struct dgraft_replica *replica, const struct ses
     }
     const uint32_t count = dgraft_sessions_list(sessions, CALLER_SESSION_NS, callers->aged, idle, listed);
     dgraft_callers_list_users(callers, &users);
-    for (uint32_t i = 0; i < listed && idle[i] != 0 && !has_room_for_session(callers, count); i++) {
+    for (uint32_t i = 0; i < listed && idle[i] != 0 && !has_session_slot(callers, count); i++) {
         const struct reply nobody = {.driver = replica->driver, .answer = {.client = idle[i], .kind = CALLER_CLOSE}};
         if (dgraft_callers_may_use(&users, idle[i])) {
             continue;
@@ -105,7 +105,7 @@ static bool evict_idle_sessions(struct dgraft_replica *replica, const struct ses
             callers->evictions++;
         }
     }
-    return has_room_for_session(callers, count);
+    return has_session_slot(callers, count);
 }
 
 void dgraft_callers_open_session(struct caller_request *request, const struct sessions *sessions, dgraft_index applied)

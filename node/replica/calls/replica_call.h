@@ -31,7 +31,7 @@ enum call_kind { CALL_COMMAND = 1, CALL_RETRY = 2, CALL_READ = 3, CALL_LOCAL_REA
 
 /* Each kind of place has DGRAFT_REPLICA_CALLS_MAX of them, so calls that wait for a majority take none of the
  * second. */
-enum call_place { PLACE_MAJORITY = 0, PLACE_LOCAL = 1, PLACE_KINDS = 2 };
+enum call_slot { SLOT_MAJORITY = 0, SLOT_LOCAL = 1, SLOT_KINDS = 2 };
 
 /* Numbers that change while a member catches up. */
 struct call_progress {
@@ -44,7 +44,7 @@ struct call_progress {
 };
 
 /* The wait of a call with `keeps_waiting`. It belongs to the caller's thread. */
-struct call_patience {
+struct progress_timeout {
     const struct dgraft_replica_call *options;
     dgraft_time_ns timeout_ns;
     dgraft_time_ns until_ns;       /* when the time is up, unless there is progress */
@@ -60,9 +60,9 @@ struct call {
     struct call *next;   /* in the one list of the pool that holds it */
     atomic_uint holders; /* the caller and the node; the last one returns it to the pool */
     enum call_kind kind;
-    enum call_place place;
+    enum call_slot slot;
     dgraft_time_ns deadline_ns;
-    struct call_patience *patience; /* lets dgraft_calls_wait move the deadline; may be NULL */
+    struct progress_timeout *progress_timeout; /* lets dgraft_calls_wait move the deadline; may be NULL */
     dgraft_time_ns timeout_ns; /* with `done`: the node sets the deadline, so that many calls read the clock once */
     void (*done)(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result);
     void (*look)(void *state, void *argument);
@@ -77,8 +77,8 @@ struct call {
 
     /* The result, once the state is ENDED. */
     bool delivered;
-    enum dgraft_proposal_fate fate; /* of a read: COMMITTED if it has looked */
-    enum driver_standing standing;  /* of this member, unless the call was done */
+    enum dgraft_proposal_fate fate;          /* of a read: COMMITTED if it has looked */
+    enum driver_participation participation; /* of this member, unless the call was done */
     uint32_t size;
     unsigned char bytes[DGRAFT_REPLICA_RESULT_BYTES_MAX];
     struct call_reply reply;
@@ -95,17 +95,17 @@ struct call_hooks {
     void (*start)(struct call *call);                                            /* takes over a call */
     void (*step)(struct dgraft_replica *replica, struct dgraft_driver *driver);  /* takes all as far as they go now */
     dgraft_time_ns (*due_at)(const struct dgraft_replica *replica); /* of the next step; UINT64_MAX: not due */
-    void (*answered)(void *replica, const struct dgraft_client_answer *answer); /* as in struct driver_caller */
+    void (*answered)(void *replica, const struct dgraft_client_answer *answer); /* as in struct driver_upper_layer */
 };
 
 struct call_pool {
     /* Protected by the replica's lock. */
     struct call *free;
-    unsigned taken[PLACE_KINDS];
-    size_t bytes;                  /* of the commands under way */
-    size_t kept_bytes;             /* of the memory that free calls keep */
-    unsigned waiting[PLACE_KINDS]; /* callers that wait for `room` */
-    pthread_cond_t room[PLACE_KINDS];
+    unsigned taken[SLOT_KINDS];
+    size_t bytes;                 /* of the commands under way */
+    size_t kept_bytes;            /* of the memory that free calls keep */
+    unsigned waiting[SLOT_KINDS]; /* callers that wait for `room` */
+    pthread_cond_t room[SLOT_KINDS];
 
     const struct call_hooks *hooks;
     struct metrics *metrics;         /* the node's */
@@ -116,10 +116,10 @@ struct call_pool {
     _Atomic uint32_t wakes;          /* the futex: it changes before callers are woken */
 
     /* For the node's threads, one at a time. */
-    struct call_list ready;   /* for `deliver` */
-    struct call_list stalled; /* reads that found no leader */
-    dgraft_time_ns stalled_until_ns;
-    unsigned stalled_leader;
+    struct call_list ready;            /* for `deliver` */
+    struct call_list leaderless_reads; /* reads that found no leader */
+    dgraft_time_ns leaderless_until_ns;
+    unsigned leaderless_last_leader;
     unsigned timed;
     dgraft_time_ns expire_at_ns; /* no deadline of these calls is earlier */
     uint32_t ended;              /* bits of the callers that are still to be woken */
@@ -134,7 +134,7 @@ struct call_pool {
         unsigned char result_room[REPLICA_RESULT_ROOM]; /* a newer program reads zeros from the fields that it lacks */
     };
 
-    struct call calls[PLACE_KINDS * DGRAFT_REPLICA_CALLS_MAX];
+    struct call calls[SLOT_KINDS * DGRAFT_REPLICA_CALLS_MAX];
 };
 
 /* replica_call_count.c */
@@ -175,7 +175,7 @@ bool dgraft_calls_open(struct dgraft_replica *replica);
 void dgraft_calls_close(struct dgraft_replica *replica);
 /* Returns a call with two holders, and a copy of the command. If a limit is reached, it waits until the deadline at
  * most (0: not at all). Returns NULL then, if the replica closes, or if there is no memory. */
-struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_place place, const void *command, size_t size,
+struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_slot slot, const void *command, size_t size,
                                dgraft_time_ns deadline_ns);
 /* Ends the use of a call by this many of its holders. */
 void dgraft_calls_release(struct call *call, unsigned holders);
@@ -183,8 +183,8 @@ void dgraft_calls_release(struct call *call, unsigned holders);
 /* replica_call_turn.c */
 
 /* Returns the functions with which a driver serves the calls. The replica must have its host. */
-struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics,
-                                         const struct call_hooks *hooks);
+struct driver_upper_layer dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics,
+                                              const struct call_hooks *hooks);
 /* Passes a call to the node. */
 void dgraft_calls_queue(struct call *call);
 /* Ends a call that is in no list, and has its caller told. Returns false if the caller has left. */
@@ -207,8 +207,8 @@ void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument)
 /* replica_call_patience.c */
 
 /* Both return when to look at the progress next. If that is not in the future, the call's time is up. */
-dgraft_time_ns dgraft_patience_first_look(const struct call_patience *patience);
-dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_patience *patience);
+dgraft_time_ns dgraft_progress_first_check(const struct progress_timeout *progress_timeout);
+dgraft_time_ns dgraft_progress_check(struct dgraft_replica *replica, struct progress_timeout *progress_timeout);
 
 /* replica_call_wait.c */
 

@@ -143,11 +143,11 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
 static void commit_batch(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark)
 {
     uint8_t bytes[DGRAFT_REPLICA_BOOKMARK_BYTES] = {0};
-    const bool is_first = bookmark->position.index != 0 && !atomic_exchange(&replica->mark.applies, true);
-    if (atomic_load(&replica->mark.missing) || (is_first && atomic_load(&replica->lost))) {
+    const bool is_first = bookmark->position.index != 0 && !atomic_exchange(&replica->marker.applies, true);
+    if (atomic_load(&replica->marker.missing) || (is_first && atomic_load(&replica->lost))) {
         dgraft_replica_distrust(replica);
     }
-    if (!atomic_load(&replica->mark.missing)) {
+    if (!atomic_load(&replica->marker.missing)) {
         dgraft_replica_bookmark_encode(bookmark, bytes);
     }
     dgraft_replica_enter(replica, "commit");

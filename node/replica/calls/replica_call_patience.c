@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define LOOK_EVERY_NS (100 * NS_PER_MS)
+#define CHECK_INTERVAL_NS (100 * NS_PER_MS)
 
 /* How long work that shows no progress, such as a sync, is taken to go on. */
 #define UNSEEN_WORK_NS (60 * NS_PER_S)
@@ -15,14 +15,14 @@
 /* How often a snapshot may be sent again, or be replaced by a newer one, and still count as progress. */
 #define REPEATS_MAX 2u
 
-static dgraft_time_ns look_every_ns(const struct call_patience *patience)
+static dgraft_time_ns check_interval_ns(const struct progress_timeout *progress_timeout)
 {
-    return dgraft_min(patience->timeout_ns / 4, LOOK_EVERY_NS);
+    return dgraft_min(progress_timeout->timeout_ns / 4, CHECK_INTERVAL_NS);
 }
 
-dgraft_time_ns dgraft_patience_first_look(const struct call_patience *patience)
+dgraft_time_ns dgraft_progress_first_check(const struct progress_timeout *progress_timeout)
 {
-    return patience->until_ns - patience->timeout_ns + look_every_ns(patience);
+    return progress_timeout->until_ns - progress_timeout->timeout_ns + check_interval_ns(progress_timeout);
 }
 
 /* This member's own log does not count, because it can grow without a majority. */
@@ -79,48 +79,48 @@ static bool stores_backlog(const struct dgraft_driver_status *status)
 }
 
 /* Such a member does the same work again and again. */
-static bool fails_to_store(struct dgraft_replica *replica, const struct call_patience *patience,
+static bool fails_to_store(struct dgraft_replica *replica, const struct progress_timeout *progress_timeout,
                            const struct dgraft_driver_status *status)
 {
     return status->health == DGRAFT_HEALTH_NOT_STORED || status->health == DGRAFT_HEALTH_POISONED ||
-           atomic_load(&replica->losses) - patience->losses > 1 || patience->repeats > REPEATS_MAX;
+           atomic_load(&replica->losses) - progress_timeout->losses > 1 || progress_timeout->repeats > REPEATS_MAX;
 }
 
-static void count_repeats(struct call_patience *patience, const struct call_progress *now)
+static void count_repeats(struct progress_timeout *progress_timeout, const struct call_progress *now)
 {
-    const struct call_progress *before = &patience->progress;
+    const struct call_progress *before = &progress_timeout->progress;
     const bool is_repeated = before->receiving != 0 && now->receiving != 0 &&
                              (now->failed != before->failed || now->receiving != before->receiving);
-    patience->repeats = now->done != before->done ? 0 : patience->repeats + is_repeated;
+    progress_timeout->repeats = now->done != before->done ? 0 : progress_timeout->repeats + is_repeated;
 }
 
-dgraft_time_ns dgraft_patience_look(struct dgraft_replica *replica, struct call_patience *patience)
+dgraft_time_ns dgraft_progress_check(struct dgraft_replica *replica, struct progress_timeout *progress_timeout)
 {
     struct dgraft_driver_status status;
     uint64_t program = 0;
-    if (!patience->options->keeps_waiting(patience->options->argument, &program)) {
+    if (!progress_timeout->options->keeps_waiting(progress_timeout->options->argument, &program)) {
         return 0;
     }
     replica->host.status(replica->host.context, &status);
     const struct call_progress progress = measure_progress(&status, program);
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
-    const dgraft_time_ns next_ns = now_ns + look_every_ns(patience);
-    count_repeats(patience, &progress);
-    if (patience->advanced_at_ns == 0) { /* it takes two looks to judge, however late the first one is */
-        patience->advanced_at_ns = now_ns;
-        patience->losses = atomic_load(&replica->losses);
-        patience->until_ns = dgraft_max(patience->until_ns, next_ns);
-    } else if (!fails_to_store(replica, patience, &status)) {
-        const bool advanced = has_advanced(&patience->progress, &progress, &status);
+    const dgraft_time_ns next_ns = now_ns + check_interval_ns(progress_timeout);
+    count_repeats(progress_timeout, &progress);
+    if (progress_timeout->advanced_at_ns == 0) { /* it takes two looks to judge, however late the first one is */
+        progress_timeout->advanced_at_ns = now_ns;
+        progress_timeout->losses = atomic_load(&replica->losses);
+        progress_timeout->until_ns = dgraft_max(progress_timeout->until_ns, next_ns);
+    } else if (!fails_to_store(replica, progress_timeout, &status)) {
+        const bool advanced = has_advanced(&progress_timeout->progress, &progress, &status);
         if (advanced) {
-            patience->advanced_at_ns = now_ns;
+            progress_timeout->advanced_at_ns = now_ns;
         }
         const bool works =
             status.health != DGRAFT_HEALTH_DISK_HANGS && (program_changes_state(replica) || stores_backlog(&status));
-        if (advanced || (works && now_ns - patience->advanced_at_ns < UNSEEN_WORK_NS)) {
-            patience->until_ns = now_ns + patience->timeout_ns;
+        if (advanced || (works && now_ns - progress_timeout->advanced_at_ns < UNSEEN_WORK_NS)) {
+            progress_timeout->until_ns = now_ns + progress_timeout->timeout_ns;
         }
     }
-    patience->progress = progress;
-    return dgraft_min(next_ns, patience->until_ns);
+    progress_timeout->progress = progress;
+    return dgraft_min(next_ns, progress_timeout->until_ns);
 }

@@ -17,8 +17,8 @@ bool dgraft_calls_open(struct dgraft_replica *replica)
         return false;
     }
     replica->callers = &replica->pool->callers;
-    for (int place = 0; place < PLACE_KINDS; place++) {
-        dgraft_replica_condition(&replica->pool->room[place]);
+    for (int slot = 0; slot < SLOT_KINDS; slot++) {
+        dgraft_replica_condition(&replica->pool->room[slot]);
     }
     return true;
 }
@@ -36,27 +36,27 @@ void dgraft_calls_close(struct dgraft_replica *replica)
     dgraft_replies_free(&pool->replies);
     dgraft_callers_free(&pool->callers);
     free(replica->lost_why);
-    free(replica->mark.place);
-    for (int place = 0; place < PLACE_KINDS; place++) {
-        (void)pthread_cond_destroy(&pool->room[place]);
+    free(replica->marker.path);
+    for (int slot = 0; slot < SLOT_KINDS; slot++) {
+        (void)pthread_cond_destroy(&pool->room[slot]);
     }
     free(pool);
     replica->pool = NULL;
     replica->callers = NULL;
 }
 
-static size_t counted_bytes(enum call_place place, size_t size)
+static size_t counted_bytes(enum call_slot slot, size_t size)
 {
-    return place == PLACE_MAJORITY ? size : 0;
+    return slot == SLOT_MAJORITY ? size : 0;
 }
 
 /* Called with the lock held. Returns NULL if a limit is reached. */
-static struct call *take_free(struct call_pool *pool, enum call_place place, size_t size)
+static struct call *take_free(struct call_pool *pool, enum call_slot slot, size_t size)
 {
     const unsigned count = atomic_load_explicit(&pool->count, memory_order_relaxed);
     struct call *call = pool->free;
-    if (counted_bytes(place, size) > DGRAFT_REPLICA_CALL_BYTES_MAX - pool->bytes ||
-        pool->taken[place] == DGRAFT_REPLICA_CALLS_MAX) {
+    if (counted_bytes(slot, size) > DGRAFT_REPLICA_CALL_BYTES_MAX - pool->bytes ||
+        pool->taken[slot] == DGRAFT_REPLICA_CALLS_MAX) {
         return NULL;
     }
     if (call == NULL) {
@@ -64,9 +64,9 @@ static struct call *take_free(struct call_pool *pool, enum call_place place, siz
         atomic_store(&pool->count, count + 1);
     }
     pool->free = call->next;
-    pool->taken[place]++;
+    pool->taken[slot]++;
     dgraft_counter_add(&pool->metrics->calls, 1);
-    pool->bytes += counted_bytes(place, size);
+    pool->bytes += counted_bytes(slot, size);
     pool->kept_bytes -= call->capacity;
     return call;
 }
@@ -84,25 +84,25 @@ static bool fit_copy(struct call *call, size_t size)
     return size <= call->capacity;
 }
 
-struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_place place, const void *command, size_t size,
+struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_slot slot, const void *command, size_t size,
                                dgraft_time_ns deadline_ns)
 {
     struct call_pool *pool = replica->pool;
     (void)pthread_mutex_lock(&replica->lock);
-    struct call *call = take_free(pool, place, size);
+    struct call *call = take_free(pool, slot, size);
     while (call == NULL && deadline_ns != 0 && !atomic_load(&replica->closing) &&
            dgraft_replica_clock_ns(replica) < deadline_ns) {
-        pool->waiting[place]++;
-        dgraft_replica_wait(replica, &pool->room[place], deadline_ns);
-        pool->waiting[place]--;
-        call = take_free(pool, place, size);
+        pool->waiting[slot]++;
+        dgraft_replica_wait(replica, &pool->room[slot], deadline_ns);
+        pool->waiting[slot]--;
+        call = take_free(pool, slot, size);
     }
     (void)pthread_mutex_unlock(&replica->lock);
     if (call == NULL) {
         return NULL;
     }
     call->replica = replica;
-    call->place = place;
+    call->slot = slot;
     call->copy.iov_len = size;
     atomic_store_explicit(&call->holders, 2, memory_order_relaxed);
     if (!fit_copy(call, size)) {
@@ -131,13 +131,13 @@ void dgraft_calls_release(struct call *call, unsigned holders)
         call->capacity = 0;
     }
     pool->kept_bytes += call->capacity;
-    pool->taken[call->place]--;
+    pool->taken[call->slot]--;
     dgraft_counter_add(&pool->metrics->calls, UINT64_MAX); /* one less */
-    pool->bytes -= counted_bytes(call->place, call->copy.iov_len);
+    pool->bytes -= counted_bytes(call->slot, call->copy.iov_len);
     call->next = pool->free;
     pool->free = call;
-    if (pool->waiting[call->place] > 0) {
-        (void)pthread_cond_signal(&pool->room[call->place]);
+    if (pool->waiting[call->slot] > 0) {
+        (void)pthread_cond_signal(&pool->room[call->slot]);
     }
     (void)pthread_mutex_unlock(&replica->lock);
     free(spare);

@@ -51,13 +51,13 @@ enum dgraft_replica_end dgraft_calls_explain_slow(struct dgraft_replica *replica
 }
 
 /* Explains a call that has ended because its member takes no part. */
-static enum dgraft_replica_end explain_standing(const struct call *call, enum dgraft_replica_end end,
-                                                struct dgraft_replica_result *result)
+static enum dgraft_replica_end explain_participation(const struct call *call, enum dgraft_replica_end end,
+                                                     struct dgraft_replica_result *result)
 {
     const char *doubt =
         end == DGRAFT_REPLICA_NOT_DONE ? "" : "the command may have been done, which only another member can tell: ";
     struct dgraft_replica_status status;
-    if (call->standing == STANDING_REMOVED) {
+    if (call->participation == PARTICIPATION_REMOVED) {
         return dgraft_calls_explain(result, end, "%s" REPLICA_REMOVED_TEXT, doubt, call->replica->id,
                                     dgraft_words()->add_member);
     }
@@ -103,7 +103,7 @@ static enum dgraft_replica_end report_read(const struct call *call, enum command
         return dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
     }
     if (call->fate != DGRAFT_PROPOSAL_COMMITTED) {
-        return explain_standing(call, DGRAFT_REPLICA_NOT_DONE, result);
+        return explain_participation(call, DGRAFT_REPLICA_NOT_DONE, result);
     }
     return DGRAFT_REPLICA_DONE;
 }
@@ -176,8 +176,8 @@ static enum dgraft_replica_end report_command(struct call *call, enum command_st
     if (state != COMMAND_ENDED) {
         return dgraft_calls_explain_timeout(call->replica, end, result);
     }
-    if (call->standing != STANDING_TAKES_PART) {
-        return explain_standing(call, end, result);
+    if (call->participation != PARTICIPATION_ACTIVE) {
+        return explain_participation(call, end, result);
     }
     if (end == DGRAFT_REPLICA_NOT_DONE) {
         return dgraft_calls_explain(result, end,

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* How long a read that was refused waits, unless another member becomes the leader. */
-#define STALL_NS (5 * NS_PER_MS)
+#define LEADERLESS_NS (5 * NS_PER_MS)
 
 /* How often the deadlines are checked, at most. */
 #define EXPIRE_EVERY_NS NS_PER_MS
@@ -27,7 +27,7 @@ bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, cons
 {
     struct dgraft_replica *replica = call->replica;
     if (dgraft_calls_begin_running(call)) {
-        call->standing = dgraft_driver_standing(replica->driver);
+        call->participation = dgraft_driver_participation(replica->driver);
         dgraft_driver_before_answer(replica->driver);
         if (fate == DGRAFT_PROPOSAL_COMMITTED && call->kind == CALL_RETRY && !call->reply.known) {
             call->reply = dgraft_replies_take(&replica->pool->replies, &call->command.head);
@@ -49,14 +49,14 @@ bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, cons
     return received;
 }
 
-static void stall_read(struct call *call)
+static void park_leaderless_read(struct call *call)
 {
     struct call_pool *pool = call->replica->pool;
-    if (pool->stalled.first == NULL) {
-        pool->stalled_until_ns = dgraft_replica_clock_ns(call->replica) + STALL_NS;
-        pool->stalled_leader = atomic_load(&call->replica->leader);
+    if (pool->leaderless_reads.first == NULL) {
+        pool->leaderless_until_ns = dgraft_replica_clock_ns(call->replica) + LEADERLESS_NS;
+        pool->leaderless_last_leader = atomic_load(&call->replica->leader);
     }
-    dgraft_calls_push(&pool->stalled, call);
+    dgraft_calls_push(&pool->leaderless_reads, call);
 }
 
 static void read_ready(void *context, enum dgraft_status status, dgraft_node_id leader)
@@ -67,7 +67,7 @@ static void read_ready(void *context, enum dgraft_status status, dgraft_node_id 
     if (dgraft_calls_is_withdrawn(call)) {
         dgraft_calls_release(call, 1);
     } else if (status != DGRAFT_OK) {
-        stall_read(call);
+        park_leaderless_read(call);
     } else if (call->kind == CALL_READ) {
         dgraft_calls_push(&pool->ready, call);
     } else {
@@ -82,10 +82,10 @@ static void start_read(struct call *call)
         dgraft_calls_release(call, 1);
     } else if (call->kind == CALL_LOCAL_READ) {
         dgraft_calls_push(&call->replica->pool->ready, call);
-    } else if (dgraft_driver_standing(call->replica->driver) != STANDING_TAKES_PART) {
+    } else if (dgraft_driver_participation(call->replica->driver) != PARTICIPATION_ACTIVE) {
         (void)dgraft_calls_finish(call, DGRAFT_PROPOSAL_REFUSED, NULL);
     } else if (dgraft_driver_read(call->replica->driver, &call->read) != DGRAFT_OK) {
-        stall_read(call);
+        park_leaderless_read(call);
     }
 }
 
@@ -158,12 +158,13 @@ static dgraft_time_ns time_until(const struct dgraft_replica *replica, dgraft_ti
     return at_ns > now_ns ? at_ns - now_ns : 0;
 }
 
-static dgraft_time_ns stalled_due_in_ns(struct dgraft_replica *replica)
+static dgraft_time_ns leaderless_due_in_ns(struct dgraft_replica *replica)
 {
     const struct call_pool *pool = replica->pool;
-    return pool->stalled.first == NULL                             ? UINT64_MAX
-           : pool->stalled_leader != atomic_load(&replica->leader) ? 0
-                                                                   : time_until(replica, pool->stalled_until_ns);
+    return pool->leaderless_reads.first == NULL ? UINT64_MAX
+           : pool->leaderless_last_leader != atomic_load(&replica->leader)
+               ? 0
+               : time_until(replica, pool->leaderless_until_ns);
 }
 
 static dgraft_time_ns expiry_due_in_ns(struct dgraft_replica *replica)
@@ -186,8 +187,8 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
     if (withdrawn) {
         dgraft_driver_drop_withdrawn(driver);
     }
-    if (withdrawn || stalled_due_in_ns(replica) == 0) {
-        for (struct call *call = dgraft_calls_take_all(&pool->stalled), *next; call != NULL; call = next) {
+    if (withdrawn || leaderless_due_in_ns(replica) == 0) {
+        for (struct call *call = dgraft_calls_take_all(&pool->leaderless_reads), *next; call != NULL; call = next) {
             next = call->next;
             start_read(call);
         }
@@ -207,7 +208,7 @@ static dgraft_time_ns due_in_ns(void *context)
         dgraft_replica_has_new_leader(replica)) {
         return 0;
     }
-    const dgraft_time_ns calls_ns = dgraft_min(stalled_due_in_ns(replica), expiry_due_in_ns(replica));
+    const dgraft_time_ns calls_ns = dgraft_min(leaderless_due_in_ns(replica), expiry_due_in_ns(replica));
     const dgraft_time_ns at_ns = dgraft_min(pool->hooks->due_at(replica), dgraft_callers_round_at(&pool->callers));
     return dgraft_min(calls_ns, at_ns != UINT64_MAX ? time_until(replica, at_ns) : UINT64_MAX);
 }
@@ -256,7 +257,7 @@ static bool run_look(struct call *call)
     const bool counts = !dgraft_calls_lack_state(replica);
     atomic_store_explicit(&call->command.state, counts ? COMMAND_ENDED : COMMAND_UNSENT, memory_order_release);
     if (!counts) {
-        stall_read(call);
+        park_leaderless_read(call);
     }
     return counts;
 }
@@ -311,14 +312,14 @@ static void deliver_results(void *context)
     dgraft_replica_return(replica);
 }
 
-struct driver_caller dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics,
-                                         const struct call_hooks *hooks)
+struct driver_upper_layer dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics,
+                                              const struct call_hooks *hooks)
 {
     replica->pool->hooks = hooks;
     replica->pool->metrics = metrics;
-    return (struct driver_caller){.collect = collect_calls,
-                                  .deliver = deliver_results,
-                                  .due_in_ns = due_in_ns,
-                                  .answered = hooks->answered,
-                                  .context = replica};
+    return (struct driver_upper_layer){.collect = collect_calls,
+                                       .deliver = deliver_results,
+                                       .due_in_ns = due_in_ns,
+                                       .answered = hooks->answered,
+                                       .context = replica};
 }

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 /* How often a caller that is past its deadline looks whether `apply` or `look` has returned. */
-#define LATE_LOOK_NS (10 * NS_PER_MS)
+#define LATE_CHECK_NS (10 * NS_PER_MS)
 
 static void wake_callers(struct call_pool *pool, uint32_t bits)
 {
@@ -48,7 +48,7 @@ enum command_state dgraft_calls_withdraw(struct call *call)
 
 static void sleep_for_call(const struct call *call, uint32_t wakes, dgraft_time_ns until_ns)
 {
-    const struct node_system *system = call->replica->extras.system;
+    const struct node_system *system = call->replica->private_options.system;
     if (system != NULL && system->await_turn != NULL) {
         system->await_turn(system->context, until_ns);
         return;
@@ -68,8 +68,8 @@ enum command_state dgraft_calls_wait(struct call *call)
             return state;
         }
         const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
-        if (call->patience != NULL && now_ns >= call->deadline_ns && !atomic_load(&replica->closing)) {
-            call->deadline_ns = dgraft_patience_look(replica, call->patience);
+        if (call->progress_timeout != NULL && now_ns >= call->deadline_ns && !atomic_load(&replica->closing)) {
+            call->deadline_ns = dgraft_progress_check(replica, call->progress_timeout);
         }
         const bool late = now_ns >= call->deadline_ns || atomic_load(&replica->closing);
         if (late) {
@@ -78,7 +78,7 @@ enum command_state dgraft_calls_wait(struct call *call)
         if (late && state != COMMAND_RUNNING) {
             return state;
         }
-        sleep_for_call(call, wakes, late ? now_ns + LATE_LOOK_NS : call->deadline_ns);
+        sleep_for_call(call, wakes, late ? now_ns + LATE_CHECK_NS : call->deadline_ns);
     }
 }
 
@@ -87,8 +87,8 @@ void dgraft_calls_interrupt(struct dgraft_replica *replica)
     struct call_pool *pool = replica->pool;
     atomic_store(&replica->closing, true);
     dgraft_replica_wake(replica);
-    for (int place = 0; place < PLACE_KINDS; place++) {
-        (void)pthread_cond_broadcast(&pool->room[place]);
+    for (int slot = 0; slot < SLOT_KINDS; slot++) {
+        (void)pthread_cond_broadcast(&pool->room[slot]);
     }
     wake_callers(pool, FUTEX_BITSET_MATCH_ANY);
 }

@@ -50,7 +50,7 @@ static struct call *take_call(struct dgraft_replica *replica, const struct call_
                               dgraft_time_ns deadline_ns)
 {
     const bool apart = arguments->kind == CALL_LOCAL_READ || arguments->kind == CALL_OPERATION;
-    return dgraft_calls_take(replica, apart ? PLACE_LOCAL : PLACE_MAJORITY, arguments->command, arguments->size,
+    return dgraft_calls_take(replica, apart ? SLOT_LOCAL : SLOT_MAJORITY, arguments->command, arguments->size,
                              deadline_ns);
 }
 
@@ -131,8 +131,8 @@ enum dgraft_replica_start dgraft_replica_read_async_own(struct dgraft_replica *r
     return start_async(replica, &arguments);
 }
 
-static enum dgraft_replica_end end_without_place(struct dgraft_replica *replica, const struct call_arguments *arguments,
-                                                 dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
+static enum dgraft_replica_end end_without_slot(struct dgraft_replica *replica, const struct call_arguments *arguments,
+                                                dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
 {
     const enum dgraft_replica_end end =
         arguments->kind == CALL_RETRY ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE;
@@ -152,16 +152,18 @@ static enum dgraft_replica_end run_call(struct dgraft_replica *replica, const st
                                         dgraft_time_ns deadline_ns, struct dgraft_replica_result *result)
 {
     const struct dgraft_replica_call *options = arguments->options;
-    struct call_patience patience = {.options = options, .timeout_ns = timeout_of(options), .until_ns = deadline_ns};
+    struct progress_timeout progress_timeout = {
+        .options = options, .timeout_ns = timeout_of(options), .until_ns = deadline_ns};
     for (;;) {
-        struct call *call = take_call(replica, arguments, patience.until_ns);
+        struct call *call = take_call(replica, arguments, progress_timeout.until_ns);
         if (call == NULL) {
-            return end_without_place(replica, arguments, patience.until_ns, result);
+            return end_without_slot(replica, arguments, progress_timeout.until_ns, result);
         }
         fill_call(call, arguments);
         call->done = NULL;
-        call->patience = options->keeps_waiting != NULL ? &patience : NULL;
-        call->deadline_ns = call->patience != NULL ? dgraft_patience_first_look(&patience) : deadline_ns;
+        call->progress_timeout = options->keeps_waiting != NULL ? &progress_timeout : NULL;
+        call->deadline_ns =
+            call->progress_timeout != NULL ? dgraft_progress_first_check(&progress_timeout) : deadline_ns;
         dgraft_calls_queue(call);
         const enum command_state state = dgraft_calls_wait(call);
         const enum dgraft_replica_end end = dgraft_calls_report(call, state, result);
@@ -169,7 +171,7 @@ static enum dgraft_replica_end run_call(struct dgraft_replica *replica, const st
             *arguments->file = dgraft_calls_operation(call)->file;
         }
         const bool lost_session = state == COMMAND_ENDED && end == DGRAFT_REPLICA_NOT_DONE &&
-                                  arguments->kind == CALL_COMMAND && call->standing == STANDING_TAKES_PART;
+                                  arguments->kind == CALL_COMMAND && call->participation == PARTICIPATION_ACTIVE;
         dgraft_calls_release(call, 1);
         if (!lost_session) {
             return end;

@@ -18,7 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { LOOK_EVERY_MS = 20 };
+enum { CHECK_INTERVAL_MS = 20 };
 
 /* NULL unless the program has a sanitizer. */
 extern void sanitizer_set_report_path(const char *path) __asm__("__sanitizer_set_report_path") __attribute__((weak));
@@ -118,7 +118,7 @@ void dgraft_check_pause(unsigned pause_ms)
 static bool await_run(const struct check *check, pid_t child, int *status)
 {
     const sigset_t sigchld = only_sigchld();
-    const struct timespec wait = {.tv_nsec = (long)(LOOK_EVERY_MS * NS_PER_MS)};
+    const struct timespec wait = {.tv_nsec = (long)(CHECK_INTERVAL_MS * NS_PER_MS)};
     uint64_t calls = 0;
     uint64_t waited_ms = 0;
     while (waitpid(child, status, WNOHANG) == 0) {
@@ -127,7 +127,7 @@ static bool await_run(const struct check *check, pid_t child, int *status)
         }
         const bool whole_wait = sigtimedwait(&sigchld, NULL, &wait) < 0 && errno == EAGAIN;
         const uint64_t calls_now = atomic_load(&check->shared->calls);
-        waited_ms = calls_now != calls ? 0 : waited_ms + (whole_wait ? LOOK_EVERY_MS : 0);
+        waited_ms = calls_now != calls ? 0 : waited_ms + (whole_wait ? CHECK_INTERVAL_MS : 0);
         calls = calls_now;
     }
     return true;

@@ -20,7 +20,7 @@
 
 enum { PIECE_BYTES = 256 * 1024, FREED_BYTES = 1024 * 1024, SYNC_BYTES = 32 * 1024 * 1024 };
 
-struct backup {
+struct backup_writer {
     struct dgraft_replica *replica;
     dgraft_time_ns deadline_ns;
     struct dgraft_replica_result *result;
@@ -31,18 +31,18 @@ struct backup {
     uint8_t piece[PIECE_BYTES];
 };
 
-static struct dgraft_fs *fs_of(const struct backup *backup)
+static struct dgraft_fs *fs_of(const struct backup_writer *backup)
 {
-    return backup->replica->extras.system->fs;
+    return backup->replica->private_options.system->fs;
 }
 
-static bool is_over(const struct backup *backup)
+static bool is_over(const struct backup_writer *backup)
 {
     return atomic_load(&backup->replica->closing) || dgraft_replica_clock_ns(backup->replica) >= backup->deadline_ns;
 }
 
 /* Explains errno, and returns false. */
-static bool fail_file(const struct backup *backup, const char *verb, const char *path)
+static bool fail_file(const struct backup_writer *backup, const char *verb, const char *path)
 {
     (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE, "cannot %s %.300s: %s; %s", verb, path,
                                strerror(errno),
@@ -52,7 +52,7 @@ static bool fail_file(const struct backup *backup, const char *verb, const char 
 }
 
 /* Finds the file to replace, which a link may name, and opens a new one beside it. */
-static bool open_part(struct backup *backup, const char *file)
+static bool open_part(struct backup_writer *backup, const char *file)
 {
     char folder[PATH_MAX];
     struct stat found;
@@ -92,7 +92,7 @@ static void close_snapshot(struct dgraft_fs *fs, int snapshot)
 }
 
 /* Syncs as it goes, so that the last sync delays neither the end of the call nor the member's own writes for long. */
-static bool copy_snapshot(struct backup *backup, int snapshot)
+static bool copy_snapshot(struct backup_writer *backup, int snapshot)
 {
     struct dgraft_fs *fs = fs_of(backup);
     uint64_t offset = 0;
@@ -125,7 +125,7 @@ static bool copy_snapshot(struct backup *backup, int snapshot)
     return false;
 }
 
-static bool check_copy(const struct backup *backup)
+static bool check_copy(const struct backup_writer *backup)
 {
     const struct dgraft_inspect_visitor nothing = {.context = NULL};
     struct dgraft_inspect_summary summary;
@@ -142,7 +142,7 @@ static bool check_copy(const struct backup *backup)
     return true;
 }
 
-static enum dgraft_replica_end publish_copy(const struct backup *backup)
+static enum dgraft_replica_end publish_copy(const struct backup_writer *backup)
 {
     if (!dgraft_draft_copy_access(backup->file, backup->target) && errno != ENOENT) {
         (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_DONE,
@@ -165,7 +165,7 @@ static enum dgraft_replica_end publish_copy(const struct backup *backup)
     return DGRAFT_REPLICA_NOT_DONE;
 }
 
-static bool fill_part(struct backup *backup)
+static bool fill_part(struct backup_writer *backup)
 {
     int snapshot = -1;
     (void)dgraft_calls_read_and_save(backup->replica, backup->deadline_ns, &snapshot, backup->result);
@@ -177,10 +177,10 @@ static bool fill_part(struct backup *backup)
     return copied && check_copy(backup);
 }
 
-static struct backup *new_backup(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
-                                 struct dgraft_replica_result *result)
+static struct backup_writer *new_backup(struct dgraft_replica *replica, dgraft_time_ns deadline_ns,
+                                        struct dgraft_replica_result *result)
 {
-    struct backup *backup = malloc(sizeof *backup);
+    struct backup_writer *backup = malloc(sizeof *backup);
     if (backup == NULL) {
         (void)dgraft_calls_explain(result, DGRAFT_REPLICA_NOT_DONE, "out of memory: try again later");
         return NULL;
@@ -188,14 +188,14 @@ static struct backup *new_backup(struct dgraft_replica *replica, dgraft_time_ns 
     backup->replica = replica;
     backup->deadline_ns = deadline_ns;
     backup->result = result;
-    backup->directory = replica->place != NULL ? replica->place : replica->program.directory;
+    backup->directory = replica->path != NULL ? replica->path : replica->program.directory;
     return backup;
 }
 
 bool dgraft_fill_backup(struct dgraft_replica *replica, int file, const char *path, dgraft_time_ns deadline_ns,
                         struct dgraft_replica_result *result)
 {
-    struct backup *backup = new_backup(replica, deadline_ns, result);
+    struct backup_writer *backup = new_backup(replica, deadline_ns, result);
     if (backup == NULL) {
         return false;
     }
@@ -217,7 +217,7 @@ static enum dgraft_replica_end back_up(struct dgraft_replica *replica, const cha
     if (file == NULL || file[0] == 0) {
         return dgraft_calls_explain(result, end, "the backup has no name: give the path of a file");
     }
-    struct backup *backup = new_backup(replica, deadline_ns, result);
+    struct backup_writer *backup = new_backup(replica, deadline_ns, result);
     if (backup != NULL && open_part(backup, file)) {
         end = fill_part(backup) ? publish_copy(backup) : DGRAFT_REPLICA_NOT_DONE;
         if (end == DGRAFT_REPLICA_NOT_DONE) {

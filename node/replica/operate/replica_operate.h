@@ -70,8 +70,8 @@ struct replica_operating {
 /* replica_operate_turn.c */
 
 /* As dgraft_calls_attach, for a replica that carries out operations. It must have `operating`. */
-struct driver_caller dgraft_operate_attach(struct dgraft_replica *replica, struct metrics *metrics);
-/* The `answered` of struct driver_caller. */
+struct driver_upper_layer dgraft_operate_attach(struct dgraft_replica *replica, struct metrics *metrics);
+/* The `answered` of struct driver_upper_layer. */
 void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer *answer);
 /* Ends a call that has left its list, with a sentence for its caller. */
 __attribute__((format(printf, 3, 4))) void dgraft_operate_end(struct call *call, enum dgraft_replica_end end,

@@ -46,7 +46,7 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     return true;
 }
 
-static void hand_over_file(struct call *call, int file)
+static void return_file(struct call *call, int file)
 {
     struct operation *backup = dgraft_calls_operation(call);
     backup->file = file;
@@ -75,7 +75,7 @@ static bool step_backup(struct call *call, struct dgraft_driver *driver, const s
         stage = dgraft_driver_backup_read(driver, id, &(struct backup_piece){.size = 0}, &why);
     }
     if (stage == DGRAFT_OK) {
-        hand_over_file(call, dgraft_driver_backup_take_file(driver, id));
+        return_file(call, dgraft_driver_backup_take_file(driver, id));
     }
     if (stage == DGRAFT_OK || stage == DGRAFT_STATUS_BUSY) {
         return stage == DGRAFT_OK;

@@ -214,7 +214,7 @@ static enum dgraft_replica_end unseen_outcome(struct dgraft_replica *replica, co
 }
 
 /* Ends the oldest operation on a member that takes no part. */
-static void give_up_oldest(struct dgraft_replica *replica, enum driver_standing standing,
+static void give_up_oldest(struct dgraft_replica *replica, enum driver_participation participation,
                            const struct dgraft_driver_status *status)
 {
     struct replica_operating *operating = replica->operating;
@@ -222,10 +222,10 @@ static void give_up_oldest(struct dgraft_replica *replica, enum driver_standing 
     const enum dgraft_replica_end end = unseen_outcome(replica, operation);
     const bool leader_has_done_it = operating->progress.stage == STAGE_ACCEPTED && !operating->progress.continues;
     const bool has_removed_itself =
-        standing == STANDING_REMOVED && operation->kind == OPERATION_REMOVE && operation->id == replica->id;
+        participation == PARTICIPATION_REMOVED && operation->kind == OPERATION_REMOVE && operation->id == replica->id;
     if (leader_has_done_it || has_removed_itself) {
         settle_oldest(replica, DGRAFT_REPLICA_DONE, "", "");
-    } else if (standing == STANDING_REMOVED) {
+    } else if (participation == PARTICIPATION_REMOVED) {
         dgraft_operate_end(pop_oldest(operating), end,
                            "member %u was removed from the cluster: make this call on a member", replica->id);
     } else {
@@ -327,7 +327,7 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     struct operation_progress *progress = &operating->progress;
     const struct operation *operation = dgraft_calls_operation(operating->queue.first);
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
-    const enum driver_standing standing = dgraft_driver_standing(driver);
+    const enum driver_participation participation = dgraft_driver_participation(driver);
     struct dgraft_driver_status status;
     dgraft_driver_status(driver, &status);
     if (progress->stage == STAGE_IDLE) {
@@ -346,8 +346,8 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
         renew_request(progress, now_ns);
     } else if (progress->stage == STAGE_REFUSED) {
         end_refused(replica, driver, &status);
-    } else if (standing != STANDING_TAKES_PART) {
-        give_up_oldest(replica, standing, &status);
+    } else if (participation != PARTICIPATION_ACTIVE) {
+        give_up_oldest(replica, participation, &status);
     } else if (progress->stage == STAGE_REQUESTING) {
         send_to_leader(replica, driver, &status, now_ns);
     } else {
@@ -448,7 +448,7 @@ void dgraft_operate_take_answer(void *context, const struct dgraft_client_answer
     }
 }
 
-struct driver_caller dgraft_operate_attach(struct dgraft_replica *replica, struct metrics *metrics)
+struct driver_upper_layer dgraft_operate_attach(struct dgraft_replica *replica, struct metrics *metrics)
 {
     static const struct call_hooks hooks = {dgraft_removed_watch, start_operation, step_operations, next_step_at,
                                             dgraft_operate_take_answer};

@@ -35,7 +35,7 @@ static void query_members(struct dgraft_replica *replica, struct dgraft_driver *
 void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *driver)
 {
     struct replica_operating *operating = replica->operating;
-    const bool removed = dgraft_driver_standing(driver) == STANDING_REMOVED;
+    const bool removed = dgraft_driver_participation(driver) == PARTICIPATION_REMOVED;
     if (removed != replica->removed) {
         replica->removed = removed;
         if (removed) {

@@ -85,7 +85,8 @@ static bool give_up_state(struct dgraft_replica *replica, struct dgraft_why *why
     return true;
 }
 
-bool sqlsim_ahead_start(struct dgraft_replica *replica, const struct replica_extras *extras, struct dgraft_why *why)
+bool sqlsim_ahead_start(struct dgraft_replica *replica, const struct replica_private_options *extras,
+                        struct dgraft_why *why)
 {
     struct sqlsim_member *member = replica->member;
     replica->awaited = extras->ahead_to;

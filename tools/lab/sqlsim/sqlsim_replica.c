@@ -359,7 +359,7 @@ static void *run_applier(void *argument)
 }
 
 FAKE(struct dgraft_replica *, dgraft_open_replica, const struct dgraft_replica_options *options,
-     const struct replica_extras *extras, struct dgraft_why *why)
+     const struct replica_private_options *extras, struct dgraft_why *why)
 {
     struct sqlsim_member *member = world.process->member;
     const int error = sqlsim_make_directory(options->directory);

@@ -66,7 +66,8 @@ void sqlsim_replica_drop(struct sqlsim_member *member);
 bool sqlsim_calls_answer(struct dgraft_replica *replica);
 
 /* Takes `ahead_to` and `keep_ahead` at a start. Returns false if the start fails. */
-bool sqlsim_ahead_start(struct dgraft_replica *replica, const struct replica_extras *extras, struct dgraft_why *why);
+bool sqlsim_ahead_start(struct dgraft_replica *replica, const struct replica_private_options *extras,
+                        struct dgraft_why *why);
 
 /* Returns whether a member's log has lost entries, or is about to, and has not got them back. */
 bool sqlsim_ahead_has_lost(const struct sqlsim_member *member);

@@ -347,13 +347,13 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
 {
     struct sql_cluster *cluster = &member->cluster;
     struct sql_machine *machine = &cluster->machine;
-    const struct replica_extras extras = {.past = past,
-                                          .reserve = {sql_machine_lend_room, machine},
-                                          .makes_room = true,
-                                          .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
-                                          .ahead_to = member->last_commit.entry,
-                                          .keep_ahead = keep_ahead,
-                                          .keeper = member};
+    const struct replica_private_options extras = {.past = past,
+                                                   .reserve = {sql_machine_lend_room, machine},
+                                                   .makes_room = true,
+                                                   .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
+                                                   .ahead_to = member->last_commit.entry,
+                                                   .keep_ahead = keep_ahead,
+                                                   .keeper = member};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
     unsigned attempt = 0;

@@ -43,7 +43,7 @@ Test(invariants, of_each_module_are_checked)
     EXPECT_NOTICED(requests.proposals.unanswered, 1);
     EXPECT_NOTICED(forwarder.term, 1);
     EXPECT_NOTICED(forwarder.stream.acked, 1);
-    EXPECT_NOTICED(applier.to, 1);
+    EXPECT_NOTICED(applier.apply_limit, 1);
     EXPECT_NOTICED(quarantine.stage, QUARANTINE_KEEPS);
     EXPECT_NOTICED(quarantine.suspects.last, 1);
     EXPECT_NOTICED(assessor.stop.resume_at_ns, 1);

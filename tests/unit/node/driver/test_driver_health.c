@@ -116,13 +116,13 @@ Test(health, waits_for_the_log_after_all_have_restarted)
 
 Test(health, ends_when_a_member_falls_behind)
 {
-    cluster.nodes[first].driver->applier.again_at_ns = UINT64_MAX; /* it applies nothing */
+    cluster.nodes[first].driver->applier.retry_at_ns = UINT64_MAX; /* it applies nothing */
     rig_commit(&cluster, 5);
     rig_run(&cluster, 1000);
     cr_assert_eq(health_of(first), DGRAFT_HEALTH_OK);
     rig_run(&cluster, 1500);
     cr_assert_eq(health_of(first), DGRAFT_HEALTH_CATCHING_UP);
-    cluster.nodes[first].driver->applier.again_at_ns = 0;
+    cluster.nodes[first].driver->applier.retry_at_ns = 0;
     await_health(first);
 }
 

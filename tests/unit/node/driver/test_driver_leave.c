@@ -120,8 +120,8 @@ Test(leaving, does_not_wait_for_a_state_machine_that_is_behind)
     submit_many(lower, 1);
     submit_many(leader, 1);
     rig_run(&cluster, 100);
-    cluster.nodes[lower].driver->applier.again_at_ns = UINT64_MAX;
-    cluster.nodes[leader].driver->applier.again_at_ns = UINT64_MAX;
+    cluster.nodes[lower].driver->applier.retry_at_ns = UINT64_MAX;
+    cluster.nodes[leader].driver->applier.retry_at_ns = UINT64_MAX;
     cr_assert_lt(leave(lower), timeout_ms / 4);
     rig_kill(&cluster, lower, NULL, NULL);
     cr_assert_lt(leave(leader), timeout_ms / 4);

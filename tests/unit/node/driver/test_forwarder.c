@@ -337,7 +337,7 @@ Test(forwarder, learns_a_round_trip_of_several_election_timeouts)
                                                                       .offset = forwarder->stream.end,
                                                                       .state = DGRAFT_FORWARD_APPENDED});
     }
-    cr_assert_geq(forwarder->stream.trip_ns, trip_ns, "or every frame would be sent again");
+    cr_assert_geq(forwarder->stream.rtt_ns, trip_ns, "or every frame would be sent again");
     check_all();
     rig_close(&cluster);
 }

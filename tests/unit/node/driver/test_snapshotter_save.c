@@ -149,7 +149,7 @@ static bool write_at_once(struct dgraft_snapshot_writer *writer, const uint8_t *
 {
     cr_assert(dgraft_snapshot_write(writer, bytes, size));
     cr_assert_geq(unfinished_bytes() + MIB, size);
-    cr_assert_leq(slow->driver->snapshotter.making.made.capacity, 2 * MIB);
+    cr_assert_leq(slow->driver->snapshotter.making.buffer.capacity, 2 * MIB);
     return true;
 }
 

@@ -189,15 +189,15 @@ enum dgraft_status stored_try_start(dgraft_node_id id, struct dgraft_why *why)
                                        .operating = &member->operating};
     replica->program.bookmark = member->disk.bookmark;
     dgraft_replica_note_process(replica);
-    cr_assert(dgraft_calls_open(replica) && dgraft_replica_place_mark(replica, memory_fs_seam(node->disk), "node"));
+    cr_assert(dgraft_calls_open(replica) && dgraft_replica_locate_marker(replica, memory_fs_seam(node->disk), "node"));
     node->options.machine = dgraft_replica_machine(replica);
     replica->extension.may_predate_log = member->may_predate_log;
     replica->extension.ahead = member->ahead;
     cr_assert(dgraft_replica_bookmark_decode(member->disk.bookmark, &node->options.machine.bookmark));
     const enum dgraft_status status = rig_start(&cluster, id, why);
     if (status == DGRAFT_OK) {
-        const struct driver_caller calls = dgraft_operate_attach(replica, dgraft_driver_recorded(node->driver));
-        dgraft_driver_set_caller(node->driver, &calls);
+        const struct driver_upper_layer calls = dgraft_operate_attach(replica, dgraft_driver_recorded(node->driver));
+        dgraft_driver_set_upper_layer(node->driver, &calls);
     }
     return status;
 }

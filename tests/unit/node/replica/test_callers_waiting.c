@@ -140,10 +140,10 @@ static void start(dgraft_node_id id)
     node->options.machine.apply = apply_batch;
     node->options.requests = (struct dgraft_request_handler){replica, dgraft_replica_serve};
     cr_assert(dgraft_calls_open(replica) && rig_start(&cluster, id, &why) == DGRAFT_OK);
-    struct driver_caller calls = dgraft_operate_attach(replica, dgraft_driver_recorded(node->driver));
+    struct driver_upper_layer calls = dgraft_operate_attach(replica, dgraft_driver_recorded(node->driver));
     deliver_plainly = calls.deliver;
     calls.deliver = deliver_slice;
-    dgraft_driver_set_caller(node->driver, &calls);
+    dgraft_driver_set_upper_layer(node->driver, &calls);
 }
 
 static void begin(void)

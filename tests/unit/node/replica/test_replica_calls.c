@@ -83,8 +83,8 @@ static void start(dgraft_node_id id)
     node->options.forward = true;
     node->options.requests = (struct dgraft_request_handler){replica, dgraft_replica_serve};
     cr_assert(dgraft_calls_open(replica) && rig_start(&cluster, id, &why) == DGRAFT_OK);
-    const struct driver_caller calls = dgraft_operate_attach(replica, dgraft_driver_recorded(node->driver));
-    dgraft_driver_set_caller(node->driver, &calls);
+    const struct driver_upper_layer calls = dgraft_operate_attach(replica, dgraft_driver_recorded(node->driver));
+    dgraft_driver_set_upper_layer(node->driver, &calls);
 }
 
 static void begin(void)
@@ -596,7 +596,7 @@ Test(replica_calls, a_node_of_another_cluster_cannot_tell_a_member_that_it_was_r
     cluster.cut = dgraft_node_set_of(leader);
     cluster.nodes[third].driver->peers.admission.fingerprint ^= 2;
     rig_run(&cluster, 1100);
-    cr_assert_eq(dgraft_driver_standing(cluster.nodes[caller].driver), STANDING_TAKES_PART);
+    cr_assert_eq(dgraft_driver_participation(cluster.nodes[caller].driver), PARTICIPATION_ACTIVE);
     cluster.nodes[third].driver->peers.admission.fingerprint ^= 2;
     rig_run(&cluster, 1100);
     assert_refuses_at_once(caller, "was removed");

@@ -38,15 +38,15 @@ static uint64_t seconds_waited(enum dgraft_health health, uint64_t *number, dgra
 {
     const struct dgraft_replica_call options = {.keeps_waiting = keeps_waiting};
     const dgraft_time_ns begin_ns = now_ns;
-    struct call_patience patience = {.options = &options, .timeout_ns = TIMEOUT_NS, .until_ns = now_ns + TIMEOUT_NS};
+    struct progress_timeout patience = {.options = &options, .timeout_ns = TIMEOUT_NS, .until_ns = now_ns + TIMEOUT_NS};
     replica.host = (struct replica_host){.clock = read_clock, .status = copy_status};
     status.health = health;
-    for (dgraft_time_ns at_ns = dgraft_patience_first_look(&patience); at_ns > now_ns;) {
+    for (dgraft_time_ns at_ns = dgraft_progress_first_check(&patience); at_ns > now_ns;) {
         now_ns = at_ns;
         *number += now_ns - begin_ns <= grows_ns;
         *setbacks += (now_ns - begin_ns) % fails_every_ns == 0;
         replica.losses += health == DGRAFT_HEALTH_STATE_LOST && (now_ns - begin_ns) % (10 * NS_PER_S) == 0;
-        at_ns = dgraft_patience_look(&replica, &patience);
+        at_ns = dgraft_progress_check(&replica, &patience);
     }
     return (now_ns - begin_ns) / NS_PER_S;
 }

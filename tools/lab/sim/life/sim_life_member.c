@@ -44,7 +44,8 @@ static void open_replica(void *context)
     char list[SIM_LIFE_TEXT_BYTES];
     const uint64_t began_ns = member->world->now_ns;
     const struct dgraft_replica_options options = sim_life_program(member, list);
-    process->replica = dgraft_open_replica(&options, &(struct replica_extras){.system = &member->system}, &member->why);
+    process->replica =
+        dgraft_open_replica(&options, &(struct replica_private_options){.system = &member->system}, &member->why);
     if (process->replica != NULL) {
         check_cluster(member);
         return;

@@ -199,7 +199,8 @@ static enum dgraft_status open_replica(struct sim_stored_member *member, struct 
                                 .operating = &process->operating};
     replica->program.bookmark = process->state.bookmark;
     dgraft_replica_note_process(replica);
-    if (!dgraft_calls_open(replica) || !dgraft_replica_place_mark(replica, &member->disk->fs, SIM_STORED_DIRECTORY) ||
+    if (!dgraft_calls_open(replica) ||
+        !dgraft_replica_locate_marker(replica, &member->disk->fs, SIM_STORED_DIRECTORY) ||
         dgraft_memory_open(member->world->hub, (const char[]){(char)('0' + member->id), '\0'}, DATAGRAM_BYTES,
                            INBOX_MAX, &process->transport) != DGRAFT_OK) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
@@ -209,8 +210,8 @@ static enum dgraft_status open_replica(struct sim_stored_member *member, struct 
         process->driver = NULL;
         return status;
     }
-    const struct driver_caller caller = dgraft_operate_attach(replica, dgraft_driver_recorded(process->driver));
-    dgraft_driver_set_caller(process->driver, &caller);
+    const struct driver_upper_layer caller = dgraft_operate_attach(replica, dgraft_driver_recorded(process->driver));
+    dgraft_driver_set_upper_layer(process->driver, &caller);
     dgraft_driver_let_in(process->driver, &(struct driver_threads){.leave = leave_turn,
                                                                    .reenter = reenter_turn,
                                                                    .context = member,

@@ -74,7 +74,7 @@ void sim_stored_lose_state(struct sim_stored_member *member)
     count_loss(member);
     fail_batch(member);
     dgraft_replica_state_lost(replica, "the database is damaged");
-    const bool is_marked = !atomic_load(&replica->mark.missing) && !sim_stored_is_dead(member);
+    const bool is_marked = !atomic_load(&replica->marker.missing) && !sim_stored_is_dead(member);
     if (!is_marked) {
         sim_stored_note(member, SIM_COUNT_STORED_MARK_UNWRITTEN);
     }
