@@ -48,8 +48,6 @@
 #define ORIGIN_SHIFT 8u
 #define ORIGIN_MAX   UINT64_C(0xffffff)
 
-enum { ADVICE_BYTES = 80 };
-
 /* The driver does not wait for answers that take longer. */
 #define RTT_MAX_NS UINT64_C(900000000)
 
@@ -325,44 +323,6 @@ bool dgraft_peers_is_other_disk(const struct peers *peers, dgraft_node_id id, ui
     return generation == 0 && named_disk_id != 0 && named_disk_id != peers->of[id].handshake.disk_id;
 }
 
-/* Writes how to make a new directory for a member. Returns the text. */
-static const char *replacement_advice(dgraft_node_id id, char advice[ADVICE_BYTES])
-{
-    if (dgraft_words()->replace != NULL) {
-        return dgraft_words()->replace;
-    }
-    (void)snprintf(advice, ADVICE_BYTES, "%s %u%s",
-                   dgraft_remedy("dgraft_node_format_replacement for node", "`directory_lost` for node",
-                                 "`raftctl format DIR --node"),
-                   id, dgraft_advice("", " --replace SERVERS`"));
-    return advice;
-}
-
-/* Logs why a node is refused, and how it could take part. If the list of members here lacks it, or this node, the list
- * may be outdated: then the other node's data is not to be given up. */
-static void warn_other_cluster(struct peers *peers, dgraft_node_id id)
-{
-    char advice[ADVICE_BYTES];
-    const struct peer_handshake *peer = &peers->of[id].handshake;
-    const dgraft_node_id self = peers->base->identity.node;
-    if (dgraft_members_find(&peers->members.now, id) == NULL ||
-        dgraft_members_find(&peers->members.now, self) == NULL) {
-        dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
-                        "node %u's disk (id %016llx) belongs to another cluster of the same name, or this node was "
-                        "removed from its cluster long ago: the two exchange nothing. If this node is to take part in "
-                        "node %u's cluster, stop it, move %.200s aside, and make a new directory with %s",
-                        id, (unsigned long long)peer->disk_id, id, peers->base->options.directory,
-                        replacement_advice(self, advice));
-    } else {
-        dgraft_base_log(
-            peers->base, DGRAFT_LOG_ERROR,
-            "node %u's disk (id %016llx) belongs to another cluster of the same name and members: the "
-            "two exchange nothing. If node %u is to take part in this one, stop it, move its directory aside, "
-            "which may hold that cluster's only data, and make a new one with %s",
-            id, (unsigned long long)peer->disk_id, id, replacement_advice(id, advice));
-    }
-}
-
 static void refuse_other_cluster(struct peers *peers, dgraft_node_id id)
 {
     struct peer_handshake *peer = &peers->of[id].handshake;
@@ -370,7 +330,7 @@ static void refuse_other_cluster(struct peers *peers, dgraft_node_id id)
     ask(peers, id); /* it may learn of this node's disk meanwhile */
     if (!peer->warned && peer->asked > 2) {
         peer->warned = true;
-        warn_other_cluster(peers, id);
+        dgraft_peers_warn_other_cluster(peers, id);
     }
 }
 
@@ -551,7 +511,6 @@ static void look_back(struct peers *peers)
     const dgraft_node_id before = admission->remembered_by;
     dgraft_node_id by = 0;
     const bool new_disk = may_be_initial_member(peers);
-    char advice[ADVICE_BYTES];
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX && by == 0 && new_disk; id++) {
         const struct peer_handshake *peer = &peers->of[id].handshake;
         by = remembers_another(peers, peer) && lately(peers, peer->about_at_ns) ? id : 0;
@@ -561,14 +520,7 @@ static void look_back(struct peers *peers)
         admission->handshake_at_ns = base->now_ns; /* keep asking, to notice when that member becomes silent */
     }
     if (by != 0 && before == 0) {
-        dgraft_base_log(
-            peers->base, DGRAFT_LOG_ERROR,
-            "node %u remembers another disk of node %u: this cluster exists already, and this new disk "
-            "does not vote. If another node %u runs, this one was made with the wrong number. To keep the "
-            "cluster's data, move %.200s aside and make it again with %s. Node %u may hold the last copy of that "
-            "data: stop it only if the data is no longer wanted",
-            by, base->identity.node, base->identity.node, base->options.directory,
-            replacement_advice(base->identity.node, advice), by);
+        dgraft_peers_warn_remembered(peers, by);
     } else if (by == 0 && before != 0 && !peers->admission.commit_seen) {
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
                         "node %u, which remembered another disk of node %u, is silent: "

@@ -9,6 +9,12 @@
 /* Makes the transport reach a sender that is not a member. */
 void dgraft_peers_note_sender(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source);
 
+/* peers_warnings.c */
+
+/* Log that a node's disk belongs to another cluster, and that a node remembers another disk of this one. */
+void dgraft_peers_warn_other_cluster(struct peers *peers, dgraft_node_id id);
+void dgraft_peers_warn_remembered(struct peers *peers, dgraft_node_id by);
+
 /* peers_admission.c */
 
 enum about_kind { ABOUT_ANSWER = 1, ABOUT_QUESTION };

@@ -35,7 +35,7 @@ struct dgraft_caller; /* a client of one cluster */
 
 /* The `cause` in the result of a call that is NOT_DONE. After any other end it is OTHER. */
 enum dgraft_caller_cause {
-    DGRAFT_CALLER_OTHER = 0,       /* see `why`: a wrong argument, a stopped caller, members that take no such calls */
+    DGRAFT_CALLER_OTHER = 0,       /* see `why`: a wrong argument, a stopped caller, or no member takes such calls */
     DGRAFT_CALLER_REFUSED = 1,     /* by `accept` or `query`, or `query` has failed */
     DGRAFT_CALLER_UNAVAILABLE = 2, /* no leader has answered in time */
     DGRAFT_CALLER_NOT_YET = 3      /* the time is up, and a leader had postponed the question in the last 1.15 s */

@@ -103,8 +103,8 @@ struct dgraft_replica_options {
      * returns how many. dgraft_replica_submit returns these bytes on the member where it was called.
      *
      * The result must depend on the state and the command alone, or the members' states will differ: do not use the
-     * clock, random numbers, files or the network. Put such values into the command. This function cannot refuse a
-     * command, but its result can say that nothing was changed.
+     * clock, random numbers, files or the network. Put such values into the command; for the time, use
+     * dgraft_replica_get_context. This function cannot refuse a command, but its result can say that nothing was changed.
      *
      * After a start it is called again for every command since the last save, or since the `bookmark`; some of these
      * calls come before dgraft_replica_open returns. */
