@@ -1,8 +1,8 @@
 /* The replicated state: hands committed entries to the state machine, and keeps the session table and the bookmark.
  *
- * Invariants: applied <= to <= offered <= the core's commit index, and `to` lags only while an entry is awaited.
- * Unless the state is lost or being rebuilt, the core has the same applied index, the log continues from there, and
- * the applied members are those of that index. */
+ * Invariants: applied <= apply_limit <= offered <= the core's commit index, and `apply_limit` lags only while an entry
+ * is awaited. Unless the state is lost or being rebuilt, the core has the same applied index, the log continues from
+ * there, and the applied members are those of that index. */
 #ifndef DGRAFT_NODE_APPLIER_H
 #define DGRAFT_NODE_APPLIER_H
 
@@ -88,7 +88,7 @@ struct unstored_batch {
     struct dgraft_why why;
 };
 
-/* The replacements of a state that the program stores (quarantine_markers.c). */
+/* The replacements of a state that the program stores (quarantine_marks.c). */
 struct apply_stored {
     bool owes_empty_marker;
     dgraft_index handed_to; /* the highest bookmark that the program may have stored */

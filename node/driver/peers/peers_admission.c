@@ -471,7 +471,7 @@ static enum admission check_unknown_disk(struct peers *peers, const struct peer_
     if (peer->has_about || peer->asked < asks) {
         return ADMISSION_WAITS;
     }
-    return ADMISSION_GRANTED; /* it never answers, so it runs version 0.1.0 */
+    return ADMISSION_GRANTED; /* it never answers, so it is assumed to run version 0.1.0 */
 }
 
 enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgraft_message *message,

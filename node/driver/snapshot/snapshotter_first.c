@@ -97,7 +97,7 @@ dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter)
         return 1; /* the log is not the whole history, so a new member needs the snapshot */
     }
     if (!dgraft_machine_starts_quickly(machine) || initial_state == INITIAL_STATE_EMPTY) {
-        return 0; /* the state began empty */
+        return 0; /* the state began empty, or is assumed to have */
     }
     const bool may_have_had_data = machine->extension->is_empty == NULL || machine->extension->may_predate_log;
     return may_have_had_data ? 1 : 0;

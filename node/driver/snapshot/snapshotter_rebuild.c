@@ -39,13 +39,13 @@ static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft
         return true; /* the node has stopped, or is closing */
     }
     if (base->now_ns < applier->rebuild.at_ns) {
-        return true; /* the last attempt has failed */
+        return true; /* a handover comes first, then the backoff or the operator */
     }
     if (snapshotter->unverified) {
         return true; /* the snapshot may be damaged */
     }
-    return snapshot->position.index >
-           applier->apply_limit; /* one that was received may be ahead of what the core has handed out */
+    /* One that was received may be ahead of what the core has handed out. */
+    return snapshot->position.index > applier->apply_limit;
 }
 
 void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)

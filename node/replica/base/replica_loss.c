@@ -1,5 +1,5 @@
 /* Remembers that the program has reported its state as lost (replica_state.h). A stored state still has its bookmark, so
- * a marker file tells the next start. The driver decides when that is removed (quarantine_markers.c). */
+ * a marker file tells the next start. The driver decides when that is removed (quarantine_marks.c). */
 #include "marker_files.h"
 #include "replica_state.h"
 

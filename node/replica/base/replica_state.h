@@ -97,7 +97,7 @@ struct dgraft_replica {
     char *lost_why;             /* protected by the lock; NULL: not reported since the start */
     struct replica_marker marker;
     struct replica_batch batch;
-    bool save_later;              /* the last save was, */
+    bool save_later;              /* the last save was deferred, */
     uint64_t progress;            /* with this progress */
     _Atomic uint64_t state_bytes; /* see dgraft_replica_note_size; 0: unknown */
 
