@@ -34,7 +34,7 @@ node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c app
     applier_entries.c applier_rebuild.c applier_stall.c applier_watchdog.c comparison.c)
 node_folder(driver/compact compactor.c compactor_history.c)
 node_folder(driver/reconcile reconcile.c reconcile_table.c state_backup.c)
-node_folder(driver/quarantine quarantine.c quarantine_marks.c quarantine_peers.c quarantine_publish.c)
+node_folder(driver/quarantine quarantine.c quarantine_markers.c quarantine_peers.c quarantine_publish.c)
 node_folder(driver/snapshot snapshotter.c snapshotter_backup.c snapshotter_bound.c snapshotter_early.c
     snapshotter_extras.c snapshotter_first.c snapshotter_followers.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c
     snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_space.c snapshotter_send.c
@@ -44,7 +44,7 @@ node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c ass
     assessor_watch.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_check.c driver_crowd.c driver_fitness.c
     driver_flight.c driver_forward.c driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c
-    driver_reorder.c driver_rest.c driver_start.c driver_status.c driver_step.c driver_turn.c options_check.c)
+    driver_reorder.c driver_idle.c driver_start.c driver_status.c driver_step.c driver_turn.c options_check.c)
 node_folder(restore node_format.c restore.c restore_source.c restore_state.c stored_base.c stored_refusal.c
     stored_state.c verdict.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c

@@ -344,7 +344,7 @@ enum dgraft_status dgraft_suspects_write(struct dgraft_fs *fs, const char *direc
 }
 
 enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                    struct loss_markers *marks, struct dgraft_why *why)
+                                    struct loss_markers *markers, struct dgraft_why *why)
 {
     struct marker_bytes lost;
     struct marker_bytes unsaved = {.exists = false};
@@ -360,12 +360,12 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     if (status == DGRAFT_OK) {
         status = read_marker_file(fs, directory, DGRAFT_EMPTY_FILE, &empty, why);
     }
-    *marks = (struct loss_markers){.lost = lost.exists,
-                                   .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
-                                   .damaged = rebuilt.damaged,
-                                   .initial_state = empty.exists     ? INITIAL_STATE_EMPTY
-                                                    : unsaved.exists ? INITIAL_STATE_UNSAVED
-                                                                     : INITIAL_STATE_UNKNOWN};
+    *markers = (struct loss_markers){.lost = lost.exists,
+                                     .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
+                                     .damaged = rebuilt.damaged,
+                                     .initial_state = empty.exists     ? INITIAL_STATE_EMPTY
+                                                      : unsaved.exists ? INITIAL_STATE_UNSAVED
+                                                                       : INITIAL_STATE_UNKNOWN};
     return status;
 }
 

@@ -127,11 +127,11 @@ struct loss_markers {
 };
 
 /* Returns whether the state with this bookmark must be replaced. */
-static inline bool dgraft_loss_voids(const struct loss_markers *marks, const struct dgraft_bookmark *bookmark)
+static inline bool dgraft_loss_voids(const struct loss_markers *markers, const struct dgraft_bookmark *bookmark)
 {
     const dgraft_index index = bookmark->position.index;
-    return marks->lost ||
-           (index != 0 && index <= marks->rebuilt.invalid_through && bookmark->store != marks->rebuilt.stamp);
+    return markers->lost ||
+           (index != 0 && index <= markers->rebuilt.invalid_through && bookmark->store != markers->rebuilt.stamp);
 }
 
 /* Returns OK, FULL or IO. */
@@ -140,13 +140,13 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_rebuilt_write(struct dgraft_fs *fs, co
 
 /* Returns OK, or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory, uint64_t disk_id,
-                                                    struct loss_markers *marks, struct dgraft_why *why);
+                                                    struct loss_markers *markers, struct dgraft_why *why);
 
 /* Sets `lost` durably. Its file is empty, so that a full disk can take it. Returns OK, FULL or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_loss_mark(struct dgraft_fs *fs, const char *directory,
                                                     struct dgraft_why *why);
 
-/* The same for a `initial_state` that is known. */
+/* The same for an `initial_state` that is known. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_initial_state_mark(struct dgraft_fs *fs, const char *directory,
                                                              enum initial_state initial_state, struct dgraft_why *why);
 

@@ -9,7 +9,7 @@
  *   driver.c          open and close
  *   driver_calls.c    the functions of driver.h that one module answers
  *   driver_turn.c     the order of a turn, and when the next one is due
- *   driver_rest.c     when an idle node skips most of a turn
+ *   driver_idle.c     when an idle node skips most of a turn
  *   driver_receive.c  turns datagrams into events and clients' requests
  *   driver_crowd.c    when clients' requests are dropped, so that the members hear each other
  *   driver_reorder.c  keeps appends and forwarded commands that come early
@@ -185,7 +185,7 @@ void dgraft_driver_complete_write(struct dgraft_driver *driver);
 void dgraft_driver_begin_write(struct dgraft_driver *driver);
 void dgraft_driver_apply(struct dgraft_driver *driver);
 
-/* driver_rest.c */
+/* driver_idle.c */
 
 /* These end the rest unless the received frame, or the core's action, is routine. */
 void dgraft_driver_note_frame(struct dgraft_driver *driver, const struct dgraft_frame *frame);

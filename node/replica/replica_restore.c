@@ -234,14 +234,14 @@ static void clear_failed_load(struct restoring *restoring, struct dgraft_why *wh
 /* A directory of 0.3.0 does not say whether its state had data before its first start. */
 static void warn_of_earlier_data(struct restoring *restoring, const struct dgraft_stored_state *state)
 {
-    struct loss_markers marks;
+    struct loss_markers markers;
     if (state->base != 0 || restoring->replica.program.commit == NULL) {
         return; /* a snapshot has such data, and a state in memory never had any */
     }
     const enum dgraft_status status =
         dgraft_loss_read(restoring->replica.private_options.system->fs, restoring->source->path,
-                         state->summary.identity.store, &marks, NULL);
-    if (status != DGRAFT_OK || marks.initial_state != INITIAL_STATE_EMPTY) {
+                         state->summary.identity.store, &markers, NULL);
+    if (status != DGRAFT_OK || markers.initial_state != INITIAL_STATE_EMPTY) {
         dgraft_replica_log(&restoring->replica,
                            "the state is restored from the log alone. If the old one had data before its first start, "
                            "that data is missing: restore from a backup, or to a later point");
@@ -322,9 +322,9 @@ static bool remove_bookmark(struct restoring *restoring, struct dgraft_why *why)
     struct dgraft_replica *replica = &restoring->replica;
     struct dgraft_why cause;
     if (replica->program.commit != NULL) {
-        const bool marks = restoring->began_without_load && replica->program.is_empty == NULL;
+        const bool markers = restoring->began_without_load && replica->program.is_empty == NULL;
         dgraft_calls_apply_durably(replica, NULL, 0,
-                                   &(struct dgraft_bookmark){.position.term = marks ? REPLICA_RESTORED_TERM : 0});
+                                   &(struct dgraft_bookmark){.position.term = markers ? REPLICA_RESTORED_TERM : 0});
     }
     if (!dgraft_replica_is_lost(replica, &cause)) {
         return true;

@@ -230,10 +230,10 @@ static dgraft_index find_needed(const struct stored *stored, struct dgraft_walk 
 static enum dgraft_status check_empty_initial_state(const struct stored *stored, struct dgraft_why *why)
 {
     const char *path = stored->source->path;
-    struct loss_markers marks;
+    struct loss_markers markers;
     const enum dgraft_status status =
-        dgraft_loss_read(stored->fs, path, stored->state->summary.identity.store, &marks, why);
-    if (status != DGRAFT_OK || marks.initial_state != INITIAL_STATE_UNSAVED) {
+        dgraft_loss_read(stored->fs, path, stored->state->summary.identity.store, &markers, why);
+    if (status != DGRAFT_OK || markers.initial_state != INITIAL_STATE_UNSAVED) {
         return status;
     }
     (void)dgraft_why_set(

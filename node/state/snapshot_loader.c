@@ -1,5 +1,6 @@
 /* Loads a snapshot in pieces (snapshot_loader.h). */
 #include "snapshot_loader.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -9,15 +10,10 @@
 #define SLICE_BYTES ((size_t)1024 * 1024)
 #define FRONT_BYTES ((size_t)64 * 1024) /* usually enough for the members and sessions */
 
-static size_t at_most(uint64_t bytes, size_t max)
-{
-    return bytes < max ? (size_t)bytes : max;
-}
-
 bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_state_machine *machine,
                          const struct dgraft_snapshot *snapshot)
 {
-    const size_t size = at_most(snapshot->size, machine != NULL ? SLICE_BYTES : FRONT_BYTES);
+    const size_t size = dgraft_min(snapshot->size, machine != NULL ? SLICE_BYTES : FRONT_BYTES);
     *loader = (struct snapshot_loader){.machine = machine,
                                        .snapshot = *snapshot,
                                        .bytes = malloc(size + 1),
@@ -90,12 +86,12 @@ static enum loader_step take_front(struct snapshot_loader *loader)
 
 static void plan_read(struct snapshot_loader *loader)
 {
-    loader->size = at_most(loader->snapshot.size - loader->at, at_most(loader->capacity, loader->piece_max));
+    loader->size = dgraft_min(loader->snapshot.size - loader->at, dgraft_min(loader->capacity, loader->piece_max));
 }
 
 void dgraft_loader_limit(struct snapshot_loader *loader, size_t piece_max)
 {
-    loader->piece_max = piece_max < LOADER_PIECE_MIN ? LOADER_PIECE_MIN : at_most(piece_max, SLICE_BYTES);
+    loader->piece_max = piece_max < LOADER_PIECE_MIN ? LOADER_PIECE_MIN : dgraft_min(piece_max, SLICE_BYTES);
     if (loader->loading != NULL) { /* members and sessions are read as a whole */
         plan_read(loader);
     }
@@ -111,7 +107,7 @@ enum loader_step dgraft_loader_take(struct snapshot_loader *loader)
         }
         front = loader->state.front_bytes;
     }
-    const size_t piece = at_most(loader->size - front, loader->piece_max);
+    const size_t piece = dgraft_min(loader->size - front, loader->piece_max);
     errno = 0;
     if (piece > 0 && !dgraft_machine_load_piece(loader->machine, loader->loading, loader->bytes + front, piece)) {
         return errno == ENOMEM ? LOADER_MACHINE_MEMORY : LOADER_MACHINE;
@@ -147,14 +143,14 @@ size_t dgraft_loader_read(struct snapshot_loader *loader, uint8_t *bytes, size_t
     size_t done = 0;
     while (done < size && dgraft_loader_bytes_left(loader) > 0) {
         if (loader->unread == 0) {
-            loader->size = at_most(loader->snapshot.size - loader->at, loader->capacity);
+            loader->size = dgraft_min(loader->snapshot.size - loader->at, loader->capacity);
             if (!read_planned(loader)) {
                 break;
             }
             loader->at += loader->size;
             loader->unread = loader->size;
         }
-        const size_t part = at_most(size - done, loader->unread);
+        const size_t part = dgraft_min(size - done, loader->unread);
         memcpy(bytes + done, loader->bytes + loader->size - loader->unread, part);
         loader->unread -= part;
         done += part;

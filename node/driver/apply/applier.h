@@ -88,7 +88,7 @@ struct unstored_batch {
     struct dgraft_why why;
 };
 
-/* The replacements of a state that the program stores (quarantine_marks.c). */
+/* The replacements of a state that the program stores (quarantine_markers.c). */
 struct apply_stored {
     bool owes_empty_marker;
     dgraft_index handed_to; /* the highest bookmark that the program may have stored */

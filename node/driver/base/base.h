@@ -40,17 +40,15 @@ struct base_callbacks {
 
 /* Entries that cannot be read because of an I/O error, not because they are damaged. */
 struct health_unread {
-    atomic_bool turn_waits_for_disk; /* a turn is waiting for the disk, and not for the program */
     dgraft_time_ns since_ns;
     dgraft_time_ns newest_ns;
 };
 
 struct health_damage {
-    atomic_bool turn_waits_for_disk; /* a turn is waiting for the disk, and not for the program */
-    bool noticed;                    /* an entry could not be read: the core must be told */
-    bool saves_first;                /* before that, a snapshot should be made that includes the damaged entries */
-    bool reported;                   /* the core was told: nothing more is read before the storage is opened again */
-    bool fatal;                      /* the damage cannot be repaired: this node must stop taking part */
+    bool noticed;     /* an entry could not be read: the core must be told */
+    bool saves_first; /* before that, a snapshot should be made that includes the damaged entries */
+    bool reported;    /* the core was told: nothing more is read before the storage is opened again */
+    bool fatal;       /* the damage cannot be repaired: this node must stop taking part */
     struct dgraft_why why;
     struct health_unread unread;
 };

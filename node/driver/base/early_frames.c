@@ -18,7 +18,7 @@ static struct dgraft_buffer *remove_frame(struct early_frames *early, uint32_t a
     struct dgraft_buffer *copy = early->items[at].copy;
     early->count--;
     early->bytes -= copy->capacity;
-    if (early->count <= 0) {
+    if (early->count == 0) {
         early->due_ns = 0;
     }
     memmove(&early->items[at], &early->items[at + 1], (early->count - at) * sizeof *early->items);

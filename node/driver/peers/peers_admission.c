@@ -485,12 +485,13 @@ enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgra
     if (by_origin != ADMISSION_GRANTED) {
         return by_origin; /* the two may have been restored from different data */
     }
-    const bool replaces_lost_disk = peers->admission.remembered_by != 0;
-    if (replaces_lost_disk && remembers_another(peers, peer)) {
+    const bool another_disk_is_remembered = peers->admission.remembered_by != 0;
+    if (another_disk_is_remembered && remembers_another(peers, peer)) {
         ask(peers, message->from); /* its list may name this disk by now */
         return ADMISSION_WAITS;
     }
-    if (about_votes(message->type) && (replaces_lost_disk || (may_be_initial_member(peers) && awaits_about(peers)))) {
+    if (about_votes(message->type) &&
+        (another_disk_is_remembered || (may_be_initial_member(peers) && awaits_about(peers)))) {
         return ADMISSION_WAITS; /* two new disks could outvote the one that has the data */
     }
     if (message->store == 0 || !peers->admission.commit_seen) {

@@ -117,7 +117,7 @@ void dgraft_quarantine_prepare_received(struct quarantine *quarantine, dgraft_in
 void dgraft_quarantine_set_aside(struct quarantine *quarantine);
 void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index replaced);
 
-/* quarantine_marks.c */
+/* quarantine_markers.c */
 
 /* Reads which snapshots are suspect, at a start and before a snapshot is loaded. Returns OK, or why they cannot be read. */
 enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,

@@ -37,15 +37,15 @@ static enum reconcile_source find_source(const struct log *log, const struct dgr
 }
 
 static struct reconcile_facts gather_facts(const struct applier *applier, const struct dgraft_found *found,
-                                           const struct loss_markers *marks)
+                                           const struct loss_markers *markers)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
     struct reconcile_facts facts = {
         .source = find_source(applier->log, found),
         .bookmark = dgraft_reconcile_bookmark(machine->bookmark.position, found->snapshot.position.index),
-        .is_lost = dgraft_loss_voids(marks, &machine->bookmark),
+        .is_lost = dgraft_loss_voids(markers, &machine->bookmark),
         .is_past_bookmark = machine->extension->is_past_bookmark,
-        .is_unsaved = marks->initial_state == INITIAL_STATE_UNSAVED,
+        .is_unsaved = markers->initial_state == INITIAL_STATE_UNSAVED,
         .is_log_damaged = found->damage_count > 0,
         .has_save = dgraft_machine_saves(machine),
         .has_clear = machine->extension->clear != NULL,
@@ -202,20 +202,20 @@ static enum dgraft_status act_at_start(const struct reconcile_state *reconcile_s
     return DGRAFT_OK;
 }
 
-static enum dgraft_status recall_markers(struct applier *applier, struct loss_markers *marks, struct dgraft_why *why)
+static enum dgraft_status recall_markers(struct applier *applier, struct loss_markers *markers, struct dgraft_why *why)
 {
     struct base *base = applier->base;
-    if (dgraft_loss_read(base->options.fs, base->path, applier->disk_id, marks, why) != DGRAFT_OK) {
+    if (dgraft_loss_read(base->options.fs, base->path, applier->disk_id, markers, why) != DGRAFT_OK) {
         return why->code;
     }
-    if (marks->damaged) {
+    if (markers->damaged) {
         dgraft_base_log(base, DGRAFT_LOG_ERROR,
                         "%s/" DGRAFT_REBUILT_FILE " is damaged, and is ignored. If the power failed just after this "
                         "member had rebuilt its state, start it with an empty one. Then delete that file",
                         base->options.directory);
     }
-    dgraft_applier_recall_rebuilt(applier, marks->rebuilt);
-    base->initial_state = marks->initial_state;
+    dgraft_applier_recall_rebuilt(applier, markers->rebuilt);
+    base->initial_state = markers->initial_state;
     return DGRAFT_OK;
 }
 
@@ -223,14 +223,14 @@ enum dgraft_status dgraft_reconcile_start(struct applier *applier, const struct 
                                           enum snapshot_trust trust, struct dgraft_why *why)
 {
     struct reconcile_state reconcile_state = {.applier = applier, .found = found};
-    struct loss_markers marks;
+    struct loss_markers markers;
     if (!dgraft_base_is_starting(applier->base) || !dgraft_machine_starts_quickly(&applier->base->options.machine)) {
         return dgraft_applier_check_bookmark(applier, found, why); /* the state is in use, or is not ours to replace */
     }
-    if (recall_markers(applier, &marks, why) != DGRAFT_OK) {
+    if (recall_markers(applier, &markers, why) != DGRAFT_OK) {
         return why->code;
     }
-    reconcile_state.facts = gather_facts(applier, found, &marks);
+    reconcile_state.facts = gather_facts(applier, found, &markers);
     if (dgraft_applier_check_bookmark(applier, found, &reconcile_state.cause) != DGRAFT_OK) {
         reconcile_state.facts.bookmark = BOOKMARK_FOREIGN;
     }

@@ -141,7 +141,7 @@ static size_t backlog_frame_bytes(const struct sender *sender, const struct peer
     const uint64_t rate = dgraft_delivery_rate(&peer->delivery);
     const size_t accepted = sender->base->options.core.entry_bytes_max;
     const size_t max = dgraft_min(accepted, BACKLOG_BYTES_MAX);
-    const size_t bytes = rate < max ? (size_t)rate : max;
+    const size_t bytes = dgraft_min(rate, max);
     return dgraft_max(bytes, SENDER_FRAGMENTED_BYTES);
 }
 

@@ -22,15 +22,15 @@ enum dgraft_status dgraft_snapshotter_publish(struct snapshotter *snapshotter, e
                                               struct dgraft_why *why)
 {
     const struct dgraft_driver_options *options = &snapshotter->base->options;
-    const struct snapshot_markers *marks = &snapshotter->markers;
+    const struct snapshot_markers *markers = &snapshotter->markers;
     const uint64_t disk_id = snapshotter->applier->disk_id;
     enum dgraft_status status = save_fingerprint(snapshotter, why);
     if (status == DGRAFT_OK) {
         status = dgraft_marker_save_hash(options->fs, snapshotter->base->path, MARKER_MEMBERS, disk_id,
-                                         marks->members_checksum, why);
+                                         markers->members_checksum, why);
     }
-    if (status == DGRAFT_OK && has_extras(&marks->extras)) {
-        status = dgraft_extras_write(options->fs, snapshotter->base->path, disk_id, &marks->extras, why);
+    if (status == DGRAFT_OK && has_extras(&markers->extras)) {
+        status = dgraft_extras_write(options->fs, snapshotter->base->path, disk_id, &markers->extras, why);
     }
     if (status == DGRAFT_OK) {
         status = dgraft_quarantine_mark_draft(snapshotter->quarantine, why);

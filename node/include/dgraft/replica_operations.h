@@ -125,7 +125,7 @@ enum dgraft_replica_end dgraft_replica_add_member(struct dgraft_replica *replica
 
 /* Removes a member, which may be down, the leader, or this one. This is refused if the remaining members that answer
  * would not be a majority. The member returns only if it is added again, whatever the lists of members say; for
- * older versions, see docs/upgrading.md. */
+ * older versions, see CHANGELOG.md. */
 enum dgraft_replica_end dgraft_replica_remove_member(struct dgraft_replica *replica, unsigned id,
                                                      struct dgraft_replica_result *result, unsigned timeout_ms);
 

@@ -1,5 +1,5 @@
 /* Remembers that the program has reported its state as lost (replica_state.h). A stored state still has its bookmark, so
- * a marker file tells the next start. The driver decides when that is removed (quarantine_marks.c). */
+ * a marker file tells the next start. The driver decides when that is removed (quarantine_markers.c). */
 #include "marker_files.h"
 #include "replica_state.h"
 
@@ -21,33 +21,33 @@ bool dgraft_replica_locate_marker(struct dgraft_replica *replica, struct dgraft_
 
 void dgraft_replica_distrust(void *context)
 {
-    struct replica_marker *mark = &((struct dgraft_replica *)context)->marker;
-    if (mark->fs == NULL || !atomic_load(&mark->applies)) {
+    struct replica_marker *marker = &((struct dgraft_replica *)context)->marker;
+    if (marker->fs == NULL || !atomic_load(&marker->applies)) {
         return;
     }
-    (void)pthread_mutex_lock(&mark->lock);
-    if (!mark->wanted || atomic_load(&mark->missing)) {
-        atomic_store(&mark->missing, dgraft_loss_mark(mark->fs, mark->path, NULL) != DGRAFT_OK);
+    (void)pthread_mutex_lock(&marker->lock);
+    if (!marker->wanted || atomic_load(&marker->missing)) {
+        atomic_store(&marker->missing, dgraft_loss_mark(marker->fs, marker->path, NULL) != DGRAFT_OK);
     }
-    mark->wanted = true;
-    (void)pthread_mutex_unlock(&mark->lock);
+    marker->wanted = true;
+    (void)pthread_mutex_unlock(&marker->lock);
 }
 
 /* Another thread sets `lost` before it takes the lock, so its mark is never removed. */
 void dgraft_replica_trust(void *context)
 {
     struct dgraft_replica *replica = context;
-    struct replica_marker *mark = &replica->marker;
-    if (mark->fs == NULL) {
+    struct replica_marker *marker = &replica->marker;
+    if (marker->fs == NULL) {
         return;
     }
-    (void)pthread_mutex_lock(&mark->lock);
+    (void)pthread_mutex_lock(&marker->lock);
     if (!atomic_load(&replica->lost)) {
-        dgraft_loss_unmark(mark->fs, mark->path);
-        mark->wanted = false;
-        atomic_store(&mark->missing, false);
+        dgraft_loss_unmark(marker->fs, marker->path);
+        marker->wanted = false;
+        atomic_store(&marker->missing, false);
     }
-    (void)pthread_mutex_unlock(&mark->lock);
+    (void)pthread_mutex_unlock(&marker->lock);
 }
 
 /* The first cause is kept, because later ones may follow from it. */

@@ -15,19 +15,19 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
                                             struct dgraft_why *why)
 {
     struct base *base = quarantine->base;
-    struct quarantine_markers *marks = &quarantine->markers;
+    struct quarantine_markers *markers = &quarantine->markers;
     const dgraft_index newest = found->snapshot.position.index;
     enum dgraft_status status =
-        dgraft_suspects_read(base->options.fs, base->path, quarantine->applier->disk_id, &marks->suspects, why);
-    marks->header = dgraft_backup_file_trust(quarantine->log->storage) == SNAPSHOT_SUSPECT ? newest : 0;
-    quarantine->suspects = marks->suspects;
+        dgraft_suspects_read(base->options.fs, base->path, quarantine->applier->disk_id, &markers->suspects, why);
+    markers->header = dgraft_backup_file_trust(quarantine->log->storage) == SNAPSHOT_SUSPECT ? newest : 0;
+    quarantine->suspects = markers->suspects;
     if (status == DGRAFT_STATUS_DAMAGED) {
         dgraft_base_log(base, DGRAFT_LOG_ERROR, "%s: the state counts as wrong until a majority has confirmed it",
                         why->text);
         quarantine->suspects = (struct suspect_snapshots){newest > 0 ? newest : 1, newest > 0 ? newest : 1};
         status = DGRAFT_OK;
     }
-    if (marks->header != 0) {
+    if (markers->header != 0) {
         dgraft_quarantine_suspect(quarantine, newest);
     }
     if (base->options.machine.digest == NULL && quarantine->suspects.first != 0) {
@@ -92,30 +92,31 @@ static void write_markers(void *owner, struct job_result *result)
 static bool finish_markers(void *owner, const struct job_result *result, struct dgraft_event *event)
 {
     struct quarantine *quarantine = owner;
-    struct quarantine_markers *marks = &quarantine->markers;
+    struct quarantine_markers *markers = &quarantine->markers;
     (void)event;
-    if (result->status != DGRAFT_OK && !marks->failed) {
+    if (result->status != DGRAFT_OK && !markers->failed) {
         dgraft_base_log(quarantine->base, DGRAFT_LOG_ERROR,
                         "node %u cannot note whether its state is wrong, and tries again: %s",
                         quarantine->base->identity.node, result->why.text);
     }
-    marks->failed = result->status != DGRAFT_OK;
-    marks->retry_at_ns = marks->failed ? quarantine->base->now_ns + WRITE_RETRY_NS : 0;
+    markers->failed = result->status != DGRAFT_OK;
+    markers->retry_at_ns = markers->failed ? quarantine->base->now_ns + WRITE_RETRY_NS : 0;
     return false;
 }
 
 bool dgraft_quarantine_plan_marker(struct quarantine *quarantine)
 {
     static const struct job_kind marker_job = {.work = write_markers, .finish = finish_markers};
-    struct quarantine_markers *marks = &quarantine->markers;
+    struct quarantine_markers *markers = &quarantine->markers;
     const dgraft_index header = dgraft_quarantine_withholds(quarantine) ? dgraft_quarantine_newest(quarantine) : 0;
-    const bool changed = marks->suspects.first != quarantine->suspects.first ||
-                         marks->suspects.last != quarantine->suspects.last || (header != 0 && header != marks->header);
-    if (!changed && !(marks->failed && quarantine->base->now_ns >= marks->retry_at_ns)) {
+    const bool changed = markers->suspects.first != quarantine->suspects.first ||
+                         markers->suspects.last != quarantine->suspects.last ||
+                         (header != 0 && header != markers->header);
+    if (!changed && !(markers->failed && quarantine->base->now_ns >= markers->retry_at_ns)) {
         return false;
     }
-    marks->suspects = quarantine->suspects;
-    marks->header = header;
+    markers->suspects = quarantine->suspects;
+    markers->header = header;
     dgraft_jobs_plan(quarantine->jobs, &marker_job, quarantine);
     return true;
 }
