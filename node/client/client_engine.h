@@ -72,7 +72,7 @@ struct client_request {
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t head_bytes;
     size_t padding;
-    dgraft_time_ns begun_ns; /* a waiter begins anew when it is postponed, and when it is repeated */
+    dgraft_time_ns begun_ns; /* reset when a waiter is postponed or repeated */
     dgraft_time_ns deadline_ns;
     dgraft_time_ns first_sent_at_ns; /* of a new command, on the host's session_clock */
     bool sent;                       /* the request itself has left, not only a check or an OPEN */

@@ -76,7 +76,7 @@ static void note_leader(struct client_engine *client, const struct client_reques
 }
 
 /* Silence may be one lost datagram. So a silent server that followers still name as leader gets one more attempt, and
- * another whenever it is named anew, as after a restart. */
+ * another whenever it is named again, as after a restart. */
 static void forgive_silence(struct client_engine *client, dgraft_node_id leader, int index, dgraft_time_ns now_ns)
 {
     struct client_search *search = &client->search;

@@ -104,7 +104,7 @@ static inline dgraft_time_ns client_session_now(const struct client_engine *clie
 
 /* client_request.c */
 
-/* Encodes a request. If it needs a session and there is none, encodes the request to open one instead. */
+/* Encodes a request. If it needs a session and the client has no open one, encodes an OPEN instead. */
 void dgraft_client_encode(const struct client_engine *client, struct client_request *request);
 
 /* Sends a request without a payload, and does not wait for its answer. */

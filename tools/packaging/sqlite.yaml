@@ -22,7 +22,7 @@ spec:
     metadata: {labels: {app: db}}
     spec:
       affinity:
-        podAntiAffinity: # a host that fails takes only one member with it
+        podAntiAffinity: # a host that fails takes only one member with it, so each member needs a host
           requiredDuringSchedulingIgnoredDuringExecution:
           - {labelSelector: {matchLabels: {app: db}}, topologyKey: kubernetes.io/hostname}
       automountServiceAccountToken: false
@@ -57,4 +57,5 @@ spec:
       - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
   - metadata: {name: data}
+    # Allow about eight times the size of the database: see "Disk space" in docs/operations.md.
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}

@@ -155,7 +155,7 @@ static bool must_join(const struct dgraft_member *member, const struct dgraft_dr
     return member != NULL && member->store == 0 && (member->roles & DGRAFT_MEMBER_LEARNER) != 0 && !never_led(driver);
 }
 
-/* `member` is the one that asks; NULL: it is none. */
+/* `member` is the one that asks, or NULL if that is not a member. */
 static enum replica_known what_is_known(const struct dgraft_members *members, const struct dgraft_member *member,
                                         bool joins)
 {

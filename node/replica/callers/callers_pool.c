@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Returns the pointer to a request's struct, which is NULL if there is none. */
+/* Returns the pointer to a request's struct, which is NULL if the request is not under way. */
 static struct caller_request **find_link(struct callers *callers, const struct dgraft_client_answer *id)
 {
     struct caller_request **link = &callers->buckets[(67 * id->client + id->sequence) % CALLER_BUCKETS];

@@ -35,7 +35,7 @@ struct weather {
 void network_reset(void);
 void network_send(const struct weather *weather, uint32_t now_ms, dgraft_node_id to, const uint8_t *bytes, size_t size);
 
-/* Removes a packet that is due. Returns its size; 0 if there is none. */
+/* Removes a packet that is due. Returns its size, or 0 if no packet is due. */
 size_t network_take(uint32_t now_ms, dgraft_node_id *to, uint8_t bytes[PACKET_BYTES_MAX]);
 
 void disk_reset(dgraft_node_id id); /* a new, empty disk */

@@ -49,7 +49,7 @@ struct world {
     dgraft_time_ns byte_ns;       /* how long each byte to the servers occupies the link */
     dgraft_time_ns link_free_at_ns;
     size_t sent_bytes;              /* to servers that run */
-    dgraft_time_ns answer_byte_ns;  /* how long each byte from the servers occupies their link; 0: there is none */
+    dgraft_time_ns answer_byte_ns;  /* how long each byte from the servers occupies their link; 0: no time */
     const struct client_face *face; /* of the clients that are opened; at first that of kv.h */
     /* A leader calls this, unless it is NULL, and it may change the answer. It returns false if that is lost. */
     bool (*carry_out)(const struct dgraft_client_request *request, struct dgraft_client_answer *answer);
