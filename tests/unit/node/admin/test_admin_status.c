@@ -101,7 +101,7 @@ Test(admin_status, says_what_its_disk_lacks_and_since_when)
     driver.lacks_room = true;
     json_t *json = asked();
     cr_assert(is(json_object_get(json, "disk"), "{\"lacks_room\":true,\"waits_for_room\":false,\"slow\":false,\"files_"
-                                                "lost\":false,\"majority_lacks_room\":false}"));
+                                                "lost\":false,\"majority_lacks_room\":false,\"log_lacks_room\":true}"));
     json_decref(json);
     driver.lacks_room = false;
     driver.waits_for_room = true;
@@ -113,7 +113,7 @@ Test(admin_status, says_what_its_disk_lacks_and_since_when)
     driver.poisoned_at_ns = UINT64_C(8500000000);
     json = asked();
     cr_assert(is(json_object_get(json, "disk"), "{\"lacks_room\":false,\"waits_for_room\":true,\"slow\":true,\"files_"
-                                                "lost\":false,\"majority_lacks_room\":false}"));
+                                                "lost\":false,\"majority_lacks_room\":false,\"log_lacks_room\":true}"));
     cr_assert(is(json_object_get(json, "since"),
                  "{\"leader_ms\":7000,\"commit_ms\":null,\"poisoned_ms\":500,\"disk_ms\":null,\"start_ms\":8000}"));
     json_decref(json);
