@@ -134,6 +134,13 @@ static void unlock_and_interrupt(struct shared_client *shared)
     }
 }
 
+static void stop_calls(struct shared_client *shared)
+{
+    (void)pthread_mutex_lock(&shared->lock);
+    shared->stopped = true;
+    unlock_and_interrupt(shared);
+}
+
 void dgraft_client_stop(struct shared_client *shared)
 {
     int cancel;
@@ -141,9 +148,7 @@ void dgraft_client_stop(struct shared_client *shared)
         return;
     }
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
-    (void)pthread_mutex_lock(&shared->lock);
-    shared->stopped = true;
-    unlock_and_interrupt(shared);
+    stop_calls(shared);
     dgraft_client_leave(shared);
     (void)pthread_setcancelstate(cancel, NULL);
 }
@@ -155,7 +160,7 @@ void dgraft_client_close_shared(struct shared_client *shared)
         return;
     }
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
-    dgraft_client_stop(shared);
+    stop_calls(shared);
     dgraft_client_leave(shared); /* for the program */
     (void)pthread_setcancelstate(cancel, NULL);
 }

@@ -79,12 +79,15 @@ static bool watch_waiter(const struct sim_life_member *leader, struct sim_caller
 bool sim_callers_watch_waiters(struct sim_life_world *world, const struct sim_life_member *leader)
 {
     struct sim_callers *callers = world->callers;
-    struct driver_leadership leadership = {.own_term = 0};
+    dgraft_term term = 0;
+    bool is_behind = false;
     if (leader != NULL && leader->process.replica != NULL) {
-        leadership = dgraft_driver_leadership(leader->process.driver);
+        const struct driver_leadership leadership = dgraft_driver_leadership(leader->process.driver);
+        term = leadership.own_term;
+        is_behind = leadership.is_behind;
     }
-    if (leadership.own_term == 0 || leadership.own_term != callers->calm_term || leadership.is_behind) {
-        callers->calm_term = leadership.own_term;
+    if (term == 0 || term != callers->calm_term || is_behind) {
+        callers->calm_term = term;
         callers->calm_since_ns = world->now_ns;
         return true;
     }
