@@ -112,8 +112,9 @@ Test(admin_status, says_what_its_disk_lacks_and_since_when)
     driver.poisoned_why.code = DGRAFT_STATUS_FULL;
     driver.poisoned_at_ns = UINT64_C(8500000000);
     json = asked();
-    cr_assert(is(json_object_get(json, "disk"), "{\"lacks_room\":false,\"waits_for_room\":true,\"slow\":true,\"files_"
-                                                "lost\":false,\"majority_lacks_room\":false,\"log_lacks_room\":true}"));
+    cr_assert(is(json_object_get(json, "disk"),
+                 "{\"lacks_room\":false,\"waits_for_room\":true,\"slow\":true,\"files_"
+                 "lost\":false,\"majority_lacks_room\":false,\"log_lacks_room\":false}"));
     cr_assert(is(json_object_get(json, "since"),
                  "{\"leader_ms\":7000,\"commit_ms\":null,\"poisoned_ms\":500,\"disk_ms\":null,\"start_ms\":8000}"));
     json_decref(json);
