@@ -3,6 +3,7 @@
 #include "time_units.h"
 
 #include <dgraft/advice.h>
+#include <dgraft/record.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -117,12 +118,17 @@ static bool hidden_leader(const struct client_engine *client, const struct clien
     return true;
 }
 
+/* Asks for the brief status: the servers may be silent because they are flooded, and then they can drop it. */
 void dgraft_client_probe(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
+    uint8_t brief[sizeof(uint32_t)];
+    dgraft_put_u32(brief, DGRAFT_ADMIN_STATUS_BRIEF);
     request->history.probed = true;
     for (unsigned i = 0; i < client->servers.count; i++) {
         if ((request->history.silent >> i & 1) != 0) {
-            dgraft_client_send_once(client, DGRAFT_ADMIN_STATUS, (int)i, now_ns);
+            struct client_request probe = {
+                .kind = DGRAFT_ADMIN_STATUS, .server = (int)i, .payload = brief, .payload_bytes = sizeof brief};
+            dgraft_client_send_once(client, &probe, now_ns);
         }
     }
 }

@@ -89,12 +89,12 @@ void dgraft_client_encode(const struct client_engine *client, struct client_requ
     request->head_bytes = dgraft_frame_encode_request(&header, &wire, request->head, &request->padding);
 }
 
-void dgraft_client_send_once(struct client_engine *client, uint32_t kind, int server, dgraft_time_ns now_ns)
+void dgraft_client_send_once(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
-    struct client_request request = {
-        .kind = kind, .server = server, .sequence = ++client->sequence, .begun_ns = now_ns};
-    dgraft_client_encode(client, &request);
-    dgraft_client_send(client, &request, now_ns);
+    request->sequence = ++client->sequence;
+    request->begun_ns = now_ns;
+    dgraft_client_encode(client, request);
+    dgraft_client_send(client, request, now_ns);
     dgraft_client_flush(client);
 }
 

@@ -111,6 +111,7 @@ void dgraft_client_session_skip(struct client_engine *client)
 void dgraft_client_session_close(struct client_engine *client)
 {
     if (client->session != 0) {
-        dgraft_client_send_once(client, client->face->close_kind, CLIENT_LEADER, client_now(client));
+        struct client_request request = {.kind = client->face->close_kind, .server = CLIENT_LEADER};
+        dgraft_client_send_once(client, &request, client_now(client));
     }
 }

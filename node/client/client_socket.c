@@ -180,12 +180,14 @@ bool dgraft_client_socket_sees_closed_port(struct client_engine *client)
     return client->socket.watched.size != 0 && transport->ops->port_report(transport, WATCHED) != DGRAFT_PORT_NO_NEWS;
 }
 
-/* A process that dies with a request in hand causes no report about its port: only another datagram does. */
+/* A process that dies with a request in hand causes no report about its port: only another datagram does.
+ * Without a recent round trip, a late answer more likely means a busy server, which that datagram would slow down. */
 dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, const struct client_attempt *attempt,
                                               dgraft_time_ns now_ns)
 {
     struct client_socket *socket = &client->socket;
     if (client->mode != CLIENT_LASTING || socket->watched.size == 0 || !attempt_awaits_answer(attempt) ||
+        attempt->sent_at_ns >= client->rtt_at_ns + CLIENT_WAIT_FIRST_NS ||
         socket->port_tested_at_ns >= attempt->sent_at_ns + LATE_NS) {
         return UINT64_MAX;
     }

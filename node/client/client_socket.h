@@ -53,7 +53,7 @@ bool dgraft_client_socket_sees_closed_port(struct client_engine *client);
 /* Ends the TCP link to an address. The next datagram makes a new one. */
 void dgraft_client_socket_hang_up(struct client_engine *client, const struct dgraft_address *address);
 
-/* If the answer to a lasting client's attempt is late, sends a datagram to that port. Returns when that is due. */
+/* If the answer to a busy, lasting client's attempt is late, sends a datagram to that port. Returns when that is due. */
 dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, const struct client_attempt *attempt,
                                               dgraft_time_ns now_ns);
 

@@ -50,7 +50,8 @@ struct client_engine {
     uint32_t version;          /* of the cluster's commands, as far as a caller knows */
     dgraft_time_ns timeout_ns;
     dgraft_time_ns waited_ns; /* opening took so long, which the first requests' time includes */
-    dgraft_time_ns rtt_ns;    /* how long the last answer to a request took */
+    dgraft_time_ns rtt_ns;    /* how long the last answer to a request took, */
+    dgraft_time_ns rtt_at_ns; /* and when it came */
     struct client_request *requests[CLIENT_REQUESTS_MAX + CLIENT_WAITERS_MAX];
     unsigned request_count;
     unsigned waiter_count; /* among these */
@@ -107,8 +108,8 @@ static inline dgraft_time_ns client_session_now(const struct client_engine *clie
 /* Encodes a request. If it needs a session and the client has no open one, encodes an OPEN instead. */
 void dgraft_client_encode(const struct client_engine *client, struct client_request *request);
 
-/* Sends a request without a payload, and does not wait for its answer. */
-void dgraft_client_send_once(struct client_engine *client, uint32_t kind, int server, dgraft_time_ns now_ns);
+/* Sends a small request, and does not wait for its answer. */
+void dgraft_client_send_once(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns);
 
 /* Returns whether a request would be UNKNOWN if it ended like that now. */
 bool dgraft_client_is_in_doubt(const struct client_request *request, enum client_ending ending);

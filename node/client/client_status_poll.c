@@ -1,10 +1,12 @@
 /* Keeps a client that stays open up to date, by asking servers for their status beside its requests.
  *
  * A *status poll* asks the leader every two seconds, for the members. It asks all servers when the client has met its
- * cluster, and every second while the leader is missing or a new key waits. The answers show which node is at which
- * address, which servers are worth trying, and which of them belong to another cluster. No request waits for a status
- * poll, and an idle client sends none. */
+ * cluster, every second while a new key waits, and ever more rarely while the leader is missing. The answers show which
+ * node is at which address, which servers are worth trying, and which of them belong to another cluster. No request
+ * waits for a status poll, and an idle client sends none. */
 #include "client_state.h"
+
+#include "min_max.h"
 #include "time_units.h"
 
 #include <dgraft/record.h>
@@ -13,7 +15,8 @@
 #define MEMBERS_EVERY_NS (2000 * NS_PER_MS)
 #define SEARCH_EVERY_NS  NS_PER_S
 #define BUSY_NS          (5 * NS_PER_MS)
-#define MISSING_NS       (200 * NS_PER_MS)   /* the leader counts as missing after this */
+#define DOUBLINGS_MAX    2u                  /* of that pause, while the leader is missing */
+#define MISSING_MIN_NS   (200 * NS_PER_MS)   /* it counts as missing after a tenth of the timeout, but at least this */
 #define ABANDON_NS       (10000 * NS_PER_MS) /* and its cluster may be left after this */
 #define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
 #define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
@@ -117,6 +120,7 @@ static void poll_all(struct client_engine *client, dgraft_time_ns now_ns)
     status_poll->new_disks = (struct client_new_disks){.nodes = 0};
     status_poll->all_at_ns = now_ns;
     status_poll->leader_at_ns = now_ns;
+    status_poll->searches++;
     status_poll->judge_at_ns = answer_due_ns(client, now_ns);
     dgraft_client_servers_begin_poll(&client->servers);
     for (unsigned i = 0; i < client->servers.count; i++) {
@@ -244,15 +248,21 @@ static void change_cluster(struct client_engine *client, uint64_t number, dgraft
     dgraft_client_resend(client, now_ns);
 }
 
+static bool has_foreign_server(const struct client_engine *client)
+{
+    for (unsigned i = 0; i < client->servers.given_count; i++) {
+        if (client->servers.items[i].foreign) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns whether a watch may have met a stray node first. It then changes at once to the cluster for which most given
  * servers answer: it has written nothing. */
 static bool may_be_astray(const struct client_engine *client)
 {
-    bool has_foreign = false;
-    for (unsigned i = 0; i < client->servers.given_count; i++) {
-        has_foreign = has_foreign || client->servers.items[i].foreign;
-    }
-    return has_foreign && client->mode == CLIENT_WATCHING && !client->status_poll.is_confirmed;
+    return has_foreign_server(client) && client->mode == CLIENT_WATCHING && !client->status_poll.is_confirmed;
 }
 
 void dgraft_client_status_poll_confirm(struct client_engine *client)
@@ -331,6 +341,21 @@ static void judge_round(struct client_engine *client, enum judgement judgement, 
     }
 }
 
+/* Requests search for the leader themselves, and the polls of many waiting clients would delay its election. They are
+ * urgent only if another cluster may have taken its place. */
+static dgraft_time_ns search_due_ns(const struct client_engine *client)
+{
+    const struct client_status_poll *status_poll = &client->status_poll;
+    const bool is_urgent = client->mode == CLIENT_WATCHING || has_foreign_server(client);
+    const dgraft_time_ns patience_ns = is_urgent ? 0 : dgraft_min(client->timeout_ns / 10, SEARCH_EVERY_NS);
+    const dgraft_time_ns missing_ns = status_poll->leaderless_since_ns + dgraft_max(patience_ns, MISSING_MIN_NS);
+    const uint64_t doublings = is_urgent ? 0 : dgraft_min(status_poll->searches, DOUBLINGS_MAX);
+    if (status_poll->all_at_ns == 0) {
+        return missing_ns;
+    }
+    return dgraft_max(missing_ns, status_poll->all_at_ns + (SEARCH_EVERY_NS << doublings));
+}
+
 /* Returns when to ask all servers next; UINT64_MAX: there is no need. */
 static dgraft_time_ns all_due_ns(const struct client_engine *client)
 {
@@ -340,11 +365,7 @@ static dgraft_time_ns all_due_ns(const struct client_engine *client)
     if (is_new || client->keys.next.kind != 0 || may_be_astray(client)) {
         return next_ns;
     }
-    if (status_poll->leaderless_since_ns == 0) {
-        return UINT64_MAX;
-    }
-    const dgraft_time_ns missing_ns = status_poll->leaderless_since_ns + MISSING_NS;
-    return missing_ns > next_ns ? missing_ns : next_ns;
+    return status_poll->leaderless_since_ns != 0 ? search_due_ns(client) : UINT64_MAX;
 }
 
 /* The cluster may have had a leader while the client was idle or suspended, so that time does not count as leaderless.
@@ -417,6 +438,7 @@ void dgraft_client_status_poll_leader(struct client_engine *client, dgraft_node_
         status_poll->leader_at_ns = now_ns;
         dgraft_client_status_poll_one(client, client->search.target);
     }
+    status_poll->searches = 0;
 }
 
 /* Adds the members' addresses. Only the leader's list is recent enough to remove others. */

@@ -26,6 +26,7 @@ struct client_status_poll {
     dgraft_time_ns list_until_ns;       /* until then, the client waits for the status of the follower that it met */
     dgraft_time_ns answered_by_ns;      /* the answers to the last questions are due by then */
     unsigned unanswered;                /* how many of these are missing */
+    unsigned searches;                  /* how often all servers were asked since a leader carried out a request */
     struct client_new_disks new_disks;  /* in this round */
     bool has_undecided;                 /* a status came before the first server's, and was not judged */
     bool is_confirmed;                  /* most given servers have answered for the client's cluster */

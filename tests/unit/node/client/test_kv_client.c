@@ -414,9 +414,9 @@ Test(kv_client, tells_a_leader_that_cannot_commit_from_one_that_does_not_answer)
 
 static const struct dgraft_transport_ops *socket_ops;
 
-static enum dgraft_status send_only_heads(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
+static enum dgraft_status send_only_probes(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {
-    if (outgoing->piece_count == 3 && outgoing->pieces[1].iov_len > 0) {
+    if (outgoing->piece_count == 3 && outgoing->pieces[1].iov_len > sizeof(uint32_t)) {
         return DGRAFT_STATUS_BUSY;
     }
     return socket_ops->send(transport, outgoing);
@@ -427,7 +427,7 @@ Test(kv_client, a_put_without_any_answer_is_unknown_even_if_the_socket_has_repor
     struct client_engine *client = open_all(1, 1, 700 * MS);
     socket_ops = client->socket.transport->ops;
     struct dgraft_transport_ops failing = *socket_ops;
-    failing.send = send_only_heads;
+    failing.send = send_only_probes;
     client->socket.transport->ops = &failing;
     struct client_request ask = put_ask();
     run(client, 1, &ask);

@@ -260,3 +260,51 @@ Test(search, a_request_that_gets_no_answer_is_repeated_ever_more_rarely)
     }
     cr_assert_leq(requests, 17);
 }
+
+Test(search, a_client_that_waits_for_an_election_rarely_asks_for_a_status)
+{
+    meet_leader(10 * SECOND);
+    for (unsigned i = 1; i <= 3; i++) {
+        world.servers[i].is_stuck = true;
+    }
+    elect(0);
+    world.now_ns += SECOND;
+    world.statuses = 0;
+    cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
+    cr_assert_leq(world.statuses, 3 * 3 + 3, "three polls and the probe before the timeout: %u", world.statuses);
+    cr_assert_eq(world.whole_statuses, 0, "a flooded member drops only the brief one");
+}
+
+static enum dgraft_port_report report_nothing(struct dgraft_transport *transport, dgraft_node_id id)
+{
+    (void)transport, (void)id;
+    return DGRAFT_PORT_NO_NEWS;
+}
+
+/* Makes the client's socket one that could report a closed port, as UDP does. */
+static void watch_ports(void)
+{
+    static struct dgraft_transport_ops ops;
+    struct client_socket *socket = &world.client->socket;
+    ops = *socket->transport->ops;
+    ops.port_report = report_nothing;
+    socket->transport->ops = &ops;
+    socket->watched = world.client->servers.items[0].addresses[0];
+}
+
+Test(search, only_a_busy_client_tests_the_port_of_a_slow_leader)
+{
+    meet_leader(10 * SECOND);
+    watch_ports();
+    SUCCEEDS(KV_GET);
+    world.round_trip_ns = 50 * MS;
+    world.statuses = 0;
+    SUCCEEDS(KV_GET);
+    run_for(200 * MS);
+    cr_assert_eq(world.statuses, 1);
+
+    world.round_trip_ns = 140 * MS;
+    SUCCEEDS(KV_GET);
+    run_for(200 * MS);
+    cr_assert_eq(world.statuses, 1);
+}
