@@ -4,12 +4,16 @@
  * is crowded if a limit stops its receiving, and most datagrams were such requests. After CROWDED_NS of crowded turns,
  * a node drops the requests unanswered, which costs little, until a turn is not crowded.
  *
+ * A node without a leader goes on for ELECTION_NS more. Its answers would only bring the clients back sooner, and on a
+ * busy machine they use up its share of the processor, so that its votes come too late.
+ *
  * A leader begins that only if it no longer hears a majority. The requests are its work, and the clients that it
  * ignores go to the other members. */
 #include "driver_top.h"
 #include "request_kinds.h"
 
 #define CROWDED_NS        (50 * NS_PER_MS)
+#define ELECTION_NS       NS_PER_S
 #define HEARD_HEARTBEATS  2u
 #define DROPPED_BYTES_MAX 1024u /* a larger payload may have come in fragments, which have been acknowledged */
 
@@ -53,12 +57,19 @@ static bool leads_heard_majority(const struct dgraft_driver *driver)
            dgraft_node_set_majority(heard, core.membership.outgoing);
 }
 
+static bool awaits_election(const struct dgraft_driver *driver)
+{
+    struct dgraft_core_status core;
+    dgraft_core_status(driver->core, &core);
+    return core.leader == 0 && driver->base.now_ns < driver->crowd.last_ns + ELECTION_NS;
+}
+
 void dgraft_driver_crowd_begin(struct dgraft_driver *driver)
 {
     struct driver_crowd *crowd = &driver->crowd;
     crowd->requests = 0;
     if (!crowd->is_crowded) {
-        crowd->drops = false;
+        crowd->drops = crowd->drops && awaits_election(driver);
     } else if (!crowd->drops && driver->base.now_ns > crowd->since_ns + CROWDED_NS) {
         crowd->drops = !leads_heard_majority(driver);
     }
@@ -81,4 +92,7 @@ void dgraft_driver_crowd_end(struct driver_crowd *crowd, struct driver_intake in
         crowd->since_ns = now_ns;
     }
     crowd->is_crowded = intake.socket != 0 && (2 * crowd->requests > intake.socket || intake.clients != 0);
+    if (crowd->is_crowded) {
+        crowd->last_ns = now_ns;
+    }
 }

@@ -60,6 +60,7 @@ struct driver_reorder {
 struct driver_crowd {
     bool is_crowded;         /* in the last turn, they kept the socket from being emptied */
     dgraft_time_ns since_ns; /* and in every turn since then */
+    dgraft_time_ns last_ns;  /* when they last did */
     size_t requests;         /* in this turn */
     bool drops;              /* in this turn */
 };

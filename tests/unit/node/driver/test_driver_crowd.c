@@ -186,6 +186,34 @@ Test(driver_crowd, is_dropped_by_a_leader_only_if_it_hears_no_majority)
     cr_assert_eq(rig_status(&cluster, leader).core.role, DGRAFT_ROLE_LEADER);
 }
 
+/* Floods a follower that has lost its leader, and returns it. */
+static dgraft_node_id flood_without_leader(void)
+{
+    const dgraft_node_id follower = start_cluster(SHARED) % 3 + 1;
+    cluster.cut = dgraft_node_set_of(follower);
+    rig_run(&cluster, 1000);
+    cr_assert_eq(rig_status(&cluster, follower).core.leader, 0);
+    flood(follower, KV_GET, SOON_MS);
+    return follower;
+}
+
+Test(driver_crowd, is_dropped_for_another_second_without_a_leader)
+{
+    const dgraft_node_id follower = flood_without_leader();
+    rig_run(&cluster, 900);
+    cr_assert_not(serves(follower, KV_PUT, 8));
+    rig_run(&cluster, 1010);
+    cr_assert(serves(follower, KV_PUT, 8));
+}
+
+Test(driver_crowd, is_served_again_as_soon_as_there_is_a_leader)
+{
+    const dgraft_node_id follower = flood_without_leader();
+    cluster.cut = 0;
+    rig_run(&cluster, 300);
+    cr_assert(serves(follower, KV_PUT, 8));
+}
+
 Test(driver_crowd, is_not_made_by_other_traffic)
 {
     const dgraft_node_id follower = start_cluster(SHARED) % 3 + 1;
