@@ -21,12 +21,14 @@
 static bool comes_in_crowds(const struct dgraft_client_request *request)
 {
     switch (request->kind) {
-    case KV_PUT:
     case KV_GET:
+    case KV_LIST:
+    case KV_LIST_VALUES: /* only raftctl reads locally, often because there is no leader */
+        return request->payload_bytes < 2 * sizeof(uint32_t) ||
+               dgraft_get_u32(request->payload + sizeof(uint32_t)) != KV_READ_LOCAL;
+    case KV_PUT:
     case KV_DELETE:
     case KV_OPEN:
-    case KV_LIST:
-    case KV_LIST_VALUES:
     case KV_PUT_IF_ABSENT:
     case KV_PUT_IF_VALUE:
     case KV_DELETE_IF_VALUE:

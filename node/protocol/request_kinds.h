@@ -97,6 +97,8 @@ static inline struct request_traits request_traits_of(uint32_t kind)
     return (struct request_traits){kind, REQUEST_KEY_CLIENT, REQUEST_WRITES};
 }
 
+#define KV_READ_LOCAL 1u /* in the second field of GET, LIST and LIST_VALUES */
+
 static inline bool request_is_brief_status(const struct dgraft_client_request *request)
 {
     return request->kind == DGRAFT_ADMIN_STATUS && request->payload_bytes == sizeof(uint32_t) &&

@@ -65,8 +65,6 @@ struct kv_pair {
 #define KV_VERSION            2u
 #define KV_VERSION_CONDITIONS 2u /* the first one with conditions */
 
-#define KV_READ_LOCAL 1u
-
 #define KV_KEY_BYTES_MAX    DGRAFT_KV_KEY_BYTES_MAX /* at least 1 */
 #define KV_VALUE_BYTES_MAX  DGRAFT_KV_VALUE_BYTES_MAX
 #define KV_KEY_HEAD_BYTES   8u /* before the key in a request */

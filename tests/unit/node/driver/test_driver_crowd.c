@@ -190,7 +190,7 @@ Test(driver_crowd, is_dropped_by_a_leader_only_if_it_hears_no_majority)
 static dgraft_node_id flood_without_leader(void)
 {
     const dgraft_node_id follower = start_cluster(SHARED) % 3 + 1;
-    cluster.cut = dgraft_node_set_of(follower);
+    cluster.cut = dgraft_node_set_of(follower % 3 + 1) | dgraft_node_set_of((follower + 1) % 3 + 1);
     rig_run(&cluster, 1000);
     cr_assert_eq(rig_status(&cluster, follower).core.leader, 0);
     flood(follower, KV_GET, SOON_MS);
@@ -206,11 +206,28 @@ Test(driver_crowd, is_dropped_for_another_second_without_a_leader)
     cr_assert(serves(follower, KV_PUT, 8));
 }
 
+Test(driver_crowd, leaves_room_for_an_operators_local_read)
+{
+    const dgraft_node_id follower = flood_without_leader();
+    uint8_t payload[16] = {0};
+    dgraft_put_u32(payload + 4, KV_READ_LOCAL);
+    cr_assert_not(serves(follower, KV_GET, sizeof payload));
+    served = 0;
+    for (const uint32_t *kind = (const uint32_t[]){KV_GET, KV_LIST, KV_LIST_VALUES, KV_PUT, 0}; *kind != 0; kind++) {
+        const struct dgraft_client_request local = {
+            .sequence = 1, .kind = *kind, .payload = payload, .payload_bytes = sizeof payload};
+        send_requests("node", follower, local, 1);
+    }
+    flood(follower, KV_GET, 2);
+    cr_assert_eq(served, 3);
+}
+
 Test(driver_crowd, is_served_again_as_soon_as_there_is_a_leader)
 {
     const dgraft_node_id follower = flood_without_leader();
     cluster.cut = 0;
-    rig_run(&cluster, 300);
+    rig_run(&cluster, 700);
+    cr_assert_neq(rig_status(&cluster, follower).core.leader, 0);
     cr_assert(serves(follower, KV_PUT, 8));
 }
 
