@@ -22,6 +22,7 @@
 struct call_list {
     struct client_call *first;
     struct client_call *last;
+    dgraft_time_ns until_ns; /* no call in it times out before this */
 };
 
 struct shared_client {
@@ -41,21 +42,21 @@ struct shared_client {
     struct call_list begun;
 };
 
-static void list_add(struct call_list *list, struct client_call *call)
-{
-    call->next = NULL;
-    *(list->first == NULL ? &list->first : &list->last->next) = call;
-    list->last = call;
-}
-
 /* Moves all calls to the end of another list. */
 static void list_move(struct call_list *from, struct call_list *to)
 {
     if (from->first != NULL) {
+        to->until_ns = to->first == NULL ? from->until_ns : dgraft_min(to->until_ns, from->until_ns);
         *(to->first == NULL ? &to->first : &to->last->next) = from->first;
         to->last = from->last;
         from->first = NULL;
     }
+}
+
+static void list_add(struct call_list *list, struct client_call *call)
+{
+    call->next = NULL;
+    list_move(&(struct call_list){.first = call, .last = call, .until_ns = call->request.until_ns}, list);
 }
 
 /* Transfers the client. Returns NULL and sets errno on failure. */
@@ -166,16 +167,15 @@ void dgraft_client_close_shared(struct shared_client *shared)
 }
 
 /* Begins the queued calls in order, while the client has room, and ends those whose time is up. Returns how long the
- * others can wait. */
+ * others can wait. It reads them only if one may be due: each is on another thread's stack, so that is slow. */
 static dgraft_time_ns begin_queued(struct shared_client *shared, bool stopped, struct call_list *ended)
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();
-    dgraft_time_ns wait_ns = UINT64_MAX;
-    struct client_call *next = shared->queued.first;
+    struct call_list rest = shared->queued;
     shared->queued.first = NULL;
-    while (next != NULL) {
-        struct client_call *call = next;
-        next = call->next;
+    while (rest.first != NULL && (shared->queued.first == NULL || now_ns >= rest.until_ns)) {
+        struct client_call *call = rest.first;
+        rest.first = call->next;
         if (stopped) {
             call->was_stopped = true;
             dgraft_client_refuse(&call->request, "the client was stopped or closed");
@@ -183,13 +183,13 @@ static dgraft_time_ns begin_queued(struct shared_client *shared, bool stopped, s
             dgraft_client_refuse(&call->request,
                                  "the time was up before the request was sent, because earlier ones had no answer yet");
         } else if (shared->queued.first != NULL || !dgraft_client_begin(shared->client, &call->request)) {
-            wait_ns = dgraft_min(wait_ns, call->request.until_ns - now_ns);
             list_add(&shared->queued, call);
             continue;
         }
         list_add(call->request.outcome.state == CLIENT_UNDER_WAY ? &shared->begun : ended, call);
     }
-    return wait_ns;
+    list_move(&rest, &shared->queued);
+    return shared->queued.first != NULL ? shared->queued.until_ns - now_ns : UINT64_MAX;
 }
 
 static void drop_begun(struct shared_client *shared)

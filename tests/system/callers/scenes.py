@@ -278,6 +278,17 @@ class Threads(Scene):
         done, _ = numbers(caller, "join")
         self.assertEqual(service.tallies(), {(1 + done, 0)})
 
+    def test_a_short_call_ends_in_time_behind_a_queue_of_long_ones(self):
+        service = self.started(1)
+        caller = service.caller(timeout=3_600_000)
+        service.hold()
+        caller.ask("many 200 submit 0 hold 0")
+        service.await_held()
+        for _ in range(3):
+            until("a call that is not sent", lambda: numbers(caller, "timed 100", SUBMIT, "echo 0")[0] == NOT_DONE)
+        service.release()
+        self.assertEqual(caller.ask("gather"), "200")
+
     def end_during_call(self, how):
         service = self.started(1)
         caller = service.caller()
