@@ -7,7 +7,7 @@
  * A node without a leader goes on for ELECTION_NS more. Its answers would only bring the clients back sooner, and on a
  * busy machine they use up its share of the processor, so that its votes come too late.
  *
- * A leader begins that only if it no longer hears a majority. The requests are its work, and the clients that it
+ * A leader begins to drop only if it no longer hears a majority. The requests are its work, and the clients that it
  * ignores go to the other members. */
 #include "driver_top.h"
 #include "request_kinds.h"
