@@ -31,7 +31,7 @@ struct tcp_link {
 
 /* Items that were read, and have not been handed out yet. */
 struct tcp_arrival {
-    struct dgraft_buffer *buffer; /* NULL: there are none */
+    struct dgraft_buffer *buffer; /* NULL: no items */
     size_t offset;
     struct dgraft_address source;
 };

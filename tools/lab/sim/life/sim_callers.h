@@ -73,7 +73,7 @@ struct sim_callers_call {
     uint64_t unknown_ns; /* when it first ended as UNKNOWN; 0: it has not */
     struct client_ticket ticket;
     uint64_t next_ns; /* when the next call or retry begins */
-    uint8_t *payload; /* of the try under way; NULL: there is none */
+    uint8_t *payload; /* of the try under way, or NULL */
     bool is_begun;    /* otherwise that try waits for room in the client */
     struct client_request ask;
 };
@@ -101,7 +101,7 @@ struct sim_callers {
     uint64_t copy_late_ns;   /* during faults, a copy of some requests arrives up to so much later; 0: never */
     dgraft_node_set lacking; /* these members start without the callbacks */
     uint32_t waiters;        /* of each caller: 0 or SIM_CALLERS_WAITERS */
-    dgraft_term calm_term;   /* after the faults: that of the leader; 0: there is none */
+    dgraft_term calm_term;   /* after the faults: that of the leader, or 0 */
     uint64_t calm_since_ns;  /* since when it can answer */
     bool is_balanced;        /* the callers know only the balancer */
     bool may_lack;

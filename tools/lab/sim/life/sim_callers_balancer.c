@@ -11,7 +11,7 @@ struct balancer {
     struct dgraft_transport transport;
     struct sim_callers_client *client;
     struct dgraft_address address;
-    struct dgraft_transport *link; /* NULL: there is none */
+    struct dgraft_transport *link; /* NULL: not connected */
     uint64_t starts;               /* of the link's member, when it was made */
     uint64_t asked_at_ns;          /* 0: something has arrived since */
     bool is_watched;
