@@ -133,6 +133,25 @@ Test(bound, commands_of_one_turn_exceed_the_bound_by_one_at_most)
     cr_assert_eq(busy, 7u);
 }
 
+Test(bound, no_command_passes_during_a_snapshot_if_a_large_one_could_take_its_space)
+{
+    static uint8_t bytes[COMMAND_BYTES];
+    static const struct iovec piece = {bytes, sizeof bytes};
+    static unsigned busy;
+    static struct dgraft_proposal proposal = {
+        .pieces = &piece, .piece_count = 1, .answered = count_busy, .context = &busy};
+    begin();
+    const dgraft_term term = rig_status(&cluster, leader->id).core.term;
+    leader->files_stall = true;
+    cr_assert_eq(dgraft_driver_snapshot(leader->driver), DGRAFT_OK);
+    rig_run(&cluster, 10);
+    cr_assert_eq(dgraft_driver_propose(leader->driver, &proposal), DGRAFT_OK);
+    rig_run(&cluster, 10);
+    cr_assert_eq(busy, 1u);
+    leader->files_stall = false;
+    expect_end_of_wait(term);
+}
+
 static void pass(void *context)
 {
     (void)context;
