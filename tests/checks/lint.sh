@@ -1,8 +1,8 @@
 #!/bin/bash
-# lint.sh BUILD [--all | FILE...]: cppcheck, gcc -fanalyzer and clang-tidy on what is shipped: the library and its tools.
-# BUILD has compile_commands.json. cppcheck reads all of it. The other two look at the files named, or at all, or at
-# every C file that is new since the last release (clang-tidy: tests too), and at some others that are drawn from the
-# commit's hash. Says how many it saw; nothing seen is a failure.
+# lint.sh BUILD [--all | --cppcheck | FILE...]: cppcheck, gcc -fanalyzer and clang-tidy on what is shipped: the library
+# and its tools. BUILD has compile_commands.json. They look at the files named, or at all, or at every C file that is new
+# since the last release (clang-tidy: tests too), and at some others that are drawn from the commit's hash. With
+# --cppcheck, that tool alone reads all files. Says how many it saw; nothing seen is a failure.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=tests/checks/tracked.sh
@@ -57,9 +57,6 @@ verdict() {
 public=(-Icore/include -Iwire/record/include -Iwire/include -Istorage/include -Inode/include)
 mapfile -t folders < <(dirname "${shipped[@]}" | sort -u | sed 's/^/-I/')
 cut -f 1 "$work/shipped" >"$work/names"
-cppcheck --quiet -j "$jobs" --enable=warning,performance,portability --std=c11 --inline-suppr -D_GNU_SOURCE \
-    --suppress=missingIncludeSystem --error-exitcode=1 "${public[@]}" "${folders[@]}" \
-    --file-list="$work/names" || verdict cppcheck "$(cppcheck --version)" 'Cppcheck 2.10'
 
 # BUILD has no command for the fuzz targets, and for programs that scripts compile: they get every folder.
 includes=(--extra-arg=-D_GNU_SOURCE)
@@ -71,17 +68,25 @@ done
 includes+=("--extra-arg=-isystem$work")
 
 case ${1:-} in
---all) cat "$work/names" >"$work/chosen" ;;
+--all | --cppcheck) cat "$work/names" >"$work/chosen" ;;
 '')
     git -c safe.directory='*' cat-file -e $RELEASE || { echo "this needs the history: git fetch --unshallow" && exit 1; }
     git -c safe.directory='*' diff --name-only --diff-filter=A -M -l0 $RELEASE -- '*.c' >"$work/chosen"
     mapfile -t others < <(grep -vFxf "$work/chosen" "$work/names")
     # The analyzer explores a tenth of its usual paths in each function, which takes a third of the time.
     includes+=(--extra-arg=-Xclang --extra-arg=-analyzer-config --extra-arg=-Xclang --extra-arg=max-nodes=20000)
-    draw lint $DRAWN "${others[@]}" | tee -a "$work/chosen" | sed 's/^/drawn: /'
+    draw lint $DRAWN "${others[@]}" | tee -a "$work/chosen" | xargs echo drawn:
     ;;
 *) printf '%s\n' "$@" >"$work/chosen" ;;
 esac
+
+if grep -Fxf "$work/chosen" "$work/names" >"$work/cppcheck"; then
+    cppcheck --quiet -j "$jobs" --enable=warning,performance,portability --std=c11 --inline-suppr -D_GNU_SOURCE \
+        --suppress=missingIncludeSystem --error-exitcode=1 "${public[@]}" "${folders[@]}" \
+        --file-list="$work/cppcheck" || verdict cppcheck "$(cppcheck --version)" 'Cppcheck 2.10'
+fi
+echo "cppcheck: $(wc -l <"$work/cppcheck") files"
+[ "${1:-}" != --cppcheck ] || exit $status
 
 # Leaks are LeakSanitizer's: this analyzer takes what a function hands out through a pointer for lost.
 awk -F '\t' 'FNR == NR { chosen[$0]; next } $1 in chosen { print $2 }' "$work/chosen" "$work/shipped" |
@@ -89,7 +94,7 @@ awk -F '\t' 'FNR == NR { chosen[$0]; next } $1 in chosen { print $2 }' "$work/ch
     sed 's/$/ -fanalyzer -Wno-analyzer-malloc-leak -Werror -o \/dev\/null/' >"$work/analyzer"
 tr '\n' '\0' <"$work/analyzer" | xargs -0 -r -P "$jobs" -I '{}' bash -c '{}' ||
     verdict 'gcc -fanalyzer' "$(gcc -dumpversion)" 12
-echo "cppcheck: $known files; gcc -fanalyzer: $(wc -l <"$work/analyzer") files, $((SECONDS - begun)) s"
+echo "gcc -fanalyzer: $(wc -l <"$work/analyzer") files, $((SECONDS - begun)) s"
 
 # tidy FILE BUILD WORK OPTION...
 # shellcheck disable=SC2317 # xargs calls it
