@@ -1,11 +1,4 @@
-# Every test has a label (unit, sim, ...) and a timeout. A Criterion test that leaks passes all the same, and its runner
-# exits 0, as it does after tests that were disabled, or skipped without a reason: what it prints is what fails it.
-# tests/run reports the tests that give a reason, and programs without a test.
-set(DGRAFT_SANITIZER_WORDS "LeakSanitizer|AddressSanitizer|runtime error:")
-set(DGRAFT_CRITERION_WORDS "${DGRAFT_SANITIZER_WORDS}|: Test is disabled|: Test was skipped")
-
-# The timeout of every test. It only catches a hang, so it is far beyond what the longest test takes on a busy machine.
-set(DGRAFT_HANG_SECONDS 1200)
+include(support/entries.cmake)
 
 include_directories(../wire/posix)
 
@@ -23,6 +16,8 @@ if(DGRAFT_PLAIN_TESTS)
     add_library(test_main OBJECT support/plain/plain_tests.c)
     target_link_libraries(test_main PRIVATE dgraft_criterion)
 elseif(DGRAFT_TESTS)
+    configure_file(support/lean_criterion.h lean/criterion/criterion.h COPYONLY)
+    target_include_directories(dgraft_criterion INTERFACE "${CMAKE_CURRENT_BINARY_DIR}/lean")
     target_link_libraries(dgraft_criterion INTERFACE PkgConfig::CRITERION)
     add_library(test_main OBJECT support/criterion_main.c)
     dgraft_compile_options(test_main)
@@ -52,16 +47,6 @@ else()
 endif()
 
 include(support/programs.cmake)
-
-# dgraft_long_tests(SECONDS TEST...): ctest starts these first. In a fresh build folder it knows no durations, and a long
-# test that started last would run alone.
-function(dgraft_long_tests seconds)
-    foreach(name IN LISTS ARGN)
-        if(TEST ${name})
-            set_tests_properties(${name} PROPERTIES COST ${seconds})
-        endif()
-    endforeach()
-endfunction()
 
 # dgraft_test_helper(NAME [EXCLUDE_FROM_ALL] LINKS ...): a program of NAME.c, without Criterion.
 function(dgraft_test_helper name)
@@ -96,6 +81,7 @@ elseif(DGRAFT_TESTS)
     add_subdirectory(system/sqlite)
     add_subdirectory(system/lmdb)
     add_subdirectory(system/leveldb)
+    include(scripts.cmake)
     dgraft_finish_test_programs()
 endif()
 if(DGRAFT_FUZZ)

@@ -8,50 +8,41 @@ DGRAFT_BUILD_PACKAGES=(gcc libc6-dev make cmake pkg-config libxxhash-dev libisal
 # To make Debian packages, besides.
 DGRAFT_PACKAGING_PACKAGES=(dpkg-dev file python3)
 
-# To test, besides: Criterion, a C++ compiler for the headers, clang with libFuzzer, the formatter, linters, nm and size,
-# Python and pip; Wireshark without its windows, ip, nft, jq, xz, bzip2 and zstd; SQLite's shell; LMDB; LevelDB; libuv;
-# socat and haproxy.
-# shellcheck disable=SC2034 # used by tests/run
-DGRAFT_TEST_PACKAGES=("${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev g++ clang libclang-rt-dev clang-format-19 clang-tidy cppcheck binutils python3 ccache
-    ninja-build shellcheck flake8 mypy tshark iproute2 nftables jq xz-utils bzip2 zstd sqlite3 libuv1-dev liblmdb-dev libleveldb-dev
-    python3-venv python3-pip python3-setuptools python3-wheel python3-build python3-gevent socat haproxy)
-
 # To fuzz: clang with libFuzzer in place of gcc, which comes first above, and llvm for the names in stack traces.
 # shellcheck disable=SC2034 # used by tests/fuzz/run
 DGRAFT_FUZZ_PACKAGES=(clang libclang-rt-dev llvm "${DGRAFT_BUILD_PACKAGES[@]:1}")
-
-# Only for `tests/run symbols`, `install` and `embed`, three of the slower kinds. A cargo from rustup will do.
-DGRAFT_LIBRARY_PACKAGES=(abigail-tools golang-go mold libzstd-dev)
-command -v cargo >/dev/null || DGRAFT_LIBRARY_PACKAGES+=(cargo)
-
-# Only for `tests/run web`, one of the slower kinds.
-# shellcheck disable=SC2034 # used by tests/run
-DGRAFT_WEB_PACKAGES=(chromium prometheus)
-
-# Only for `tests/run sqlite-long`.
-# shellcheck disable=SC2034 # used by tests/run
-DGRAFT_SQLITE_PACKAGES=(python3-django gunicorn subversion php-cli php-sqlite3 pdns-server pdns-backend-sqlite3)
-
-# Only for `tests/run tunnels-long`. Debian starts an SSH server when it installs one.
-# shellcheck disable=SC2034 # used by tests/run
-DGRAFT_TUNNEL_PACKAGES=(openssh-client openssh-server)
-
-# Only for `tests/run containers`.
-# shellcheck disable=SC2034 # used by tests/run
-DGRAFT_CONTAINER_PACKAGES=(runc)
-
-# Only for `tests/run sqlite-debug`, which builds SQLite.
-# shellcheck disable=SC2034 # used by tests/run
-DGRAFT_SQLITE_SOURCE_PACKAGES=(tcl xz-utils)
-
-# Only for `tests/run packages`, and for `tests/run debian`.
-# shellcheck disable=SC2034 # used by tests/run
-DGRAFT_LINTIAN_PACKAGES=("${DGRAFT_PACKAGING_PACKAGES[@]}" lintian man-db systemd) DGRAFT_DEBIAN_PACKAGES=(debootstrap)
 
 # Only for tests/delivery/core_files/elsewhere: WebAssembly, Cortex-M and Windows. Any Node.js from 18 on will do.
 DGRAFT_CORE_FILES_PACKAGES=(gcc libc6-dev cmake python3 clang lld llvm wasi-libc libclang-rt-dev-wasm32 gcc-arm-none-eabi
     libnewlib-arm-none-eabi qemu-system-arm gcc-mingw-w64-x86-64-win32 wine wine64)
 command -v node >/dev/null || DGRAFT_CORE_FILES_PACKAGES+=(nodejs)
+
+# test_packages TIER_OR_KIND: prints what tests/run needs for it. Every branch that matches adds its packages.
+test_packages() {
+    echo "${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev ninja-build ccache python3 sqlite3
+    case $1 in
+    quick | search | paper | script | sim | quickstart | cases | searches | campaign | explore | mutants) return ;;
+    *) echo g++ binutils iproute2 nftables jq xz-utils bzip2 zstd libuv1-dev liblmdb-dev libleveldb-dev socat haproxy ;;&
+    ci | deliver | sanitize | tree | core-files | core-mistakes | checks | install | symbols | compat | lint | fuzz)
+        echo clang libclang-rt-dev
+        ;;&
+    ci | deliver | format | scripts | checks) echo clang-format-19 shellcheck flake8 mypy ;;&
+    ci | deliver | lint) echo clang-tidy cppcheck ;;&
+    ci | deliver | extra | python | compat | packages | sdist) echo python3-{venv,pip,setuptools,wheel,build,gevent} ;;&
+    deliver | symbols | install | embed)
+        echo abigail-tools golang-go mold libzstd-dev
+        command -v cargo >/dev/null || echo cargo # one from rustup will do
+        ;;&
+    deliver | packages) echo "${DGRAFT_PACKAGING_PACKAGES[@]}" lintian man-db systemd ;;&
+    system | wireshark) echo tshark ;;&
+    system | extra | web | alerts-live) echo chromium prometheus ;;&
+    extra | debian) echo debootstrap ;;&
+    extra | sqlite-long) echo python3-django gunicorn subversion php-cli php-sqlite3 pdns-server pdns-backend-sqlite3 ;;&
+    extra | sqlite-debug) echo tcl ;;&
+    extra | containers) echo runc ;;&
+    extra | tunnels-long) echo openssh-client openssh-server ;; # Debian also starts this server
+    esac
+}
 
 # Reads the output of apt-get, and prints its current step at most every ten seconds.
 apt_progress() {

@@ -3,10 +3,14 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
 permissions:
   contents: read
 jobs:
   test:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-latest
     timeout-minutes: 120
     container:
@@ -21,3 +25,23 @@ jobs:
           fetch-depth: 0 # the tests of compatibility build earlier releases from the history
           persist-credentials: false
       - run: .ci/run
+  full:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [search, sanitize, deliver, system]
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    container:
+      image: debian:bookworm
+      options: --privileged --init
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: tests/run --full ${{ matrix.part }}
+        env:
+          DGRAFT_COMMIT: ${{ github.sha }}-${{ github.run_number }} # each night draws other seeds and cases

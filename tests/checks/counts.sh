@@ -18,29 +18,30 @@ add_test(silent sh -c "exit 77")
 add_test(partly echo "[SKIP] a::b: this needs root\n${one}")
 add_test(wholly echo "[SKIP] a::b: no AES\n${none}")
 add_test(empty echo "${none}")
+add_test(python echo "Ran 3 tests in 0.1s\n\nOK (skipped=1)")
+add_test(no_cases echo "Ran 0 tests in 0.0s\n\nOK")
+add_test(draws echo "drawn: seed 7")
 set_tests_properties(reason silent PROPERTIES SKIP_RETURN_CODE 77)
 END
 
-# expect CI WANTED STEP...: WANTED is a pattern for the output of the step, followed by the totals and the exit code.
+# expect CI WANTED OPTION...: WANTED is a pattern for the output of run_ctest, followed by the totals and the exit code.
 expect() {
     local said
     # shellcheck disable=SC2016 # for the inner shell
-    said=$(CI=$1 log=$work jobs=1 bash -uo pipefail -c 'source "$0"; "$@"; await_steps; conclude; echo "exit $?"' \
+    said=$(CI=$1 log=$work jobs=1 bash -uo pipefail -c 'source "$0"; run_ctest s fake "$@"; conclude; echo "exit $?"' \
         "$steps" "${@:3}" 2>&1 | paste -sd ' ')
     # shellcheck disable=SC2053 # it is a pattern
     [[ $said == *$2 ]] || { echo "CI=$1 ${*:3}: expected $2, and got: $said" && status=1; }
 }
 
-expect '' ' 1 passed, 0 failed exit 0' step s run_ctest fake -R passes
-expect '' ' 1 passed, 4 failed exit 1' step s run_ctest fake -R 'passes|fails|missing|silent|empty'
-expect '' 'skipped: reason: no router 1 passed, 0 failed, 1 skipped exit 0' step s run_ctest fake -R 'passes|reason'
-expect '' 'a::b: this needs root 1 passed, 0 failed, 1 skipped exit 0' step s run_ctest fake -R partly
-expect '' 'a::b: no AES 0 passed, 0 failed, 1 skipped exit 0' step s run_ctest fake -R wholly
-expect true 'no router* 2 passed, 3 failed exit 1' step s run_ctest fake -R 'passes|reason|partly|wholly'
-for how in step meanwhile; do
-    expect '' 'skipped: s: no tool 0 passed, 0 failed, 1 skipped exit 0' $how s run_check text sh -c 'echo no tool; exit 77'
-    expect true 's: no tool 0 passed, 1 failed exit 1' $how s run_check text sh -c 'echo no tool; exit 77'
-done
-expect '' ' 0 passed, 1 failed exit 1' step s run_check text sh -c 'exit 77'
-expect '' ' 0 passed, 1 failed exit 1' step s true
+expect '' ' 1 passed, 0 failed exit 0' -R passes
+expect '' ' 1 passed, 4 failed exit 1' -R 'passes|fails|missing|silent|empty'
+expect '' 'skipped: reason: no router 1 passed, 0 failed, 1 skipped exit 0' -R 'passes|reason'
+expect '' 'a::b: this needs root 1 passed, 0 failed, 1 skipped exit 0' -R partly
+expect '' 'a::b: no AES 0 passed, 0 failed, 1 skipped exit 0' -R wholly
+expect true 'no router* 2 passed, 3 failed exit 1' -R 'passes|reason|partly|wholly'
+expect '' ' 2 passed, 1 failed exit 1' -R 'python|no_cases'
+expect '' 'draws drew seed 7 1 passed, 0 failed exit 0' -R draws
+expect '' ' 0 passed, 1 failed exit 1' -R unknown
+expect '' ' 0 passed, 1 failed exit 1' --preset unknown
 exit $status

@@ -16,6 +16,11 @@ draw() {
     done | LC_ALL=C sort | sed -n "1,$2s/^[^ ]* //p"
 }
 
+# draw_cases PURPOSE COUNT ITEM...: as draw, but prints all items if DGRAFT_ALL_CASES is set, as by `tests/run --all`.
+draw_cases() {
+    if [ -n "${DGRAFT_ALL_CASES:-}" ]; then printf '%s\n' "${@:3}"; else draw "$@"; fi
+}
+
 # draw_seed PURPOSE: prints a number from 1 to 1,000,000.
 draw_seed() {
     echo $((16#$(sha256sum <<<"$(draw_commit) $1" | cut -c 1-8) % 1000000 + 1))

@@ -39,3 +39,7 @@ endfunction()
 foreach(list IN ITEMS wire storage flight node tools sqlite examples)
     include(${list}.cmake OPTIONAL)
 endforeach()
+
+dgraft_add_test(fuzz/targets SCRIPT TIER sanitize KIND fuzz NEEDS fuzz_all COMMAND tests/support/with_seed tests/fuzz/briefly)
+# It builds in this folder.
+dgraft_add_test(fuzz/usage SCRIPT TIER sanitize KIND fuzz COMMAND tests/fuzz/selftest PROPERTIES RUN_SERIAL ON)

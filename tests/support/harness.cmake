@@ -23,5 +23,10 @@ target_link_libraries(harness_replicas PUBLIC harness_members node_clock)
 add_executable(same_address support/same_address.c)
 dgraft_compile_options(same_address)
 target_link_libraries(same_address PRIVATE harness)
-add_test(NAME unit/same_address COMMAND ${CMAKE_CURRENT_LIST_DIR}/same_address.sh $<TARGET_FILE:same_address>)
-set_tests_properties(unit/same_address PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
+dgraft_add_test(unit/same_address TIER ci COMMAND ${CMAKE_CURRENT_LIST_DIR}/same_address.sh $<TARGET_FILE:same_address>)
+
+add_executable(test_lean_criterion support/test_lean_criterion.c)
+dgraft_compile_options(test_lean_criterion)
+target_link_libraries(test_lean_criterion PRIVATE test_main ${DGRAFT_CRITERION} dgraft_criterion)
+dgraft_add_test(unit/lean_criterion TIER quick COMMAND test_lean_criterion
+    PROPERTIES PASS_REGULAR_EXPRESSION "expected one == 2. one is 1.*Passing: 1 . Failing: 11 . Crashing: 0 ")

@@ -1,13 +1,15 @@
 # dgraft_test_program(NAME ...): the Criterion program test_NAME. It takes every test_FILE.c of its folder that no
-# earlier program has taken. ctest runs each file as unit/FILE, or in tests/protocol/sim as sim/FILE.
+# earlier program has taken. ctest runs each file as unit/FILE, in the tier `quick` unless an option says otherwise.
+#   KIND kind        another kind than `unit`; the files of `sim` run as sim/FILE, in the tier `ci`
 #   FOLDER name      a subfolder instead of the current folder; it is also a label
 #   FILES file...    only these: they replace functions that the folder's other tests need
-#   CASES file...    the sanitizers see fewer of their cases (EVERY), so they have to run without them as well
-#   SEARCHES file... long searches, which belong to that slower kind of tests/run
-#   SPLIT file word  the file's tests whose names begin with the word run apart, as the cases unit/FILE_WORD
+#   CASES file...    the sanitizers see fewer of their cases (EVERY), and the tier `search` runs all
+#   SEARCHES file... long searches, for the tier `search`
+#   SPLIT file word  the file's tests whose names begin with the word run apart, as the cases unit/FILE_WORD; the others
+#                    are in the tier `ci`
 #   SOURCES, LINKS, INCLUDES, DEFINES: what the program needs besides
 function(dgraft_test_program name)
-    cmake_parse_arguments(TEST "" "FOLDER" "FILES;CASES;SEARCHES;SPLIT;SOURCES;LINKS;INCLUDES;DEFINES" ${ARGN})
+    cmake_parse_arguments(TEST "" "FOLDER;KIND" "FILES;CASES;SEARCHES;SPLIT;SOURCES;LINKS;INCLUDES;DEFINES" ${ARGN})
     set(program test_${name})
     get_filename_component(folder "./${TEST_FOLDER}" ABSOLUTE)
     if(TEST_FILES)
@@ -25,29 +27,31 @@ function(dgraft_test_program name)
     target_include_directories(${program} PRIVATE ${TEST_INCLUDES})
     # Criterion's library has a main function too, so ours is linked as an object.
     target_link_libraries(${program} PRIVATE test_main ${DGRAFT_CRITERION} ${TEST_LINKS} temp_directory dgraft_criterion)
+    dgraft_add_to_group(criterion_programs ${program})
 
+    # Criterion exits with 0 after tests that were disabled, or skipped without a reason, so its output has to fail it.
+    set(whole PROPERTIES FAIL_REGULAR_EXPRESSION ": Test is disabled|: Test was skipped")
+    # Each part of a file reports the other's tests as disabled.
+    set(part PROPERTIES FAIL_REGULAR_EXPRESSION ": Test was skipped|Tested: 0 ")
+    set(labels LABELS criterion unit ${TEST_FOLDER})
     list(POP_FRONT TEST_SPLIT split_file word)
     foreach(path IN LISTS paths)
         string(REGEX REPLACE ".*/test_(.+)\\.c$" "\\1" file "${path}")
         set_property(GLOBAL APPEND_STRING PROPERTY DGRAFT_TEST_PROGRAMS "${file} $<TARGET_FILE:${program}>\n")
-        set(run ${program} --file test_${file}.c --verbose --timeout ${DGRAFT_HANG_SECONDS})
-        set(labels unit ${TEST_FOLDER})
-        if(folder MATCHES "/tests/protocol/sim$")
-            dgraft_test_entry(sim/${file} sim ${run})
+        set(run COMMAND ${program} --file test_${file}.c --verbose --timeout ${DGRAFT_HANG_SECONDS})
+        if(TEST_KIND STREQUAL "sim")
+            dgraft_add_test(sim/${file} TIER ci KIND sim LABELS criterion sim ${run} ${whole})
         elseif(file IN_LIST TEST_CASES)
-            dgraft_test_entry(unit/${file} "${labels};cases" ${run})
+            dgraft_add_test(unit/${file} TIER search KIND cases ${labels} cases ${run} ${whole})
             list(REMOVE_ITEM TEST_CASES ${file})
         elseif(file IN_LIST TEST_SEARCHES)
-            dgraft_test_entry(unit/${file} "${labels};searches" ${run})
+            dgraft_add_test(unit/${file} TIER search KIND searches ${labels} searches ${run} ${whole})
             list(REMOVE_ITEM TEST_SEARCHES ${file})
         elseif(file STREQUAL "${split_file}")
-            dgraft_test_entry(unit/${file} "${labels}" ${run} --filter "*/!(${word}*)")
-            dgraft_test_entry(unit/${file}_${word} "${labels};cases" ${run} --filter "*/${word}*")
-            # Each reports the other's tests as disabled.
-            set_tests_properties(unit/${file} unit/${file}_${word} PROPERTIES
-                                 FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|: Test was skipped|Tested: 0 ")
+            dgraft_add_test(unit/${file} TIER ci ${labels} ${run} --filter "*/!(${word}*)" ${part})
+            dgraft_add_test(unit/${file}_${word} TIER search KIND cases ${labels} cases ${run} --filter "*/${word}*" ${part})
         else()
-            dgraft_test_entry(unit/${file} "${labels}" ${run})
+            dgraft_add_test(unit/${file} TIER quick KIND ${TEST_KIND} ${labels} ${run} ${whole})
             # Criterion's macros take twice as long to compile with optimization, and these tests spend their time elsewhere.
             set_property(SOURCE "${path}" APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Debug>:-O0>)
         endif()
@@ -55,12 +59,6 @@ function(dgraft_test_program name)
     if(TEST_CASES OR TEST_SEARCHES)
         message(FATAL_ERROR "${program} has no file for ${TEST_CASES} ${TEST_SEARCHES}")
     endif()
-endfunction()
-
-function(dgraft_test_entry name labels) # and the command
-    add_test(NAME ${name} COMMAND ${ARGN})
-    set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${DGRAFT_HANG_SECONDS}
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_CRITERION_WORDS}")
 endfunction()
 
 # dgraft_omit_tests(FILE...): this configuration lacks what these files test.

@@ -20,25 +20,25 @@ endif()
 
 foreach(class Calls Crowd Keys Kills Mixed Threads Waiters)
     string(TOLOWER ${class} name)
-    add_test(NAME callers/${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/scenes.py ${CMAKE_CURRENT_BINARY_DIR} ${class})
-    set_tests_properties(callers/${name} PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
+    set(label cluster)
+    if(class STREQUAL Threads)
+        set(label threads)
+    endif()
+    dgraft_add_test(callers/${name} TIER ci LABELS ${label} NEEDS callers_programs
+        COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/scenes.py ${CMAKE_CURRENT_BINARY_DIR} ${class})
 endforeach()
-set_tests_properties(callers/threads PROPERTIES LABELS threads)
 dgraft_long_tests(10 callers/calls callers/crowd callers/kills)
 
-add_test(NAME callers/tunnels COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tunnels.py ${CMAKE_BINARY_DIR})
-set_tests_properties(callers/tunnels PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(callers/tunnels TIER ci LABELS cluster NEEDS callers_programs raftd raftctl
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tunnels.py ${CMAKE_BINARY_DIR})
 
 foreach(name job_queue job_queue_worker)
     add_executable(example_${name} ${PROJECT_SOURCE_DIR}/docs/examples/${name}.c)
     target_link_libraries(example_${name} PRIVATE dgraft::node)
 endforeach()
-add_test(NAME callers/job_queue COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_job_queue>
-                                        $<TARGET_FILE:example_job_queue_worker> $<TARGET_FILE:raftctl>)
-set_tests_properties(callers/job_queue PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(callers/job_queue TIER quick LABELS cluster
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_job_queue>
+            $<TARGET_FILE:example_job_queue_worker> $<TARGET_FILE:raftctl>)
 
 # For docs/performance.md: figures.py runs it.
 dgraft_test_helper(caller_speed EXCLUDE_FROM_ALL LINKS harness dgraft::node)

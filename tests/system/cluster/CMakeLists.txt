@@ -6,17 +6,13 @@ target_link_libraries(dgraft_relay PRIVATE harness)
 add_executable(relay_check relay_check.c)
 dgraft_compile_options(relay_check)
 target_link_libraries(relay_check PRIVATE harness)
-add_test(NAME cluster/relay COMMAND relay_check $<TARGET_FILE:dgraft_relay>)
-set_tests_properties(cluster/relay PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(cluster/relay TIER ci COMMAND relay_check $<TARGET_FILE:dgraft_relay>)
 
 # Datagrams follow what the links between carry.
 add_executable(narrow_ways narrow_ways.c)
 dgraft_compile_options(narrow_ways)
 target_link_libraries(narrow_ways PRIVATE harness dgraft::wire)
-add_test(NAME cluster/narrow_ways COMMAND narrow_ways)
-set_tests_properties(cluster/narrow_ways PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(cluster/narrow_ways TIER ci COMMAND narrow_ways)
 
 add_executable(large_command large_command.c)
 dgraft_compile_options(large_command)
@@ -26,21 +22,15 @@ target_link_libraries(large_command PRIVATE harness_members)
 add_executable(key_history_check key_history_check.c key_history.c)
 dgraft_compile_options(key_history_check)
 target_link_libraries(key_history_check PRIVATE harness)
-add_test(NAME cluster/key_history COMMAND key_history_check)
-set_tests_properties(cluster/key_history PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(cluster/key_history TIER ci COMMAND key_history_check)
 
 add_executable(cluster_history cluster_history.c key_history.c)
 dgraft_compile_options(cluster_history)
 target_link_libraries(cluster_history PRIVATE harness)
-add_test(NAME cluster/stale_get COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/stale_get.txt)
-set_tests_properties(cluster/stale_get PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 4000 to 5000 us  <- cannot be\n$"
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
-add_test(NAME cluster/late_put COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/late_put.txt)
-set_tests_properties(cluster/late_put PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 5000 to 6000 us  <- cannot be\n$"
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(cluster/stale_get TIER ci COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/stale_get.txt
+    PROPERTIES PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 4000 to 5000 us  <- cannot be\n$")
+dgraft_add_test(cluster/late_put TIER ci COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/late_put.txt
+    PROPERTIES PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 5000 to 6000 us  <- cannot be\n$")
 
 add_executable(cluster_clients cluster_clients.c)
 dgraft_compile_options(cluster_clients)
@@ -51,9 +41,7 @@ add_executable(elections elections.c)
 dgraft_compile_options(elections)
 target_link_libraries(elections PRIVATE harness_members)
 if(DGRAFT_BUS)
-    add_test(NAME cluster/elections COMMAND elections 2 1 WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-    set_tests_properties(cluster/elections PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+    dgraft_add_test(cluster/elections TIER ci COMMAND elections 2 1)
 endif()
 
 # Programs with replica.h. forwarded_load and failover_member belong to tests/system/network.
@@ -63,10 +51,9 @@ foreach(name history_member forwarded_load failover_member)
     target_link_libraries(${name} PRIVATE harness dgraft::node)
 endforeach()
 set(replica_history ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_member>)
-add_test(NAME cluster/replica_history COMMAND ${replica_history})
-add_test(NAME cluster/replica_history_lossy COMMAND ${replica_history} --relay $<TARGET_FILE:dgraft_relay> --key)
-set_tests_properties(cluster/replica_history cluster/replica_history_lossy PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(cluster/replica_history TIER ci COMMAND ${replica_history})
+dgraft_add_test(cluster/replica_history_lossy TIER ci
+    COMMAND ${replica_history} --relay $<TARGET_FILE:dgraft_relay> --key)
 
 # The same with a state in SQLite. sqlite_member belongs to sqlite_figures.py. A build for another processor lacks SQLite.
 if(NOT CMAKE_CROSSCOMPILING)
@@ -79,18 +66,15 @@ if(NOT CMAKE_CROSSCOMPILING)
         dgraft_compile_options(${name})
         target_link_libraries(${name} PRIVATE harness dgraft::node SQLite::SQLite3)
     endforeach()
-    add_test(NAME cluster/replica_history_sqlite
-             COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_sqlite> --sqlite)
-    set_tests_properties(cluster/replica_history_sqlite PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+    dgraft_add_test(cluster/replica_history_sqlite TIER ci
+        COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_sqlite> --sqlite)
 endif()
 
 # A short program gets all operations of the manual.
 add_executable(drill_counter ${PROJECT_SOURCE_DIR}/docs/examples/counter.c)
 target_link_libraries(drill_counter PRIVATE dgraft::node)
-add_test(NAME cluster/drill COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/drill $<TARGET_FILE:drill_counter> $<TARGET_FILE:raftctl>)
-set_tests_properties(cluster/drill PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(cluster/drill TIER quick
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/drill $<TARGET_FILE:drill_counter> $<TARGET_FILE:raftctl>)
 
 # The example of locks, and copies of it with one bug each.
 set(locks_source ${PROJECT_SOURCE_DIR}/docs/examples/locks.c)
@@ -105,17 +89,13 @@ foreach(bug clock pid address save load early)
     add_dependencies(locks locks_${bug})
 endforeach()
 foreach(part upgrade restore check bugs)
-    add_test(NAME cluster/locks_${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/locks.py ${part} $<TARGET_FILE:locks>
-             $<TARGET_FILE:raftctl>)
-    set_tests_properties(cluster/locks_${part} PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS}
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+    dgraft_add_test(cluster/locks_${part} TIER ci
+        COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/locks.py ${part} $<TARGET_FILE:locks> $<TARGET_FILE:raftctl>)
 endforeach()
 
 dgraft_long_tests(8 cluster/drill cluster/locks_upgrade)
 
 if(DGRAFT_BUS)
-    add_test(NAME unit/tcp_session COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tcp_session.sh" $<TARGET_FILE:raftctl>
-                                           $<TARGET_FILE:raftd>)
-    set_tests_properties(unit/tcp_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+    dgraft_add_test(unit/tcp_session TIER ci
+        COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tcp_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
 endif()

@@ -2,9 +2,15 @@
 if(CMAKE_CROSSCOMPILING)
     return()
 endif()
+find_library(DGRAFT_LEVELDB leveldb) # it has no file for pkg-config
+mark_as_advanced(DGRAFT_LEVELDB)
+if(NOT DGRAFT_LEVELDB)
+    dgraft_add_skipped_test(cluster/leveldb ci libleveldb-dev)
+    return()
+endif()
+
 dgraft_test_helper(leveldb_member ../lmdb/store_member.c LINKS harness dgraft::node PkgConfig::DGRAFT_XXHASH ${DGRAFT_LEVELDB})
 target_include_directories(leveldb_member PRIVATE ../lmdb)
-add_test(NAME cluster/leveldb COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/restarts.py $<TARGET_FILE:leveldb_member> $<TARGET_FILE:raftctl>)
-set_tests_properties(cluster/leveldb PROPERTIES LABELS cluster TIMEOUT ${DGRAFT_HANG_SECONDS} SKIP_RETURN_CODE 77
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(cluster/leveldb TIER ci
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/restarts.py $<TARGET_FILE:leveldb_member> $<TARGET_FILE:raftctl>)
 dgraft_long_tests(15 cluster/leveldb)

@@ -21,29 +21,31 @@ foreach(script raftctl_misuse raftd_session memory_session member_session snapsh
     else()
         set(more)
     endif()
-    add_test(NAME unit/${script} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${more})
-    set_tests_properties(unit/${script} PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+    set(tier ci)
+    if(script MATCHES "^(raftd|failover)_session$")
+        set(tier quick)
+    endif()
+    dgraft_add_test(unit/${script} TIER ${tier}
+        COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${more})
 endforeach()
-set_tests_properties(unit/service_session PROPERTIES SKIP_RETURN_CODE 77)
-add_test(NAME unit/notify_session COMMAND "${PROJECT_SOURCE_DIR}/tests/delivery/packages/notify_session.py"
-         $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
-set_tests_properties(unit/notify_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
-add_test(NAME unit/manual_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_check.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
-add_test(NAME unit/reference_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/reference_check.py" $<TARGET_FILE:raftctl>)
-set_tests_properties(unit/manual_check unit/reference_check PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
+dgraft_add_test(unit/notify_session TIER ci
+    COMMAND "${PROJECT_SOURCE_DIR}/tests/delivery/packages/notify_session.py" $<TARGET_FILE:raftctl>
+            $<TARGET_FILE:raftd>)
+dgraft_add_test(unit/manual_check TIER quick
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_check.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
+dgraft_add_test(unit/reference_check TIER ci
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/reference_check.py" $<TARGET_FILE:raftctl>)
 if(DGRAFT_BUS)
     foreach(transport bus survey)
-        add_test(NAME unit/transport_session_${transport} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/transport_session.sh"
-                 $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${transport})
-        set_tests_properties(unit/transport_session_${transport} PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS}
-                             FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+        dgraft_add_test(unit/transport_session_${transport} TIER ci
+            COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/transport_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>
+                    ${transport})
     endforeach()
 endif()
-add_test(NAME unit/flood_session COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/flood_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>
-    $<TARGET_FILE:flood>)
-set_tests_properties(unit/flood_session PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS} RUN_SERIAL ON
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}")
+dgraft_add_test(unit/flood_session TIER ci
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/flood_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>
+            $<TARGET_FILE:flood>
+    PROPERTIES RUN_SERIAL ON)
 
 dgraft_long_tests(20 unit/lasting_session unit/member_session unit/transport_session_bus unit/transport_session_survey)
-dgraft_long_tests(12 unit/restore_session unit/sealed_session unit/status_session unit/upgrade_session)
+dgraft_long_tests(12 unit/raftd_session unit/restore_session unit/sealed_session unit/status_session unit/upgrade_session)

@@ -5,17 +5,13 @@ function(dgraft_threads_test name) # and its arguments
     dgraft_compile_options(${name})
     target_link_libraries(${name} PRIVATE harness_members)
     add_dependencies(threads_programs ${name})
-    add_test(NAME threads/${name} COMMAND ${name} ${ARGN})
-    set_tests_properties(threads/${name} PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
-                         FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
+    dgraft_add_test(threads/${name} TIER ci COMMAND ${name} ${ARGN})
 endfunction()
 
 dgraft_threads_test(stalled_disk)
 target_link_options(stalled_disk PRIVATE -Wl,--wrap=timerfd_settime)
-add_test(NAME threads/slow_machine COMMAND stalled_disk machine)
-add_test(NAME threads/slow_machine_and_disk COMMAND stalled_disk both)
-set_tests_properties(threads/slow_machine threads/slow_machine_and_disk PROPERTIES LABELS threads TIMEOUT ${DGRAFT_HANG_SECONDS}
-                     FAIL_REGULAR_EXPRESSION "${DGRAFT_SANITIZER_WORDS}|ThreadSanitizer")
+dgraft_add_test(threads/slow_machine TIER ci COMMAND stalled_disk machine)
+dgraft_add_test(threads/slow_machine_and_disk TIER ci COMMAND stalled_disk both)
 dgraft_threads_test(slow_followers)
 dgraft_threads_test(one_call_at_a_time)
 dgraft_threads_test(many_proposers)

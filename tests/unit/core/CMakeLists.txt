@@ -6,6 +6,6 @@ target_link_libraries(core_rig PUBLIC dgraft::core PRIVATE dgraft_criterion)
 
 dgraft_test_program(core LINKS core_rig INCLUDES ${DGRAFT_CORE_FOLDERS})
 
-add_test(NAME unit/core_adopt COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/core_adopt.sh" "${PROJECT_SOURCE_DIR}/core/state.h"
-                                      "${PROJECT_SOURCE_DIR}/core/checks/adopt.c")
-set_tests_properties(unit/core_adopt PROPERTIES LABELS unit TIMEOUT ${DGRAFT_HANG_SECONDS})
+dgraft_add_test(unit/core_adopt TIER ci
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/core_adopt.sh" "${PROJECT_SOURCE_DIR}/core/state.h"
+            "${PROJECT_SOURCE_DIR}/core/checks/adopt.c")

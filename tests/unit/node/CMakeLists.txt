@@ -31,3 +31,5 @@ dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)
 set_tests_properties(unit/node PROPERTIES
     ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/unit/wire/nng.supp:print_suppressions=0")
 dgraft_test_program(replica FOLDER replica SOURCES replica/stored_rig.c LINKS driver_rig)
+
+dgraft_long_tests(15 unit/driver_spans unit/driver_disk_full unit/snapshot_pieces)
