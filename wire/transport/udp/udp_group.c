@@ -27,6 +27,10 @@ static unsigned interface_of(const struct sockaddr_in6 *local)
     struct ifaddrs *list = NULL;
     unsigned number = 0;
     memcpy(&wanted, local, sizeof wanted);
+    /* The loopback interface has all of 127.0.0.0/8, but lists only 127.0.0.1. */
+    if (four && ntohl(wanted.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET) {
+        wanted.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    }
     if (getifaddrs(&list) != 0) {
         return 0;
     }
