@@ -22,7 +22,8 @@ Test(determinism, acts_with_a_cluster_of_their_own_give_the_same_run_twice)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         const struct sim_options options = {
             .seed = seed,
-            .manner = {.told = true, .acts = 1u << SIM_ACT_STORED | 1u << SIM_ACT_LIFE | 1u << SIM_ACT_CALLERS}};
+            .manner = {.told = true,
+                       .acts = SIM_ACT_BIT(SIM_ACT_STORED) | SIM_ACT_BIT(SIM_ACT_LIFE) | SIM_ACT_BIT(SIM_ACT_CALLERS)}};
         struct sim_result first;
         struct sim_result second;
         sim_run(&options, &first);

@@ -41,7 +41,7 @@ bool __wrap_sim_kv_wait(struct sim_kv *world, uint64_t duration_ns)
     return sim_check_fail(&world->run->check, "%s", stall);
 }
 
-static void expect_finding(uint32_t acts, const char *part)
+static void expect_finding(sim_act_set acts, const char *part)
 {
     struct sim_result result;
     sim_run(&(struct sim_options){.seed = 1, .nodes = 3, .manner = {.told = true, .acts = acts}}, &result);
@@ -59,9 +59,9 @@ Test(findings, of_liveness_give_way_to_a_history_that_is_not_linearizable)
 Test(findings, of_liveness_give_way_to_a_wrong_history_of_the_act_kv)
 {
     stall = "L-KV: staged";
-    expect_finding(1u << SIM_ACT_KV, stall);
+    expect_finding(SIM_ACT_BIT(SIM_ACT_KV), stall);
     is_forged = true;
-    expect_finding(1u << SIM_ACT_KV, "I-KV-END");
+    expect_finding(SIM_ACT_BIT(SIM_ACT_KV), "I-KV-END");
 }
 
 Test(findings, of_safety_stay)

@@ -114,7 +114,7 @@ Test(sim_flight, reports_of_closed_ports_are_replayed, .init = make_room, .fini 
     uint64_t restarts = 0;
     for (uint64_t seed = 1; (seen.events & BIT(DGRAFT_EVENT_LEADER_PORT)) == 0; seed++) {
         const struct sim_options options = {
-            .seed = seed, .nodes = 3, .flights = room, .manner = {.told = true, .acts = 1u << SIM_ACT_ICMP}};
+            .seed = seed, .nodes = 3, .flights = room, .manner = {.told = true, .acts = SIM_ACT_BIT(SIM_ACT_ICMP)}};
         struct sim_result result;
         cr_assert_leq(seed, SEEDS);
         sim_run(&options, &result);

@@ -9,7 +9,8 @@ Test(volume, at_least_one_seed_of_five_reaches_the_bound_of_the_log)
     struct sim_counts counts = {.of = {0}};
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct sim_result result;
-        sim_run(&(struct sim_options){.seed = seed, .manner = {.told = true, .acts = 1u << SIM_ACT_VOLUME}}, &result);
+        sim_run(&(struct sim_options){.seed = seed, .manner = {.told = true, .acts = SIM_ACT_BIT(SIM_ACT_VOLUME)}},
+                &result);
         cr_assert_eq(result.finding[0], '\0', "seed %llu: %s", (unsigned long long)seed, result.finding);
         sim_counts_add(&counts, &result.counts);
     }

@@ -117,7 +117,7 @@ struct sim_plan {
     bool rots_by_block;
     bool forgets;               /* it loses term and vote, too */
     uint64_t scrub_bytes_per_s; /* 0: no scrubbing */
-    uint32_t acts;              /* bit n: act n */
+    sim_act_set acts;           /* that this seed has */
     uint64_t storm_ns;          /* duration of a time in which most datagrams are lost; 0: none */
     uint64_t durable;           /* bit n: the state machine of node n is durable by itself; 0: none is */
     bool loses_states;          /* see sim_loss.c */

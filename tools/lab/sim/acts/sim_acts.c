@@ -18,11 +18,11 @@ static const struct {
 #undef SIM_ACT_ROW
 };
 
-static uint32_t act_named(const char *name, size_t size)
+static sim_act_set act_named(const char *name, size_t size)
 {
     for (uint32_t act = 0; act < SIM_ACT_TOTAL; act++) {
         if (strlen(acts[act].name) == size && strncasecmp(acts[act].name, name, size) == 0) {
-            return 1u << act;
+            return SIM_ACT_BIT(act);
         }
     }
     return 0;
@@ -31,13 +31,13 @@ static uint32_t act_named(const char *name, size_t size)
 bool sim_acts_parse(const char *names, struct sim_manner *manner)
 {
     manner->told = true;
-    manner->acts = strcasecmp(names, "all") == 0 ? (1u << SIM_ACT_TOTAL) - 1 : 0;
+    manner->acts = strcasecmp(names, "all") == 0 ? SIM_ACTS_ALL : 0;
     if (manner->acts != 0 || strcasecmp(names, "none") == 0) {
         return true;
     }
     for (const char *name = names;; name++) {
         const size_t size = strcspn(name, ",");
-        const uint32_t act = act_named(name, size);
+        const sim_act_set act = act_named(name, size);
         if (act == 0) {
             return false;
         }
@@ -57,7 +57,7 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
         used = (size_t)snprintf(text, SIM_MANNER_BYTES, " --acts %s", manner->acts == 0 ? "none" : "");
         for (uint32_t act = 0; act < SIM_ACT_TOTAL; act++) {
             const bool more = (manner->acts >> act) > 1;
-            if ((manner->acts >> act & 1u) != 0 && used < SIM_MANNER_BYTES) {
+            if ((manner->acts & SIM_ACT_BIT(act)) != 0 && used < SIM_MANNER_BYTES) {
                 used += (size_t)snprintf(text + used, SIM_MANNER_BYTES - used, "%s%s", acts[act].name, more ? "," : "");
             }
         }
@@ -69,7 +69,7 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
 
 bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner)
 {
-    const uint32_t apart = 1u << SIM_ACT_STORED | 1u << SIM_ACT_LIFE | 1u << SIM_ACT_CALLERS;
+    const sim_act_set apart = SIM_ACT_BIT(SIM_ACT_STORED) | SIM_ACT_BIT(SIM_ACT_LIFE) | SIM_ACT_BIT(SIM_ACT_CALLERS);
     return manner->told && manner->acts != 0 && (manner->acts & ~apart) == 0;
 }
 
@@ -111,7 +111,7 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
     }
     for (uint32_t act = 0; act < SIM_ACT_TOTAL; act++) {
         if (acts[act].count == count) {
-            return !manner->told || (manner->acts >> act & 1u) != 0;
+            return !manner->told || (manner->acts & SIM_ACT_BIT(act)) != 0;
         }
     }
     return true;
@@ -122,27 +122,28 @@ void sim_acts_draw(struct sim_run *run)
     struct sim_plan *plan = &run->plan;
     const struct sim_manner *manner = &run->options.manner;
     struct sim_random *random = &run->acts_random;
-    const uint32_t changing = 1u << SIM_ACT_REJOIN | 1u << SIM_ACT_CARELESS | 1u << SIM_ACT_MOVE | 1u << SIM_ACT_CALLS;
+    const sim_act_set changing = SIM_ACT_BIT(SIM_ACT_REJOIN) | SIM_ACT_BIT(SIM_ACT_CARELESS) |
+                                 SIM_ACT_BIT(SIM_ACT_MOVE) | SIM_ACT_BIT(SIM_ACT_CALLS);
 
     plan->acts = manner->told ? manner->acts : 0;
     for (uint32_t act = 0; act <= SIM_ACT_CLOCK && !manner->told; act++) {
         struct sim_random *stream = act < SIM_ACT_DIGEST ? random : &run->program_random;
-        plan->acts |= sim_random_chance(stream, acts[act].share) ? 1u << act : 0;
+        plan->acts |= sim_random_chance(stream, acts[act].share) ? SIM_ACT_BIT(act) : 0;
     }
     for (uint32_t act = SIM_ACT_CLOCK + 1; act < SIM_ACT_TOTAL; act++) {
         /* The name seeds the stream, so that the order of the table does not matter. */
         run->act_random[act].state = XXH3_64bits_withSeed(acts[act].name, strlen(acts[act].name), run->options.seed);
-        plan->acts |= sim_random_chance(&run->act_random[act], acts[act].share) && !manner->told ? 1u << act : 0;
+        plan->acts |= sim_random_chance(&run->act_random[act], acts[act].share) && !manner->told ? SIM_ACT_BIT(act) : 0;
     }
     plan->outdated = sim_random_next(&run->program_random);
     if ((plan->acts & changing) != 0 && plan->churn == 0) {
         plan->churn = (uint32_t)sim_random_between(random, 50000, 500000);
     }
-    if ((plan->acts >> SIM_ACT_STORM & 1u) != 0) {
+    if ((plan->acts & SIM_ACT_BIT(SIM_ACT_STORM)) != 0) {
         plan->storm_ns = sim_random_between(random, 5, sim_random_chance(random, 50000) ? 300 : 40) * NS_PER_S;
         plan->faulty_ns += plan->storm_ns;
     }
-    if ((plan->acts >> SIM_ACT_LOOP & 1u) != 0) {
+    if ((plan->acts & SIM_ACT_BIT(SIM_ACT_LOOP)) != 0) {
         plan->loop_ns = sim_random_between(random, 1, 20) * NS_PER_S;
         plan->faulty_ns += plan->loop_ns;
     }
@@ -153,7 +154,7 @@ void sim_acts_draw(struct sim_run *run)
 
 bool sim_does(const struct sim_run *run, enum sim_act act)
 {
-    return (run->plan.acts >> act & 1u) != 0;
+    return (run->plan.acts & SIM_ACT_BIT(act)) != 0;
 }
 
 /* Initial members are started one after the other; the last one may start when the others have been running for

@@ -53,18 +53,28 @@ enum sim_act {
         SIM_ACT_TOTAL
 };
 
+/* A set of acts: bit n stands for act n. */
+typedef uint64_t sim_act_set;
+
+#define SIM_ACTS_MAX     64
+#define SIM_ACT_BIT(act) ((sim_act_set)1 << (act))
+#define SIM_ACTS_ALL     (UINT64_MAX >> (SIM_ACTS_MAX - SIM_ACT_TOTAL))
+
+_Static_assert(SIM_ACT_TOTAL <= SIM_ACTS_MAX, "sim_act_set needs a bit for each act");
+
 /* The names of all acts, for people. */
 #define SIM_ACT_NAME(name, text, count, share) " " text
 #define SIM_ACT_NAMES                          "all, none," SIM_ACT_TABLE(SIM_ACT_NAME)
 
 /* How to run seeds, in addition to what they draw. All zero: as usual. */
 struct sim_manner {
-    bool told;     /* every seed has exactly the acts in `acts` */
-    uint32_t acts; /* bit n: act n */
+    bool told; /* every seed has exactly the acts in `acts` */
+    sim_act_set acts;
     uint32_t rate; /* how many times more faults and changes of members than usual; 0: 1 */
 };
 
-#define SIM_MANNER_BYTES 224u
+/* Enough for the options that name every act. */
+#define SIM_MANNER_BYTES (sizeof " --acts " SIM_ACT_NAMES " --rate 4294967295")
 
 /* Parses names separated by commas, "all" or "none". Returns false if one is unknown. */
 bool sim_acts_parse(const char *names, struct sim_manner *manner);
