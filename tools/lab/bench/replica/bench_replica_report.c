@@ -4,6 +4,8 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#define RATE_KEPT 0.95 /* a steady load that reaches this share of its rate has kept it */
+
 static const char *const fault_names[BENCH_FAULTS] = {"SIGKILL", "silence"};
 
 /* Medians of all rounds. */
@@ -64,6 +66,16 @@ static bool has_ratio(const struct bench_replica *bench, int load)
     return bench->only < 0 && bench_loads[load].calls != BENCH_CALLS_STEADY;
 }
 
+/* Says so if a steady load missed its rate. One call may always fall outside of the measured time. */
+static void text_missed_rate(const struct bench_replica *bench, double per_s)
+{
+    const double one_call_per_s = 1e9 / (double)bench->settings.measure_ns;
+    if (per_s + one_call_per_s < RATE_KEPT * bench->settings.steady_per_s) {
+        (void)printf("\nsteady reached only %.0f of %u calls/s; its latencies omit the wait before a late call\n",
+                     per_s, bench->settings.steady_per_s);
+    }
+}
+
 static void text_loads(const struct bench_replica *bench)
 {
     const double node_per_s = sum_up_load(bench, 0).per_s;
@@ -79,6 +91,9 @@ static void text_loads(const struct bench_replica *bench)
                 (void)printf(" %9.2f", row.per_s / node_per_s);
             }
             (void)putchar('\n');
+            if (bench_loads[i].calls == BENCH_CALLS_STEADY) {
+                text_missed_rate(bench, row.per_s);
+            }
         }
     }
 }
