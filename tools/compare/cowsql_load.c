@@ -35,8 +35,9 @@ struct command {
 static struct {
     struct raft raft;
     uv_timer_t timer;
+    uv_timer_t end; /* of the measured time */
     struct command *commands;
-    uint32_t *latencies_ns;
+    uint64_t *latencies_ns;
     size_t count; /* of answers */
     size_t bytes;
     size_t outstanding;
@@ -68,25 +69,24 @@ static uint64_t now_ns(void)
 
 static int by_size(const void *a, const void *b)
 {
-    const uint32_t left = *(const uint32_t *)a;
-    const uint32_t right = *(const uint32_t *)b;
+    const uint64_t left = *(const uint64_t *)a;
+    const uint64_t right = *(const uint64_t *)b;
     return (left > right) - (left < right);
 }
 
 /* Tells the first process commands a second, and the latencies of half and of 99 % of them, in microseconds. */
-static void tell(void)
+static void tell(uv_timer_t *timer)
 {
     char line[128];
+    (void)timer;
     must(load.count > 0, "a command");
     const size_t kept = load.count < LATENCIES_MAX ? load.count : LATENCIES_MAX;
     qsort(load.latencies_ns, kept, sizeof *load.latencies_ns, by_size);
-    const uint32_t half_ns = load.latencies_ns[kept / 2];
-    const uint32_t most_ns = load.latencies_ns[kept * 99 / 100];
+    const uint64_t half_ns = load.latencies_ns[kept / 2];
+    const uint64_t most_ns = load.latencies_ns[kept * 99 / 100];
     const int size = snprintf(line, sizeof line, "%.0f %.1f %.1f", (double)load.count / (double)load.seconds,
-                              half_ns / 1e3, most_ns / 1e3);
+                              (double)half_ns / 1e3, (double)most_ns / 1e3);
     must(write(load.result, line, (size_t)size) == size, "telling the result");
-    load.count = 0;
-    load.seconds = UINT32_MAX;
 }
 
 static void propose(struct command *command);
@@ -97,10 +97,8 @@ static void answered(struct raft_apply *request, int status, void *result)
     const uint64_t now = now_ns();
     (void)result;
     must(status == 0, "a command");
-    if (now >= load.measured_from_ns + load.seconds * 1000000000u) {
-        tell();
-    } else if (now >= load.measured_from_ns) {
-        load.latencies_ns[load.count % LATENCIES_MAX] = (uint32_t)(now - command->begun_ns);
+    if (now >= load.measured_from_ns && now < load.measured_from_ns + load.seconds * 1000000000u) {
+        load.latencies_ns[load.count % LATENCIES_MAX] = now - command->begun_ns;
         load.count++;
     }
     load.answers++;
@@ -147,6 +145,10 @@ static void look(uv_timer_t *timer)
     if (load.measured_from_ns == 0 && raft_state(&load.raft) == RAFT_LEADER) {
         load.measured_from_ns = now_ns() + (uint64_t)WARM_MS * 1000000u;
         must(write(load.result, "!", 1) == 1, "announcing the load");
+        uv_update_time(timer->loop);
+        must(uv_timer_init(timer->loop, &load.end) == 0 &&
+                 uv_timer_start(&load.end, tell, WARM_MS + load.seconds * 1000u + 1, 0) == 0,
+             "a timer");
         if (load.rate != 0) {
             start_ticks(timer->loop);
         }
@@ -249,7 +251,7 @@ int main(int count, char **arguments)
         (void)kill(nodes[i], SIGKILL);
         (void)waitpid(nodes[i], NULL, 0);
     }
-    must(size > 0, "the cluster");
+    must(size > 0 && strchr(line, '!') == NULL, "the cluster"); /* a second leader announces a load of its own */
     (void)printf("%s %.5f %.5f\n", line, cpu.processes, cpu.kernel);
     return 0;
 }
