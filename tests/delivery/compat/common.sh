@@ -81,6 +81,14 @@ call() {
     raftctl "$1" --servers "$(at 1)" --key stored-callers.key --program counter --timeout 60 "${@:2}"
 }
 
+# start_waiting_member PREFIX: builds waiting_member.c, and runs it on n1 as the only member, without a key.
+start_waiting_member() {
+    compile "$1" "${here:?}/programs/0.6.0/waiting_member.c" waiting.o
+    link_with "$1" waiting.o waiting
+    launch 1 ./waiting n1 1 "$(members 1)"
+    patiently raftctl query 0 --servers "$(at 1)"
+}
+
 # sql PREFIX URI STATEMENT...: runs the sqlite3 shell with the extension that is installed in PREFIX.
 sql() {
     LD_PRELOAD=$1/lib/libdgraft_sqlite_preload.so sqlite3 -bail -init /dev/null "file:$2" "${@:3}"

@@ -39,6 +39,9 @@
 # From 0.5.0:
 #   callers  the directory of programs/0.5.0/called_member.c, with small segments, and with one caller's session in its
 #            snapshot and another in its log; their tickets, the cluster's key and the callers' key
+# From 0.6.0:
+#   stream   the directory of programs/0.6.0/waiting_member.c, and both directions of three TCP connections to it: of a
+#            question that is answered, one that is refused, and one that is postponed
 #
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
@@ -366,6 +369,15 @@ make_callers() {
     patiently compgen -G 'n1/snapshot-*'
     for _ in 1 2; do printf 'add%20000s' '' | call submit -; done # the first segment holds 32 KiB
     leave_unknown 5 >stored-logged-ticket
+    stop TERM 1
+}
+
+make_stream() {
+    start_waiting_member "$prefix"
+    raftctl submit add --servers "$(at 1)" --timeout 60
+    "$here/stream.py" record stored-answered "$(at 1)" raftctl query 1
+    "$here/stream.py" record stored-refused "$(at 1)" raftctl query nonsense
+    "$here/stream.py" record stored-postponed "$(at 1)" raftctl query 2 --timeout 0.5
     stop TERM 1
 }
 

@@ -158,6 +158,12 @@ check_callers() {
     inspects n1 '.verdict == "healthy"'
 }
 
+check_stream() {
+    local question
+    start_waiting_member "$prefix"
+    for question in answered refused postponed; do patiently "$here/stream.py" replay stored-$question "$(at 1)"; done
+}
+
 # Prints the checksums of the copies that only an operator may delete.
 list_copies() {
     find . -type f \( -path '*/aside*' -o -name 'replaced-*' \) -exec sha256sum {} + | sort
@@ -192,7 +198,7 @@ check() {
         ./counter n1 >counts
         grep -qx "found $(cat stored-count)" counts || die "the replica's count is not $(cat stored-count): $(cat counts)"
         ;;
-    restored | kept | suspect | unsaved | replaced | aside | callers) "check_$1" ;;
+    restored | kept | suspect | unsaved | replaced | aside | callers | stream) "check_$1" ;;
     sqlite | stranded) "check_$1" 2> >(grep -v 'there is no key' >&2) ;;
     bookmark) reports 'count 7 applied 1 loaded 0' add report ;;
     lost)
@@ -218,7 +224,7 @@ shift
 for version; do
     for archive in "$here/stored/$version"*.tar.xz; do
         name=$(basename "$archive" .tar.xz)
-        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect|unsaved|replaced|assumed|copying|aside|stranded|callers)$ && ! -d $prefix/include ]]; then
+        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect|unsaved|replaced|assumed|copying|aside|stranded|callers|stream)$ && ! -d $prefix/include ]]; then
             echo "$name: left out, because $prefix has no headers"
             continue
         fi
