@@ -36,7 +36,7 @@ dgraft_add_script(mutants/apply ci 5 tests/mutants/run --check)
 dgraft_add_script(sim/twice ci 5 tests/protocol/sim/twice $<TARGET_FILE:dgraft_sim>)
 dgraft_add_script(python ci 150 tests/delivery/python/run ${build} NEEDS dgraft_shared raftd raftctl)
 dgraft_add_script(compat/last ci 200 tests/delivery/compat/run --last --build ${build}
-    NEEDS ${installed} PROPERTIES PROCESSORS 4)
+    NEEDS ${installed} PROPERTIES PROCESSORS 2 TIMEOUT ${DGRAFT_LONG_HANG_SECONDS})
 
 dgraft_add_script(campaign search 300 ${with_seed} tests/protocol/sim/campaign $<TARGET_FILE:dgraft_sim>)
 dgraft_add_script(explore search 200 tests/protocol/explore/run ${raftctl})
