@@ -171,7 +171,6 @@ expect 2 'did you mean .survey' "$raftd" a --carrier servey
 expect 2 'seconds or a duration.*unit is unknown' "$raftctl" status --timeout 5x
 expect 2 'GiB or a size.*whole number of MiB' "$raftctl" explore --memory 100k
 expect 2 'minutes or a duration.*too little' "$raftctl" bench --minutes 30ms
-expect 2 'less than one call' "$raftctl" bench --replica --rate 1 --seconds 500ms
 expect 2 'up to 64000 bytes' "$raftctl" bench --carriers --bytes 1k,64k
 expect 2 '--crashes wants a number' "$raftctl" explore --crashes 1s
 expect 2 'that is a size' "$raftctl" sim --seconds 1G

@@ -227,17 +227,6 @@ static void complete(struct bench_arguments *arguments, const struct argp_state 
     }
 }
 
-/* A steady load with less than one call in its measured time would report no rate, or a multiple of the real one. */
-static void check_rate(const struct bench_arguments *arguments, const struct argp_state *state)
-{
-    const bool has_steady_load =
-        arguments->replica && (arguments->load < 0 || bench_loads[arguments->load].calls == BENCH_CALLS_STEADY);
-    if (has_steady_load && (double)arguments->rate * arguments->seconds < 1.0) {
-        argp_error(state, "the load steady would make less than one call in %g s: raise --rate or --seconds",
-                   arguments->seconds);
-    }
-}
-
 /* Sets an option without a value. Returns false if there is no such option. */
 static bool flag_set(struct bench_arguments *arguments, int key)
 {
@@ -349,7 +338,6 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case ARGP_KEY_END:
         complete_replica(arguments, state);
         complete(arguments, state);
-        check_rate(arguments, state);
         return 0;
     default:
         return flag_set(arguments, key) ? 0 : ARGP_ERR_UNKNOWN;
