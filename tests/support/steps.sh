@@ -58,7 +58,7 @@ run_ctest() {
     [ "$passed" -gt 0 ] || verdict=skipped
     [ "$failed" -eq 0 ] || verdict="FAILED: see $output"
 
-    report "$1" "$passed tests in $entries entries" "$begun" "$verdict"
+    report "$1" "entries: $entries, tests: $((passed + failed + skipped))" "$begun" "$verdict"
     [ "$failed" -eq 0 ] || print_failures "$output"
     awk '/^[0-9]+\/[0-9]+ Testing: / { name = $NF } sub(/^drawn: /, "") { print "    " name " drew " $0 }' "$details"
     sed "s/^/    $label: /" "$skips"
