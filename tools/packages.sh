@@ -22,7 +22,8 @@ test_packages() {
     echo "${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev ninja-build ccache python3 sqlite3
     case $1 in
     quick | search | paper | script | sim | quickstart | cases | searches | campaign | explore | mutants) return ;;
-    arrows | modules | protocol | purity | transports) return ;;
+    arrows | protocol | purity | transports) return ;;
+    modules) echo jq ;;
     *) echo g++ binutils iproute2 nftables jq xz-utils bzip2 zstd libuv1-dev liblmdb-dev libleveldb-dev socat haproxy ;;&
     ci | deliver | sanitize | tree | core-files | core-mistakes | checks | install | symbols | compat | lint | fuzz)
         echo clang libclang-rt-dev
