@@ -27,7 +27,9 @@ function(dgraft_test_program name)
     target_include_directories(${program} PRIVATE ${TEST_INCLUDES})
     # Criterion's library has a main function too, so ours is linked as an object.
     target_link_libraries(${program} PRIVATE test_main ${DGRAFT_CRITERION} ${TEST_LINKS} temp_directory dgraft_criterion)
-    dgraft_add_to_group(criterion_programs ${program})
+    if(NOT TEST_KIND STREQUAL "sim")
+        dgraft_add_to_group(unit_programs ${program})
+    endif()
 
     # Criterion exits with 0 after tests that were disabled, or skipped without a reason, so its output has to fail it.
     set(whole PROPERTIES FAIL_REGULAR_EXPRESSION ": Test is disabled|: Test was skipped")
