@@ -1,10 +1,12 @@
 """Processes and clusters for the tests of replicated SQLite. The environment's DGRAFT_BUILD is the build folder."""
 
 import contextlib
+import ctypes
 import http.client
 import json
 import os
 import pickle
+import struct
 import subprocess
 import sys
 import textwrap
@@ -37,6 +39,29 @@ def rows(count, size):
 
 def data(name):
     return Path(f"{name}.dgraft/data")
+
+
+def lose_end_of_log(member="m3", first_lost=b"the last commit"):
+    """Erases a crashed member's log from these bytes on, so that Raft cannot notice the loss."""
+    directory = Path(f"{member}.dgraft/raft")
+    for segment in directory.glob("log-*"):
+        kept, found, rest = segment.read_bytes().partition(first_lost)
+        segment.write_bytes(kept + bytes(len(found + rest)))
+    forget_floor(directory / "state")
+
+
+def forget_floor(state):
+    """A member that is idle for a heartbeat notes in `state` where its log ends (docs/log-format.md). Whether it did so
+    before a kill depends on the machine's speed, so this sets each slot's note back to the first batch."""
+    checksum = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
+    checksum.argtypes, checksum.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64
+    slots = bytearray(state.read_bytes())
+    for at in range(0, len(slots), 4096):
+        if struct.unpack_from("<Q", slots, at + 128)[0] > 1:
+            struct.pack_into("<3Q", slots, at + 128, 1, 1, 0)
+            struct.pack_into("<Q", slots, at + 8, 0)
+            struct.pack_into("<Q", slots, at + 8, checksum(bytes(slots[at:at + 4096]), 4096))
+    state.write_bytes(slots)
 
 
 def http_get(server, path, seconds=PATIENCE):

@@ -9,7 +9,7 @@ import subprocess
 from pathlib import Path
 
 from harness import run, until
-from sql_rig import BUILD, MEMBERS, TOOL, Case, data, rows
+from sql_rig import BUILD, MEMBERS, TOOL, Case, data, lose_end_of_log, rows
 
 COUNT = "SELECT count(*) FROM t"
 IMPORT = TOOL, "import", "m1", "--id", "1", "--election-timeout-ms", "50"
@@ -346,9 +346,7 @@ class Rescue(Case):
         member = self.worker().open()
         member.sql(*[f"INSERT INTO t VALUES ('row {n}.')" for n in range(1, 21)])
         member.crash()
-        for segment in Path("m1.dgraft/raft").glob("log-*"):
-            kept, found, rest = segment.read_bytes().partition(b"row 3.")
-            segment.write_bytes(kept + bytes(len(found + rest)))
+        lose_end_of_log("m1", b"row 3.")
         member = self.worker("--log").open()
         self.assertEqual(member.sql("INSERT INTO t VALUES (1)", COUNT), [3])
         self.assertRegex(member.logged(), r"18 commits more than the log\s+gives")

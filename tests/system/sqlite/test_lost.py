@@ -10,16 +10,10 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 from harness import run, until
-from sql_rig import MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, Failure, uri
+from sql_rig import MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, Failure, lose_end_of_log, uri
 
 REMEDIES = "(?s)dgraft-sqlite restore.*dgraft-sqlite import"
 LAST_COMMIT = "UPDATE t SET x = 'the last commit' WHERE x = 1"
-
-
-def lose_end_of_log(member="m3", first_lost=b"the last commit"):
-    for segment in Path(f"{member}.dgraft/raft").glob("log-*"):
-        kept, found, rest = segment.read_bytes().partition(first_lost)
-        segment.write_bytes(kept + bytes(len(found + rest)))
 
 
 def overwrite(path, offset, data):
