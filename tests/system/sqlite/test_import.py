@@ -9,7 +9,7 @@ import subprocess
 from pathlib import Path
 
 from harness import run, until
-from sql_rig import BUILD, MEMBERS, TOOL, Case, data, lose_end_of_log, rows
+from sql_rig import BUILD, MEMBERS, TOOL, Case, data, forget_floor, lose_end_of_log, rows
 
 COUNT = "SELECT count(*) FROM t"
 IMPORT = TOOL, "import", "m1", "--id", "1", "--election-timeout-ms", "50"
@@ -359,6 +359,7 @@ class Rescue(Case):
         member.crash()
         for path, content in earlier.items():
             path.write_bytes(content)
+        forget_floor(Path("m1.dgraft/raft/state"))
         for command in ("export", "m1", "plain"), ("restore", "m1", "new", "--id", 1):
             self.assertIn("add --accept-loss", run(TOOL, *command, code=1))
 

@@ -10,10 +10,20 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 from harness import run, until
-from sql_rig import MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, Failure, lose_end_of_log, uri
+from sql_rig import MEMBERS, NOT_DONE, RAFTCTL, TOOL, Case, Failure, forget_floor, lose_end_of_log, uri
 
 REMEDIES = "(?s)dgraft-sqlite restore.*dgraft-sqlite import"
 LAST_COMMIT = "UPDATE t SET x = 'the last commit' WHERE x = 1"
+
+
+def forget_that_it_committed():
+    """Erases the batches after member 3's last commit. If it was idle before its kill, they have the commit index."""
+    for segment in Path("m3.dgraft/raft").glob("log-*"):
+        content = segment.read_bytes()
+        batch_magic = content[4096:4100]
+        if (commit := content.find(b"the last commit")) >= 0 and (end := content.find(batch_magic, commit)) >= 0:
+            overwrite(segment, end, bytes(len(content) - end))
+    forget_floor(Path("m3.dgraft/raft/state"))
 
 
 def overwrite(path, offset, data):
@@ -189,6 +199,7 @@ class Ahead(Case):
         third.sql("INSERT INTO t VALUES (1)", LAST_COMMIT)
         third.crash()
         second.crash()
+        forget_that_it_committed()
 
     def test_in_a_new_cluster(self):
         self.crash_new_cluster()
