@@ -27,7 +27,8 @@ foreach(class Calls Crowd Keys Kills Mixed Threads Waiters)
     dgraft_add_test(callers/${name} TIER ci LABELS ${label} NEEDS callers_programs
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/scenes.py ${CMAKE_CURRENT_BINARY_DIR} ${class})
 endforeach()
-dgraft_long_tests(10 callers/calls callers/crowd callers/kills)
+set_property(TEST callers/kills PROPERTY RUN_SERIAL ON) # it times failovers
+dgraft_long_tests(10 callers/calls callers/crowd)
 
 dgraft_add_test(callers/tunnels TIER ci LABELS cluster NEEDS callers_programs raftd raftctl
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tunnels.py ${CMAKE_BINARY_DIR})
