@@ -3,6 +3,7 @@
 
 #include "file_names.h"
 #include "lock_files.h"
+#include "volume_size.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -180,6 +181,17 @@ static int64_t posix_free_bytes(struct dgraft_fs *fs, int file)
     }
     /* A file system without a limit has no blocks. */
     return facts.f_blocks == 0 || __builtin_mul_overflow(facts.f_bavail, facts.f_frsize, &bytes) ? INT64_MAX : bytes;
+}
+
+static int64_t posix_volume_bytes(struct dgraft_fs *fs, int file)
+{
+    struct statvfs facts;
+    (void)fs;
+    if (fstatvfs(file, &facts) < 0) {
+        return -errno;
+    }
+    const uint64_t bytes = dgraft_volume_bytes_of(&facts);
+    return bytes == 0 || bytes > INT64_MAX ? INT64_MAX : (int64_t)bytes;
 }
 
 static int posix_describe(struct dgraft_fs *fs, const char *path, struct dgraft_fs_stat *facts)
@@ -380,6 +392,7 @@ static const struct dgraft_fs_ops posix_ops = {
     .unshared = posix_unshared,
     .still_locked = posix_still_locked,
     .free_bytes = posix_free_bytes,
+    .volume_bytes = posix_volume_bytes,
     .set_access = posix_set_access,
     .describe = posix_describe,
     .allocate = posix_allocate,

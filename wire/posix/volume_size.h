@@ -5,14 +5,23 @@
 #include <stdint.h>
 #include <sys/statvfs.h>
 
-/* Leaves out what is reserved for root. Returns 0 if the size is unknown, or `directory` is NULL. */
+/* Leaves out what is reserved for root. Returns 0 for a file system without a limit. */
+static inline uint64_t dgraft_volume_bytes_of(const struct statvfs *facts)
+{
+    if (facts->f_blocks == 0) {
+        return 0;
+    }
+    return (uint64_t)(facts->f_blocks - facts->f_bfree + facts->f_bavail) * facts->f_frsize;
+}
+
+/* Returns 0 if the size is unknown, or `directory` is NULL. */
 static inline uint64_t dgraft_volume_bytes(const char *directory)
 {
     struct statvfs facts;
-    if (directory == NULL || statvfs(directory, &facts) != 0 || facts.f_blocks == 0) {
+    if (directory == NULL || statvfs(directory, &facts) != 0) {
         return 0;
     }
-    return (uint64_t)(facts.f_blocks - facts.f_bfree + facts.f_bavail) * facts.f_frsize;
+    return dgraft_volume_bytes_of(&facts);
 }
 
 #endif

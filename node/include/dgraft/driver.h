@@ -628,6 +628,8 @@ struct dgraft_driver_status {
     bool room_is_short; /* the next snapshot would not fit, or a state on a disk has less free space than a segment */
     /* For how long the log has taken no entries, because a snapshot must make room on the disk first; 0: it takes them. */
     dgraft_time_ns snapshot_wait_ns;
+    /* During that wait: what hinders the snapshot, and what to do, as a static text. NULL: it only takes its time. */
+    const char *snapshot_hindrance;
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

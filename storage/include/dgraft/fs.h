@@ -86,6 +86,9 @@ struct dgraft_fs_ops {
     /* Extends an empty file to `size` zeros, and reserves their space without writing them. NULL, or a failure: they are
      * written. As with `set_access`, the system's function is not used beside another `open`, `pread` or `pwritev`. */
     int (*allocate)(struct dgraft_fs *fs, int file, uint64_t size);
+    /* Returns the size of an open file's file system: what `free_bytes` would return if it were empty. NULL, or the
+     * system's function beside another `free_bytes`: a node assumes the most space that it has had since its start. */
+    int64_t (*volume_bytes)(struct dgraft_fs *fs, int file);
 };
 
 /* Returns the operating system's files: one static object without state, which must not be freed. */
