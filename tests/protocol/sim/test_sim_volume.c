@@ -16,5 +16,6 @@ Test(volume, at_least_one_seed_of_five_reaches_the_bound_of_the_log)
     }
     cr_assert_geq(counts.of[SIM_COUNT_ACT_VOLUME], SEEDS / 5); /* a seed counts once at most */
     cr_assert_gt(counts.of[SIM_COUNT_VOLUME_REPLACED], 0u);
-    cr_assert_gt(counts.of[SIM_COUNT_VOLUME_RENEWED], 0u);
+    cr_assert_gt(counts.of[SIM_COUNT_VOLUME_RECOVERED], 0u);
+    cr_assert_gt(counts.of[SIM_COUNT_VOLUME_REMOVED], 0u);
 }

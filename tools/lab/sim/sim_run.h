@@ -19,7 +19,7 @@
  *   sim_health.c    what members say about their health, and disks that hang
  *   sim_lag.c       followers whose programs are slower than the leader's
  *   sim_crowd.c     a session table that is full
- *   sim_volume.c    small volumes, on which the log waits for slow snapshots
+ *   sim_volume.c    small volumes, on which the log waits for snapshots; sim_volume.h lists the other files
  *   sim_copies.c    a directory that is replaced by an older copy
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
  *   sim_operator.c  an operator who follows the manual, at any time
@@ -67,7 +67,10 @@ struct sim_snapshot_plan {
     uint64_t every; /* 0: none are made, and none can be received */
     bool by_bytes;  /* the size of the log decides instead, as it does by default */
     bool on_volume; /* only the room on the disk decides (sim_volume.c) */
-    bool fails;     /* the state machines cannot save */
+    bool tells_size;
+    bool keeps_history;        /* on such a volume */
+    dgraft_node_set failing;   /* their state machines cannot save */
+    dgraft_node_set deferring; /* or put that off */
     uint64_t tail;
     uint64_t slow_max;
     uint32_t chunk_bytes;
@@ -276,6 +279,7 @@ struct sim_node {
     uint64_t slow_until_ns; /* until then the disk finishes no operation */
     bool working;           /* work on files is planned */
     struct dgraft_snapshots_stats snapshots_seen;
+    dgraft_index refused_save; /* after the newest snapshot as of when its program last refused to save; 0: never */
     bool repairing_seen;
     bool compares; /* its log with a snapshot that arrived */
     uint64_t reopened_seen;
@@ -672,7 +676,7 @@ bool sim_crowd(struct sim_run *run);
 
 /* sim_volume.c */
 void sim_volume_draw(struct sim_run *run);
-/* L-BOUND, L-STAY, I-VOLUME and L-CATCH-UP. No other trial can follow it. */
+/* The rules of sim_volume.h. No other trial can follow it. */
 bool sim_volume(struct sim_run *run);
 
 /* sim_copies.c */

@@ -102,7 +102,7 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
         count = SIM_COUNT_ACT_CALLERS;
     } else if (count == SIM_COUNT_LEADERS_SOON) {
         count = SIM_COUNT_ACT_LEADERS;
-    } else if (count == SIM_COUNT_VOLUME_REPLACED || count == SIM_COUNT_VOLUME_RENEWED) {
+    } else if (count >= SIM_COUNT_VOLUME_REPLACED && count <= SIM_COUNT_VOLUME_REMOVED) {
         count = SIM_COUNT_ACT_VOLUME;
     } else if (count == SIM_COUNT_KV_OPERATED) {
         count = SIM_COUNT_ACT_KV;

@@ -82,7 +82,9 @@ void sim_loss_options(struct sim_node *node, struct dgraft_driver_options *optio
     static const struct dgraft_machine_extension extension = {.is_lost = is_lost, .clear = clear};
     node->state_lost = false;
     node->losses = 0;
-    options->machine.extension = node->run->plan.loses_states ? &extension : NULL;
+    if (node->run->plan.loses_states && options->machine.extension == NULL) {
+        options->machine.extension = &extension;
+    }
 }
 
 bool sim_loss_hides_sessions(const struct sim_node *node)

@@ -186,7 +186,8 @@
     X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \
     X(ACT_VOLUME, "clusters whose leader waited at the bound of its log")                                              \
     X(VOLUME_REPLACED, "replaced members that caught up on a small volume")                                            \
-    X(VOLUME_RENEWED, "logs that passed their bound while saves failed")                                               \
+    X(VOLUME_RECOVERED, "clusters whose snapshots were hindered on small volumes")                                     \
+    X(VOLUME_REMOVED, "members that were removed while all saves failed")                                              \
     X(ACT_LAG, "clusters whose slow followers held the leader back")                                                   \
     X(ACT_HEALTH, "clusters that reported their hanging disks and unheard members")                                    \
     X(ACT_LEADERS, "clusters whose preferred member led after the faults")                                             \

@@ -79,11 +79,13 @@ struct sim_disk {
     struct sim_random random;
     struct sim_disk_rates rates;
     struct sim_counts *counts;
-    sim_disk_synced *synced; /* optional */
-    sim_disk_named *named;   /* optional: by a sync of the directory */
+    sim_disk_synced *synced;        /* optional */
+    sim_disk_named *named;          /* optional: by a sync of the directory */
+    void (*changed)(void *context); /* optional: after each write, truncation and rename */
     void *context;
     uint64_t free_bytes;         /* bytes by which files may still grow; UINT64_MAX: no bound */
     uint64_t volume_bytes;       /* `free_bytes` is what the files leave of this; 0: the owner sets it */
+    uint64_t foreign_bytes;      /* what other programs take of that volume */
     uint64_t crash_in;           /* the power fails during this change from now on; 0: never */
     uint32_t failing_syncs;      /* how many of the next syncs fail, and lose what they should have written */
     uint32_t sync_failures_seen; /* how many did, since its owner set it to 0 */

@@ -4,6 +4,7 @@
 
 #include <disk_format.h>
 #include <driver_private.h>
+#include <machine_stream.h>
 
 #define PART_PATH "data/" DGRAFT_SNAPSHOT_PART_FILE
 
@@ -54,7 +55,24 @@ static bool save(void *context, struct dgraft_snapshot_writer *writer)
     const struct sim_snapshot_plan *plan = &node->run->plan.snapshots;
     const uint64_t flavour = plan->alike ? node->machine.hash : node->machine.hash + node->id;
     const uint32_t filler = plan->filler_bytes == 0 ? 0 : (uint32_t)(flavour % plan->filler_bytes);
-    return !plan->fails && sim_machine_save(&node->machine, flavour, plan->filler_least_bytes + filler, writer);
+    if (dgraft_node_set_has(plan->failing | plan->deferring, node->id)) {
+        node->refused_save = node->check->ghosts[node->id].seen.snapshot.position.index + 1;
+        return false;
+    }
+    return sim_machine_save(&node->machine, flavour, plan->filler_least_bytes + filler, writer);
+}
+
+static bool save_later(void *context, uint64_t *progress)
+{
+    const struct sim_node *node = context;
+    *progress = 0;
+    return dgraft_node_set_has(node->run->plan.snapshots.deferring, node->id);
+}
+
+static uint64_t tell_state_bytes(void *context)
+{
+    const struct sim_node *node = context;
+    return node->run->plan.snapshots.filler_least_bytes;
 }
 
 static bool restore(void *context, const uint8_t *bytes, size_t size)
@@ -92,8 +110,11 @@ void sim_snapshots_options(struct sim_node *node, struct dgraft_driver_options *
     options->core.compact_slow_max = plan->slow_max;
     options->core.snapshot_chunk_bytes = plan->chunk_bytes;
     if (plan->on_volume) {
+        static const struct dgraft_machine_extension deferring = {.save_later = save_later};
         options->snapshot_tail_bytes = node->run->plan.segment_bytes;
-        options->storage.keep_log_ns = 0;
+        options->storage.keep_log_ns = plan->keeps_history ? 3600 * NS_PER_S : 0;
+        options->machine.state_bytes = plan->tells_size ? tell_state_bytes : NULL;
+        options->machine.extension = &deferring;
     }
 }
 
