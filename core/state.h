@@ -60,6 +60,7 @@ struct transfer {
     uint64_t round;           /* any voter that has answered this round may take over; 0: only the target may */
     dgraft_time_ns next_ns;   /* when another one may become the target; 0: none was told yet */
     dgraft_time_ns young_ns;  /* when a young voter may become the target; 0: none has had to wait */
+    dgraft_node_set told;     /* the part of `told_to_lead` that this transfer has told */
 };
 
 /* The search of a leader that avoids leading for a successor (disk_alarm.c). */

@@ -164,12 +164,16 @@ static bool choose_target(struct dgraft_core *core)
         return false;
     }
     if ((ready & ~core->told_to_lead) == 0 && transfer->next_ns != 0) {
-        core->told_to_lead = 0; /* each has been tried */
+        if ((ready & ~transfer->told) == 0) {
+            transfer->told = 0; /* each has been tried */
+        }
+        core->told_to_lead = transfer->told; /* voters that only an earlier transfer has tried come next */
     }
     const dgraft_node_set untried = ready & ~core->told_to_lead;
     const dgraft_node_set choice = untried != 0 ? untried : ready;
     transfer->target = dgraft_node_set_first((choice & mature) != 0 ? choice & mature : choice);
     transfer->next_ns = dgraft_core_after(core, core->config.election_timeout_ns / PATIENCE_SHARE);
+    transfer->told |= dgraft_node_set_of(transfer->target);
     core->told_to_lead |= dgraft_node_set_of(transfer->target);
     return true;
 }

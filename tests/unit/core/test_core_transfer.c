@@ -281,7 +281,18 @@ Test(transfers_to_any_voter, begin_with_those_that_the_last_one_had_no_time_for)
     transfer(&rig, 7, 0);
     cr_assert_eq(let_expire(&rig, 0x7e), 2345u);
     transfer(&rig, 7, 0);
-    cr_assert_eq(let_expire(&rig, 0x7e), 2672u, "after the first that answers");
+    cr_assert_eq(let_expire(&rig, 0x7e), 2673u, "after the first that answers");
+    rig_close(&rig);
+}
+
+Test(transfers_to_any_voter, try_each_voter_before_any_is_told_again)
+{
+    struct rig rig;
+    open_leader_with_heartbeat(&rig, 5, 4);
+    transfer(&rig, 7, 0);
+    cr_assert_eq(let_expire(&rig, 0x18), 4545u);
+    transfer(&rig, 7, 0);
+    cr_assert_eq(let_expire(&rig, 0x1e), 2345u);
     rig_close(&rig);
 }
 
