@@ -74,6 +74,15 @@ static bool is_withheld_from(const struct sim_stored_member *member)
            member->world->now_ns - member->withheld_ns < WITHHELD_NS;
 }
 
+/* A lost state has no `wrong_from` until it is loaded again, but a suspect snapshot can only give it a wrong one. */
+static bool is_trusted(const struct sim_stored_member *member)
+{
+    if (sim_stored_is_lost(member) && sim_stored_has_suspect_snapshot(member)) {
+        return false;
+    }
+    return member->status.wrong_from == 0;
+}
+
 /* Returns the members from which a wrong leader withholds its snapshot, unless a trusted voter can take over. */
 static dgraft_node_set find_stranded(const struct sim_stored_world *world)
 {
@@ -82,7 +91,7 @@ static dgraft_node_set find_stranded(const struct sim_stored_world *world)
         const bool can_run = member->process != NULL && member->map_bytes != 0;
         if (is_withheld_from(member)) {
             stranded |= dgraft_node_set_of(member->id);
-        } else if (can_run && member->status.wrong_from == 0) {
+        } else if (can_run && is_trusted(member)) {
             return 0;
         }
     }

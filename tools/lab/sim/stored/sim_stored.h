@@ -279,6 +279,8 @@ uint64_t sim_stored_measure(struct sim_stored_member *member);
 bool sim_stored_has_lost_mark(const struct sim_stored_member *member);
 /* Returns the path of the newest snapshot before the one at `path` (NULL: of all); empty: there is none. */
 const char *sim_stored_snapshot_before(const struct sim_stored_member *member, const char *path);
+/* Returns whether the header of the newest snapshot says that it is suspect. */
+bool sim_stored_has_suspect_snapshot(const struct sim_stored_member *member);
 void sim_stored_watch_files(struct sim_stored_member *member);
 void sim_stored_check_unloaded(struct sim_stored_member *member);
 /* Damages the snapshot that a wrong member keeps, and may soon set aside. */

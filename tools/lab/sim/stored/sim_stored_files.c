@@ -104,6 +104,11 @@ const char *sim_stored_snapshot_before(const struct sim_stored_member *member, c
     return newest;
 }
 
+bool sim_stored_has_suspect_snapshot(const struct sim_stored_member *member)
+{
+    return kind_of(member, sim_stored_snapshot_before(member, NULL)) == SUSPECT_SNAPSHOT;
+}
+
 /* Notes the trusted snapshot that a suspect one succeeds. */
 static void note_published(struct sim_stored_member *member, const char *draft, const char *path)
 {
