@@ -28,9 +28,8 @@ dgraft_index dgraft_storage_membership_at(const struct dgraft_storage *storage, 
     return 0;
 }
 
-/* Returns the first segment with an entry after `index`, or the newest segment if there is no such entry. Repaired
- * entries are in newer segments, so sequences need not ascend with the entries. */
-static uint64_t first_needed(const struct dgraft_storage *storage, dgraft_index index)
+/* Repaired entries are in newer segments, so sequences need not ascend with the entries. */
+uint64_t dgraft_storage_first_needed(const struct dgraft_storage *storage, dgraft_index index)
 {
     const struct dgraft_log_index *log = &storage->log;
     uint64_t kept = storage->segments;
@@ -70,7 +69,7 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
     struct dgraft_log_index *log = &storage->log;
     struct dgraft_dropping *dropping = &storage->dropping;
     const dgraft_index held = storage->snapshot.position.index;
-    const uint64_t kept = first_needed(storage, index < held ? index : held);
+    const uint64_t kept = dgraft_storage_first_needed(storage, index < held ? index : held);
     if (dropping->segments || storage->planned || kept <= dropping->next) {
         return;
     }

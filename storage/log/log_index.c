@@ -318,6 +318,16 @@ void dgraft_log_index_note_break(struct dgraft_log_index *log, uint64_t sequence
     breaks->segments[breaks->count++] = sequence;
 }
 
+static void note_repaired(struct dgraft_log_index *log, dgraft_index first, dgraft_index last)
+{
+    if (log->repaired_last <= log->base.index || first < log->repaired_first) {
+        log->repaired_first = first;
+    }
+    if (last > log->repaired_last) {
+        log->repaired_last = last;
+    }
+}
+
 void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_plan *plan)
 {
     const struct dgraft_batch *batch = &plan->batch;
@@ -333,6 +343,7 @@ void dgraft_log_index_apply(struct dgraft_log_index *log, const struct dgraft_pl
             dgraft_log_index_lose(log, batch->floor);
         }
         dgraft_log_index_repair(log, plan);
+        note_repaired(log, batch->first, plan->last.index);
         note_batch(log, batch);
         return;
     }

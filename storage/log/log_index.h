@@ -36,7 +36,9 @@ struct dgraft_log_index {
     dgraft_index *memberships; /* all MEMBERSHIP entries in force, ascending */
     size_t membership_count;
     size_t membership_capacity;
-    struct dgraft_holes holes; /* entries in force that cannot be read */
+    struct dgraft_holes holes;   /* entries in force that cannot be read */
+    dgraft_index repaired_first; /* all repaired entries are in this range; 0: there are none */
+    dgraft_index repaired_last;
     struct dgraft_term_run *scratch;
     size_t scratch_capacity;
     dgraft_index commit; /* the newest known commit index */
