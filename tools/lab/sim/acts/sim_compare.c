@@ -103,8 +103,8 @@ static void write_once(struct sim_run *run)
     }
 }
 
-/* A leader replaces a snapshot that it is sending after `compact_slow_max` entries. Some seeds set that so low that no
- * transfer could end while the clients write. */
+/* A leader replaces a snapshot that it is sending if its log grows too long. Some seeds set that limit so low that no
+ * transfer could end while the clients write. The act "volume" has transfers under load. */
 static bool would_outrun_transfer(const struct trial *trial)
 {
     return trial->run->plan.snapshots.slow_max < TRANSFER_NS / STEP_NS &&

@@ -34,12 +34,16 @@ static void restart_with_large_state(const struct sim_volume_trial *trial, uint6
 }
 
 /* Lets each member save that state, which drops the log of the earlier phases. Then limits its volume. */
-static bool limit_volumes(struct sim_volume_trial *trial)
+static bool limit_volumes(struct sim_volume_trial *trial, uint64_t old_segment_bytes)
 {
     struct sim_run *run = trial->run;
     if (sim_volume_begin_scene(trial) == NULL) {
         return false;
     }
+    if (old_segment_bytes > SEGMENT_BYTES && !sim_volume_apply(trial, 2 * (old_segment_bytes + SEGMENT_BYTES))) {
+        return false; /* this uses up the current segment and the prepared one, which are too large */
+    }
+
     for (dgraft_node_set left = trial->members; left != 0; left &= left - 1) {
         struct sim_node *node = sim_volume_first(trial, left);
         if (dgraft_driver_snapshot(node->driver) == DGRAFT_OK) { /* otherwise one is under way */
@@ -80,10 +84,11 @@ static bool play_scenes(struct sim_volume_trial *trial)
                   {sim_volume_compete, 25, 40},
                   {sim_volume_replace_member, 15, 40}};
     const uint64_t drawn = sim_random_below(trial->random, sizeof scenes / sizeof scenes[0]);
+    const uint64_t old_segment_bytes = trial->run->plan.segment_bytes;
 
     restart_with_large_state(
         trial, sim_random_between(trial->random, scenes[drawn].state_min_percent, scenes[drawn].state_max_percent));
-    return limit_volumes(trial) && scenes[drawn].play(trial) && sim_volume_mix_faults(trial) &&
+    return limit_volumes(trial, old_segment_bytes) && scenes[drawn].play(trial) && sim_volume_mix_faults(trial) &&
            sim_volume_fail_all_saves(trial);
 }
 

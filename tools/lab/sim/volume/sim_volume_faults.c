@@ -40,7 +40,7 @@ static void add_foreign_files(struct sim_volume_trial *trial)
 {
     for (dgraft_node_set left = draw_members(trial); left != 0; left &= left - 1) {
         struct sim_node *node = sim_volume_first(trial, left);
-        const uint64_t unused_bytes = dgraft_sub_or_zero(trial->volume_bytes, sim_disk_used_bytes(node->disk));
+        const uint64_t unused_bytes = dgraft_sub_or_zero(trial->volume_bytes, sim_disk_taken_bytes(node->disk));
         set_foreign_bytes(node, unused_bytes * sim_random_between(trial->random, 5, 10) / 10);
         trial->crowded |= dgraft_node_set_of(node->id);
     }

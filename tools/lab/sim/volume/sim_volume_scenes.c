@@ -109,7 +109,8 @@ bool sim_volume_replace_member(struct sim_volume_trial *trial)
     }
 
     struct sim_node *node = sim_stage_pick(run, SIM_ACT_VOLUME, trial->voters & ~dgraft_node_set_of(leader->id));
-    if (sim_random_chance(trial->random, 400000) && !quarantine_member(trial, node)) {
+    const bool fits_three_times = run->plan.snapshots.filler_least_bytes < trial->volume_bytes / 4;
+    if (fits_three_times && !quarantine_member(trial, node)) {
         return false;
     }
     if (!replace_disk(trial, node)) {
@@ -220,21 +221,30 @@ static bool remove_voter(const struct sim_volume_trial *trial, dgraft_node_id id
 
 bool sim_volume_fail_all_saves(struct sim_volume_trial *trial)
 {
+    struct sim_run *run = trial->run;
     if (sim_volume_begin_scene(trial) == NULL) {
         return false;
     }
-    sim_trace_line(&trial->run->trace, 0, "all saves fail");
+    const dgraft_term term = trial->term;
+    sim_trace_line(&run->trace, 0, "all saves fail");
     trial->term = 0;
-    trial->run->plan.snapshots.failing = trial->members;
+    run->plan.snapshots.failing = trial->members;
     if (!fill_logs(trial)) {
         return false;
     }
 
+    /* Followers at their bound have room for what one leader leaves, unless a large command has taken it. */
     struct sim_node *leader = sim_volume_leader(trial);
+    const bool can_catch_up = leader != NULL && sim_volume_seen(leader)->term == term && trial->large == 0;
+    const bool must_serve = can_catch_up || is_majority_up_to_date(trial);
     if (leader != NULL) {
         sim_stage_restart(leader);
     }
-    if (!await_read(trial)) {
+    if (must_serve && !await_read(trial)) {
+        return false;
+    }
+
+    if (!sim_go_on(run, run->now_ns + NS_PER_S)) {
         return false;
     }
     if (dgraft_node_set_count(trial->voters) == 1 || !is_majority_up_to_date(trial)) {

@@ -121,6 +121,8 @@ void sim_disk_drop_orphans(struct sim_disk *disk);
 
 /* Returns the size of all files. */
 uint64_t sim_disk_used_bytes(const struct sim_disk *disk);
+/* The same without those that are removed and closed, although a crash could bring them back. */
+uint64_t sim_disk_taken_bytes(const struct sim_disk *disk);
 
 /* Visits each file that was written since its last good sync, with the range written. */
 typedef void sim_disk_unsynced(void *context, const char *path, const uint8_t *bytes, uint64_t size, uint64_t begin,

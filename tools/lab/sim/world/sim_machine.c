@@ -3,6 +3,7 @@
 
 #include <dgraft/session_entry.h>
 
+#include <string.h>
 #include <xxhash.h>
 
 static uint8_t filler(uint64_t operation, uint32_t at)
@@ -71,16 +72,23 @@ bool sim_machine_apply(struct sim_machine *machine, struct dgraft_position posit
 /* applied u64, hash u64, values, flavour u64, bytes of filler u32, checksum of all before u32, filler */
 #define STATE_BYTES (8u * (SIM_KEYS_MAX + 4u))
 
-static uint8_t state_filler(uint64_t flavour, uint32_t at)
+#define FILLER_BLOCK_BYTES 256u
+
+/* Writes the block of filler that begins at `at`. Returns how much of it lies before `end`. */
+static size_t fill_block(uint64_t flavour, size_t at, size_t end, uint8_t block[FILLER_BLOCK_BYTES])
 {
-    return (uint8_t)(flavour * 13u + (uint64_t)at * at + (at >> 8));
+    const uint8_t first = (uint8_t)(flavour * 13u + at / FILLER_BLOCK_BYTES);
+    for (unsigned i = 0; i < FILLER_BLOCK_BYTES; i++) {
+        block[i] = (uint8_t)(first + i * i);
+    }
+    return end - at < FILLER_BLOCK_BYTES ? end - at : FILLER_BLOCK_BYTES;
 }
 
 bool sim_machine_save(const struct sim_machine *machine, uint64_t flavour, uint32_t filler_bytes,
                       struct dgraft_snapshot_writer *writer)
 {
     uint8_t front[STATE_BYTES];
-    uint8_t filler_part[64];
+    uint8_t block[FILLER_BLOCK_BYTES];
 
     dgraft_put_u64(front, machine->applied);
     dgraft_put_u64(front + 8, machine->hash);
@@ -91,12 +99,8 @@ bool sim_machine_save(const struct sim_machine *machine, uint64_t flavour, uint3
     dgraft_put_u32(front + STATE_BYTES - 8, filler_bytes);
     dgraft_put_u32(front + STATE_BYTES - 4, dgraft_crc32c(0, front, STATE_BYTES - 4));
     bool good = dgraft_snapshot_write(writer, front, sizeof front);
-    for (uint32_t at = 0; at < filler_bytes && good;) {
-        uint32_t part = 0;
-        while (part < sizeof filler_part && at < filler_bytes) {
-            filler_part[part++] = state_filler(flavour, at++);
-        }
-        good = dgraft_snapshot_write(writer, filler_part, part);
+    for (size_t at = 0; at < filler_bytes && good; at += FILLER_BLOCK_BYTES) {
+        good = dgraft_snapshot_write(writer, block, fill_block(flavour, at, filler_bytes, block));
     }
     return good;
 }
@@ -108,8 +112,10 @@ bool sim_machine_load(struct sim_machine *machine, const uint8_t *bytes, size_t 
         return false;
     }
     const uint64_t flavour = dgraft_get_u64(bytes + STATE_BYTES - 16);
-    for (size_t at = 0; at < size - STATE_BYTES; at++) {
-        if (bytes[STATE_BYTES + at] != state_filler(flavour, (uint32_t)at)) {
+    for (size_t at = 0; at < size - STATE_BYTES; at += FILLER_BLOCK_BYTES) {
+        uint8_t block[FILLER_BLOCK_BYTES];
+        const size_t part = fill_block(flavour, at, size - STATE_BYTES, block);
+        if (memcmp(bytes + STATE_BYTES + at, block, part) != 0) {
             return false;
         }
     }
