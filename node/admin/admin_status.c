@@ -388,6 +388,7 @@ static void add_health(struct dgraft_json *json, const struct dgraft_driver_stat
             {"commit_wait_ms", driver->commit_wait_ns / NS_PER_MS},
             {"snapshot_wait_ms", driver->snapshot_wait_ns / NS_PER_MS});
     add_known(json, "wrong_from", driver->wrong_from != 0 ? &driver->wrong_from : NULL);
+    dgraft_json_text(json, "snapshot_hindrance", driver->snapshot_hindrance);
     dgraft_json_end_object(json);
 }
 

@@ -51,6 +51,11 @@ bool dgraft_driver_answers_many(const struct dgraft_driver *driver)
     return dgraft_proposals_answers_many(&driver->requests);
 }
 
+uint64_t dgraft_driver_sessions_bytes(const struct dgraft_driver *driver)
+{
+    return driver->snapshotter.making.sessions_bytes;
+}
+
 uint64_t dgraft_driver_sessions_digest(const struct dgraft_driver *driver)
 {
     return dgraft_sessions_digest(&driver->applier.sessions);

@@ -57,6 +57,15 @@ void dgraft_driver_append_forwarded(struct dgraft_driver *driver)
     dgraft_forwarder_acknowledge(&driver->forwarder);
 }
 
+void dgraft_driver_append_held(struct dgraft_driver *driver, dgraft_node_id from)
+{
+    struct dgraft_forward held;
+    if (dgraft_forwarder_take_held(&driver->forwarder, from, &held)) {
+        append_items(driver, from, &held);
+        dgraft_forwarder_acknowledge(&driver->forwarder);
+    }
+}
+
 /* The sender must belong to this cluster, as that of a request for a read must. */
 void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraft_frame *frame,
                                 const struct dgraft_datagram *datagram)

@@ -85,6 +85,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->remembered_by = driver->peers.admission.remembered_by;
     status->understood = dgraft_peers_understood(&driver->peers);
     status->snapshot_failed = driver->base.health.save_failed;
+    status->snapshot_hindrance = dgraft_bound_hindrance(&driver->snapshotter);
     status->version = dgraft_applier_known_version(&driver->applier);
     status->own_version = dgraft_machine_version(&driver->base.options.machine);
     for (uint32_t i = 0; i < status->members.count; i++) {

@@ -211,6 +211,8 @@ void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraf
 void dgraft_driver_gather_forward(struct dgraft_driver *driver, const struct dgraft_frame *frame);
 /* Appends the commands that members have forwarded in this turn, and answers them. */
 void dgraft_driver_append_forwarded(struct dgraft_driver *driver);
+/* Appends the commands of a member that have waited for room in the log, if there are any. */
+void dgraft_driver_append_held(struct dgraft_driver *driver, dgraft_node_id from);
 /* Lets the layer above the node call the program. */
 void dgraft_driver_serve_upper_layer(struct dgraft_driver *driver);
 

@@ -82,6 +82,23 @@ static void step_proposals(struct dgraft_driver *driver, size_t *budget)
     }
 }
 
+/* Gives new room in the log to those who wait for it, in turns: to each member's stream, and to this node's proposals.
+ * In a fixed order, the first of them could take all of it every time. */
+static void share_room(struct dgraft_driver *driver, size_t *budget)
+{
+    if (driver->forwarder.intake.holding == 0) {
+        return;
+    }
+    for (unsigned left = DGRAFT_NODE_ID_MAX + 1; left > 0 && !dgraft_log_holds_proposals(&driver->log); left--) {
+        const dgraft_node_id next = dgraft_forwarder_next_in_turn(&driver->forwarder);
+        if (next != 0) {
+            dgraft_driver_append_held(driver, next);
+        } else {
+            step_proposals(driver, budget);
+        }
+    }
+}
+
 static void step_changes(struct dgraft_driver *driver, struct dgraft_change *list)
 {
     struct dgraft_event event;
@@ -202,6 +219,7 @@ static void whole_turn(struct dgraft_driver *driver)
     dgraft_driver_complete_job(driver);
     dgraft_peers_handshake(&driver->peers);
     dgraft_peers_probe_routes(&driver->peers);
+    share_room(driver, &budget);
     dgraft_driver_receive(driver);
     dgraft_sender_wake(&driver->sender);
     step_requests(driver, &budget);
@@ -254,6 +272,7 @@ static dgraft_time_ns work_due_at(const struct dgraft_driver *driver)
         return at;
     }
     at = dgraft_min(at, dgraft_log_wake_at(&driver->log));
+    at = dgraft_min(at, dgraft_log_hold_wake_at(&driver->log));
     at = dgraft_min(at, dgraft_requests_wake_at(&driver->requests));
     at = dgraft_min(at, dgraft_forwarder_wake_at(&driver->forwarder));
     at = dgraft_min(at, dgraft_applier_wake_at(&driver->applier));

@@ -30,6 +30,7 @@ void dgraft_forwarder_close(struct forwarder *forwarder)
     free(forwarder->stream.frames.bytes);
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         free(forwarder->intake.sources[id].memory.bytes);
+        free(forwarder->intake.sources[id].held_memory.bytes);
     }
 }
 
@@ -298,6 +299,9 @@ void dgraft_forwarder_end(struct forwarder *forwarder)
 
 dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder)
 {
+    if (forwarder->intake.holding != 0 && !dgraft_log_holds_proposals(forwarder->log)) {
+        return 0;
+    }
     const struct driver_upper_layer *caller = &forwarder->base->calls.upper_layer;
     const dgraft_time_ns due_in_ns = caller->due_in_ns != NULL ? caller->due_in_ns(caller->context) : UINT64_MAX;
     const dgraft_time_ns at = due_in_ns == UINT64_MAX ? UINT64_MAX

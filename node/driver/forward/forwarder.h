@@ -76,6 +76,8 @@ struct forward_source {
     struct dgraft_forward ack;
     struct dgraft_forward gathered; /* the frames of this turn as one, with its items in `memory` */
     struct bytes memory;
+    struct dgraft_forward held; /* the items that wait for room in the log, in `held_memory` */
+    struct bytes held_memory;
 };
 
 /* The FORWARD that the leader is appending. */
@@ -89,6 +91,8 @@ struct forward_intake {
     struct dgraft_buffer *large; /* for its only record, if that does not fit the record arena */
     struct dgraft_entry entries[PROPOSAL_GROUP_MAX];
     dgraft_node_set gathering; /* sources with gathered frames */
+    dgraft_node_set holding;   /* sources with held items */
+    dgraft_node_id in_turn;    /* the source that was last offered room */
     dgraft_node_set to_acknowledge;
     struct forward_source sources[DGRAFT_NODE_ID_MAX + 1];
 };
@@ -210,6 +214,10 @@ uint64_t dgraft_forwarder_received(const struct forwarder *forwarder, dgraft_nod
 bool dgraft_forwarder_gather(struct forwarder *forwarder, dgraft_node_id from, const struct dgraft_forward *forward);
 /* Removes a member's gathered frames. Returns true, and a view of them, if they are to be appended. */
 bool dgraft_forwarder_take_gathered(struct forwarder *forwarder, dgraft_node_id from, struct dgraft_forward *gathered);
+/* The same for the items that the log had no room for. */
+bool dgraft_forwarder_take_held(struct forwarder *forwarder, dgraft_node_id from, struct dgraft_forward *held);
+/* Returns all ids in turn, and 0 between two rounds. */
+dgraft_node_id dgraft_forwarder_next_in_turn(struct forwarder *forwarder);
 /* Begins to append a member's FORWARD, which is retained until dgraft_forwarder_next_event returns false. */
 void dgraft_forwarder_begin_intake(struct forwarder *forwarder, dgraft_node_id from,
                                    const struct dgraft_forward *forward);

@@ -274,6 +274,13 @@ static void conclude_no_commits(struct dgraft_driver_status *status)
 
 static void conclude_snapshot_wait(struct dgraft_driver_status *status, enum dgraft_health health)
 {
+    if (status->snapshot_hindrance != NULL) {
+        conclude(status, health,
+                 "this member's log has taken no entries for %llu s, because a snapshot must make room on its disk "
+                 "first, and %s",
+                 (unsigned long long)(status->snapshot_wait_ns / NS_PER_S), status->snapshot_hindrance);
+        return;
+    }
     conclude(status, health,
              "this member's log has taken no entries for %llu s, because a snapshot must make room on its disk first: "
              "wait for that, and give the members larger volumes",

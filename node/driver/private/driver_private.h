@@ -285,4 +285,7 @@ void dgraft_driver_drop_withdrawn(struct dgraft_driver *driver);
 /* Returns whether the storage had no snapshot, and no entry but the first, when it was opened. */
 bool dgraft_driver_found_new(const struct dgraft_driver *driver);
 
+/* Returns what the members and sessions took in the last snapshot that this process began. Call it in a callback. */
+uint64_t dgraft_driver_sessions_bytes(const struct dgraft_driver *driver);
+
 #endif

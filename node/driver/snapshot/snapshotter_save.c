@@ -3,6 +3,7 @@
  * The calling thread itself writes each full slice to the disk, so memory is bounded, and the call never waits for the
  * loop. It has the snapshot files to itself: no job is under way when it begins, and brief turns plan none. The parts
  * of a leader's snapshot that arrive meanwhile wait in their queue. */
+#include "log_space.h"
 #include "min_max.h"
 #include "snapshotter_parts.h"
 
@@ -15,11 +16,14 @@ struct save_call {
     bool has_file; /* a state that fits one slice is written by jobs afterwards, so that no command waits for that */
 };
 
-static enum dgraft_status begin_file(const struct save_call *call)
+enum dgraft_status dgraft_snapshotter_begin_file(struct snapshotter *snapshotter, struct dgraft_why *why)
 {
-    struct snapshotter *snapshotter = call->snapshotter;
-    return dgraft_storage_snapshot_begin(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, &snapshotter->making.snapshot,
-                                         SNAPSHOT_SLICE_BYTES, &call->written->why);
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    if (snapshotter->making.clears_reserve) {
+        (void)dgraft_log_space_yield_to(storage, DGRAFT_SNAPSHOT_OWN);
+    }
+    return dgraft_storage_snapshot_begin(storage, DGRAFT_SNAPSHOT_OWN, &snapshotter->making.snapshot,
+                                         SNAPSHOT_SLICE_BYTES, why);
 }
 
 /* Writes the buffer's whole slices. It has several only if the sessions before the machine's state are large. */
@@ -29,7 +33,8 @@ static enum dgraft_status store_slices(struct save_call *call)
     struct snapshot_making *making = &snapshotter->making;
     const size_t rest = making->buffer.size % SNAPSHOT_SLICE_BYTES;
     const size_t size = making->buffer.size - rest;
-    enum dgraft_status status = call->has_file ? DGRAFT_OK : begin_file(call);
+    enum dgraft_status status =
+        call->has_file ? DGRAFT_OK : dgraft_snapshotter_begin_file(snapshotter, &call->written->why);
     call->has_file = true;
     if (status == DGRAFT_OK) {
         status = dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, making->written,
@@ -84,7 +89,8 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
     dgraft_applier_begin_snapshot_call(snapshotter->applier);
     const bool saved = machine->snapshot(machine->context, &writer) && !is_abandoned(&call);
     if (!saved && call.has_file && written->status == DGRAFT_OK) {
-        written->status = begin_file(&call); /* frees the file's space, as a failed write does */
+        /* This frees the file's space, as a failed write does. */
+        written->status = dgraft_snapshotter_begin_file(snapshotter, &written->why);
     }
     dgraft_applier_end_snapshot_call(snapshotter->applier);
     dgraft_applier_resume(snapshotter->applier);

@@ -154,6 +154,13 @@ Test(status_advice, a_wait_for_a_snapshot_is_a_note_until_the_leader_calls_it_a_
     cr_assert(!judged.healthy && status_writes_of(&judged, &since_ms) == STATUS_WRITES_STOPPED && since_ms == 11000);
 }
 
+Test(status_advice, a_wait_for_a_snapshot_names_what_hinders_it)
+{
+    change(1, "{\"health\":{\"snapshot_wait_ms\":3000,\"snapshot_hindrance\":\"a\\u001b backup\"}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_SNAPSHOT_WAIT), 1, "%s", verdict);
+    cr_assert(strstr(verdict, " backup") != NULL && strchr(verdict, '\033') == NULL, "%s", verdict);
+}
+
 Test(status_advice, writes_have_stopped_if_the_log_of_the_leader_of_raftd_has_no_room)
 {
     uint64_t since_ms;

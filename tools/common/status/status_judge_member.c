@@ -72,11 +72,14 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
         status_check_add(check, cause);
     }
     if (status_snapshot_wait_ms(row) != 0) {
+        const char *hindrance =
+            json_string_value(json_object_get(json_object_get(row->json, "health"), "snapshot_hindrance"));
         const bool lasts = status_row_blames(row, "writes_wait_for_snapshot");
         status_check_add(check,
                          (struct status_cause){.kind = lasts ? STATUS_CAUSE_WRITES_WAIT : STATUS_CAUSE_SNAPSHOT_WAIT,
                                                .node = row->node,
-                                               .since_ms = status_snapshot_wait_ms(row)});
+                                               .since_ms = status_snapshot_wait_ms(row),
+                                               .detail = hindrance});
     }
     if (status_flag(json_object_get(row->json, "snapshots"), "last_failed")) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_SNAPSHOT_FAILED,

@@ -21,6 +21,20 @@ static void add_poisoned(struct line *line, const struct status_cause *cause)
     line_add(line_begin_advice(line), "%s", cli_escape_text(cause->detail + fault_bytes, text, sizeof(text)));
 }
 
+static void add_snapshot_wait(struct line *line, const struct status_cause *cause)
+{
+    char text[DGRAFT_WHY_BYTES];
+    line_add(line, "; node %" PRIu64 " takes no new entries", cause->node);
+    line_add_since(line, cause->since_ms);
+    line_add(line, ", until a snapshot has made room on its disk");
+
+    if (cause->detail != NULL) {
+        line_add(line, ", but %s", cli_escape_text(cause->detail, text, sizeof text));
+    } else {
+        line_add(line_begin_advice(line), ": larger volumes avoid that");
+    }
+}
+
 void status_text_disk(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     char server[DGRAFT_ADDRESS_TEXT_BYTES];
@@ -36,10 +50,7 @@ void status_text_disk(struct line *line, const struct status_judgement *judged, 
         return;
     }
     if (cause->kind == STATUS_CAUSE_SNAPSHOT_WAIT || cause->kind == STATUS_CAUSE_WRITES_WAIT) {
-        line_add(line, "; node %" PRIu64 " takes no new entries", cause->node);
-        line_add_since(line, cause->since_ms);
-        line_add(line, ", until a snapshot has made room on its disk");
-        line_add(line_begin_advice(line), ": larger volumes avoid that");
+        add_snapshot_wait(line, cause);
         return;
     }
     line_add(line, "; the disk of node %" PRIu64 " %s", cause->node,

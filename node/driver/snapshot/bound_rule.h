@@ -1,0 +1,50 @@
+/* Computes how far the log of a state in memory may grow (docs/decisions/0028-room-for-the-next-snapshot.md). */
+#ifndef DGRAFT_NODE_BOUND_RULE_H
+#define DGRAFT_NODE_BOUND_RULE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* How the last attempt to make a snapshot has ended. */
+enum save_outcome {
+    SAVE_STORED = 0, /* or there was none */
+    SAVE_REFUSED,    /* the program has deferred or failed it */
+    SAVE_LACKED_SPACE,
+    SAVE_NOT_WRITTEN /* the disk has failed in another way */
+};
+
+struct bound_facts {
+    uint64_t volume_bytes;
+    uint64_t available_bytes; /* the free space, the newest snapshot, the log and its spares; 0: unknown */
+    uint64_t backup_bytes;    /* of the files that backups keep open */
+    uint64_t snapshot_bytes;  /* of the newest one */
+    uint64_t state_bytes;     /* of the next one, as far as that is known */
+    uint64_t segment_bytes;
+    uint64_t entry_bytes_max;
+
+    /* Offsets into the log's files (log_space.h). */
+    uint64_t begin;
+    uint64_t after_snapshot; /* where the log would begin without its tail */
+    uint64_t after_applied;  /* and after the next snapshot */
+    uint64_t end;
+
+    enum save_outcome last_save;
+    bool needs_entry; /* nothing more will be applied without one */
+};
+
+/* No entry may begin at or after one of these offsets. All zero: there is no bound. */
+struct bound_verdict {
+    uint64_t end;
+    uint64_t proposals_end;     /* for a leader, besides `end` */
+    uint64_t earlier_terms_end; /* in place of `end`, for the entries before a leader's first one */
+
+    uint64_t reserve_bytes;
+    uint64_t margin_bytes;
+    uint64_t tail_bytes_max;
+    bool is_due;  /* a snapshot: the log has two thirds of its share, and the snapshot would free some of it */
+    bool is_full; /* the log has all of its share, so whatever else takes space must yield */
+};
+
+struct bound_verdict dgraft_bound_decide(const struct bound_facts *facts);
+
+#endif
