@@ -492,6 +492,20 @@ Test(full_store, lets_puts_wait_on_a_full_disk_and_takes_deletes, .init = open_f
     end(2, DGRAFT_PROPOSAL_COMMITTED, 0, 1);
 }
 
+Test(service, counts_the_sessions_against_its_share_of_the_volume)
+{
+    kv_service_free(service);
+    service =
+        kv_service_new(&(struct kv_service_options){.kv = kv, .directory = ".", .requests_max = 4, .bytes_max = 4096});
+    driver->status.core.role = DGRAFT_ROLE_LEADER;
+    ask(1, KV_PUT, "a", "value");
+    end(0, DGRAFT_PROPOSAL_COMMITTED, 0, 1);
+
+    driver->sessions_bytes = 2 * kv_service_store_max(service, 0).bytes;
+    ask(2, KV_PUT, "b", "value");
+    expect_answer(2, 2, DGRAFT_CLIENT_REFUSED);
+}
+
 /* Its store may be older than the leader's: the driver says who leads. */
 Test(full_store, only_a_leader_refuses, .init = open_full, .fini = close_all)
 {

@@ -147,6 +147,11 @@ bool dgraft_driver_is_wrong(const struct dgraft_driver *driver)
     return driver->status.wrong_from != 0;
 }
 
+uint64_t dgraft_driver_sessions_bytes(const struct dgraft_driver *driver)
+{
+    return driver->sessions_bytes;
+}
+
 bool dgraft_driver_lacks_room(const struct dgraft_driver *driver)
 {
     return driver->status.lacks_room;

@@ -15,6 +15,7 @@ struct fake_answer {
 };
 
 struct dgraft_driver {
+    uint64_t sessions_bytes;
     enum dgraft_status propose_status; /* what propose and read return */
     enum dgraft_status read_status;
     struct dgraft_proposal *proposals[FAKE_MAX];
