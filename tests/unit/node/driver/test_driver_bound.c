@@ -18,6 +18,7 @@ static int64_t foreign_bytes;
 static bool hides_free_bytes;
 static struct dgraft_state_machine plain; /* the rig's functions */
 static bool saves_slowly;
+static uint64_t keep_log_ns;
 
 static struct {
     unsigned proposed;
@@ -123,6 +124,7 @@ static void begin(uint32_t members)
     plain = cluster.nodes[1].options.machine;
     for (dgraft_node_id id = 1; id <= members; id++) {
         cluster.nodes[id].options.machine.snapshot = save;
+        cluster.nodes[id].options.storage.keep_log_ns = keep_log_ns;
         cluster.nodes[id].options.core.write_stall_ns = STALL_MS * RIG_MS;
     }
     rig_start_all(&cluster);
@@ -263,6 +265,22 @@ Test(bound, other_files_are_named_and_the_log_leaves_their_space_alone)
     expect_hindrance("other files");
     set_foreign_bytes(0);
     expect_end_of_wait(2200);
+}
+
+Test(bound, the_history_yields_to_a_log_that_waits)
+{
+    keep_log_ns = 3600000 * RIG_MS;
+    begin(1);
+    limit_volume(leader);
+    propose(20);
+    rig_run(&cluster, 200);
+    save_state_of(5000);
+    cr_assert_gt(status_of(leader).history.kept_segments, 0u);
+
+    leader->machine.refuses = true;
+    reach_bound();
+    rig_run(&cluster, 3000);
+    cr_assert_eq(status_of(leader).history.kept_segments, 0u);
 }
 
 Test(bound, a_backup_is_named_and_yields_when_its_reader_is_silent)

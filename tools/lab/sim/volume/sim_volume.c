@@ -7,7 +7,7 @@
 #define FEW_ENTRIES 16u
 
 /* Starts all nodes again with a larger state, and with the proportions that raftd has on a small volume. */
-static void restart_with_large_state(const struct sim_volume_trial *trial, uint64_t percent)
+static void restart_with_large_state(struct sim_volume_trial *trial, uint64_t percent)
 {
     struct sim_run *run = trial->run;
     struct sim_snapshot_plan *plan = &run->plan.snapshots;
@@ -57,6 +57,8 @@ static bool limit_volumes(struct sim_volume_trial *trial, uint64_t old_segment_b
     run->plan.snapshots.keeps_history = sim_random_chance(trial->random, 500000);
     for (dgraft_node_set left = trial->members; left != 0; left &= left - 1) {
         struct sim_node *node = sim_volume_first(trial, left);
+        while (dgraft_driver_fill(node->driver)) { /* removes the spares that a larger disk had room for */
+        }
         sim_volume_limit(node, trial->volume_bytes);
         sim_stage_restart(node); /* it has set its bound on a larger disk */
     }

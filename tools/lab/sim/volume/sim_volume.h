@@ -78,7 +78,7 @@ bool sim_volume_load_for(struct sim_volume_trial *trial, uint64_t duration_ns);
 /* Goes on under load until every member has applied so many more bytes of commands. */
 bool sim_volume_apply(struct sim_volume_trial *trial, uint64_t bytes);
 /* Lets all states grow until a snapshot takes this part of the volume. Larger ones stay as they are. */
-void sim_volume_grow_state(const struct sim_volume_trial *trial, uint64_t percent);
+void sim_volume_grow_state(struct sim_volume_trial *trial, uint64_t percent);
 /* Draws for each member how long a job on its files takes. */
 void sim_volume_slow_down(const struct sim_volume_trial *trial, uint64_t job_max_ns);
 

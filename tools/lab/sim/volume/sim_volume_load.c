@@ -25,11 +25,15 @@ struct sim_node *sim_volume_leader(const struct sim_volume_trial *trial)
     return leader;
 }
 
-void sim_volume_grow_state(const struct sim_volume_trial *trial, uint64_t percent)
+void sim_volume_grow_state(struct sim_volume_trial *trial, uint64_t percent)
 {
     uint32_t *filler_bytes = &trial->run->plan.snapshots.filler_least_bytes;
     *filler_bytes = (uint32_t)dgraft_max(*filler_bytes, trial->volume_bytes * percent / 100 - SNAPSHOT_HEAD_BYTES);
     sim_trace_line(&trial->run->trace, 0, "the state has %u bytes", *filler_bytes);
+
+    if (trial->run->plan.snapshots.keeps_history) {
+        trial->crowded = trial->members; /* it leaves room for the known state, and yields only after a failure */
+    }
 }
 
 void sim_volume_slow_down(const struct sim_volume_trial *trial, uint64_t job_max_ns)
