@@ -102,6 +102,8 @@ struct assessor {
 /* assessor_room.c */
 
 void dgraft_assessor_watch_room(struct assessor *assessor);
+/* The same for a state in memory, after the log's bound was set. */
+void dgraft_assessor_watch_bound(struct assessor *assessor);
 /* `status` has its members, and those that are silent. */
 bool dgraft_assessor_majority_lacks_room(const struct assessor *assessor, const struct dgraft_driver_status *status);
 

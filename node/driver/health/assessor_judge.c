@@ -276,8 +276,7 @@ static void conclude_snapshot_wait(struct dgraft_driver_status *status, enum dgr
 {
     if (status->snapshot_hindrance != NULL) {
         conclude(status, health,
-                 "this member's log has taken no entries for %llu s, because a snapshot must make room on its disk "
-                 "first, and %s",
+                 "this member's log has taken no entries for %llu s, because a snapshot must make room first, and %s",
                  (unsigned long long)(status->snapshot_wait_ns / NS_PER_S), status->snapshot_hindrance);
         return;
     }

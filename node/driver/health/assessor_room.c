@@ -2,7 +2,8 @@
  * whether the next snapshot fits, because a log that goes on in reused segments does not notice a full disk.
  *
  * A log cannot refuse an entry and take the next. So a program that needs small commands even when all disks are full
- * must stop sending large ones in time. Only members with a state on a disk take part, because it competes with the log. */
+ * must stop sending large ones in time. That concerns a state on a disk, which competes with the log. A member with a
+ * state in memory only says when its log nears the bound after a failed snapshot (bound_rule.c). */
 #include "assessor.h"
 
 #include "file_names.h"
@@ -96,24 +97,45 @@ static bool snapshot_lacks_room(const struct assessor *assessor)
            needed - free_bytes;
 }
 
-void dgraft_assessor_watch_room(struct assessor *assessor)
+static void send_notices(struct assessor *assessor)
 {
     const struct base *base = assessor->base;
     const struct dgraft_members *members = &assessor->peers->members.now;
-    if (base->now_ns >= assessor->room.measure_at_ns) {
-        assessor->room.measure_at_ns = base->now_ns + CHECK_IDLE_NS;
-        assessor->room.snapshot_lacks_room = snapshot_lacks_room(assessor);
-    }
-    if (base->options.machine.apply_durably == NULL || !(check_room(assessor) || is_repeat_due(assessor))) {
-        return;
-    }
     assessor->room.told_at_ns = base->now_ns;
     dgraft_base_note_change(assessor->base);
+
     for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
         if (member->id != base->identity.node) {
             dgraft_peers_send_consent(assessor->peers, member->id,
                                       (struct dgraft_consent){.kind = assessor->room.kind});
         }
+    }
+}
+
+void dgraft_assessor_watch_room(struct assessor *assessor)
+{
+    const struct base *base = assessor->base;
+    if (base->now_ns >= assessor->room.measure_at_ns) {
+        assessor->room.measure_at_ns = base->now_ns + CHECK_IDLE_NS;
+        assessor->room.snapshot_lacks_room = snapshot_lacks_room(assessor);
+    }
+
+    if (base->options.machine.apply_durably != NULL && (check_room(assessor) || is_repeat_due(assessor))) {
+        send_notices(assessor);
+    }
+}
+
+void dgraft_assessor_watch_bound(struct assessor *assessor)
+{
+    if (assessor->base->options.machine.apply_durably != NULL) {
+        return;
+    }
+
+    const bool ends = dgraft_log_needs_notice(assessor->log);
+    const bool has_changed = ends != (assessor->room.kind == DGRAFT_CONSENT_ROOM_ENDS);
+    assessor->room.kind = ends ? DGRAFT_CONSENT_ROOM_ENDS : DGRAFT_CONSENT_ROOM_AGAIN;
+    if (has_changed || is_repeat_due(assessor)) {
+        send_notices(assessor);
     }
 }
 

@@ -322,6 +322,8 @@ void dgraft_peers_send_consent(struct peers *peers, dgraft_node_id id, struct dg
 bool dgraft_peers_take_consent(struct peers *peers, const struct dgraft_frame *frame);
 /* Returns the kind of one of a member's four if its present process has sent that lately; otherwise 0. */
 uint32_t dgraft_peers_consent_kind(const struct peers *peers, dgraft_node_id id, const struct peer_consent *said);
+/* Returns whether a member says ROOM_ENDS. */
+bool dgraft_peers_any_log_ends(const struct peers *peers);
 
 /* peers_silence.c */
 

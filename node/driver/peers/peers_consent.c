@@ -60,3 +60,14 @@ uint32_t dgraft_peers_consent_kind(const struct peers *peers, dgraft_node_id id,
                        peers->base->now_ns - said->at_ns < dgraft_peers_silence_ns(peers);
     return holds ? said->consent.kind : 0;
 }
+
+bool dgraft_peers_any_log_ends(const struct peers *peers)
+{
+    for (uint32_t i = 0; i < peers->members.now.count; i++) {
+        const dgraft_node_id id = peers->members.now.items[i].id;
+        if (dgraft_peers_consent_kind(peers, id, &peers->of[id].room) == DGRAFT_CONSENT_ROOM_ENDS) {
+            return true;
+        }
+    }
+    return false;
+}

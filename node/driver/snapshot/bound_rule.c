@@ -40,7 +40,7 @@ static uint64_t log_room(const struct bound_facts *facts, uint64_t capacity, uin
  * the manual allows. */
 static uint64_t kept_reserve(const struct bound_facts *facts, uint64_t capacity, uint64_t reserve)
 {
-    if (facts->last_save != SAVE_REFUSED) {
+    if (facts->last_save != SAVE_DEFERRED && facts->last_save != SAVE_FAILED) {
         return reserve;
     }
     return dgraft_min(reserve, dgraft_max(capacity / 4, facts->state_bytes + facts->state_bytes / 4));
@@ -86,14 +86,22 @@ struct bound_verdict dgraft_bound_decide(const struct bound_facts *facts)
 
     /* A new leader answers no read until it has committed what earlier ones have left. That may take a segment more
      * here, because members end their segments at different entries. */
+    const uint64_t backlog_room = unapplied_room + facts->segment_bytes;
     verdict.earlier_terms_end = verdict.end;
     if (facts->last_save != SAVE_STORED) {
-        verdict.earlier_terms_end = dgraft_min(first_end + unapplied_room + facts->segment_bytes, second_end);
+        verdict.earlier_terms_end = dgraft_min(first_end + backlog_room, second_end);
+    }
+
+    /* A change of members would wait behind such a backlog. So after a failure, which may last, the leader is told while
+     * its entries still fit. */
+    if (facts->has_peers && facts->last_save != SAVE_STORED && facts->last_save != SAVE_DEFERRED) {
+        verdict.notice_end = first_end - dgraft_min(backlog_room, first_room - 1);
     }
 
     const uint64_t share = log_room(facts, capacity, facts->snapshot_bytes, reserve);
     const bool is_long = facts->end - facts->after_snapshot >= share / 3 * 2;
-    verdict.is_full = facts->end - facts->begin >= share;
+    verdict.is_full =
+        facts->end - facts->begin >= share || (verdict.notice_end != 0 && facts->end >= verdict.notice_end);
     verdict.is_due = (is_long || verdict.is_full) && facts->after_applied > facts->after_snapshot;
     return verdict;
 }

@@ -8,7 +8,8 @@
 /* How the last attempt to make a snapshot has ended. */
 enum save_outcome {
     SAVE_STORED = 0, /* or there was none */
-    SAVE_REFUSED,    /* the program has deferred or failed it */
+    SAVE_DEFERRED,   /* by the program */
+    SAVE_FAILED,     /* in the program */
     SAVE_LACKED_SPACE,
     SAVE_NOT_WRITTEN /* the disk has failed in another way */
 };
@@ -29,12 +30,14 @@ struct bound_facts {
     uint64_t end;
 
     enum save_outcome last_save;
+    bool has_peers;
     bool needs_entry; /* nothing more will be applied without one */
 };
 
 /* No entry may begin at or after one of these offsets. All zero: there is no bound. */
 struct bound_verdict {
     uint64_t end;
+    uint64_t notice_end;        /* for new commands, whoever leads, if the majority needs this member; 0: none */
     uint64_t proposals_end;     /* for a leader, besides `end` */
     uint64_t earlier_terms_end; /* in place of `end`, for the entries before a leader's first one */
 

@@ -79,7 +79,7 @@ struct dgraft_replica_status {
     uint64_t time_ahead_ns; /* how far the log's time is ahead of this member's clock, because a leader's clock was */
     bool stands_in;         /* the leader is not in `leaders`, and hands over when it can */
     /* Members with `commit` report when their disks run short, and too few voters are left. The logs still take some MiB
-     * of commands, so send only those that must get through. */
+     * of commands, so send only those that must get through. Other members report logs that failed saves have filled. */
     bool majority_lacks_room;
     bool lacks_room; /* this member, for its log, its state, or a snapshot that it needs */
     /* The term in which `leader` leads; without a leader, this member's newest. A term has one leader at most, and a later

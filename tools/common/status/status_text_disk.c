@@ -26,10 +26,10 @@ static void add_snapshot_wait(struct line *line, const struct status_cause *caus
     char text[DGRAFT_WHY_BYTES];
     line_add(line, "; node %" PRIu64 " takes no new entries", cause->node);
     line_add_since(line, cause->since_ms);
-    line_add(line, ", until a snapshot has made room on its disk");
+    line_add(line, ", until a snapshot has made room");
 
     if (cause->detail != NULL) {
-        line_add(line, ", but %s", cli_escape_text(cause->detail, text, sizeof text));
+        line_add(line_begin_advice(line), ": %s", cli_escape_text(cause->detail, text, sizeof text));
     } else {
         line_add(line_begin_advice(line), ": larger volumes avoid that");
     }

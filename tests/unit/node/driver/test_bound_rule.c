@@ -65,7 +65,7 @@ Test(bound_rule, takes_one_entry_only_if_nothing_can_be_applied_or_freed)
 Test(bound_rule, keeps_less_for_a_program_that_refuses_to_save)
 {
     struct bound_facts facts = log_of(8000);
-    facts.last_save = SAVE_REFUSED;
+    facts.last_save = SAVE_FAILED;
     cr_assert_eq(room_of(&facts), 15000u - 2500 - 15000 / 4 - 500);
     facts.state_bytes = 4000;
     cr_assert_eq(room_of(&facts), 15000u - 2500 - 5000 - 500);
@@ -99,4 +99,16 @@ Test(bound_rule, lets_entries_of_earlier_terms_pass_only_while_saves_fail)
     cr_assert_eq(dgraft_bound_decide(&facts).earlier_terms_end, BEGIN + 6000);
     facts.last_save = SAVE_NOT_WRITTEN;
     cr_assert_eq(dgraft_bound_decide(&facts).earlier_terms_end, BEGIN + 6000 + 200 + 2500 / 4);
+}
+
+Test(bound_rule, tells_other_members_early_after_a_failure_but_not_after_a_deferral)
+{
+    struct bound_facts facts = log_of(5500);
+    facts.last_save = SAVE_NOT_WRITTEN;
+    cr_assert_eq(dgraft_bound_decide(&facts).notice_end, 0u);
+    facts.has_peers = true;
+    cr_assert_eq(dgraft_bound_decide(&facts).notice_end, BEGIN + 6000 - 200 - 2500 / 4);
+    cr_assert(dgraft_bound_decide(&facts).is_full);
+    facts.last_save = SAVE_DEFERRED;
+    cr_assert_eq(dgraft_bound_decide(&facts).notice_end, 0u);
 }

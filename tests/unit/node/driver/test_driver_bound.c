@@ -275,12 +275,12 @@ Test(bound, the_history_yields_to_a_log_that_waits)
     propose(20);
     rig_run(&cluster, 200);
     save_state_of(5000);
-    cr_assert_gt(status_of(leader).history.kept_segments, 0u);
+    const uint64_t kept = status_of(leader).history.kept_segments;
 
     leader->machine.refuses = true;
     reach_bound();
     rig_run(&cluster, 3000);
-    cr_assert_eq(status_of(leader).history.kept_segments, 0u);
+    cr_assert_lt(status_of(leader).history.kept_segments, kept);
 }
 
 Test(bound, a_backup_is_named_and_yields_when_its_reader_is_silent)

@@ -7,7 +7,7 @@
  *   L-BOUND    when the faults have ended, every member applies a volume's worth of commands, unaided
  *   L-FAIR     no writer starves while others are served
  *   L-STAY     while logs wait for slow snapshots, the leader keeps its term and answers reads
- *   L-SERVE    while all saves fail, members say so, and a new leader answers reads and removes a member
+ *   L-SERVE    while all saves fail, members say so, and reads and a removal work, also after elections
  *   L-CATCH-UP a replaced member catches up under load, over a link that is slower than the load, and is not sent one
  *              snapshot after the other
  *

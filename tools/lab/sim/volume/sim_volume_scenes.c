@@ -170,20 +170,20 @@ static bool is_majority_up_to_date(const struct sim_volume_trial *trial)
     return 2 * count > dgraft_node_set_count(trial->voters);
 }
 
-static bool await_read(const struct sim_volume_trial *trial)
+static bool await_read(struct sim_volume_trial *trial)
 {
     struct sim_run *run = trial->run;
     const struct sim_operation *read = NULL;
     for (const uint64_t until_ns = run->now_ns + SERVE_MAX_NS; read == NULL || !read->counts;) {
         struct sim_node *leader = sim_volume_leader(trial);
         if (run->now_ns > until_ns) {
-            return sim_check_fail(&run->check, "L-SERVE: no new leader answers a read while saves fail");
+            return sim_check_fail(&run->check, "L-SERVE: no leader answers a read while saves fail");
         }
         if (leader != NULL && (read == NULL || read->ended)) {
             sim_read(run, leader);
             read = run->operations[run->operation_count - 1];
         }
-        if (!sim_go_on(run, run->now_ns + run->election_timeout_ns)) {
+        if (!sim_volume_load_for(trial, run->election_timeout_ns)) {
             return false;
         }
     }
@@ -202,7 +202,7 @@ static dgraft_node_id find_last_voter(const struct sim_volume_trial *trial)
     return last->id;
 }
 
-static bool remove_voter(const struct sim_volume_trial *trial, dgraft_node_id id)
+static bool remove_voter(struct sim_volume_trial *trial, dgraft_node_id id)
 {
     struct sim_run *run = trial->run;
     const uint64_t until_ns = run->now_ns + SERVE_MAX_NS;
@@ -211,7 +211,7 @@ static bool remove_voter(const struct sim_volume_trial *trial, dgraft_node_id id
             return sim_check_fail(&run->check, "L-SERVE: node %u is not removed while saves fail", id);
         }
         (void)sim_ask(run, DGRAFT_CHANGE_REMOVE, id);
-        if (!sim_go_on(run, run->now_ns + run->election_timeout_ns)) {
+        if (!sim_volume_load_for(trial, run->election_timeout_ns)) {
             return false;
         }
     }
@@ -225,7 +225,6 @@ bool sim_volume_fail_all_saves(struct sim_volume_trial *trial)
     if (sim_volume_begin_scene(trial) == NULL) {
         return false;
     }
-    const dgraft_term term = trial->term;
     sim_trace_line(&run->trace, 0, "all saves fail");
     trial->term = 0;
     run->plan.snapshots.failing = trial->members;
@@ -233,22 +232,20 @@ bool sim_volume_fail_all_saves(struct sim_volume_trial *trial)
         return false;
     }
 
-    /* Followers at their bound have room for what one leader leaves, unless a large command has taken it. */
-    struct sim_node *leader = sim_volume_leader(trial);
-    const bool can_catch_up = leader != NULL && sim_volume_seen(leader)->term == term && trial->large == 0;
-    const bool must_serve = can_catch_up || is_majority_up_to_date(trial);
-    if (leader != NULL) {
-        sim_stage_restart(leader);
-    }
-    if (must_serve && !await_read(trial)) {
-        return false;
+    for (uint64_t elections = sim_random_below(trial->random, 3); elections > 0; elections--) {
+        struct sim_node *leader = sim_volume_leader(trial);
+        if (leader != NULL) {
+            sim_stage_restart(leader);
+        }
+        if (!sim_volume_load_for(trial, NS_PER_S)) {
+            return false;
+        }
     }
 
-    if (!sim_go_on(run, run->now_ns + NS_PER_S)) {
-        return false;
-    }
-    if (dgraft_node_set_count(trial->voters) == 1 || !is_majority_up_to_date(trial)) {
+    /* One large command can take a follower from its notice to its bound. */
+    if (trial->large != 0 && !is_majority_up_to_date(trial)) {
         return true;
     }
-    return remove_voter(trial, find_last_voter(trial));
+    return await_read(trial) &&
+           (dgraft_node_set_count(trial->voters) == 1 || remove_voter(trial, find_last_voter(trial)));
 }
