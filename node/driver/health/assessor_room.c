@@ -3,7 +3,7 @@
  *
  * A log cannot refuse an entry and take the next. So a program that needs small commands even when all disks are full
  * must stop sending large ones in time. That concerns a state on a disk, which competes with the log. A member with a
- * state in memory only says when its log nears the bound after a failed snapshot (bound_rule.c). */
+ * state in memory only says when its log nears the bound without a snapshot (bound_rule.c). */
 #include "assessor.h"
 
 #include "file_names.h"

@@ -92,9 +92,12 @@ struct bound_verdict dgraft_bound_decide(const struct bound_facts *facts)
         verdict.earlier_terms_end = dgraft_min(first_end + backlog_room, second_end);
     }
 
-    /* A change of members would wait behind such a backlog. So after a failure, which may last, the leader is told while
-     * its entries still fit. */
-    if (facts->has_peers && facts->last_save != SAVE_STORED && facts->last_save != SAVE_DEFERRED) {
+    /* A change of members would wait behind such a backlog, so the leader is told while its entries still fit. A program
+     * that defers may need all the room for commands: then the notice comes at the bound, and those entries pass it. */
+    if (facts->has_peers && facts->last_save == SAVE_DEFERRED) {
+        verdict.notice_end = first_end;
+        verdict.all_terms_pass = true;
+    } else if (facts->has_peers && facts->last_save != SAVE_STORED) {
         verdict.notice_end = first_end - dgraft_min(backlog_room, first_room - 1);
     }
 

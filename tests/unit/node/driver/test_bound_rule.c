@@ -101,7 +101,7 @@ Test(bound_rule, lets_entries_of_earlier_terms_pass_only_while_saves_fail)
     cr_assert_eq(dgraft_bound_decide(&facts).earlier_terms_end, BEGIN + 6000 + 200 + 2500 / 4);
 }
 
-Test(bound_rule, tells_other_members_early_after_a_failure_but_not_after_a_deferral)
+Test(bound_rule, tells_other_members_early_after_a_failure_and_at_the_bound_after_a_deferral)
 {
     struct bound_facts facts = log_of(5500);
     facts.last_save = SAVE_NOT_WRITTEN;
@@ -110,5 +110,6 @@ Test(bound_rule, tells_other_members_early_after_a_failure_but_not_after_a_defer
     cr_assert_eq(dgraft_bound_decide(&facts).notice_end, BEGIN + 6000 - 200 - 2500 / 4);
     cr_assert(dgraft_bound_decide(&facts).is_full);
     facts.last_save = SAVE_DEFERRED;
-    cr_assert_eq(dgraft_bound_decide(&facts).notice_end, 0u);
+    cr_assert_eq(dgraft_bound_decide(&facts).notice_end, BEGIN + 15000 - 2500 - 15000 / 4 - 500);
+    cr_assert(dgraft_bound_decide(&facts).all_terms_pass);
 }
