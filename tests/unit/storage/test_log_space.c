@@ -67,3 +67,16 @@ Test(log_space, knows_that_a_repaired_entry_is_in_a_newer_segment_than_the_next)
     compact_in_steps(&store);
     end(&store);
 }
+
+Test(log_space, a_received_draft_that_has_yielded_is_not_published)
+{
+    struct store store;
+    struct dgraft_why why;
+    make(&store);
+    cr_assert_eq(
+        rig_write_snapshot(store.storage, DGRAFT_SNAPSHOT_RECEIVED, (struct dgraft_position){9, 1}, RIG_CHUNK_BYTES),
+        DGRAFT_OK);
+    cr_assert(dgraft_log_space_yield_to(store.storage, DGRAFT_SNAPSHOT_OWN));
+    cr_assert_eq(dgraft_storage_snapshot_publish(store.storage, DGRAFT_SNAPSHOT_RECEIVED, &why), DGRAFT_STATUS_MISUSE);
+    end(&store);
+}
