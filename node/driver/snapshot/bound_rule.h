@@ -37,7 +37,7 @@ struct bound_facts {
 /* No entry may begin at or after one of these offsets. All zero: there is no bound. */
 struct bound_verdict {
     uint64_t end;
-    uint64_t notice_end;        /* for new commands, whoever leads, if the majority needs this member; 0: none */
+    uint64_t notice_end;        /* for any leader's new commands, if the majority needs this member; 0: none */
     uint64_t proposals_end;     /* for a leader, besides `end` */
     uint64_t earlier_terms_end; /* in place of `end`, for the entries before a leader's first one */
     bool all_terms_pass;        /* that holds for the leader's own entries, too */
