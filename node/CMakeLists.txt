@@ -38,7 +38,7 @@ node_folder(driver/quarantine quarantine.c quarantine_markers.c quarantine_peers
 node_folder(driver/snapshot bound_rule.c snapshotter.c snapshotter_backup.c snapshotter_bound.c snapshotter_early.c
     snapshotter_extras.c snapshotter_first.c snapshotter_followers.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c
     snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_space.c snapshotter_send.c
-    snapshotter_stream.c snapshotter_verify.c)
+    snapshotter_stream.c snapshotter_tail.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)
 node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_standing.c assessor_stop.c
     assessor_watch.c)
