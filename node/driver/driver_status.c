@@ -59,6 +59,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     if (driver->log.storage != NULL) { /* it is closed before the last line is logged */
         dgraft_storage_stats(driver->log.storage, &status->storage);
         status->lacks_room = driver->base.health.reported_full || dgraft_log_lacks_space(&driver->log) ||
+                             driver->assessor.room.is_at_bound ||
                              driver->snapshotter.receiving.no_space_at == driver->applier.applied + 1;
     }
     status->sessions = driver->applier.sessions.stats;

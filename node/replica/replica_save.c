@@ -195,6 +195,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .is_past_bookmark = replica->private_options.is_past_bookmark,
         .ahead = {replica->private_options.ahead_to, replica->private_options.keep_ahead,
                   replica->private_options.keeper},
+        .footprint = replica->private_options.footprint,
         .reserve = replica->private_options.reserve.lend != NULL ? &replica->private_options.reserve : NULL};
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);

@@ -3,6 +3,7 @@
 #ifndef DGRAFT_NODE_MACHINE_STREAM_H
 #define DGRAFT_NODE_MACHINE_STREAM_H
 
+#include "machine_footprint.h"
 #include "snapshot_state.h"
 
 struct snapshot_loader;
@@ -46,8 +47,9 @@ struct dgraft_machine_extension {
     void (*distrust)(void *context);
     void (*trust)(void *context);
 
-    const struct dgraft_storage_reserve *reserve; /* for the log; NULL: none */
-    struct dgraft_machine_ahead ahead;            /* all zero: none */
+    const struct dgraft_storage_reserve *reserve;     /* for the log; NULL: none */
+    const struct dgraft_machine_footprint *footprint; /* NULL: unknown */
+    struct dgraft_machine_ahead ahead;                /* all zero: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
     bool may_predate_log;
@@ -59,6 +61,12 @@ struct dgraft_machine_extension {
 static inline bool dgraft_machine_freezes(const struct dgraft_state_machine *machine)
 {
     return machine->extension != NULL && machine->extension->freeze != NULL;
+}
+
+static inline const struct dgraft_machine_footprint *
+dgraft_machine_footprint(const struct dgraft_state_machine *machine)
+{
+    return machine->extension != NULL ? machine->extension->footprint : NULL;
 }
 
 /* Returns whether the machine writes answers for retries. */

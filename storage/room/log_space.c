@@ -146,6 +146,13 @@ uint64_t dgraft_log_space_volume(struct dgraft_storage *storage)
     return bytes > 0 ? (uint64_t)bytes : 0;
 }
 
+uint64_t dgraft_log_space_yielding(const struct dgraft_storage *storage)
+{
+    const struct dgraft_draft *received = &storage->drafts[DGRAFT_SNAPSHOT_RECEIVED];
+    const uint64_t spare_bytes = dgraft_pool_count(&storage->writer.pool) * storage->writer.segment_bytes;
+    return spare_bytes + (received->file >= 0 ? received->offset : 0);
+}
+
 bool dgraft_log_space_yield_to(struct dgraft_storage *storage, enum dgraft_snapshot_draft draft)
 {
     const enum dgraft_snapshot_draft other =

@@ -78,6 +78,7 @@ struct assessor_room {
     dgraft_index commit;
     dgraft_time_ns looked_at_ns;
     dgraft_time_ns told_at_ns;
+    bool is_at_bound;         /* the notice of a state on a disk keeps the room for the next snapshot */
     bool snapshot_lacks_room; /* the next one would not fit; only the status shows that */
     dgraft_time_ns measure_at_ns;
 };

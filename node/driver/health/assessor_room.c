@@ -3,7 +3,7 @@
  *
  * A log cannot refuse an entry and take the next. So a program that needs small commands even when all disks are full
  * must stop sending large ones in time. That concerns a state on a disk, which competes with the log. A member with a
- * state in memory only says when its log nears the bound without a snapshot (bound_rule.c). */
+ * bound (bound_rule.h) says when its log nears it without a snapshot; with a state in memory, that is the only notice. */
 #include "assessor.h"
 
 #include "file_names.h"
@@ -21,7 +21,7 @@ static enum dgraft_consent_kind find_room(const struct assessor *assessor)
 {
     const struct dgraft_driver_options *options = &assessor->base->options;
     const uint64_t segment = dgraft_base_segment_bytes(assessor->base);
-    if (dgraft_log_lacks_space(assessor->log)) {
+    if (dgraft_log_lacks_space(assessor->log) || assessor->room.is_at_bound) {
         return DGRAFT_CONSENT_ROOM_ENDS;
     }
     const bool is_short =
@@ -30,7 +30,7 @@ static enum dgraft_consent_kind find_room(const struct assessor *assessor)
     return is_short ? DGRAFT_CONSENT_ROOM_SHORT : DGRAFT_CONSENT_ROOM_AGAIN;
 }
 
-/* Returns whether the notice has changed. */
+/* Returns whether the notice has changed, or may have been lost while there is little room for further commits. */
 static bool check_room(struct assessor *assessor)
 {
     const struct base *base = assessor->base;
@@ -40,10 +40,11 @@ static bool check_room(struct assessor *assessor)
         return false;
     }
     const enum dgraft_consent_kind before = room->kind != 0 ? room->kind : DGRAFT_CONSENT_ROOM_AGAIN;
+    const bool is_unheeded = room->is_at_bound && base->commit != room->commit;
     room->looked_at_ns = base->now_ns;
     room->commit = base->commit;
     room->kind = find_room(assessor);
-    return room->kind != before;
+    return room->kind != before || is_unheeded;
 }
 
 /* A process that has just started knows of no shortage, and may write at once. So it is told at once, and often. */
@@ -127,11 +128,16 @@ void dgraft_assessor_watch_room(struct assessor *assessor)
 
 void dgraft_assessor_watch_bound(struct assessor *assessor)
 {
+    const bool ends = dgraft_log_needs_notice(assessor->log);
     if (assessor->base->options.machine.apply_durably != NULL) {
+        if (ends != assessor->room.is_at_bound) {
+            assessor->room.is_at_bound = ends;
+            assessor->room.kind = find_room(assessor);
+            send_notices(assessor);
+        }
         return;
     }
 
-    const bool ends = dgraft_log_needs_notice(assessor->log);
     const bool has_changed = ends != (assessor->room.kind == DGRAFT_CONSENT_ROOM_ENDS);
     assessor->room.kind = ends ? DGRAFT_CONSENT_ROOM_ENDS : DGRAFT_CONSENT_ROOM_AGAIN;
     if (has_changed || is_repeat_due(assessor)) {

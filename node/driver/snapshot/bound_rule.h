@@ -1,4 +1,4 @@
-/* Computes how far the log of a state in memory may grow (docs/decisions/0028-room-for-the-next-snapshot.md). */
+/* Computes how far the log may grow, so that the next snapshot fits (docs/decisions, 28 and 29). */
 #ifndef DGRAFT_NODE_BOUND_RULE_H
 #define DGRAFT_NODE_BOUND_RULE_H
 
@@ -20,6 +20,8 @@ struct bound_facts {
     uint64_t backup_bytes;    /* of the files that backups keep open */
     uint64_t snapshot_bytes;  /* of the newest one */
     uint64_t state_bytes;     /* of the next one, as far as that is known */
+    uint64_t stored_bytes;    /* of the files of a state on a disk; 0: it wants no bound now */
+    uint64_t unapplied_bytes; /* of the log; only for such a state */
     uint64_t segment_bytes;
     uint64_t entry_bytes_max;
 
@@ -30,6 +32,7 @@ struct bound_facts {
     uint64_t end;
 
     enum save_outcome last_save;
+    bool streams_backup; /* from the state, which cannot be saved meanwhile */
     bool has_peers;
     bool needs_entry; /* nothing more will be applied without one */
 };
@@ -49,6 +52,9 @@ struct bound_verdict {
     bool is_full; /* the log has all of its share, so whatever else takes space must yield */
 };
 
+/* For a state in memory. */
 struct bound_verdict dgraft_bound_decide(const struct bound_facts *facts);
+/* For a state on a disk whose program heeds notices of shortage. */
+struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts);
 
 #endif

@@ -572,7 +572,7 @@ struct dgraft_driver_status {
     struct dgraft_flight_stats flight;
     dgraft_time_ns poisoned_at_ns; /* when the node was poisoned; 0: it is not */
     bool lacks_room; /* the disk has no space for another segment, while writes continue until the current one is full;
-                        or it has none for the snapshot that the leader sends */
+                        or it has none for the snapshot that the leader sends, or that SQLite's log waits for */
     /* Members whose disks belong to another cluster of the same name, heard within a few election timeouts. This node
      * ignores them. Such a member needs a new directory (dgraft_node_format_replacement). */
     dgraft_node_set strangers;

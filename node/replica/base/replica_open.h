@@ -5,6 +5,7 @@
 #include <dgraft/replica.h>
 #include <dgraft/storage.h>
 
+struct dgraft_machine_footprint;
 struct node_system;
 
 enum replica_past {
@@ -25,6 +26,7 @@ struct replica_private_options {
     dgraft_index ahead_to;
     enum dgraft_status (*keep_ahead)(void *keeper, struct dgraft_why *why);
     void *keeper;
+    const struct dgraft_machine_footprint *footprint; /* retained until the replica is closed; NULL: none */
 };
 
 /* As dgraft_replica_open. After a failure, the code in `why` is FULL if a file has found no room. */
