@@ -506,7 +506,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     sim_volume_draw(run);
     if (sim_manner_lacks_usual_cluster(&options->manner)) {
         run->check.trace = &run->trace;
-        (void)(sim_stored(run) && sim_life(run) && sim_callers(run));
+        (void)(sim_stored(run) && sim_life(run) && sim_callers(run) && sim_stored_space(run));
     } else if (make_world(run)) {
         sim_leaders_draw(run);
         fail_faults(run);
@@ -515,8 +515,8 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
             sim_leaders(run) && sim_transfers(run) && sim_low_on_space(run) && sim_compare_flaw(run) &&
             sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) && sim_health(run) &&
             sim_lag(run) && sim_crowd(run) && sim_volume(run) && sim_history_check(run) && sim_kv(run) &&
-            sim_stored(run) && sim_life(run)) {
-            sim_callers(run);
+            sim_stored(run) && sim_life(run) && sim_callers(run)) {
+            sim_stored_space(run);
         }
     }
     if (sim_check_is_stalled(&run->check)) {

@@ -607,6 +607,7 @@ bool sim_callers(struct sim_run *run);
 /* sim_stored.c */
 /* Runs a cluster of replicas with a state on a disk, if the run has that act. */
 bool sim_stored(struct sim_run *run);
+bool sim_stored_space(struct sim_run *run);
 
 /* sim_causes.c */
 /* Notes a request. Returns NULL if there is no memory, which is noted. */

@@ -69,7 +69,8 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
 
 bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner)
 {
-    const sim_act_set apart = SIM_ACT_BIT(SIM_ACT_STORED) | SIM_ACT_BIT(SIM_ACT_LIFE) | SIM_ACT_BIT(SIM_ACT_CALLERS);
+    const sim_act_set apart = SIM_ACT_BIT(SIM_ACT_STORED) | SIM_ACT_BIT(SIM_ACT_LIFE) | SIM_ACT_BIT(SIM_ACT_CALLERS) |
+                              SIM_ACT_BIT(SIM_ACT_SPACE);
     return manner->told && manner->acts != 0 && (manner->acts & ~apart) == 0;
 }
 
@@ -78,6 +79,10 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
     const bool is_of_stored = count >= SIM_COUNT_ACT_STORED && count <= SIM_COUNT_STORED_CRASH_WITHIN;
     const bool is_of_life = count >= SIM_COUNT_ACT_LIFE && count <= SIM_COUNT_LIFE_RESTORE_STRUCK;
     const bool is_of_callers = count >= SIM_COUNT_ACT_CALLERS && count <= SIM_COUNT_CALLERS_GIVEN_UP;
+    if (count >= SIM_COUNT_ACT_SPACE && count <= SIM_COUNT_SPACE_OUTGROWN) {
+        /* A short campaign may well lack one of this act's scenes. */
+        return manner->told ? (manner->acts & SIM_ACT_BIT(SIM_ACT_SPACE)) != 0 : count == SIM_COUNT_ACT_SPACE;
+    }
     if (sim_manner_lacks_usual_cluster(manner) && !is_of_stored && !is_of_life && !is_of_callers) {
         return false;
     }

@@ -44,7 +44,8 @@
     X(FORWARD, "forward", ACT_FORWARD, 300000)                                                                         \
     X(LIFE, "life", ACT_LIFE, 150000)                                                                                  \
     X(CALLERS, "callers", ACT_CALLERS, 100000)                                                                         \
-    X(VOLUME, "volume", ACT_VOLUME, 100000)
+    X(VOLUME, "volume", ACT_VOLUME, 100000)                                                                            \
+    X(SPACE, "space", ACT_SPACE, 50000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,

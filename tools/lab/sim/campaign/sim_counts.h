@@ -258,6 +258,9 @@
     X(CALLERS_EVICTED_COPY, "duplicates of applied commands that met an eviction")                                     \
     X(CALLERS_CROWD, "commands whose session a crowd had ended")                                                       \
     X(CALLERS_GIVEN_UP, "retries of callers that were given up")                                                       \
+    X(ACT_SPACE, "clusters with a stored state that wrote again after other files were removed")                       \
+    X(SPACE_REFUSED, "clusters that refused commits to keep room for a snapshot")                                      \
+    X(SPACE_OUTGROWN, "stored states that outgrew their volumes")                                                      \
     X(HEALED, "clusters healed in time")
 
 enum sim_count {

@@ -368,9 +368,10 @@ static bool survives(struct sim_stored_world *world)
            sim_stored_try_trust(world);
 }
 
-bool sim_stored(struct sim_run *run)
+bool sim_stored_run(struct sim_run *run, enum sim_act act, void (*draw)(struct sim_stored_plan *, struct sim_random *),
+                    bool (*play)(struct sim_stored_world *))
 {
-    if (!sim_does(run, SIM_ACT_STORED)) {
+    if (!sim_does(run, act)) {
         return true;
     }
     struct sim_stored_world *world = calloc(1, sizeof *world);
@@ -378,14 +379,19 @@ bool sim_stored(struct sim_run *run)
         return sim_check_fail(&run->check, "out of memory");
     }
     world->run = run;
-    world->random = &run->act_random[SIM_ACT_STORED];
+    world->random = &run->act_random[act];
     world->now_ns = run->trace.now_ns = BEGIN_NS;
-    draw_plan(&world->plan, world->random);
+    draw(&world->plan, world->random);
     sim_trace_line(&run->trace, 0, "stored: begins with %u members; digest %d, roll_back %d, clear %d",
                    world->plan.members, world->plan.has_digest, world->plan.has_roll_back, world->plan.has_clear);
-    const bool holds = sim_stored_world_open(world) && survives(world);
+    const bool holds = sim_stored_world_open(world) && play(world);
     sim_stored_world_close(world);
     run->now_ns += world->now_ns - BEGIN_NS;
     free(world);
     return holds;
+}
+
+bool sim_stored(struct sim_run *run)
+{
+    return sim_stored_run(run, SIM_ACT_STORED, draw_plan, survives);
 }

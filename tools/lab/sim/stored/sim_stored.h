@@ -6,6 +6,7 @@
  *
  *   sim_stored.c          what a seed draws, the trials after the faults, and the rules L-*
  *   sim_stored_trust.c    the trials of the rules I-TRUST and L-SENT
+ *   sim_stored_space.c    the act "space", which uses the same members
  *   sim_stored_world.c    events and the network
  *   sim_stored_faults.c   the faults that come from outside
  *   sim_stored_member.c   a member's process and disk
@@ -52,6 +53,9 @@
 #define SIM_STORED_FOREIGN_BYTES "foreign data" /* how a copy of such a state ends */
 #define SIM_STORED_CALLS_MAX     4096u
 
+#define SIM_STORED_COMMAND_BYTES_MAX 1200u
+#define SIM_STORED_SEGMENT_BYTES     UINT64_C(16384)
+
 #define SIM_STORED_SETTLE_NS       (6 * NS_PER_S)
 #define SIM_STORED_POLL_NS         (50 * NS_PER_MS)
 #define SIM_STORED_REBUILD_MAX_NS  (30 * NS_PER_S) /* the longest pause of replica.h before it rebuilds a state */
@@ -87,6 +91,7 @@ enum sim_stored_batch { SIM_STORED_CLOSED = 0, SIM_STORED_APPLIES, SIM_STORED_RE
 struct sim_stored_process {
     struct dgraft_replica replica;
     struct replica_operating operating;
+    struct dgraft_machine_footprint footprint;
     struct dgraft_members list;
     struct dgraft_transport *transport;
     struct dgraft_driver *driver; /* NULL: it is being opened */
@@ -150,6 +155,7 @@ struct sim_stored_call {
     enum sim_stored_call_kind kind;
     uint32_t bytes;
     bool retried;
+    bool has_ended;
     bool refused;    /* it has ended as NOT_DONE */
     bool may_fail;   /* a local read that began while the state was lost */
     uint32_t losses; /* of the process when it began */
@@ -182,6 +188,10 @@ struct sim_stored_plan {
     uint64_t work_ms;       /* the longest step of a job on files, during the faults */
     uint64_t call_every_ns;
     uint64_t fault_every_ns;
+
+    /* Only the act "space" sets these. */
+    uint64_t volume_bytes;
+    uint64_t state_bytes_max;
 };
 
 struct sim_stored_world {
@@ -233,7 +243,16 @@ static inline bool sim_stored_is_dead(const struct sim_stored_member *member)
     return member->disk->crashed;
 }
 
+/* Returns a member's `disk_bytes` without other programs' files. */
+static inline uint64_t sim_stored_whole_disk(const struct sim_stored_world *world)
+{
+    return world->plan.volume_bytes != 0 ? world->plan.volume_bytes : UINT64_MAX;
+}
+
 /* sim_stored.c */
+/* If the seed has this act: draws a plan, and plays it on a new cluster. Returns false after a finding. */
+bool sim_stored_run(struct sim_run *run, enum sim_act act, void (*draw)(struct sim_stored_plan *, struct sim_random *),
+                    bool (*play)(struct sim_stored_world *));
 /* Starts the members, and waits until all are healthy and have done a command. Returns false after a finding. */
 bool sim_stored_recovers(struct sim_stored_world *world);
 
@@ -289,6 +308,8 @@ void sim_stored_damage_snapshot(struct sim_stored_member *member);
 /* sim_stored_program.c */
 struct dgraft_replica_options sim_stored_program(struct sim_stored_member *member);
 uint64_t sim_stored_state_bytes(const struct sim_stored_world *world, const struct sim_stored_state *state);
+/* In the act "space": tells the replica the size of the committed state. */
+void sim_stored_note_footprint(struct sim_stored_member *member);
 /* Damages all versions of the state, and reports that. */
 void sim_stored_lose_state(struct sim_stored_member *member);
 /* Checks a state that the library gives to one of the program's functions. Returns false if that must do nothing. */
@@ -296,6 +317,8 @@ bool sim_stored_use_state(struct sim_stored_member *member, const char *function
 
 /* sim_stored_calls.c */
 void sim_stored_call(struct sim_stored_world *world);
+/* Starts one command at a member that is usable. Returns NULL after a finding. */
+const struct sim_stored_call *sim_stored_submit(struct sim_stored_member *member, uint32_t bytes);
 
 /* sim_stored_check.c */
 /* Checks the command that `apply` has just counted. */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define COMMAND_BYTES_MAX 1200u
+#define SUBMIT_TIMEOUT_MS 1000u
 
 static uint32_t number_of(const struct sim_stored_call *call)
 {
@@ -60,6 +60,7 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
     sim_trace_event(&member->world->run->trace, member->id, SIM_EVENT_ANSWER, shown, sizeof shown);
     sim_trace_line(&member->world->run->trace, member->id, "stored: ends call %u of kind %d as %d: %s", shown[0],
                    (int)call->kind, (int)end, result->why);
+    call->has_ended = true;
     if (call->kind == SIM_STORED_COMMAND) {
         end_command(call, end, result);
     } else if (call->kind == SIM_STORED_LOCAL_READ && end != DGRAFT_REPLICA_DONE && !call->may_fail &&
@@ -86,14 +87,18 @@ static void look(void *state, void *argument)
         member->status.health == DGRAFT_HEALTH_NOT_STORED;
 }
 
-static void start_call(struct sim_stored_call *call)
+static uint64_t draw_timeout_ms(struct sim_stored_world *world)
 {
     static const uint64_t most_ms[3] = {20, 400, 3000};
+    return sim_random_between(world->random, 1, most_ms[sim_random_below(world->random, 3)]);
+}
+
+static void start_call(struct sim_stored_call *call, uint64_t timeout_ms)
+{
     struct sim_stored_member *member = call->member;
     struct sim_stored_world *world = member->world;
     struct dgraft_replica_result *earlier = call->unknown;
-    uint8_t command[COMMAND_BYTES_MAX] = {0};
-    const uint64_t timeout_ms = sim_random_between(world->random, 1, most_ms[sim_random_below(world->random, 3)]);
+    uint8_t command[SIM_STORED_COMMAND_BYTES_MAX] = {0};
     const struct dgraft_replica_call options = {.done = take_end,
                                                 .argument = call,
                                                 .timeout_ms = (unsigned)timeout_ms,
@@ -133,18 +138,19 @@ static void call_member(struct sim_stored_member *member)
     const uint64_t drawn = sim_random_below(world->random, 10);
     struct sim_stored_call *unknown = drawn < 3 ? find_unknown(member) : NULL;
     if (unknown != NULL) {
-        start_call(unknown);
+        start_call(unknown, draw_timeout_ms(world));
         return;
     }
     const uint64_t count = sim_random_chance(world->random, 100000) ? sim_random_between(world->random, 2, 12) : 1;
     for (uint64_t i = 0; i < count && world->call_count < SIM_STORED_CALLS_MAX; i++) {
         struct sim_stored_call *call = &world->calls[world->call_count++];
-        *call = (struct sim_stored_call){.member = member,
-                                         .kind = drawn < 8    ? SIM_STORED_COMMAND
-                                                 : drawn == 8 ? SIM_STORED_READ
-                                                              : SIM_STORED_LOCAL_READ,
-                                         .bytes = (uint32_t)sim_random_between(world->random, 4, COMMAND_BYTES_MAX)};
-        start_call(call);
+        *call = (struct sim_stored_call){
+            .member = member,
+            .kind = drawn < 8    ? SIM_STORED_COMMAND
+                    : drawn == 8 ? SIM_STORED_READ
+                                 : SIM_STORED_LOCAL_READ,
+            .bytes = (uint32_t)sim_random_between(world->random, 4, SIM_STORED_COMMAND_BYTES_MAX)};
+        start_call(call, draw_timeout_ms(world));
     }
 }
 
@@ -155,4 +161,18 @@ void sim_stored_call(struct sim_stored_world *world)
         call_member(member);
     }
     sim_stored_later(world, sim_random_between(world->random, 1, 2 * world->plan.call_every_ns), SIM_STORED_CALL, 0);
+}
+
+const struct sim_stored_call *sim_stored_submit(struct sim_stored_member *member, uint32_t bytes)
+{
+    struct sim_stored_world *world = member->world;
+    if (world->call_count == SIM_STORED_CALLS_MAX) {
+        sim_stored_fail(member, "I-CALL", "needs more than %u calls", SIM_STORED_CALLS_MAX);
+        return NULL;
+    }
+
+    struct sim_stored_call *call = &world->calls[world->call_count++];
+    *call = (struct sim_stored_call){.member = member, .kind = SIM_STORED_COMMAND, .bytes = bytes};
+    start_call(call, SUBMIT_TIMEOUT_MS);
+    return call;
 }

@@ -91,7 +91,8 @@ static void limit_room(struct sim_stored_member *member, uint64_t kind)
 
 static void give_room(struct sim_stored_member *member)
 {
-    member->disk_bytes = member->map_bytes = UINT64_MAX;
+    member->disk_bytes = sim_stored_whole_disk(member->world);
+    member->map_bytes = UINT64_MAX;
     (void)sim_stored_measure(member);
     sim_trace_line(&member->world->run->trace, member->id, "stored: has room");
 }

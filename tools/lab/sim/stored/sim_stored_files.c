@@ -129,7 +129,8 @@ static void note_published(struct sim_stored_member *member, const char *draft, 
 static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
 {
     struct sim_stored_member *member = member_of(fs);
-    const bool may_fail = member->disk_bytes != UINT64_MAX || (member->world->faulty && has_prefix(to, ASIDE_PREFIX));
+    const bool may_fail = member->disk_bytes != sim_stored_whole_disk(member->world) ||
+                          (member->world->faulty && has_prefix(to, ASIDE_PREFIX));
     if (may_fail && member->process != NULL && !sim_stored_is_dead(member) &&
         sim_random_chance(&member->disk->random, RENAME_LACKS_ROOM)) {
         sim_stored_note(member, SIM_COUNT_STORED_RENAME_FAILED);

@@ -11,7 +11,6 @@
 
 #define DATAGRAM_BYTES     1400u
 #define INBOX_MAX          512u
-#define SEGMENT_BYTES      16384u
 #define RESTLESS_TURNS_MAX 1000u
 
 bool sim_stored_is_lost(const struct sim_stored_member *member)
@@ -21,8 +20,9 @@ bool sim_stored_is_lost(const struct sim_stored_member *member)
 
 uint64_t sim_stored_measure(struct sim_stored_member *member)
 {
-    const uint64_t used =
-        sim_stored_state_bytes(member->world, &member->versions[member->newest]) + sim_disk_used_bytes(member->disk);
+    const bool frees_at_once = member->world->plan.volume_bytes != 0;
+    const uint64_t used = sim_stored_state_bytes(member->world, &member->versions[member->newest]) +
+                          (frees_at_once ? sim_disk_taken_bytes(member->disk) : sim_disk_used_bytes(member->disk));
     const uint64_t left = member->disk_bytes > used ? member->disk_bytes - used : 0;
     member->disk->free_bytes = member->disk_bytes == UINT64_MAX ? UINT64_MAX : left;
     return used;
@@ -34,6 +34,13 @@ static int64_t read_free_bytes(struct dgraft_fs *fs, int file)
     (void)file;
     (void)sim_stored_measure(disk->context);
     return disk->free_bytes == UINT64_MAX ? INT64_C(1) << 40 : (int64_t)disk->free_bytes;
+}
+
+static int64_t read_volume_bytes(struct dgraft_fs *fs, int file)
+{
+    const struct sim_stored_member *member = ((const struct sim_disk *)fs)->context;
+    (void)file;
+    return (int64_t)member->world->plan.volume_bytes;
 }
 
 bool sim_stored_format(struct sim_stored_member *member)
@@ -52,6 +59,7 @@ bool sim_stored_format(struct sim_stored_member *member)
     member->disk_ops = *member->plain_ops;
     sim_stored_watch_files(member);
     member->disk_ops.free_bytes = read_free_bytes;
+    member->disk_ops.volume_bytes = read_volume_bytes;
     member->disk->fs.ops = &member->disk_ops;
     member->disk->context = member;
     for (uint32_t i = 0; i < members.count; i++) {
@@ -157,7 +165,7 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
     struct dgraft_replica *replica = &process->replica;
     struct dgraft_driver_options options = {.fs = &member->disk->fs,
                                             .directory = SIM_STORED_DIRECTORY,
-                                            .storage = {.segment_bytes = SEGMENT_BYTES, .spares = 1},
+                                            .storage = {.segment_bytes = SIM_STORED_SEGMENT_BYTES, .spares = 1},
                                             .transport = process->transport,
                                             .machine = dgraft_replica_machine(replica),
                                             .requests = {.context = replica, .request = dgraft_replica_serve},
@@ -180,6 +188,12 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
     options.core.heartbeat_interval_ns = options.core.election_timeout_ns / 4;
     options.core.compact_tail = world->plan.snapshot_every / 4;
     options.core.compact_slow_max = world->plan.snapshot_every;
+    if (world->plan.volume_bytes != 0) {
+        options.snapshot_log_bytes = 8 * SIM_STORED_SEGMENT_BYTES; /* in the ratios of replica.h */
+        options.snapshot_tail_bytes = 4 * SIM_STORED_SEGMENT_BYTES;
+        replica->extension.footprint = &process->footprint;
+        sim_stored_note_footprint(member);
+    }
     (void)dgraft_replica_bookmark_decode(process->state.bookmark, &options.machine.bookmark);
     tell_ahead(member, &options.machine.bookmark);
     return dgraft_driver_open(&options, world->now_ns, &process->driver, why);

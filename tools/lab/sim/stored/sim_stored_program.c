@@ -1,5 +1,6 @@
 /* The program of the act "stored": a database with transactions that counts its commands (sim_stored.h). A command
  * begins with the number of its call, and its result is the new count. */
+#include "min_max.h"
 #include "sim_stored.h"
 
 #include <string.h>
@@ -7,6 +8,10 @@
 #define EMPTY_BYTES   512u
 #define PADDING_MAX   4096u
 #define JOURNAL_BYTES 256u /* that a transaction needs while it runs */
+
+/* For `state`, the cache of sessions and the headers of snapshots. The bound neglects them beside real segments, but here
+ * they take as much as three. */
+#define SMALL_FILES_BYTES (3 * SIM_STORED_SEGMENT_BYTES)
 
 static bool happens(const struct sim_stored_member *member, uint32_t rate)
 {
@@ -22,7 +27,15 @@ static void crash_perhaps(struct sim_stored_member *member)
 
 uint64_t sim_stored_state_bytes(const struct sim_stored_world *world, const struct sim_stored_state *state)
 {
-    return EMPTY_BYTES + state->data.count * world->plan.command_bytes;
+    const uint64_t bytes = EMPTY_BYTES + state->data.count * world->plan.command_bytes;
+    return world->plan.state_bytes_max != 0 ? dgraft_min(bytes, world->plan.state_bytes_max) : bytes;
+}
+
+void sim_stored_note_footprint(struct sim_stored_member *member)
+{
+    const uint64_t bytes = sim_stored_state_bytes(member->world, &member->versions[member->newest]);
+    member->process->footprint.stored_bytes = bytes + SMALL_FILES_BYTES;
+    member->process->footprint.saved_bytes = bytes + sizeof(struct sim_stored_data);
 }
 
 static bool has_room(struct sim_stored_member *member)
@@ -166,13 +179,24 @@ static void commit(void *state, const void *bookmark)
     if (member->disk_bytes != UINT64_MAX) {
         (void)sim_stored_measure(member);
     }
+    sim_stored_note_footprint(member);
     crash_perhaps(member);
 }
 
-static void write_padding(struct dgraft_replica_writer *writer, const struct sim_stored_data *data)
+/* On a volume, the saved state is as large as the stored one. */
+static void write_padding(struct dgraft_replica_writer *writer, const struct sim_stored_member *member)
 {
     static const uint8_t padding[PADDING_MAX];
-    dgraft_replica_write(writer, padding, data->count * 8 < PADDING_MAX ? data->count * 8 : PADDING_MAX);
+    const struct sim_stored_state *state = &member->process->state;
+    uint64_t left = dgraft_min(state->data.count * 8, PADDING_MAX);
+    if (member->world->plan.volume_bytes != 0) {
+        left = sim_stored_state_bytes(member->world, state);
+    }
+
+    for (; left > PADDING_MAX; left -= PADDING_MAX) {
+        dgraft_replica_write(writer, padding, PADDING_MAX);
+    }
+    dgraft_replica_write(writer, padding, left);
 }
 
 /* A start compares a state without a bookmark with the snapshot, and may copy it. */
@@ -189,7 +213,7 @@ static bool save_copy(struct sim_stored_member *member, struct dgraft_replica_wr
     } else if (process->state.damage == SIM_STORED_FOREIGN) {
         dgraft_replica_write(writer, SIM_STORED_FOREIGN_BYTES, sizeof SIM_STORED_FOREIGN_BYTES);
     } else if (process->state.damage == SIM_STORED_WHOLE) {
-        write_padding(writer, &process->state.data);
+        write_padding(writer, member);
         dgraft_replica_write(writer, &process->state.data, sizeof process->state.data);
     }
     return !process->copy_put_off;
@@ -215,7 +239,7 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
     data.known = data.error != 0 && is_known;
     data.misloaded = member->process->state.misloaded_in != 0;
     member->process->saved_error = data.known != 0 ? data.error : 0;
-    write_padding(writer, &data);
+    write_padding(writer, member);
     if (happens(member, member->world->plan.failed_saves)) {
         sim_stored_note(member, SIM_COUNT_STORED_SAVE_FAILED);
         return false;

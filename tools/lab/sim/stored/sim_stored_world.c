@@ -168,8 +168,8 @@ bool sim_stored_world_open(struct sim_stored_world *world)
     world->hub = dgraft_memory_hub_open(deliver, world);
     bool opened = world->hub != NULL;
     for (dgraft_node_id id = 1; id <= world->plan.members && opened; id++) {
-        world->members[id] =
-            (struct sim_stored_member){.world = world, .id = id, .disk_bytes = UINT64_MAX, .map_bytes = UINT64_MAX};
+        world->members[id] = (struct sim_stored_member){
+            .world = world, .id = id, .disk_bytes = sim_stored_whole_disk(world), .map_bytes = UINT64_MAX};
         opened = sim_stored_format(&world->members[id]);
     }
     return opened || sim_check_fail(&world->run->check, "out of memory");
