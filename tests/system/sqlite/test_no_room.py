@@ -25,7 +25,7 @@ def saved_bytes():
     return sum(path.stat().st_size for path in Path("disk1").rglob("snapshot-*"))
 
 
-class NoRoom(Case):
+class OnSmallDisks(Case):
     def start(self, count, mib=100, **settings):
         """Returns that many members, each on a disk of its own, whose table t has one row."""
         self.disks = {n: self.enterContext(small_disk(Path(f"disk{n}").resolve(), mib)) for n in range(1, count + 1)}
@@ -54,6 +54,8 @@ class NoRoom(Case):
     def await_write(self, member):
         until("a write", lambda: member.outcome("INSERT INTO t VALUES (1)") != FULL)
 
+
+class NoRoom(OnSmallDisks):
     def test_an_only_member_reads_after_kills_and_restarts_on_a_full_disk(self):
         member, = self.start(1)
         member.sql(f"INSERT INTO t {rows(1500, 3000)}")

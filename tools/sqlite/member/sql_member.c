@@ -353,7 +353,8 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
                                                    .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
                                                    .ahead_to = member->last_commit.entry,
                                                    .keep_ahead = keep_ahead,
-                                                   .keeper = member};
+                                                   .keeper = member,
+                                                   .footprint = &machine->footprint};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
     unsigned attempt = 0;
@@ -457,7 +458,11 @@ static void catch_up(struct sql_member *member)
     struct sql_cluster *cluster = &member->cluster;
     struct sql_why ignored;
     while (!cluster->closed && sql_gate_enter(&cluster->gate, false)) {
-        const bool has_caught_up = sql_cluster_catch_up(cluster, CATCH_UP_MS, &ignored) == SQLITE_OK;
+        const int code = sql_cluster_catch_up(cluster, CATCH_UP_MS, &ignored);
+        const bool has_caught_up = code == SQLITE_OK;
+        if (code == SQLITE_FULL) {
+            sql_machine_check_for_save(&cluster->machine);
+        }
         if (has_caught_up && atomic_load(&cluster->old_data_is_spent)) {
             (void)sql_directory_remove(member->directory, SQL_OLD_DATA_NAME);
         }

@@ -6,16 +6,26 @@
 #define ASK_EVERY_NS    (10 * NS_PER_MS)
 #define ASK_ABOVE_BYTES (UINT64_C(64) << 10)
 
-static bool majority_lacks_room(struct sql_cluster *cluster, uint64_t change_bytes)
+static int check_logs(struct sql_cluster *cluster, uint64_t change_bytes, struct sql_why *why)
 {
     const uint64_t now_ns = sql_now_ns();
     if (cluster->closed || (change_bytes <= ASK_ABOVE_BYTES && now_ns < cluster->has_room_until_ns)) {
-        return false;
+        return SQLITE_OK;
     }
+
     struct dgraft_replica_status status = {.majority_lacks_room = false};
     dgraft_replica_get_status(cluster->replica, &status);
-    cluster->has_room_until_ns = status.majority_lacks_room ? 0 : now_ns + ASK_EVERY_NS;
-    return status.majority_lacks_room;
+    cluster->has_room_until_ns = 0;
+    if (status.lacks_room) {
+        return SQL_FAIL(why, SQLITE_FULL, "not committed: %s has no room for more log and a snapshot: make room there",
+                        cluster->machine.directory);
+    }
+    if (status.majority_lacks_room) {
+        return SQL_FAIL(why, SQLITE_FULL, "not committed: too many members' disks are full: make room on them");
+    }
+
+    cluster->has_room_until_ns = now_ns + ASK_EVERY_NS;
+    return SQLITE_OK;
 }
 
 int sql_space_check(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t file_bytes, struct sql_why *why)
@@ -28,8 +38,5 @@ int sql_space_check(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t
         return SQL_FAIL(why, SQLITE_FULL, "not committed: %s has no room for it and %u MiB more (%s): make room there",
                         cluster->machine.directory, (unsigned)(SQL_MARGIN_BYTES >> 20), sql_error_text(error));
     }
-    if (majority_lacks_room(cluster, change_bytes)) {
-        return SQL_FAIL(why, SQLITE_FULL, "not committed: too many members' disks are full: make room on them");
-    }
-    return SQLITE_OK;
+    return check_logs(cluster, change_bytes, why);
 }

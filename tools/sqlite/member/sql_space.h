@@ -1,5 +1,5 @@
 /* Refuses writes while this member or a majority is short of disk space. The logs then keep the room that reads need,
- * for FENCEs and elections. */
+ * for FENCEs and elections, and leave room for the next snapshot. */
 #ifndef SQL_SPACE_H
 #define SQL_SPACE_H
 

@@ -28,7 +28,9 @@ static int store_command(struct sql_machine *machine, const struct sql_command *
 {
     struct sql_state *state = &machine->state;
     int error = 0;
-    if (command->kind == SQL_COMMAND_COMMIT) {
+    if (command->kind == SQL_COMMAND_PART) {
+        machine->batch.coming_file_bytes = command->file_bytes;
+    } else if (command->kind == SQL_COMMAND_COMMIT) {
         error = sql_image_allocate(state->image, command->file_bytes);
         (void)pthread_mutex_lock(&machine->lock);
         note_commit(machine, next);
@@ -112,6 +114,30 @@ size_t sql_apply_command(void *context, const void *bytes, size_t size, void *re
     return 1;
 }
 
+/* The database counts twice, as a file and as the next snapshot. So a VACUUM that shrinks it by a third frees more than
+ * it adds to the log, and the log's bound must not stop it. */
+static bool staged_commit_frees_space(const struct sql_machine *machine)
+{
+    const struct sql_ledger *ledger = &machine->state.ledger;
+    const uint64_t coming_bytes = machine->batch.coming_file_bytes;
+    return ledger->staged_bytes != 0 && coming_bytes != 0 && coming_bytes <= ledger->file_bytes / 3 * 2;
+}
+
+void sql_apply_measure(struct sql_machine *machine)
+{
+    const struct sql_state *state = &machine->state;
+    const struct sql_ledger *ledger = &state->ledger;
+    const uint64_t checksum_bytes = sizeof(uint32_t) * sql_block_count(ledger->file_bytes);
+    machine->footprint.saved_bytes = SQL_LEDGER_BYTES + ledger->staged_bytes + checksum_bytes + ledger->file_bytes;
+
+    if (state->image == NULL || staged_commit_frees_space(machine)) {
+        machine->footprint.stored_bytes = 0;
+        return;
+    }
+    machine->footprint.stored_bytes = sql_image_size(state->image) + ledger->staged_bytes + checksum_bytes +
+                                      sql_room_reserve_bytes(ledger->file_bytes);
+}
+
 void sql_apply_end_batch(void *context, const void *bookmark)
 {
     struct sql_machine *machine = context;
@@ -126,6 +152,7 @@ void sql_apply_end_batch(void *context, const void *bookmark)
     dgraft_replica_note_size(ledger->file_bytes + ledger->staged_bytes);
     (void)sql_room_refill(&machine->room, ledger->file_bytes);
     sql_saving_note_batch(machine);
+    sql_apply_measure(machine);
 }
 
 void sql_apply_restart(struct sql_machine *machine)

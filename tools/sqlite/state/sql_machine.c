@@ -308,6 +308,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory, int (*p
     sql_room_open(&machine->room, directory, machine->state.ledger.file_bytes);
     machine->newest_version = machine->state.ledger.version;
     machine->fault = error;
+    sql_apply_measure(machine);
     return error;
 }
 

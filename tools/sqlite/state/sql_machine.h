@@ -6,6 +6,7 @@
 #ifndef SQL_MACHINE_H
 #define SQL_MACHINE_H
 
+#include "machine_footprint.h"
 #include "sql_directory.h"
 #include "sql_room.h"
 
@@ -34,8 +35,9 @@ struct sql_result {
 /* The newest commands, by their indexes. Only the replica's functions use it. */
 struct sql_batch {
     uint64_t applied;
-    uint64_t handed;     /* below `applied` while a batch is handed over again */
-    uint64_t bookmarked; /* the last one before the bookmark */
+    uint64_t handed;            /* below `applied` while a batch is handed over again */
+    uint64_t bookmarked;        /* the last one before the bookmark */
+    uint64_t coming_file_bytes; /* after the commit whose parts are staged; 0: unknown */
     unsigned count;
     struct sql_result results[SQL_BATCH_MAX];
 };
@@ -63,6 +65,7 @@ struct sql_machine {
     void (*free_room)(const char *directory, const uint8_t *first);
     _Atomic uint64_t progress; /* grows while a large commit is written or a saved state is loaded */
     struct sql_room room;
+    struct dgraft_machine_footprint footprint;
     struct sql_batch batch;
     struct sql_checkpoints checkpoints;
     pthread_mutex_t lock; /* for the rest. Only the replica's functions change `state`, so they read it without */
@@ -70,9 +73,11 @@ struct sql_machine {
     struct sql_view before; /* is open while a commit is partly written; readers then share it */
     int full;               /* why the next command or a saved state cannot be stored; 0: they can */
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
-    bool keeps_old_file;     /* the one that it had before its start */
-    bool is_rebuilding;      /* the file may be older than a version that was shown */
-    bool unconfirmed;        /* the member did not close properly, and has not caught up since */
+    bool keeps_old_file;      /* the one that it had before its start */
+    bool is_rebuilding;       /* the file may be older than a version that was shown */
+    bool unconfirmed;         /* the member did not close properly, and has not caught up since */
+    uint64_t checked_version; /* 1 + the last one that sql_machine_check_for_save has read; 0: none */
+    bool is_checked_whole;
     int fault;               /* why the state is lost; 0: it is not */
     uint64_t newest_version; /* above the state's while that is rebuilt */
     struct sql_awaited *awaited;
@@ -93,6 +98,10 @@ bool sql_machine_open_view(struct sql_machine *machine, struct sql_view *view);
 /* For a member that has no room to catch up: reads the whole file, and confirms the state if no block is ahead of it.
  * Returns whether the state is confirmed. */
 bool sql_machine_confirm_by_reading(struct sql_machine *machine);
+
+/* For a member that must save before its log has room to catch up: reads the whole file, once for each version. If no
+ * block is ahead, that version may be saved, although readers may have seen a later one. */
+void sql_machine_check_for_save(struct sql_machine *machine);
 
 /* Takes back what was lent from the reserve and not used, and refills it if there is room. */
 void sql_machine_keep_room(struct sql_machine *machine);

@@ -14,6 +14,9 @@ void sql_machine_stall(struct sql_machine *machine, int error);
 size_t sql_apply_command(void *context, const void *bytes, size_t size, void *result);
 void sql_apply_end_batch(void *context, const void *bookmark);
 
+/* Updates the footprint. */
+void sql_apply_measure(struct sql_machine *machine);
+
 /* Starts again after the state was replaced. Needs the lock. */
 void sql_apply_restart(struct sql_machine *machine);
 

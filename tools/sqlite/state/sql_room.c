@@ -17,7 +17,7 @@ static uint64_t checkpoint_bytes(uint64_t database_bytes)
     return (4 * (uint64_t)sql_block_count(database_bytes) / STEP_BYTES + 2) * STEP_BYTES;
 }
 
-static uint64_t whole_bytes(uint64_t database_bytes)
+uint64_t sql_room_reserve_bytes(uint64_t database_bytes)
 {
     return COMMITS_BYTES + STARTS_BYTES + checkpoint_bytes(database_bytes);
 }
@@ -45,7 +45,7 @@ static bool lend(struct sql_room *room, uint64_t least, uint64_t bytes, uint64_t
 
 bool sql_room_lend_to_commit(struct sql_room *room, uint64_t database_bytes)
 {
-    return lend(room, 0, COMMITS_BYTES, whole_bytes(database_bytes) - COMMITS_BYTES);
+    return lend(room, 0, COMMITS_BYTES, sql_room_reserve_bytes(database_bytes) - COMMITS_BYTES);
 }
 
 /* A part would be of no use, and another program might take it. */
@@ -94,7 +94,7 @@ static void take_back(struct sql_room *room)
 
 int sql_room_refill(struct sql_room *room, uint64_t database_bytes)
 {
-    const uint64_t size = whole_bytes(database_bytes);
+    const uint64_t size = sql_room_reserve_bytes(database_bytes);
     int error = 0;
     (void)pthread_mutex_lock(&room->lock);
     take_back(room);

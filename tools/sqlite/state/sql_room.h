@@ -22,6 +22,9 @@ struct sql_room {
 void sql_room_open(struct sql_room *room, const char *directory, uint64_t database_bytes);
 void sql_room_close(struct sql_room *room);
 
+/* Returns the size of a whole reserve. */
+uint64_t sql_room_reserve_bytes(uint64_t database_bytes);
+
 /* Returns UINT64_MAX if the file system does not tell. */
 uint64_t sql_room_free_bytes(const struct sql_room *room);
 

@@ -193,6 +193,7 @@ void sql_machine_note_caught_up(struct sql_machine *machine)
     tend_rebuilding(machine);
     if (has_shrunk(machine)) {
         sql_saving_note_batch(machine);
+        sql_apply_measure(machine);
     }
 }
 
@@ -219,14 +220,36 @@ bool sql_saving_end(struct sql_machine *machine, bool is_whole)
     return saving != NULL && end_with_checkpoint(saving, is_whole);
 }
 
+void sql_machine_check_for_save(struct sql_machine *machine)
+{
+    struct sql_view view = {.image = NULL};
+    (void)pthread_mutex_lock(&machine->lock);
+    if (machine->unconfirmed && machine->fault == 0 && machine->before.image == NULL &&
+        machine->checked_version != machine->state.ledger.version + 1) {
+        sql_state_open_view(&machine->state, &view);
+    }
+    (void)pthread_mutex_unlock(&machine->lock);
+    if (view.image == NULL) {
+        return;
+    }
+
+    const bool is_whole = sql_view_check(&view) == 0;
+    (void)pthread_mutex_lock(&machine->lock);
+    machine->checked_version = view.version + 1;
+    machine->is_checked_whole = is_whole;
+    (void)pthread_mutex_unlock(&machine->lock);
+    sql_view_close(&view);
+}
+
 /* Until the member has caught up after a crash, its file may be ahead of the ledger. */
 void *sql_saving_freeze(void *context)
 {
     struct sql_machine *machine = context;
     (void)pthread_mutex_lock(&machine->lock);
-    const bool unconfirmed = machine->unconfirmed;
+    const bool is_checked = machine->is_checked_whole && machine->checked_version == machine->state.ledger.version + 1;
+    const bool may_be_ahead = machine->unconfirmed && !is_checked;
     (void)pthread_mutex_unlock(&machine->lock);
-    if (unconfirmed) {
+    if (may_be_ahead) {
         dgraft_replica_save_later(machine->batch.applied);
         return NULL;
     }
