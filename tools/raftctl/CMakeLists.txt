@@ -36,7 +36,8 @@ raftctl_folder(status LINKS raftctl_common dgraft_status
 raftctl_folder(serve LINKS raftctl_common dgraft_http
     SOURCES command_serve.c)
 raftctl_folder(member LINKS raftctl_common dgraft_status
-    SOURCES command_member.c command_transfer.c command_upgrade.c member_change.c member_help.c member_report.c)
+    SOURCES command_member.c command_transfer.c command_upgrade.c member_change.c member_help.c member_progress.c
+            member_report.c)
 raftctl_folder(backup LINKS raftctl_member raftctl_store
     SOURCES backup_check.c backup_fetch.c backup_source.c command_backup.c command_snapshot.c)
 dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)

@@ -88,6 +88,7 @@ suspend_processes "${pids[3]}"
 until_says '^   3 .*unreachable' "$raftctl" member list
 until_fails 'not come further for 2 seconds' "$raftctl" member promote 3 --timeout 2
 says err 'catching up'
+says err 'does not reach it'
 [ -z "$(uniq -d err)" ] || die "the same progress is printed more than once"
 kill -CONT "${pids[3]}"
 healthy

@@ -2,6 +2,7 @@
  *
  *   hang   syncs do not return
  *   fail   syncs fail
+ *   slow   each read of a file takes half a second
  *   mute   datagrams to the members' ports are lost; clients have higher ones
  *   deaf   so are those from these ports */
 #include <arpa/inet.h>
@@ -13,6 +14,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define MEMBER_PORT_MAX 9999
@@ -34,6 +36,14 @@ int fdatasync(int fildes)
         return -1;
     }
     return (int)syscall(SYS_fdatasync, fildes);
+}
+
+ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
+{
+    if (has_fault("slow")) {
+        (void)usleep(500000);
+    }
+    return preadv(fd, &(struct iovec){buf, nbytes}, 1, offset);
 }
 
 static bool is_lost(const struct msghdr *message)

@@ -133,12 +133,10 @@ static json_t *status_if_from(struct client_engine *client, const struct client_
     return NULL;
 }
 
-/* Returns the status of a node, or (0) of the leader; NULL if no server is that one. All servers are asked at once, so
- * that silent ones cause no delay. */
-static json_t *fetch_node_status(struct client_engine *client, uint64_t node)
+json_t *member_view_node_json(struct client_engine *client, uint64_t node, dgraft_time_ns wait_ns)
 {
     static struct client_request asks[CLIENT_SERVERS_MAX];
-    const dgraft_time_ns end_ns = dgraft_client_clock() + ROUND_NS;
+    const dgraft_time_ns end_ns = dgraft_client_clock() + wait_ns;
     json_t *found = NULL;
     struct status_round round = {.client = client, .asks = asks};
     while (found == NULL && dgraft_client_clock() < end_ns) {
@@ -174,10 +172,10 @@ bool member_view_of_any(struct client_engine *client, struct member_view *view)
 json_t *member_view_leader_json(struct client_engine *client, dgraft_time_ns deadline_ns)
 {
     const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
-    json_t *json = fetch_node_status(client, 0);
+    json_t *json = member_view_node_json(client, 0, ROUND_NS);
     while (json == NULL && dgraft_client_clock() < deadline_ns) {
         (void)nanosleep(&pause, NULL);
-        json = fetch_node_status(client, 0);
+        json = member_view_node_json(client, 0, ROUND_NS);
     }
     return json;
 }
@@ -189,7 +187,7 @@ bool member_view_of_leader(struct client_engine *client, dgraft_time_ns deadline
 
 bool member_view_of_node(struct client_engine *client, uint64_t node, struct member_view *view)
 {
-    return consume_status(fetch_node_status(client, node), view);
+    return consume_status(member_view_node_json(client, node, ROUND_NS), view);
 }
 
 bool member_view_ask_again(const struct client_request *ask, bool *unnamed)

@@ -70,6 +70,10 @@ bool member_view_of_leader(struct client_engine *client, dgraft_time_ns deadline
 /* As member_view_of_leader, but returns the leader's whole status, which the caller releases; NULL: no leader. */
 json_t *member_view_leader_json(struct client_engine *client, dgraft_time_ns deadline_ns);
 
+/* Returns the status of a node, or (0) of the leader, which the caller releases; NULL if it does not answer within
+ * wait_ns. All servers are asked at once, so that other silent ones cause no delay. */
+json_t *member_view_node_json(struct client_engine *client, uint64_t node, dgraft_time_ns wait_ns);
+
 /* Asks all servers at once until one answers that is this node. Returns false if none is. */
 bool member_view_of_node(struct client_engine *client, uint64_t node, struct member_view *view);
 

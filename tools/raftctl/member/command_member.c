@@ -24,11 +24,12 @@ struct arguments {
     bool learner;
     bool no_wait;
     bool force;
-    dgraft_time_ns patience_ns; /* how long a node that becomes a voter may stand still */
+    struct member_patience patience; /* how long a node that becomes a voter may stand still */
 };
 
 #define TIMEOUT_SECONDS 10.0
-#define PATIENCE_NS     (30 * NS_PER_S)
+#define IDLE_NS         (30 * NS_PER_S)
+#define BUSY_NS         (600 * NS_PER_S)
 
 static const struct argp_option options[] = {
     {"learner", 'l', NULL, 0, "add: Keep the node a learner, which receives the log but does not vote", 0},
@@ -168,7 +169,7 @@ static int change(const char *program, struct client_engine *client, const struc
         (void)printf("nothing to change: node %" PRIu64 " is such a member already\n", node);
     }
     if (votes && !arguments->no_wait) {
-        return member_report_wait(program, client, node, arguments->patience_ns);
+        return member_report_wait(program, client, node, arguments->patience);
     }
     if (already) {
         return EXIT_SUCCESS;
@@ -227,11 +228,12 @@ const struct argp command_member_argp = {
 
 int command_member(int argc, char **argv)
 {
-    struct arguments arguments = {.patience_ns = PATIENCE_NS};
+    struct arguments arguments = {.patience = {.idle_ns = IDLE_NS, .busy_ns = BUSY_NS}};
     int exit_code = EXIT_SUCCESS;
     cli_subcommand_parse(&command_member_argp, member_subcommands, argc, argv, &arguments);
     if (arguments.client.timeout_seconds > 0) {
-        arguments.patience_ns = (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
+        arguments.patience.idle_ns = (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
+        arguments.patience.busy_ns = arguments.patience.idle_ns;
     } else {
         arguments.client.timeout_seconds = TIMEOUT_SECONDS; /* it was not given */
     }

@@ -14,6 +14,7 @@
 #include <time.h>
 
 #define PRINT_EVERY_NS NS_PER_S
+#define ANSWER_NS      NS_PER_S /* for the node that is waited for */
 
 /* Writes a number with commas between groups of three digits. */
 static const char *grouped(uint64_t value, char *text, size_t text_bytes)
@@ -92,74 +93,132 @@ int member_report_list(const char *program, struct client_engine *client, enum m
     return cli_standard_written() ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-/* The progress of the node that is waited for. */
+/* The wait for one node. */
 struct wait {
-    uint64_t match;
-    uint64_t snapshot_bytes;
-    dgraft_time_ns progress_ns;
+    const char *program;
+    struct client_engine *client;
+    struct member_patience patience;
+    struct member_progress progress;
+    bool has_address; /* the client was given the address of the node */
     dgraft_time_ns said_ns;
-    char said[96];
+    char said[128];
 };
 
-/* Prints the node's progress, at most once a second, and only if there is any. Returns how long there has been none. */
-static dgraft_time_ns print_progress(struct wait *wait, uint64_t node, const struct wait *seen, uint64_t last)
+static const char *activity_text(enum member_activity activity)
 {
-    char text[sizeof(wait->said)];
-    const dgraft_time_ns now = dgraft_client_clock();
-    char have[32];
-    char all[32];
-    if (seen->match != wait->match || seen->snapshot_bytes != wait->snapshot_bytes || wait->progress_ns == 0) {
-        wait->match = seen->match;
-        wait->snapshot_bytes = seen->snapshot_bytes;
-        wait->progress_ns = now;
+    switch (activity) {
+    case MEMBER_UNREACHABLE:
+        return "the leader does not reach it";
+    case MEMBER_UNKNOWN:
+        return "it answers the leader but not this command, so it may still be working (is it in --servers?)";
+    case MEMBER_FAILING:
+        return "it fails to store or load a snapshot, or keeps restarting (see its log)";
+    case MEMBER_VERIFYING:
+        return "it is verifying and loading the snapshot";
+    case MEMBER_BUSY:
+        return "it is waiting for its program or its disk";
+    case MEMBER_LEADER_BUSY:
+        return "the leader is waiting for its program or its disk";
+    case MEMBER_IDLE:
+        break;
     }
-    if (seen->snapshot_bytes != 0) {
-        (void)snprintf(text, sizeof(text), "%s bytes of a snapshot", grouped(seen->snapshot_bytes, have, sizeof(have)));
-    } else {
-        (void)snprintf(text, sizeof(text), "%s of %s", grouped(seen->match, have, sizeof(have)),
-                       grouped(last, all, sizeof(all)));
-    }
-    if ((wait->said_ns == 0 || now - wait->said_ns >= PRINT_EVERY_NS) && strcmp(text, wait->said) != 0) {
-        wait->said_ns = now;
-        memcpy(wait->said, text, sizeof(text));
-        (void)fprintf(stderr, "node %" PRIu64 " is catching up: %s\n", node, text);
-    }
-    return now - wait->progress_ns;
+    return "it is running";
 }
 
-int member_report_wait(const char *program, struct client_engine *client, uint64_t node, dgraft_time_ns patience_ns)
+/* Prints the node's progress, at most once a second, and only if there is news. */
+static void print_progress(struct wait *wait, uint64_t last, dgraft_time_ns now_ns)
 {
-    struct wait wait = {.match = 0};
+    const struct member_progress *progress = &wait->progress;
+    char text[sizeof(wait->said)];
+    char have[32];
+    char all[32];
+    if (progress->worked_ns == now_ns && progress->moved_ns != now_ns) {
+        (void)snprintf(text, sizeof(text), "%s", activity_text(progress->activity));
+    } else if (progress->snapshot_bytes != 0) {
+        (void)snprintf(text, sizeof(text), "%s bytes of a snapshot",
+                       grouped(progress->snapshot_bytes, have, sizeof(have)));
+    } else {
+        (void)snprintf(text, sizeof(text), "%s of %s", grouped(progress->match, have, sizeof(have)),
+                       grouped(last, all, sizeof(all)));
+    }
+    if ((wait->said_ns == 0 || now_ns - wait->said_ns >= PRINT_EVERY_NS) && strcmp(text, wait->said) != 0) {
+        wait->said_ns = now_ns;
+        memcpy(wait->said, text, sizeof(text));
+        (void)fprintf(stderr, "node %" PRIu64 " is catching up: %s\n", progress->node, text);
+    }
+}
+
+/* `status` is that of the node that causes the delay, or NULL. */
+static void print_standstill(const struct wait *wait, const json_t *status, dgraft_time_ns waited_ns)
+{
+    char escaped[2 * CLIENT_WHY_BYTES];
+    const char *why = status_string(status, "unhealthy_why", NULL);
+    if (why != NULL) {
+        (void)fprintf(stderr, "node %" PRIu64 " reports: %s\n", status_number(status, "node"),
+                      cli_escape_text(why, escaped, sizeof(escaped)));
+    }
+    (void)fprintf(stderr,
+                  "%s: node %" PRIu64 " has not come further for %g seconds; %s. It becomes a voter by itself when it "
+                  "has caught up. See `raftctl status`\n",
+                  wait->program, wait->progress.node, (double)waited_ns / 1e9,
+                  why != NULL && wait->progress.activity == MEMBER_IDLE ? "its report is above"
+                                                                        : activity_text(wait->progress.activity));
+}
+
+/* Adds the node to the client's servers, unless its listed address is only for members. */
+static void add_address(struct wait *wait, const json_t *leader)
+{
+    const json_t *member = status_member_of(leader, wait->progress.node);
+    /* Unless the leader reaches it, another cluster's leader may have the address, and be taken for this one's. */
+    if (!wait->has_address && status_flag(member, "reachable") && !status_flag(leader, "clients_apart")) {
+        wait->has_address = true;
+        (void)dgraft_client_server_add(wait->client, status_string(member, "address", ""));
+    }
+}
+
+/* Prints how far the node is. Returns false if it has stood still for too long. */
+static bool watch_progress(struct wait *wait, const json_t *leader)
+{
+    add_address(wait, leader);
+    /* Most nodes vote by the second look, and need not be asked. */
+    json_t *own = wait->said_ns != 0 ? member_view_node_json(wait->client, wait->progress.node, ANSWER_NS) : NULL;
+    const dgraft_time_ns now_ns = dgraft_client_clock();
+    member_progress_note(&wait->progress, leader, own, now_ns);
+    print_progress(wait, status_number(leader, "last"), now_ns);
+
+    const dgraft_time_ns waited_ns = member_progress_overdue(&wait->progress, wait->patience, now_ns);
+    if (waited_ns != 0) {
+        print_standstill(wait, wait->progress.activity == MEMBER_LEADER_BUSY ? leader : own, waited_ns);
+    }
+    json_decref(own);
+    return waited_ns == 0;
+}
+
+int member_report_wait(const char *program, struct client_engine *client, uint64_t node,
+                       struct member_patience patience)
+{
+    struct wait wait = {.program = program, .client = client, .patience = patience, .progress.node = node};
     const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     for (;;) {
-        json_t *json = member_view_leader_json(client, dgraft_client_clock() + patience_ns);
-        const json_t *member = status_member_of(json, node);
-        const uint64_t last = status_number(json, "last");
-        const struct wait seen = {.match = status_number(member, "match"),
-                                  .snapshot_bytes = status_number(member, "snapshot_bytes")};
-        const bool led = json != NULL;
-        const bool votes = strcmp(status_string(member, "role", ""), "voter") == 0;
-        const bool joint = status_flag(json, "joint");
-        const bool gone = member == NULL;
-        json_decref(json);
-        if (votes && !joint) {
-            (void)printf("node %" PRIu64 " is a voter\n", node);
-            return EXIT_SUCCESS;
-        }
-        if (!led) {
+        json_t *leader = member_view_leader_json(client, dgraft_client_clock() + patience.idle_ns);
+        if (leader == NULL) {
             return member_view_no_leader(program, client);
         }
-        if (gone) {
+
+        const json_t *member = status_member_of(leader, node);
+        const bool votes = strcmp(status_string(member, "role", ""), "voter") == 0 && !status_flag(leader, "joint");
+        bool goes_on = false;
+        if (votes) {
+            (void)printf("node %" PRIu64 " is a voter\n", node);
+        } else if (member == NULL) {
             (void)fprintf(stderr, "%s: somebody removed node %" PRIu64 " again\n", program, node);
-            return EXIT_FAILURE;
+        } else {
+            goes_on = watch_progress(&wait, leader);
         }
-        if (print_progress(&wait, node, &seen, last) >= patience_ns) {
-            (void)fprintf(stderr,
-                          "%s: node %" PRIu64
-                          " has not come further for %g seconds; it becomes a voter by itself when it "
-                          "has caught up. See `raftctl status`\n",
-                          program, node, (double)patience_ns / 1e9);
-            return EXIT_FAILURE;
+        json_decref(leader);
+
+        if (!goes_on) {
+            return votes ? EXIT_SUCCESS : EXIT_FAILURE;
         }
         (void)nanosleep(&pause, NULL);
     }

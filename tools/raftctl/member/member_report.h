@@ -2,6 +2,8 @@
 #ifndef RAFTCTL_MEMBER_REPORT_H
 #define RAFTCTL_MEMBER_REPORT_H
 
+#include "member_progress.h"
+
 #include <member_view.h>
 
 enum member_list_form { MEMBER_LIST_TABLE, MEMBER_LIST_JSON };
@@ -9,8 +11,9 @@ enum member_list_form { MEMBER_LIST_TABLE, MEMBER_LIST_JSON };
 /* Prints the leader's list of members. Returns the exit code. */
 int member_report_list(const char *program, struct client_engine *client, enum member_list_form form);
 
-/* Waits until a node is a voter, and prints its progress to stderr. Gives up after patience_ns without any progress.
+/* Waits until a node is a voter, and prints its progress to stderr. Gives up when the patience runs out.
  * Returns the exit code. */
-int member_report_wait(const char *program, struct client_engine *client, uint64_t node, dgraft_time_ns patience_ns);
+int member_report_wait(const char *program, struct client_engine *client, uint64_t node,
+                       struct member_patience patience);
 
 #endif
