@@ -308,7 +308,7 @@ make_aside() {
     done
     stop TERM 1 2
     rm n1.db n2.db
-    mapfile -t steps < <(printf 'add\n%.0s' {1..1100} && printf 'large\n%.0s' {1..20})
+    mapfile -t steps < <(printf 'add\n%.0s' {1..1100} && printf 'large\n%.0s' {1..60})
     FAULT=load-differs SAVE_AFTER_MIB=1 start_disk_member 1 "${steps[@]}" report serve
     FAULT=load-differs SAVE_AFTER_MIB=1 start_disk_member 2 serve
     ready 1 count
@@ -340,7 +340,7 @@ make_stranded() {
     stop KILL 3
     patiently sql "$prefix" 'm2?guest=1' "INSERT INTO t VALUES ('later')"
     mapfile -t statements < <(printf 'UPDATE large SET x = %d\n' {2..1100} &&
-        printf "UPDATE large SET x = printf('%%.900000c', '%s')\n" {a..t})
+        printf "UPDATE large SET x = printf('%%.900000c', '%s')\n" {a..z} {A..Z} {0..9})
     sql "$prefix" 'm2?guest=1' "${statements[@]}"
     patiently grep 'had to save its wrong state' n1.err
     stop TERM 2

@@ -8,6 +8,7 @@
 #include <sqlite3.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define LAST_PLACE "SELECT max(place) FROM commands"
@@ -18,6 +19,15 @@ static unsigned member;
 static int history_file;
 static void (*tell_replaced)(uint64_t place);
 static _Atomic uint64_t highest_committed;
+
+/* Replaces the C library's function. On a disk this small the log keeps no long tail, so a member needs a snapshot after
+ * it has missed 1,024 entries instead of 32 MiB. */
+int fstatvfs(int file, struct statvfs *facts) /* NOLINT(readability-inconsistent-declaration-parameter-name) */
+{
+    (void)file;
+    *facts = (struct statvfs){.f_bsize = 4096, .f_frsize = 1 << 20, .f_blocks = 200, .f_bfree = 120, .f_bavail = 120};
+    return 0;
+}
 
 static void run_sql(sqlite3 *connection, const char *sql)
 {

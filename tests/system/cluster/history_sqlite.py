@@ -12,7 +12,7 @@ MEMBERS = 1, 2, 3
 KILLS = 'kill-in-commit', 'kill-after-commit', 'kill-in-save'
 LOSSES = 'lose-in-apply', 'lose-in-commit', 'lose-in-save', 'lose-in-look', 'lose-in-thread'
 REQUIRED = *KILLS, *LOSSES, 'kill-in-load', 'loaded', 'kept-reply'  # kinds of lines in the history
-TAIL_ENTRIES = 1024  # that a log keeps before its snapshot
+TAIL_ENTRIES = 1024  # that a log keeps before its snapshot, on the small disk that history_database.c reports
 HEARD_SECONDS = 0.3  # the election timeout: a leader keeps more entries for a member that it heard within that time
 
 

@@ -574,9 +574,11 @@ class Withheld(Case):
         right.sql(*["INSERT INTO t VALUES (1)"] * 100)
         until("the vote", lambda: "minority" in self.wrong.logged())
         behind.end()
-        right.sql(*["INSERT INTO t VALUES (2)"] * 1100, "CREATE TABLE large AS SELECT 1 AS x")
+        right.sql(*["INSERT INTO t VALUES (2)"] * 100, "CREATE TABLE large AS SELECT 1 AS x")
         right.sql(*["UPDATE large SET x = randomblob(900000)"] * 20)
         until("a save of the wrong state", lambda: "had to save its wrong state" in self.wrong.logged())
+        until("a shorter log", lambda: right.sql("UPDATE large SET x = randomblob(900000)")
+              or not Path("m1.dgraft/raft/log-0000000000000001").exists())
         right.end()
         self.behind = self.worker().open("m3", local=1)
         until("the way out", lambda: "--accept-suspect" in json.dumps(self.behind.status()))
@@ -584,11 +586,11 @@ class Withheld(Case):
 
     def test_the_right_member_ends_the_wait(self):
         self.spawn(TOOL, "serve", "m2", log=Path("m2.log"))
-        until("its rows", lambda: self.behind.sql("SELECT count(*) FROM t") == [1200], despite=Failure)
+        until("its rows", lambda: self.behind.sql("SELECT count(*) FROM t") == [200], despite=Failure)
         self.assertEqual(list(Path("m3.dgraft").rglob("aside*")) + list(Path("m3.dgraft").rglob("suspect*")), [])
 
     def test_the_directory_of_the_wrong_member_can_be_restored(self):
         self.wrong.crash()
         self.assertIn("--accept-suspect", run(TOOL, "restore", "m1", "new", "--id", "1", "--accept-loss", code=1))
         run(TOOL, "restore", "m1", "new", "--id", "1", "--accept-loss", "--accept-suspect")
-        self.assertEqual(self.worker().open("new").sql("SELECT count(*) FROM t"), [1200])
+        self.assertEqual(self.worker().open("new").sql("SELECT count(*) FROM t"), [200])
