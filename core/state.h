@@ -323,7 +323,8 @@ struct dgraft_core {
     bool reluctant;
     bool disk_full;
     bool keeps_no_tail;
-    bool disk_alarm; /* as last reported by a notice */
+    bool disk_alarm;      /* as last reported by a notice */
+    bool keeps_long_tail; /* as in the last SNAPSHOT */
     struct step_down step_down;
     uint64_t ignored;
 };

@@ -18,8 +18,8 @@ static bool flags_valid(const struct dgraft_core *core)
            flag(&core->change_pending) && flag(&core->campaign_by_transfer) && flag(&core->read_asked) &&
            flag(&core->snapshot_ack_due) && flag(&core->transfer.asked) && flag(&core->lease_void) &&
            flag(&core->reluctant) && flag(&core->disk_full) && flag(&core->keeps_no_tail) && flag(&core->disk_alarm) &&
-           flag(&core->repairing) && flag(&core->reopen_due) && flag(&core->reopen_asked) &&
-           flag(&core->repair_writing) && flag(&core->campaign_early);
+           flag(&core->keeps_long_tail) && flag(&core->repairing) && flag(&core->reopen_due) &&
+           flag(&core->reopen_asked) && flag(&core->repair_writing) && flag(&core->campaign_early);
 }
 
 static bool rings_valid(const struct dgraft_core *core)

@@ -3,7 +3,7 @@
  * Some entries before the snapshot stay in the log. A follower that is only a little behind then needs no snapshot, and
  * one that has just received a snapshot does not need the next one. A leader keeps more for slow followers, up to a
  * limit, but only if they have answered within the last election timeout. The host says which part of the log takes too
- * much space. When the disk is full, no entry before the snapshot is kept. */
+ * much space, and may keep all the rest. When the disk is full, no entry before the snapshot is kept. */
 #include "parts.h"
 
 enum dgraft_status dgraft_core_snapshot_made(struct step *step)
@@ -21,11 +21,13 @@ enum dgraft_status dgraft_core_snapshot_made(struct step *step)
     }
     const bool replaces = made->position.index == core->snapshot.position.index && /* the earlier one was damaged */
                           made->digest != core->snapshot.digest;
-    const bool keeps_less = made->position.index == core->snapshot.position.index &&
-                            step->event->u.snapshot.tail_begins > core->tail_begins;
-    if (made->position.index > core->snapshot.position.index || replaces || keeps_less) {
+    const bool changes_tail = made->position.index == core->snapshot.position.index &&
+                              (step->event->u.snapshot.tail_begins > core->tail_begins ||
+                               step->event->u.snapshot.keeps_long_tail != core->keeps_long_tail);
+    if (made->position.index > core->snapshot.position.index || replaces || changes_tail) {
         core->snapshot = *made;
         core->tail_begins = step->event->u.snapshot.tail_begins;
+        core->keeps_long_tail = step->event->u.snapshot.keeps_long_tail;
         step->consider_compact = true;
         step->consider_sends = true;
     }
@@ -70,7 +72,8 @@ void dgraft_core_compact(struct step *step)
         core->snapshot_ahead = (struct dgraft_snapshot){.size = 0};
     }
     const dgraft_index heavy = too_heavy(core);
-    dgraft_index target = dgraft_core_max(less(core->snapshot.position.index, core->config.compact_tail), heavy);
+    const uint64_t tail = core->keeps_long_tail ? UINT64_MAX : core->config.compact_tail;
+    dgraft_index target = dgraft_core_max(less(core->snapshot.position.index, tail), heavy);
     if (target <= core->compacted.index) {
         return;
     }

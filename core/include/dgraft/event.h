@@ -158,7 +158,7 @@ struct dgraft_event_leader_port {
 };
 
 /* SNAPSHOT. All its entries must be applied. The core ignores it if it is older than the last one. The last one may
- * be repeated with a higher `tail_begins`.
+ * be repeated with a higher `tail_begins`, or another `keeps_long_tail`.
  *
  * A snapshot's bytes must include the membership as applied: that of the last MEMBERSHIP entry up to its position, with
  * its `index`. The host tracks it while it applies entries and restores snapshots. dgraft_core_membership may return a
@@ -169,6 +169,7 @@ struct dgraft_event_leader_port {
 struct dgraft_event_snapshot {
     struct dgraft_snapshot snapshot;
     dgraft_index tail_begins; /* up to here the log takes too much space to be kept for any follower; 0: no limit */
+    bool keeps_long_tail;     /* all entries after `tail_begins` stay, even more than `compact_tail` */
 };
 
 /* SNAPSHOT_RECEIVED. If the log lacks the snapshot's last entry, INSTALL follows. If it has that entry, the entries are

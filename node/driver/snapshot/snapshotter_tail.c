@@ -1,8 +1,20 @@
-/* Decides how much of the log stays before the newest snapshot. A follower that lacks only this tail needs no snapshot. */
+/* Decides how much of the log stays before the newest snapshot. A follower that lacks only this tail needs no snapshot.
+ *
+ *   short   on a disk that is short: a part of a segment
+ *   usual   as many entries as the core is configured to keep, within snapshot_tail_bytes
+ *   long    for a state on a disk, which may be very large: a part of the snapshot's size, however many entries
+ *
+ * A long tail takes only space that nothing else needs. It becomes the usual one well before the disk is short. */
 #include "snapshotter_parts.h"
 
 /* On a disk that is short, the log before a snapshot takes at most one part in so many of a segment. */
 #define SHORT_TAIL_SHARE 8u
+
+/* A long tail takes one part in so many of the snapshot's size, and needs so many times its own size as a margin. */
+#define LONG_TAIL_SHARE   16u
+#define LONG_TAIL_MARGINS 4u
+
+#define CHECK_INTERVAL_NS (100 * NS_PER_MS) /* of the free space */
 
 static bool space_is_short(const struct snapshotter *snapshotter)
 {
@@ -32,12 +44,32 @@ static uint64_t tail_bytes_max(const struct snapshotter *snapshotter)
     return configured_bytes != 0 ? dgraft_min(configured_bytes, limit_bytes) : limit_bytes;
 }
 
-dgraft_index dgraft_snapshotter_tail_begins(const struct snapshotter *snapshotter, dgraft_index last)
+/* Returns the size of the long tail before this snapshot; 0: it gets none now. */
+static uint64_t long_tail_bytes(const struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot)
+{
+    const struct dgraft_driver_options *options = &snapshotter->base->options;
+    struct dgraft_storage *storage = snapshotter->log->storage;
+    if (options->snapshot_long_tail_bytes == 0 || options->machine.apply_durably == NULL || snapshot->size == 0) {
+        return 0;
+    }
+    if (snapshotter->peers->members.now.count <= 1 || space_is_short(snapshotter)) {
+        return 0;
+    }
+
+    /* The next snapshot must fit, even if the log after this one doubles. */
+    const uint64_t bytes = dgraft_max(options->snapshot_long_tail_bytes, snapshot->size / LONG_TAIL_SHARE);
+    const uint64_t next_bytes = dgraft_max(snapshot->size, dgraft_snapshotter_state_bytes(snapshotter));
+    const uint64_t log_bytes = dgraft_storage_bytes_after(storage, snapshot->position.index);
+    const uint64_t margin_bytes = dgraft_sub_or_zero(dgraft_storage_free_bytes(storage), next_bytes + log_bytes);
+    return margin_bytes / LONG_TAIL_MARGINS >= bytes ? bytes : 0;
+}
+
+static dgraft_index find_tail(const struct snapshotter *snapshotter, dgraft_index last, uint64_t long_bytes)
 {
     if (snapshotter->bound.is_full) {
         return last;
     }
-    const uint64_t tail_bytes = tail_bytes_max(snapshotter);
+    const uint64_t tail_bytes = long_bytes != 0 ? long_bytes : tail_bytes_max(snapshotter);
     const uint64_t behind = dgraft_storage_bytes_after(snapshotter->log->storage, last);
     dgraft_index from = dgraft_first_tail_begins(snapshotter);
     dgraft_index to = tail_bytes != 0 ? last : 0;
@@ -52,13 +84,48 @@ dgraft_index dgraft_snapshotter_tail_begins(const struct snapshotter *snapshotte
     return from;
 }
 
-bool dgraft_snapshotter_tail_event(const struct snapshotter *snapshotter, struct dgraft_event *event)
+dgraft_index dgraft_snapshotter_tail_begins(const struct snapshotter *snapshotter, dgraft_index last)
+{
+    return find_tail(snapshotter, last, 0); /* the snapshot itself may take the room of a long tail */
+}
+
+void dgraft_snapshotter_report(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot,
+                               struct dgraft_event *event)
+{
+    const dgraft_index last = snapshot->position.index;
+    const uint64_t long_bytes = long_tail_bytes(snapshotter, snapshot);
+    snapshotter->tail.long_before = long_bytes != 0 ? last : 0;
+
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_SNAPSHOT};
+    event->u.snapshot.snapshot = *snapshot;
+    event->u.snapshot.tail_begins = find_tail(snapshotter, last, long_bytes);
+    event->u.snapshot.keeps_long_tail = long_bytes != 0;
+}
+
+bool dgraft_snapshotter_tail_event(struct snapshotter *snapshotter, struct dgraft_event *event)
 {
     struct dgraft_core_status core;
     dgraft_core_status(snapshotter->base->core, &core);
-    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_SNAPSHOT};
-    event->u.snapshot.snapshot = core.snapshot;
-    event->u.snapshot.tail_begins = dgraft_snapshotter_tail_begins(snapshotter, core.snapshot.position.index);
-    return core.snapshot.position.index != 0 && event->u.snapshot.tail_begins > core.compacted.index &&
-           core.snapshot.position.index <= core.applied && core.damage_count == 0;
+    if (core.snapshot.position.index == 0 || core.snapshot.position.index > core.applied || core.damage_count != 0) {
+        return false;
+    }
+
+    const dgraft_index long_before = snapshotter->tail.long_before;
+    dgraft_snapshotter_report(snapshotter, &core.snapshot, event);
+    return event->u.snapshot.tail_begins > core.compacted.index || snapshotter->tail.long_before != long_before;
+}
+
+/* After a start, this comes before the node can lead, and so before the core would cut the tail to the usual one. */
+bool dgraft_snapshotter_long_tail_event(struct snapshotter *snapshotter, struct dgraft_event *event)
+{
+    const struct base *base = snapshotter->base;
+    struct snapshot_tail *tail = &snapshotter->tail;
+    if (base->now_ns < tail->next_check_ns || base->health.poisoned) {
+        return false;
+    }
+    tail->next_check_ns = base->now_ns + CHECK_INTERVAL_NS;
+
+    const struct dgraft_snapshot newest = dgraft_storage_snapshot(snapshotter->log->storage);
+    const dgraft_index long_before = long_tail_bytes(snapshotter, &newest) != 0 ? newest.position.index : 0;
+    return long_before != tail->long_before && dgraft_snapshotter_tail_event(snapshotter, event);
 }

@@ -136,6 +136,15 @@ class Disks(Case):
             member = self.worker().open(local=1)
             self.assertEqual(member.sql("SELECT x FROM t"), [1])
 
+    def test_a_short_absence_needs_no_snapshot(self):
+        first, second, third = self.cluster(save_after_mib=1, leaders=1)
+        third.end()
+        first.sql(*["INSERT INTO t VALUES (1)"] * 1100, f"INSERT INTO t {rows(400, 3000)}")
+        until("the snapshots", lambda: all(any(Path(f"m{n}.dgraft/raft").glob("snapshot-*")) for n in (1, 2)))
+        third = self.worker().open("m3", save_after_mib=64)
+        self.assert_equal_files([first, second, third])
+        self.assertEqual(list(Path("m3.dgraft/raft").glob("snapshot*")), [])
+
     def test_a_reader_outlasts_a_snapshot_and_a_lost_directory_is_filled(self):
         first, second, third = self.cluster(save_after_mib=1, leaders=1)
         first.sql(f"INSERT INTO t {rows(100, 3000)}")

@@ -154,6 +154,25 @@ Test(compaction, keeps_for_nobody_what_takes_too_much_space)
     rig_close(&rig);
 }
 
+Test(compaction, keeps_a_long_tail_until_the_host_ends_it)
+{
+    struct rig rig;
+    struct dgraft_event event = {.kind = DGRAFT_EVENT_SNAPSHOT};
+    open_leader(&rig, 40, 10, 30);
+    rig_applied(&rig, 101);
+    event.u.snapshot = (struct dgraft_event_snapshot){
+        .snapshot = {.position = {101, dgraft_core_term_at(rig.core, 101)}, .size = 10, .digest = 1},
+        .tail_begins = 20,
+        .keeps_long_tail = true};
+    rig_step(&rig, event);
+    cr_assert_eq(rig_status(&rig).compacted.index, 20u);
+
+    event.u.snapshot.keeps_long_tail = false;
+    rig_step(&rig, event);
+    cr_assert_eq(rig_status(&rig).compacted.index, 71u);
+    rig_close(&rig);
+}
+
 Test(compaction, leaves_nothing_before_the_snapshot_when_the_disk_is_full)
 {
     struct rig rig;

@@ -89,6 +89,7 @@ static void adjust_driver(void *context, struct dgraft_driver_options *options)
     options->proposals_max = 256;
     options->snapshot_every = world->plan.snapshot_every;
     options->snapshot_tail_bytes = 0;
+    options->snapshot_long_tail_bytes = world->plan.snapshot_every % 4 == 0 ? 128 * world->plan.snapshot_every : 0;
     options->fragment_seed = sim_random_next(world->random) | 1;
     options->check_invariants = !world->run->options.bare;
     options->core.entry_bytes_max = 65536;

@@ -188,9 +188,10 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
     options.core.heartbeat_interval_ns = options.core.election_timeout_ns / 4;
     options.core.compact_tail = world->plan.snapshot_every / 4;
     options.core.compact_slow_max = world->plan.snapshot_every;
+    options.snapshot_long_tail_bytes = world->plan.snapshot_every % 4 == 0 ? SIM_STORED_SEGMENT_BYTES : 0;
     if (world->plan.volume_bytes != 0) {
         options.snapshot_log_bytes = 8 * SIM_STORED_SEGMENT_BYTES; /* in the ratios of replica.h */
-        options.snapshot_tail_bytes = 4 * SIM_STORED_SEGMENT_BYTES;
+        options.snapshot_tail_bytes = options.snapshot_long_tail_bytes = 4 * SIM_STORED_SEGMENT_BYTES;
         replica->extension.footprint = &process->footprint;
         sim_stored_note_footprint(member);
     }
