@@ -15,8 +15,9 @@
 /* A segment, as its header describes it. */
 struct dgraft_inspect_segment {
     uint64_t sequence;
-    char name[256]; /* in the directory; empty for a single file, whose name is the path itself */
-    struct dgraft_segment_header header;
+    char name[256];                      /* in the directory; empty for a single file, whose name is the path itself */
+    struct dgraft_segment_header header; /* rebuilt from the first batch if the stored one is damaged */
+    enum dgraft_refusal stored;          /* the verdict on the header in the file */
     bool newest;
     bool only;
     bool behind;    /* the header is bad, but batches were written after it */
@@ -74,7 +75,7 @@ void dgraft_inspect_tell_lost(struct dgraft_inspect_pass *pass, const char *path
 /* Reports that a newer version wrote this place. */
 void dgraft_inspect_tell_newer(struct dgraft_inspect_pass *pass, const char *path, uint64_t offset);
 
-/* Reads a segment's header. No batch up to the number `older` can be in it. Returns OK, or the status for the file
+/* Reads a segment's header, or rebuilds it. No batch up to the number `older` can be in it. Returns OK, or the status for the file
  * system's error. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_header(struct dgraft_inspect_pass *pass, uint64_t older,
                                                          struct dgraft_inspect_segment *segment);

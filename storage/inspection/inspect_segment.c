@@ -1,6 +1,7 @@
 /* Inspects one segment: shows its header, batches and records, and reports damage with the entries that it may
  * concern. */
 #include "inspect_pass.h"
+#include "rebuilt_headers.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -95,6 +96,16 @@ static void begin_behind(struct dgraft_inspect_pass *pass)
     pass->summary->first = (struct dgraft_position){0, 0};
 }
 
+/* A lone file may have any name, and any sequence serves to check its batches. */
+static void rebuild_header(struct dgraft_inspect_pass *pass, struct dgraft_inspect_segment *segment)
+{
+    const struct dgraft_identity *identity = pass->single ? NULL : &pass->summary->identity;
+    const uint64_t sequence = segment->sequence != 0 ? segment->sequence : 1;
+    if (dgraft_header_rebuild(&pass->disk, pass->scan.window.file, identity, sequence, &segment->header)) {
+        segment->header.file_bytes = pass->scan.window.file_bytes;
+    }
+}
+
 enum dgraft_status dgraft_inspect_header(struct dgraft_inspect_pass *pass, uint64_t older,
                                          struct dgraft_inspect_segment *segment)
 {
@@ -110,6 +121,10 @@ enum dgraft_status dgraft_inspect_header(struct dgraft_inspect_pass *pass, uint6
     const int error = dgraft_scan_header(&pass->scan, older, segment->newest ? DGRAFT_RANK_NEWEST : DGRAFT_RANK_OLDER,
                                          &segment->header, &segment->behind);
     pass->newer = pass->newer || segment->header.refusal == DGRAFT_REFUSAL_VERSION;
+    segment->stored = segment->header.refusal;
+    if (error == 0 && segment->behind) {
+        rebuild_header(pass, segment);
+    }
     dgraft_scan_close(&pass->scan);
     return error == 0 ? DGRAFT_OK : dgraft_why_errno(pass->why, &pass->disk, "read", segment->name, error);
 }
@@ -466,6 +481,37 @@ static int show_batches(struct dgraft_inspect_pass *pass, const char *path,
     }
 }
 
+static bool is_rebuilt(const struct dgraft_inspect_segment *segment)
+{
+    return segment->stored != DGRAFT_ACCEPT && segment->header.refusal == DGRAFT_ACCEPT;
+}
+
+/* Visits the batches after a damaged header. A start does not read them, so they do not extend a directory's log. */
+static int show_lost_batches(struct dgraft_inspect_pass *pass, const char *path,
+                             const struct dgraft_inspect_segment *segment)
+{
+    struct dgraft_inspect_summary *summary = pass->summary;
+    const struct dgraft_inspect_summary before = *summary;
+    const int error = show_batches(pass, path, segment);
+
+    summary->first = before.first;
+    summary->last = before.last;
+    summary->floor = before.floor;
+    summary->commit = before.commit;
+    return error;
+}
+
+static void show_header(const struct dgraft_inspect_pass *pass, const char *path,
+                        const struct dgraft_inspect_segment *segment)
+{
+    const struct dgraft_segment_header damaged = {
+        .refusal = segment->stored, .sequence = segment->sequence, .file_bytes = segment->header.file_bytes};
+    if (pass->visitor->segment != NULL) {
+        pass->visitor->segment(pass->visitor->context, path,
+                               segment->stored == DGRAFT_ACCEPT ? &segment->header : &damaged);
+    }
+}
+
 static void tell_header(struct dgraft_inspect_pass *pass, const char *path, enum dgraft_refusal refusal)
 {
     char text[DGRAFT_WHY_BYTES];
@@ -485,7 +531,7 @@ static bool judge_header(struct dgraft_inspect_pass *pass, const char *path,
                          const struct dgraft_inspect_segment *segment)
 {
     const struct dgraft_segment_facts facts = {
-        .header = segment->header.refusal,
+        .header = segment->stored,
         .newest = segment->newest,
         .only = segment->only,
         .behind = segment->behind,
@@ -501,7 +547,7 @@ static bool judge_header(struct dgraft_inspect_pass *pass, const char *path,
     case DGRAFT_SEGMENT_DAMAGED:
     case DGRAFT_SEGMENT_LOST:
         tell_header(pass, path, facts.header);
-        return false;
+        return is_rebuilt(segment);
     case DGRAFT_SEGMENT_FOREIGN:
         pass->broken = true;
         dgraft_inspect_tell(
@@ -551,9 +597,7 @@ static int show_segment(struct dgraft_inspect_pass *pass, const struct dgraft_in
     const struct dgraft_segment_header *header = &segment->header;
     dgraft_disk_path(&pass->disk, segment->name, path);
     pass->summary->segments++;
-    if (pass->visitor->segment != NULL) {
-        pass->visitor->segment(pass->visitor->context, path, header);
-    }
+    show_header(pass, path, segment);
     if (pass->single && header->file_bytes < DGRAFT_BLOCK_BYTES) {
         dgraft_inspect_tell_incomplete(pass, path, header->file_bytes, 0);
         return 0;
@@ -587,9 +631,12 @@ static int show_segment(struct dgraft_inspect_pass *pass, const struct dgraft_in
     }
     pass->number = header->follows;
     pass->chain = header->chain;
+    if (is_rebuilt(segment) && !pass->single) {
+        return show_lost_batches(pass, path, segment);
+    }
     const int error = show_batches(pass, path, segment);
     pass->broken = pass->broken || shorter;
-    const bool ragged = header->made_bytes == 0 && header->file_bytes % DGRAFT_BLOCK_BYTES != 0;
+    const bool ragged = !is_rebuilt(segment) && header->made_bytes == 0 && header->file_bytes % DGRAFT_BLOCK_BYTES != 0;
     if (error == 0 && pass->single &&
         (pass->summary->incomplete || ((shorter || ragged) && !is_continued(pass, path, header)))) {
         dgraft_inspect_tell_incomplete(pass, path, header->file_bytes, header->made_bytes);

@@ -47,34 +47,63 @@ static uint64_t find_follows(struct dgraft_disk *disk, struct dgraft_place place
     return follows != 0 ? follows : first->number - 1;
 }
 
+/* A lone file's first batch is never stale: its place is cleared before a reused file gets a segment's name. Stale batches
+ * after it were written under another sequence, and so fail their checksums. */
+static struct dgraft_identity infer_identity(struct dgraft_disk *disk, int file, uint64_t sequence)
+{
+    uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES];
+    struct dgraft_identity identity = {.store = 0};
+    if (dgraft_disk_read(disk, file, bytes, sizeof bytes, DGRAFT_BLOCK_BYTES) == (int64_t)sizeof bytes) {
+        identity.store = dgraft_batch_solve_store(bytes, sequence, DGRAFT_BLOCK_BYTES);
+    }
+    return identity;
+}
+
+bool dgraft_header_rebuild(struct dgraft_disk *disk, int file, const struct dgraft_identity *identity,
+                           uint64_t sequence, struct dgraft_segment_header *header)
+{
+    uint8_t block[DGRAFT_BLOCK_BYTES];
+    struct dgraft_segment_header stored;
+    const int64_t got = dgraft_disk_read(disk, file, block, sizeof block, 0);
+    dgraft_segment_decode(block, got < 0 ? 0 : (size_t)got, &stored);
+    if (stored.refusal == DGRAFT_ACCEPT || stored.refusal == DGRAFT_REFUSAL_VERSION) {
+        return false;
+    }
+
+    const struct dgraft_identity owner = identity != NULL ? *identity : infer_identity(disk, file, sequence);
+    const struct dgraft_place place = {owner.store, sequence, DGRAFT_BLOCK_BYTES};
+    struct dgraft_batch first;
+    if (!read_batch(disk, file, &place, &first)) {
+        return false;
+    }
+
+    *header = (struct dgraft_segment_header){.refusal = DGRAFT_ACCEPT,
+                                             .identity = owner,
+                                             .sequence = sequence,
+                                             .first_batch = first.number,
+                                             .follows = first.previous != 0 ? find_follows(disk, place, &first) : 0,
+                                             .chain = first.previous,
+                                             .first = first.first};
+    return true;
+}
+
 /* Writes a header for an open file. Returns false unless it is a segment with a damaged one, and a first batch. */
 static bool rebuild_header(const struct rebuilt_headers *view, const char *path, int file,
                            uint8_t block[DGRAFT_BLOCK_BYTES])
 {
     const char *slash = strrchr(path, '/');
-    const struct dgraft_place place = {view->identity.store, slash != NULL ? dgraft_segment_sequence(slash + 1) : 0,
-                                       DGRAFT_BLOCK_BYTES};
+    const uint64_t sequence = slash != NULL ? dgraft_segment_sequence(slash + 1) : 0;
     char directory[DGRAFT_DISK_PATH_BYTES] = "";
     struct dgraft_disk disk;
     struct dgraft_segment_header header;
-    struct dgraft_batch first;
-    if (place.sequence == 0 || (size_t)(slash - path) >= sizeof directory) {
+    if (sequence == 0 || (size_t)(slash - path) >= sizeof directory) {
         return false;
     }
     memcpy(directory, path, (size_t)(slash - path));
     dgraft_disk_init(&disk, view->below, directory);
-    const int64_t got = dgraft_disk_read(&disk, file, block, DGRAFT_BLOCK_BYTES, 0);
-    dgraft_segment_decode(block, got < 0 ? 0 : (size_t)got, &header);
-    if (header.refusal == DGRAFT_ACCEPT || header.refusal == DGRAFT_REFUSAL_VERSION ||
-        !read_batch(&disk, file, &place, &first)) {
+    if (!dgraft_header_rebuild(&disk, file, &view->identity, sequence, &header)) {
         return false;
     }
-    header = (struct dgraft_segment_header){.identity = view->identity,
-                                            .sequence = place.sequence,
-                                            .first_batch = first.number,
-                                            .follows = first.previous != 0 ? find_follows(&disk, place, &first) : 0,
-                                            .chain = first.previous,
-                                            .first = first.first};
     dgraft_segment_encode(&header, block);
     return true;
 }

@@ -1,13 +1,22 @@
-/* A file system for reading, in which a segment with a damaged header has a good one, made from its first batch.
+/* Makes a good header for a segment with a damaged one, from its first batch.
  *
  * The checksum of a batch covers the disk id, the segment's sequence and the offset, so a batch that passes was written
- * there. But only the header told how large the file was, and a shortened file now goes unnoticed. So this is for a rescue
- * that accepts loss, never for a start. */
+ * there. But only the header told how large the file was, and a shortened file now goes unnoticed. So this is for an
+ * inspection, or a rescue that accepts loss, never for a start. */
 #ifndef DGRAFT_REBUILT_HEADERS_H
 #define DGRAFT_REBUILT_HEADERS_H
 
 #include <dgraft/inspect.h>
 
+struct dgraft_disk;
+
+/* Makes a header for an open segment of the directory `disk`. Returns false, and leaves *header alone, unless the file has
+ * a damaged header and a first batch. `identity` is NULL for a lone file: the header then gets a disk id that only serves
+ * to check its batches. */
+bool dgraft_header_rebuild(struct dgraft_disk *disk, int file, const struct dgraft_identity *identity,
+                           uint64_t sequence, struct dgraft_segment_header *header);
+
+/* A file system for reading, in which such segments have their rebuilt headers. */
 struct rebuilt_headers {
     struct dgraft_fs fs;
     struct dgraft_fs *below;

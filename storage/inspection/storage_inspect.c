@@ -172,7 +172,9 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
         dgraft_segment_name(sequences[i], segments[i].name);
         status = dgraft_inspect_header(pass, older, &segments[i]);
         dgraft_segment_link(&segments[i].header, &follows);
-        older = segments[i].header.first_batch > older ? segments[i].header.first_batch : older;
+        if (segments[i].stored == DGRAFT_ACCEPT && segments[i].header.first_batch > older) {
+            older = segments[i].header.first_batch;
+        }
     }
     pass->scan.window.read_ahead = WINDOW_BYTES;
     uint64_t limit = UINT64_MAX;
@@ -551,11 +553,11 @@ static bool is_draft(const char *path)
            strcmp(last_part(path), DGRAFT_SNAPSHOT_PART_FILE) == 0;
 }
 
-/* Determines the type of a single file by its first bytes, or by its name if these are damaged. */
+/* Determines the type of a single file by its first bytes, or by its name or first batch if these are damaged. */
 static enum dgraft_file_type type_of(struct dgraft_inspect_pass *pass, const char *path, uint64_t *file_bytes,
                                      int *error)
 {
-    uint8_t magic[4] = {0};
+    uint8_t magic[DGRAFT_BLOCK_BYTES + DGRAFT_BATCH_HEADER_BYTES] = {0};
     const int file = dgraft_disk_open(&pass->disk, "", DGRAFT_FS_READ);
     const int64_t got = file < 0 ? file : dgraft_disk_read(&pass->disk, file, magic, sizeof magic, 0);
     const int64_t size = got < 0 ? got : dgraft_disk_size(&pass->disk, file);
@@ -571,8 +573,11 @@ static enum dgraft_file_type type_of(struct dgraft_inspect_pass *pass, const cha
     if (dgraft_spare_number(last_part(path)) != 0) { /* it may begin with the header of the segment that it was */
         return DGRAFT_FILE_SPARE;
     }
-    return memcmp(magic, "dglg", 4) == 0 || dgraft_segment_sequence(last_part(path)) != 0 ? DGRAFT_FILE_SEGMENT
-                                                                                          : DGRAFT_FILE_UNKNOWN;
+    if (memcmp(magic, "dglg", 4) == 0 || dgraft_segment_sequence(last_part(path)) != 0 ||
+        dgraft_batch_begins(magic + DGRAFT_BLOCK_BYTES)) {
+        return DGRAFT_FILE_SEGMENT;
+    }
+    return DGRAFT_FILE_UNKNOWN;
 }
 
 /* Reports an unfinished snapshot that a crash or a stopped node left. A running node may also be writing it. */
@@ -663,17 +668,19 @@ static enum dgraft_status inspect_file(struct dgraft_inspect_pass *pass, const c
         return dgraft_why_set(pass->why, DGRAFT_STATUS_DAMAGED,
                               "%.250s is neither a backup nor a file of a node's directory; check the path", path);
     }
-    struct dgraft_inspect_segment segment = {.newest = true, .limit = UINT64_MAX};
+    struct dgraft_inspect_segment segment = {
+        .sequence = dgraft_segment_sequence(last_part(path)), .newest = true, .limit = UINT64_MAX};
     const enum dgraft_status status = dgraft_inspect_header(pass, 0, &segment);
     if (status != DGRAFT_OK) {
         return status;
     }
-    segment.sequence = dgraft_segment_sequence(last_part(path));
     if (segment.header.refusal == DGRAFT_ACCEPT) {
         segment.sequence = segment.sequence == 0 ? segment.header.sequence : segment.sequence;
+        pass->scan.store = segment.header.identity.store;
+    }
+    if (segment.stored == DGRAFT_ACCEPT) {
         pass->summary->identity = segment.header.identity;
         pass->summary->has_identity = true;
-        pass->scan.store = segment.header.identity.store;
     }
     return dgraft_inspect_segment(pass, &segment);
 }

@@ -252,6 +252,20 @@ static uint32_t batch_checksum(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES], c
     return dgraft_crc32c(0, covered, sizeof covered);
 }
 
+/* A CRC is linear, and the id comes first. So running the CRC backwards over all covered bits turns the difference of two
+ * checksums into the id's low 32 bits. */
+uint64_t dgraft_batch_solve_store(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES], uint64_t sequence, uint64_t offset)
+{
+    const uint32_t polynomial = UINT32_C(0x82f63b78); /* of CRC-32C, reflected */
+    const struct dgraft_place place = {0, sequence, offset};
+    uint32_t bits = batch_checksum(bytes, &place) ^ dgraft_get_u32(bytes + BATCH_AT_CHECKSUM);
+
+    for (size_t i = 0; i < 8 * (sizeof place + DGRAFT_BATCH_HEADER_BYTES - BATCH_AT_LENGTH); i++) {
+        bits = bits >> 31 != 0 ? (bits ^ polynomial) << 1 | 1 : bits << 1;
+    }
+    return bits;
+}
+
 void dgraft_batch_encode(struct dgraft_batch *batch, const struct dgraft_place *place,
                          uint8_t out[DGRAFT_BATCH_HEADER_BYTES])
 {

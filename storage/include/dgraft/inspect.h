@@ -99,6 +99,7 @@ struct dgraft_batch {
 struct dgraft_inspect_visitor {
     void *context;
     void (*state_slot)(void *context, const char *path, const struct dgraft_state_slot *slot);
+    /* A damaged header has only `file_bytes`, and the `sequence` in the file's name. Its batches are still visited. */
     void (*segment)(void *context, const char *path, const struct dgraft_segment_header *header);
     void (*snapshot)(void *context, const char *path, const struct dgraft_snapshot_header *header);
     void (*batch)(void *context, const char *path, const struct dgraft_batch *batch);

@@ -77,9 +77,7 @@ void inspect_history_snapshot(struct inspect_history *history, const struct dgra
 
 void inspect_history_segment(struct inspect_history *history, const struct dgraft_segment_header *header)
 {
-    if (header->refusal == DGRAFT_ACCEPT) {
-        history->reading.sequence = header->sequence;
-    }
+    history->reading.sequence = header->sequence;
 }
 
 void inspect_history_batch(struct inspect_history *history, const struct dgraft_batch *batch)
@@ -171,9 +169,7 @@ void inspect_judge_snapshot(struct inspect_judge *judge, struct dgraft_fs *fs, c
 
 void inspect_judge_segment(struct inspect_judge *judge, const struct dgraft_segment_header *header)
 {
-    if (header->refusal == DGRAFT_ACCEPT) {
-        judge->reading.sequence = header->sequence;
-    }
+    judge->reading.sequence = header->sequence;
 }
 
 void inspect_judge_batch(struct inspect_judge *judge, const struct dgraft_batch *batch)

@@ -178,6 +178,10 @@ char *inspect_verdict(const struct inspect_result *result, char *text, size_t te
     } else {
         verdict_findings(&result->verdict, text, text_bytes);
     }
+    if (inspect_readable(result) && result->verdict.is_file && summary->segments != 0 && !summary->incomplete) {
+        const size_t used = strlen(text);
+        (void)snprintf(text + used, text_bytes - used, ". One file cannot show whether its end is missing");
+    }
     if (result->has_database) {
         const size_t used = strlen(text);
         (void)snprintf(text + used, text_bytes - used,

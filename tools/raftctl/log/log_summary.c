@@ -9,15 +9,17 @@
 
 enum { RECORD_KIND_AT = 4 }; /* in a record's header */
 
+/* A damaged header is only a note if the node does not need that segment, but a reader of its entries must know. */
 static void summarize_finding(void *context, const char *path, uint64_t offset, enum dgraft_severity severity,
                               const char *text, const char *remedy)
 {
     struct log_summary *summary = context;
     (void)remedy;
-    if (severity != DGRAFT_SEVERITY_NOTE) {
+    if (severity != DGRAFT_SEVERITY_NOTE || (summary->has_bad_header && offset == 0)) {
         log_print_message(summary->options, path, "at offset %" PRIu64 ": %s", offset, text);
         summary->damaged = true;
     }
+    summary->has_bad_header = false;
 }
 
 static void summarize_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
@@ -32,6 +34,7 @@ static void summarize_segment(void *context, const char *path, const struct dgra
     struct log_summary *summary = context;
     (void)path;
     inspect_history_segment(&summary->history, header);
+    summary->has_bad_header = header->refusal != DGRAFT_ACCEPT;
     if (summary->following && header->refusal == DGRAFT_ACCEPT && header->identity.store != summary->store) {
         summary->other_store = summary->stalled = true;
     }

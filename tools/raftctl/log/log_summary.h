@@ -32,6 +32,7 @@ struct log_summary {
 
     uint64_t store;
     bool following;            /* only new batches are read */
+    bool has_bad_header;       /* the segment that is being read has one, and no finding has said so yet */
     struct dgraft_batch batch; /* that is being read */
     bool skipping;             /* its records */
     bool accepts_gap;
