@@ -193,6 +193,21 @@ static enum dgraft_status check_digest(struct stored *stored, const struct start
     return is_accepted ? DGRAFT_OK : DGRAFT_STATUS_UNSUPPORTED;
 }
 
+enum dgraft_status dgraft_stored_check_own(struct stored *stored, struct dgraft_why *why)
+{
+    struct start_snapshot *own = &stored->own;
+    own->file = stored->fs->ops->open(stored->fs, own->path, DGRAFT_FS_READ);
+
+    enum dgraft_status status = load_snapshot(stored, own, stored->machine, why);
+    if (status == DGRAFT_OK) {
+        status = check_digest(stored, own, why);
+    }
+
+    dgraft_sessions_free(&stored->sessions);
+    dgraft_stored_close_base(stored, own);
+    return status;
+}
+
 /* Returns whether the backup names disks, and the directory's snapshot none of them. */
 static bool has_other_disks(const struct stored *stored)
 {

@@ -1,4 +1,4 @@
-/* What stored_state.c and stored_base.c share. */
+/* What stored_state.c, stored_base.c and verdict.c share. */
 #ifndef DGRAFT_NODE_STORED_PARTS_H
 #define DGRAFT_NODE_STORED_PARTS_H
 
@@ -71,5 +71,8 @@ enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struc
 /* Loads the newest snapshot within the limits, or nothing if the log can be applied from entry 1. If that takes kept
  * segments, it only sets `needed`, and fails: the files must be opened again. */
 enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why);
+
+/* Only loads the snapshot at own.path, which an inspection has found intact, and compares the state with its saved digest. */
+enum dgraft_status dgraft_stored_check_own(struct stored *stored, struct dgraft_why *why);
 
 #endif

@@ -2,9 +2,12 @@
  * node may repair: a start asks the same two. */
 #include <dgraft/verdict.h>
 
+#include "history_tap.h"
 #include "marker_files.h"
 #include "moved_members.h"
 #include "only_voter.h"
+#include "stored_parts.h"
+#include "verdict_visit.h"
 
 #include <dgraft/stored_state.h>
 #include <errno.h>
@@ -21,9 +24,12 @@ struct verdict_builder {
     const char *path;
     const struct dgraft_state_machine *machine; /* may be NULL */
     struct dgraft_verdict *verdict;
-    char first_damage[96]; /* the name of its file */
-    bool may_be_intact;    /* that file only ends before batches that are missing, which a later one may have held */
-    uint64_t bad_batch;    /* the offset of the last batch, if that was bad */
+    const struct verdict_visitor *visitor;
+    struct history_tap *tap;
+    struct start_snapshot snapshot; /* the last one that was visited */
+    char first_damage[96];          /* the name of its file */
+    bool may_be_intact; /* that file only ends before batches that are missing, which a later one may have held */
+    uint64_t bad_batch; /* the offset of the last batch, if that was bad */
 };
 
 __attribute__((format(printf, 2, 3))) static void append(char text[DGRAFT_WHY_BYTES], const char *format, ...)
@@ -50,7 +56,11 @@ static void note_place(void *context, const char *path, uint64_t offset, enum dg
 {
     struct verdict_builder *verdict_builder = context;
     const size_t length = strlen(verdict_builder->path);
-    (void)text, (void)remedy;
+    const struct dgraft_inspect_visitor *next = &verdict_builder->visitor->files;
+    if (next->finding != NULL) {
+        next->finding(next->context, path, offset, severity, text, remedy);
+    }
+
     verdict_builder->verdict->is_newer = verdict_builder->verdict->is_newer || severity == DGRAFT_SEVERITY_NEWER;
     if (severity != DGRAFT_SEVERITY_DAMAGE || strlen(path) <= length + 1) {
         return;
@@ -66,33 +76,86 @@ static void note_place(void *context, const char *path, uint64_t offset, enum dg
 static void note_batch(void *context, const char *path, const struct dgraft_batch *batch)
 {
     struct verdict_builder *verdict_builder = context;
-    (void)path;
+    const struct dgraft_inspect_visitor *next = &verdict_builder->visitor->files;
+    if (next->batch != NULL) {
+        next->batch(next->context, path, batch);
+    }
+    dgraft_history_tap_batch(verdict_builder->tap, batch);
     verdict_builder->bad_batch = batch->refusal != DGRAFT_ACCEPT ? batch->offset : 0;
 }
 
 /* With this in the visitor, each payload's own checksum is checked, as at a start. */
-static void skip_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
+static void note_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
                         enum dgraft_refusal refusal)
 {
-    (void)context, (void)path, (void)offset, (void)record, (void)refusal;
+    struct verdict_builder *verdict_builder = context;
+    const struct dgraft_inspect_visitor *next = &verdict_builder->visitor->files;
+    if (next->record != NULL) {
+        next->record(next->context, path, offset, record, refusal);
+    }
+    dgraft_history_tap_record(verdict_builder->tap, record);
+}
+
+static void note_segment(void *context, const char *path, const struct dgraft_segment_header *header)
+{
+    struct verdict_builder *verdict_builder = context;
+    const struct dgraft_inspect_visitor *next = &verdict_builder->visitor->files;
+    if (next->segment != NULL) {
+        next->segment(next->context, path, header);
+    }
+    dgraft_history_tap_segment(verdict_builder->tap, header);
+}
+
+static void note_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
+{
+    struct verdict_builder *verdict_builder = context;
+    const struct dgraft_inspect_visitor *next = &verdict_builder->visitor->files;
+    if (next->snapshot != NULL) {
+        next->snapshot(next->context, path, header);
+    }
+    verdict_builder->snapshot.snapshot = header->snapshot;
+    (void)snprintf(verdict_builder->snapshot.path, sizeof verdict_builder->snapshot.path, "%s", path);
+}
+
+static void note_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
+{
+    struct verdict_builder *verdict_builder = context;
+    const struct dgraft_inspect_visitor *next = &verdict_builder->visitor->files;
+    if (next->state_slot != NULL) {
+        next->state_slot(next->context, path, slot);
+    }
+}
+
+static void begin_visit(const struct verdict_visitor *visitor)
+{
+    if (visitor->begin != NULL) {
+        visitor->begin(visitor->files.context);
+    }
 }
 
 /* A running node may replace its snapshot before the members in it are read. They are then unknown. */
 static enum dgraft_status read_files(struct verdict_builder *verdict_builder, struct dgraft_why *why)
 {
     struct dgraft_verdict *verdict = verdict_builder->verdict;
-    const struct dgraft_inspect_visitor visitor = {
-        .context = verdict_builder, .batch = note_batch, .record = skip_record, .finding = note_place};
+    const struct dgraft_inspect_visitor visitor = {.context = verdict_builder,
+                                                   .state_slot = note_slot,
+                                                   .segment = note_segment,
+                                                   .snapshot = note_snapshot,
+                                                   .batch = note_batch,
+                                                   .record = note_record,
+                                                   .finding = note_place};
     dgraft_index index;
     verdict->is_file = verdict_builder->fs->ops->list(verdict_builder->fs, verdict_builder->path, dgraft_stop_listing,
                                                       NULL) == -ENOTDIR;
     if (!verdict->is_file) {
+        begin_visit(verdict_builder->visitor);
         const enum dgraft_status status = dgraft_directory_visit_members(
             verdict_builder->fs, verdict_builder->path, &visitor, &verdict->summary, &verdict->members, &index, why);
         if (status != DGRAFT_STATUS_IO || !verdict->summary.running) {
             return status;
         }
     }
+    begin_visit(verdict_builder->visitor);
     return dgraft_inspect(verdict_builder->fs, verdict_builder->path, &visitor, &verdict->summary, why);
 }
 
@@ -229,14 +292,22 @@ static void judge_promises(struct dgraft_verdict *verdict)
  * A machine that cannot load the snapshot gives UNSUPPORTED, too, but then `saved_version` stays 0. */
 static bool loads_differently(const struct verdict_builder *verdict_builder)
 {
-    const struct dgraft_stored_source source = {.path = verdict_builder->path,
-                                                .last_index = verdict_builder->verdict->summary.snapshot.index};
-    struct dgraft_stored_state state = {.saved_version = 0};
+    const struct dgraft_verdict *verdict = verdict_builder->verdict;
+    const dgraft_index index = verdict->summary.snapshot.index;
+    if (verdict_builder->machine == NULL || verdict_builder->machine->apply == NULL || verdict->is_newer ||
+        index == 0 || index != verdict_builder->snapshot.snapshot.position.index) {
+        return false;
+    }
+
+    const struct dgraft_stored_source source = {.path = verdict_builder->path};
+    struct dgraft_stored_state state = {.summary = verdict->summary};
+    struct stored stored = {.fs = verdict_builder->fs,
+                            .source = &source,
+                            .machine = verdict_builder->machine,
+                            .state = &state,
+                            .own = verdict_builder->snapshot};
     struct dgraft_why why;
-    return verdict_builder->machine != NULL && source.last_index != 0 &&
-           dgraft_stored_state_load_to(verdict_builder->fs, &source, verdict_builder->machine, &state, &why) ==
-               DGRAFT_STATUS_UNSUPPORTED &&
-           state.saved_version != 0;
+    return dgraft_stored_check_own(&stored, &why) == DGRAFT_STATUS_UNSUPPORTED && state.saved_version != 0;
 }
 
 static void judge_trust(const struct verdict_builder *verdict_builder)
@@ -315,13 +386,30 @@ static void judge_history(const struct verdict_builder *verdict_builder)
 enum dgraft_status dgraft_judge(struct dgraft_fs *fs, const char *path, const struct dgraft_state_machine *machine,
                                 struct dgraft_verdict *verdict, struct dgraft_why *why)
 {
-    struct verdict_builder verdict_builder = {.fs = fs, .path = path, .machine = machine, .verdict = verdict};
+    return dgraft_judge_visit(fs, path, machine, &(struct verdict_visitor){.begin = NULL}, verdict, why);
+}
+
+enum dgraft_status dgraft_judge_visit(struct dgraft_fs *fs, const char *path,
+                                      const struct dgraft_state_machine *machine, const struct verdict_visitor *visitor,
+                                      struct dgraft_verdict *verdict, struct dgraft_why *why)
+{
+    struct verdict_builder verdict_builder = {.fs = fs,
+                                              .path = path,
+                                              .machine = machine,
+                                              .verdict = verdict,
+                                              .visitor = visitor,
+                                              .tap = dgraft_history_tap_new(fs, path)};
     *verdict = (struct dgraft_verdict){.count = 0};
+    if (verdict_builder.tap == NULL) {
+        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "there is no memory to read %.250s", path);
+    }
+
     enum dgraft_status status = read_files(&verdict_builder, why);
     if (status == DGRAFT_OK && !verdict->is_file) {
         verdict->start = foresee_start(verdict);
-        status = dgraft_history_check(fs, path, &verdict->summary, &verdict->history, why);
+        status = dgraft_history_tap_finish(verdict_builder.tap, &verdict->summary, &verdict->history, why);
     }
+    dgraft_history_tap_free(verdict_builder.tap);
     if (status != DGRAFT_OK) {
         return status;
     }

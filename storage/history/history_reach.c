@@ -1,8 +1,10 @@
-/* Tells readers of a directory how far back it reaches (history.h). */
+/* Tells readers of a directory how far back it reaches (history.h, history_tap.h). */
 #include "disk_format.h"
 #include "file_names.h"
 #include "history_survey.h"
+#include "history_tap.h"
 #include "history_view.h"
+#include "inspect_pass.h"
 #include "recovery.h"
 #include "storage_why.h"
 
@@ -18,6 +20,7 @@ struct reach {
     uint64_t log_begin;
     uint64_t log_end;
     uint64_t kept_segments;
+    uint64_t checked; /* the last segment that a check has passed; 0: none */
 };
 
 static bool list_segments(struct reach *reach, struct dgraft_fs *fs, const char *directory)
@@ -105,7 +108,8 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
 }
 
 /* A running node removes the oldest segments meanwhile. */
-static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, struct dgraft_why *why)
+static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, enum survey_depth depth,
+                                        struct dgraft_why *why)
 {
     struct survey *survey = &reach->survey;
     char name[DGRAFT_KEPT_NAME_BYTES];
@@ -113,8 +117,8 @@ static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, 
     if (reach->summary->running && before + 1 != sequence && dgraft_history_lacks(&reach->disk, before)) {
         *survey = (struct survey){.sequence = 0};
     }
-    const int error = dgraft_survey_read(survey, &reach->disk, reach->summary->identity.store, sequence,
-                                         sequence < reach->log_begin ? SURVEY_CONTENTS : depth_for(reach->summary));
+    const int error = dgraft_survey_read(survey, &reach->disk, reach->summary->identity.store, sequence, depth);
+    reach->checked = sequence;
     survey->sequence = error == -ENOENT ? before : sequence;
     dgraft_kept_name(sequence, name);
     const enum dgraft_status status = error != 0 ? dgraft_why_errno(why, &reach->disk, "read", name, error) : DGRAFT_OK;
@@ -129,25 +133,145 @@ static bool is_history_wanted(struct dgraft_disk *disk)
     return dgraft_disk_list(&folder, dgraft_stop_listing, NULL) >= 0;
 }
 
+/* Checks the remaining segments before `end`. */
+static enum dgraft_status check_segments(struct reach *reach, uint64_t end, struct dgraft_why *why)
+{
+    enum dgraft_status status = DGRAFT_OK;
+    uint64_t at = reach->checked == 0 ? reach->oldest : next_segment(reach, reach->checked);
+    for (; status == DGRAFT_OK && at > reach->checked && at < end; at = next_segment(reach, at)) {
+        status =
+            check_segment(reach, at, at < reach->log_begin ? SURVEY_WHOLE_BATCHES : depth_for(reach->summary), why);
+    }
+    return status;
+}
+
+static enum dgraft_status finish_check(struct reach *reach, struct dgraft_history_report *report,
+                                       struct dgraft_why *why)
+{
+    const struct dgraft_inspect_summary *summary = reach->summary;
+    const enum dgraft_status status = check_segments(reach, reach->log_end, why);
+
+    /* Damage in the log concerns the history once the node no longer needs it repaired. */
+    const bool counts_log = summary->mended > 0 && summary->damages == 0 && is_history_wanted(&reach->disk);
+    report->unbroken = finish_survey(reach);
+    report->earlier = dgraft_survey_earlier(&reach->survey);
+    report->damaged_segment = dgraft_survey_damaged(&reach->survey, counts_log ? reach->log_end : reach->log_begin);
+    report->is_in_log = report->damaged_segment >= reach->log_begin;
+    report->is_missing = report->damaged_segment != 0 && dgraft_history_lacks(&reach->disk, report->damaged_segment);
+    return status;
+}
+
 enum dgraft_status dgraft_history_check(struct dgraft_fs *fs, const char *directory,
                                         const struct dgraft_inspect_summary *summary,
                                         struct dgraft_history_report *report, struct dgraft_why *why)
 {
     struct reach reach = {.summary = summary};
-    enum dgraft_status status = DGRAFT_OK;
     *report = (struct dgraft_history_report){.damaged_segment = 0};
-    if (!list_segments(&reach, fs, directory)) {
-        return DGRAFT_OK;
+    return list_segments(&reach, fs, directory) ? finish_check(&reach, report, why) : DGRAFT_OK;
+}
+
+struct history_tap {
+    struct reach reach;
+    struct dgraft_inspect_summary assumed; /* what the inspection is expected to find */
+    bool is_valid;                         /* no read has failed, and the segments came in order */
+    uint64_t offset;                       /* of the next batch that the survey needs; 0: none in this segment */
+    struct dgraft_batch undated;           /* waits for its first record; count 0: none does */
+};
+
+struct history_tap *dgraft_history_tap_new(struct dgraft_fs *fs, const char *directory)
+{
+    struct history_tap *tap = calloc(1, sizeof *tap);
+    if (tap == NULL) {
+        return NULL;
     }
-    for (uint64_t at = reach.oldest; status == DGRAFT_OK && at < reach.log_end; at = next_segment(&reach, at)) {
-        status = check_segment(&reach, at, why);
+
+    struct reach *reach = &tap->reach;
+    reach->summary = &tap->assumed;
+    if (list_segments(reach, fs, directory) && dgraft_recover_identity(&reach->disk, &tap->assumed.identity) > 0) {
+        tap->assumed.running = dgraft_inspect_is_running(&reach->disk);
+        tap->is_valid = check_segments(reach, reach->log_begin, NULL) == DGRAFT_OK;
     }
-    /* Damage in the log concerns the history once the node no longer needs it repaired. */
-    const bool counts_log = summary->mended > 0 && summary->damages == 0 && is_history_wanted(&reach.disk);
-    report->unbroken = finish_survey(&reach);
-    report->earlier = dgraft_survey_earlier(&reach.survey);
-    report->damaged_segment = dgraft_survey_damaged(&reach.survey, counts_log ? reach.log_end : reach.log_begin);
-    report->is_in_log = report->damaged_segment >= reach.log_begin;
-    report->is_missing = report->damaged_segment != 0 && dgraft_history_lacks(&reach.disk, report->damaged_segment);
-    return status;
+    return tap;
+}
+
+void dgraft_history_tap_free(struct history_tap *tap)
+{
+    free(tap);
+}
+
+static void finish_segment(struct history_tap *tap)
+{
+    if (tap->offset != 0) {
+        dgraft_survey_read_rest(&tap->reach.survey, &tap->reach.disk, tap->assumed.identity.store, tap->offset);
+    }
+    tap->offset = 0;
+}
+
+/* The newest segment may be unused, and then has no header yet. */
+void dgraft_history_tap_segment(struct history_tap *tap, const struct dgraft_segment_header *header)
+{
+    struct reach *reach = &tap->reach;
+    if (header->refusal != DGRAFT_ACCEPT) {
+        return;
+    }
+
+    finish_segment(tap);
+    tap->is_valid = tap->is_valid && header->sequence > reach->checked &&
+                    check_segments(reach, header->sequence, NULL) == DGRAFT_OK &&
+                    check_segment(reach, header->sequence, SURVEY_NO_BATCH, NULL) == DGRAFT_OK;
+    if (tap->is_valid && reach->survey.newest == header->sequence) {
+        tap->offset = DGRAFT_BLOCK_BYTES;
+    }
+}
+
+static void take_batch(struct history_tap *tap, const struct dgraft_batch *batch)
+{
+    dgraft_survey_note_batch(&tap->reach.survey, batch, 0);
+    tap->offset += batch->length;
+}
+
+void dgraft_history_tap_batch(struct history_tap *tap, const struct dgraft_batch *batch)
+{
+    tap->undated.count = 0;
+    if (batch->refusal != DGRAFT_ACCEPT || batch->offset != tap->offset) {
+        return;
+    }
+    if (batch->count == 0) {
+        take_batch(tap, batch);
+    } else {
+        tap->undated = *batch;
+    }
+}
+
+void dgraft_history_tap_record(struct history_tap *tap, const struct dgraft_record *record)
+{
+    if (tap->undated.count != 0) {
+        dgraft_survey_date_batch(&tap->undated, record);
+        take_batch(tap, &tap->undated);
+        tap->undated.count = 0;
+    }
+}
+
+enum dgraft_status dgraft_history_tap_finish(struct history_tap *tap, const struct dgraft_inspect_summary *summary,
+                                             struct dgraft_history_report *report, struct dgraft_why *why)
+{
+    struct reach *reach = &tap->reach;
+    struct dgraft_fs *fs = reach->disk.fs;
+    const char *directory = reach->disk.directory;
+    const bool is_as_assumed = depth_for(summary) == depth_for(&tap->assumed) &&
+                               summary->running == tap->assumed.running &&
+                               summary->identity.store == tap->assumed.identity.store;
+
+    /* A running node has added and dropped segments meanwhile. */
+    if (tap->is_valid && is_as_assumed && list_segments(reach, fs, directory)) {
+        finish_segment(tap);
+        reach->summary = summary;
+        const enum dgraft_status status = finish_check(reach, report, why);
+
+        /* A segment that was dropped before its end was read looks like a gap. */
+        if (report->damaged_segment == 0) {
+            return status;
+        }
+    }
+    return dgraft_history_check(fs, directory, summary, report, why);
 }

@@ -19,16 +19,23 @@ static bool note_intact(void *survey, const struct dgraft_salvage *salvage)
     return true;
 }
 
-/* A restore goes by the entries' own times, and a member that catches up stores them much later. */
+void dgraft_survey_date_batch(struct dgraft_batch *batch, const struct dgraft_record *first)
+{
+    if (!batch->mends && batch->wall_clock_ns != 0) {
+        batch->wall_clock_ns = first->log_time_ns;
+    }
+}
+
 static void take_entry_time(struct dgraft_scan *scan, struct dgraft_batch *batch, uint64_t offset)
 {
     struct dgraft_record record;
     int error;
     const uint8_t *bytes =
-        dgraft_window_view(&scan->window, offset + DGRAFT_BATCH_HEADER_BYTES, DGRAFT_RECORD_HEADER_BYTES, &error);
-    if (batch->count > 0 && !batch->mends && batch->wall_clock_ns != 0 && bytes != NULL &&
-        dgraft_record_decode_header(bytes, DGRAFT_RECORD_HEADER_BYTES, &record) == DGRAFT_ACCEPT) {
-        batch->wall_clock_ns = record.log_time_ns;
+        dgraft_window_view(&scan->window, offset, DGRAFT_BATCH_HEADER_BYTES + DGRAFT_RECORD_HEADER_BYTES, &error);
+    if (batch->count > 0 && bytes != NULL &&
+        dgraft_record_decode_header(bytes + DGRAFT_BATCH_HEADER_BYTES, DGRAFT_RECORD_HEADER_BYTES, &record) ==
+            DGRAFT_ACCEPT) {
+        dgraft_survey_date_batch(batch, &record);
     }
 }
 
@@ -46,7 +53,7 @@ static bool read_batch(struct survey *survey, struct dgraft_scan *scan, uint64_t
         return false;
     }
     take_entry_time(scan, &batch, *offset);
-    *error = depth == SURVEY_CONTENTS ? dgraft_scan_batch_twice(scan, *offset, &scanned, &plan) : 0;
+    *error = depth >= SURVEY_CONTENTS ? dgraft_scan_batch_twice(scan, *offset, &scanned, &plan) : 0;
     if (*error == 0 && scanned.look == DGRAFT_LOOK_GOOD) {
         dgraft_survey_note_batch(survey, &batch, plan.last.term);
     } else {
@@ -58,10 +65,10 @@ static bool read_batch(struct survey *survey, struct dgraft_scan *scan, uint64_t
     return true;
 }
 
-static int read_batches(struct survey *survey, struct dgraft_scan *scan, enum survey_depth depth)
+static int read_batches(struct survey *survey, struct dgraft_scan *scan, uint64_t offset, enum survey_depth depth)
 {
     int error = 0;
-    for (uint64_t offset = DGRAFT_BLOCK_BYTES, later = 0; error == 0 && offset < scan->window.file_bytes;) {
+    for (uint64_t later = 0; error == 0 && offset < scan->window.file_bytes;) {
         if (depth == SURVEY_FIRST_HEADER && survey->is_open) {
             survey->number = 0;
             break;
@@ -100,26 +107,47 @@ static int read_segment(struct survey *survey, struct dgraft_scan *scan, enum su
         survey->damaged = scan->sequence; /* unless its first batch is read */
     }
     dgraft_survey_note_header(survey, &header);
-    return read_batches(survey, scan, depth);
+    return depth == SURVEY_NO_BATCH ? 0 : read_batches(survey, scan, DGRAFT_BLOCK_BYTES, depth);
+}
+
+/* Reads the survey's current segment, from the batch at `offset` on; 0: from its header on. */
+static int read_file(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t offset,
+                     enum survey_depth depth)
+{
+    struct dgraft_scan scan = {.store = disk_id, .sequence = survey->sequence};
+    const int file = dgraft_history_open(disk, survey->sequence);
+    if (file == -ENOENT) {
+        return file;
+    }
+
+    const int64_t size = file < 0 ? file : dgraft_disk_size(disk, file);
+    dgraft_window_init(&scan.window, disk, depth >= SURVEY_CONTENTS ? READ_AHEAD_BYTES : DGRAFT_BLOCK_BYTES);
+    dgraft_window_switch(&scan.window, file, size > 0 ? (uint64_t)size : 0);
+    if (depth == SURVEY_WHOLE_BATCHES) {
+        scan.whole_bytes = DGRAFT_WHOLE_BATCH_BYTES;
+        scan.window.slides = true;
+    }
+
+    const int error = offset == 0 ? read_segment(survey, &scan, depth) : read_batches(survey, &scan, offset, depth);
+    dgraft_window_free(&scan.window);
+    dgraft_disk_close(disk, file);
+    return size < 0 ? (int)size : error;
+}
+
+void dgraft_survey_read_rest(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t offset)
+{
+    (void)read_file(survey, disk, disk_id, offset, SURVEY_HEADERS);
 }
 
 int dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
                        enum survey_depth depth)
 {
-    struct dgraft_scan scan = {.store = disk_id, .sequence = sequence};
     if (sequence != survey->sequence + 1 && !dgraft_history_lacks(disk, sequence - 1)) {
         survey->number = survey->header.first_batch = survey->broken.number = survey->intact_count =
             0; /* the segments between were skipped */
     }
     survey->sequence = sequence;
-    const int file = dgraft_history_open(disk, sequence);
-    const int64_t size = file < 0 ? file : dgraft_disk_size(disk, file);
-    dgraft_window_init(&scan.window, disk, depth == SURVEY_CONTENTS ? READ_AHEAD_BYTES : DGRAFT_BLOCK_BYTES);
-    dgraft_window_switch(&scan.window, file, size > 0 ? (uint64_t)size : 0);
-    const int error = file == -ENOENT ? 0 : read_segment(survey, &scan, depth);
-    dgraft_window_free(&scan.window);
-    dgraft_disk_close(disk, file);
-    return size < 0 ? (int)size : error;
+    return read_file(survey, disk, disk_id, 0, depth);
 }
 
 static void add_stop(struct survey_stops *stops, uint64_t sequence)

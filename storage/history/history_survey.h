@@ -10,7 +10,13 @@
 
 struct dgraft_disk;
 
-enum survey_depth { SURVEY_FIRST_HEADER, SURVEY_HEADERS, SURVEY_CONTENTS };
+enum survey_depth {
+    SURVEY_NO_BATCH,
+    SURVEY_FIRST_HEADER,
+    SURVEY_HEADERS,
+    SURVEY_CONTENTS,
+    SURVEY_WHOLE_BATCHES /* as SURVEY_CONTENTS, but takes the memory to read a large batch only once */
+};
 
 /* The segments that a quick survey reads besides the oldest, in ascending order. */
 struct survey_stops {
@@ -31,6 +37,13 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
  * read counts as damaged. Returns 0 or a negative errno. */
 int dgraft_survey_read(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t sequence,
                        enum survey_depth depth);
+
+/* Takes the remaining batches of the segment that was read last, from `offset` on, as with SURVEY_HEADERS. */
+void dgraft_survey_read_rest(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t offset);
+
+/* Gives a batch the time of its first record. A restore goes by the entries' own times, and a member that catches up
+ * stores them much later. */
+void dgraft_survey_date_batch(struct dgraft_batch *batch, const struct dgraft_record *first);
 
 /* Reads the next segment of a quick survey, which begins with `oldest`. Returns false after the last one. */
 bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t oldest,

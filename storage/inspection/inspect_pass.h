@@ -35,8 +35,9 @@ struct dgraft_inspect_pass {
     struct dgraft_scan scan;
     struct dgraft_plan plan;
     bool single;
-    uint64_t required; /* batches up to this number are known to have been synced */
-    uint64_t number;   /* number of the newest batch in force */
+    dgraft_index unchecked_to; /* as for dgraft_recover_snapshot */
+    uint64_t required;         /* batches up to this number are known to have been synced */
+    uint64_t number;           /* number of the newest batch in force */
     uint32_t chain;
     bool broken;   /* something earlier is damaged, so that the next batch cannot be compared with its predecessor */
     bool outdated; /* a segment was gone, and no later batch was read: the log continues in segments that were not
@@ -55,6 +56,9 @@ struct dgraft_inspect_pass {
 #define DGRAFT_REMEDY_REPAIRED "nothing: the next start repairs it"
 #define DGRAFT_REMEDY_KEPT     "check the disk and start the node: it writes again what can still be read"
 #define DGRAFT_REMEDY_WATCH    "nothing for the log; check the disk when there are more of these"
+
+/* Returns whether a node holds the lock of a directory. */
+bool dgraft_inspect_is_running(struct dgraft_disk *disk);
 
 /* Returns the remedy if a start would find that the node has forgotten its promises. */
 const char *dgraft_inspect_forget_remedy(const struct dgraft_inspect_pass *pass);

@@ -368,12 +368,11 @@ static int find_later(struct dgraft_inspect_pass *pass, uint64_t offset, uint64_
     return error;
 }
 
-/* Reports a place that is not a good batch. *resume becomes the offset at which to continue; 0: nowhere. */
-static int tell_bad(struct dgraft_inspect_pass *pass, const char *path, uint64_t offset, uint64_t number, bool fenced,
+/* Reports a place in the log that is not a good batch. *resume becomes the offset at which to continue; 0: nowhere. */
+static int tell_bad(struct dgraft_inspect_pass *pass, const char *path, uint64_t offset, uint64_t number,
                     const struct dgraft_scanned *scanned, uint64_t *resume)
 {
-    struct dgraft_batch_facts facts = {
-        .look = scanned->look, .fenced = fenced, .required = number <= pass->required && !pass->newer};
+    struct dgraft_batch_facts facts = {.look = scanned->look, .required = number <= pass->required && !pass->newer};
     struct dgraft_batch batch = scanned->batch;
     struct dgraft_hole held;
     char what[DGRAFT_WHY_BYTES];
@@ -381,7 +380,10 @@ static int tell_bad(struct dgraft_inspect_pass *pass, const char *path, uint64_t
     *resume = 0;
     batch.offset = offset;
     bool there = false;
-    int error = dgraft_scan_torn(&pass->scan, scanned, &end);
+    int error = 0;
+    if (facts.look == DGRAFT_LOOK_BROKEN) {
+        error = dgraft_scan_torn(&pass->scan, scanned, &end);
+    }
     if (error == 0 && (facts.look != DGRAFT_LOOK_NOTHING || scanned->behind)) {
         error = find_later(pass, offset, number, resume, &there);
         facts.later = *resume != 0;
@@ -465,8 +467,11 @@ static int show_batches(struct dgraft_inspect_pass *pass, const char *path,
             number++;
             continue;
         }
+        if (fenced) {
+            return 0;
+        }
         uint64_t resume;
-        error = tell_bad(pass, path, offset, number, fenced, &scanned, &resume);
+        error = tell_bad(pass, path, offset, number, &scanned, &resume);
         if (error != 0 || resume == 0) {
             return error;
         }

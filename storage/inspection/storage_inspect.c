@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { WINDOW_BYTES = 262144, WHOLE_BATCH_BYTES = 20 << 20 };
+enum { WINDOW_BYTES = 262144 };
 
 static void show_slots(struct dgraft_inspect_pass *pass, const char *path,
                        const struct dgraft_state_slot slots[DGRAFT_STATE_SLOTS])
@@ -145,15 +145,20 @@ static int note_name(void *context, const char *name)
     return 0;
 }
 
-static bool is_locked(struct dgraft_inspect_pass *pass, const char *name)
+static bool is_locked(struct dgraft_disk *disk, const char *name)
 {
-    const int file = dgraft_disk_open(&pass->disk, name, DGRAFT_FS_READ);
+    const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
     if (file < 0) {
         return false;
     }
-    const bool held = dgraft_disk_locked(&pass->disk, file) > 0;
-    dgraft_disk_close(&pass->disk, file);
+    const bool held = dgraft_disk_locked(disk, file) > 0;
+    dgraft_disk_close(disk, file);
     return held;
+}
+
+bool dgraft_inspect_is_running(struct dgraft_disk *disk)
+{
+    return is_locked(disk, DGRAFT_LOCK_FILE) || is_locked(disk, DGRAFT_STATE_FILE);
 }
 
 /* Reads all headers, and decides which segments' statements about earlier ones are in force. */
@@ -176,7 +181,6 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
             older = segments[i].header.first_batch;
         }
     }
-    pass->scan.window.read_ahead = WINDOW_BYTES;
     uint64_t limit = UINT64_MAX;
     bool top = false;
     for (size_t i = count; i-- > 0 && status == DGRAFT_OK;) {
@@ -197,6 +201,7 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
             limit = segment->header.follows;
         }
     }
+    pass->scan.window.read_ahead = WINDOW_BYTES;
     return status;
 }
 
@@ -221,7 +226,7 @@ static void use_snapshot(struct dgraft_inspect_pass *pass, const struct dgraft_s
 static enum dgraft_status find_snapshot(struct dgraft_inspect_pass *pass, const struct dgraft_identity *identity,
                                         struct dgraft_snapshot_header *header, struct dgraft_why *why)
 {
-    enum dgraft_status status = dgraft_recover_snapshot(&pass->disk, identity, 0, header, NULL, why);
+    enum dgraft_status status = dgraft_recover_snapshot(&pass->disk, identity, pass->unchecked_to, header, NULL, why);
     for (int again = 0; again < 8 && status == DGRAFT_STATUS_NOT_FOUND && pass->summary->running; again++) {
         status = dgraft_recover_snapshot(&pass->disk, identity, 0, header, NULL, why);
     }
@@ -491,7 +496,7 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
                 : "%.250s is not a node's directory: it has neither `state` nor segments of a log; check the path",
             path);
     }
-    pass->summary->running = is_locked(pass, DGRAFT_LOCK_FILE) || is_locked(pass, DGRAFT_STATE_FILE);
+    pass->summary->running = dgraft_inspect_is_running(&pass->disk);
     /* This comes before the snapshot is read. If a running node removes segments in between, it is known that they
      * existed. */
     const int listed = dgraft_recover_list(&pass->disk, &sequences, &count);
@@ -700,7 +705,8 @@ static enum dgraft_status run_pass(struct dgraft_inspect_pass *pass, struct dgra
     dgraft_window_init(&pass->scan.window, &pass->disk, WINDOW_BYTES);
     pass->scan.records =
         visitor->record != NULL && !visitor->trust_batches ? DGRAFT_RECORDS_SUMMED : DGRAFT_RECORDS_COVERED;
-    pass->scan.whole_bytes = WHOLE_BATCH_BYTES;
+    pass->scan.whole_bytes = DGRAFT_WHOLE_BATCH_BYTES;
+    pass->scan.window.slides = true;
     if (!dgraft_log_index_init(&pass->log, 256)) {
         return dgraft_why_errno(pass->why, &pass->disk, "read", "", -ENOMEM);
     }
@@ -734,6 +740,19 @@ enum dgraft_status dgraft_inspect_mapped(struct dgraft_fs *fs, const char *path,
 {
     struct dgraft_inspect_pass pass = {.visitor = visitor, .summary = summary, .why = why, .map = map};
     memset(summary, 0, sizeof *summary);
+    return run_pass(&pass, fs, path);
+}
+
+enum dgraft_status dgraft_inspect_again(struct dgraft_fs *fs, const char *path,
+                                        const struct dgraft_inspect_visitor *visitor,
+                                        const struct dgraft_inspect_summary *earlier, struct dgraft_why *why)
+{
+    struct dgraft_inspect_summary summary = {.segments = 0};
+    struct dgraft_inspect_pass pass = {.visitor = visitor, .summary = &summary, .why = why};
+    if (earlier->damages == 0 && earlier->mended == 0) {
+        pass.unchecked_to = earlier->snapshot.index;
+        pass.scan.trusts_ends = earlier->torn_bytes == 0 && !earlier->refused;
+    }
     return run_pass(&pass, fs, path);
 }
 

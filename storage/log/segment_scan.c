@@ -44,6 +44,12 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
     if (wanted > window->file_bytes - offset) {
         wanted = window->file_bytes - offset;
     }
+    size_t kept = 0;
+    size_t kept_at = 0; /* in `memory` */
+    if (window->slides && offset - window->begin < window->size) {
+        kept = window->size - (size_t)(offset - window->begin);
+        kept_at = (size_t)(window->bytes - window->memory) + window->size - kept;
+    }
     if (wanted > window->capacity) {
         uint8_t *larger = realloc(window->memory, (size_t)wanted + LINE_BYTES);
         if (larger == NULL) {
@@ -59,13 +65,15 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
     /* The kernel copies faster if the bytes keep their places within the lines of the processor's cache. */
     window->bytes = window->memory + (offset - (uintptr_t)window->memory) % LINE_BYTES;
     window->size = 0;
-    const int64_t got = dgraft_disk_read(window->disk, window->file, window->bytes, (size_t)wanted, offset);
+    memmove(window->bytes, window->memory + kept_at, kept);
+    const int64_t got =
+        dgraft_disk_read(window->disk, window->file, window->bytes + kept, (size_t)wanted - kept, offset + kept);
     if (got < 0) {
         *error = (int)got;
         return NULL;
     }
     window->begin = offset;
-    window->size = (size_t)got;
+    window->size = kept + (size_t)got;
     return window->size >= size ? window->bytes : NULL;
 }
 
@@ -100,7 +108,7 @@ static int find_nonzero(struct dgraft_scan *scan, uint64_t offset, bool *found)
 {
     int error = 0;
     *found = false;
-    while (offset < scan->window.file_bytes && !*found) {
+    while (offset < scan->window.file_bytes && !*found && !scan->trusts_ends) {
         const uint64_t left = scan->window.file_bytes - offset;
         const size_t size = left < STEP_BYTES ? (size_t)left : STEP_BYTES;
         const uint8_t *bytes = dgraft_window_view(&scan->window, offset, size, &error);

@@ -13,6 +13,7 @@ struct dgraft_window {
     int file;
     uint64_t file_bytes;
     size_t read_ahead; /* read at least this many bytes at once */
+    bool slides;       /* a read keeps the bytes that it needs of the old part, instead of reading them again */
     uint8_t *memory;
     uint8_t *bytes; /* the file's bytes; they start within the first 64 of `memory` */
     size_t capacity;
@@ -48,12 +49,15 @@ enum dgraft_scan_records {
     DGRAFT_RECORDS_SUMMED = 1   /* check their payloads, too */
 };
 
+#define DGRAFT_WHOLE_BATCH_BYTES (20u << 20) /* `whole_bytes` for tools */
+
 struct dgraft_scan {
     struct dgraft_window window;
     uint64_t store; /* of the directory; part of a batch's checksum */
     uint64_t sequence;
     enum dgraft_scan_records records;
     size_t whole_bytes; /* batches up to this size are read in one piece, even if the window must grow for them */
+    bool trusts_ends;   /* an earlier scan found no damage, so the bytes after an empty header are not read */
 };
 
 /* Opens a segment's file (`sequence` is from its name), and switches the window to it. dgraft_scan_close closes it.

@@ -23,6 +23,7 @@ target_include_directories(raftctl_input PRIVATE "${PROJECT_SOURCE_DIR}/storage/
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
     SOURCES client_options.c field_names.c finding_report.c json_output.c local_instance.c point_options.c
             point_report.c)
+dgraft_uses_private(raftctl_common PRIVATE restore) # verdict_visit.h
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
@@ -51,8 +52,11 @@ raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_format
     SOURCES command_inspect.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c inspect_payload.c
-            inspect_history.c inspect_object.c inspect_row.c inspect_sessions.c inspect_text.c inspect_verdict.c)
+            inspect_history.c inspect_object.c inspect_row.c inspect_run.c inspect_sessions.c inspect_text.c
+            inspect_verdict.c)
 dgraft_uses_private(raftctl_inspect PUBLIC directory state) # the table of sessions, marker files
+dgraft_uses_private(raftctl_inspect PRIVATE restore) # verdict_visit.h
+target_include_directories(raftctl_inspect PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(log LINKS raftctl_inspect PkgConfig::DGRAFT_XXHASH
     SOURCES command_log.c log_conditions.c log_decoder.c log_filter.c log_grep.c log_pending.c log_print.c log_raw.c
             log_reader.c log_show.c log_stats.c log_summary.c)

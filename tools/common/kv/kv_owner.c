@@ -20,8 +20,10 @@
 struct evidence {
     struct dgraft_fs *fs;
     const char *directory;
-    uint64_t newest; /* sequence of the newest segment that was listed; 0: none */
-    uint64_t below;  /* only segments before this one are listed */
+    uint64_t newest;              /* sequence of the newest segment that was listed; 0: none */
+    uint64_t below;               /* only segments before this one are listed */
+    const struct kv_seen *seen;   /* NULL: the log must be read */
+    dgraft_index intact_snapshot; /* 0: none is known to be intact */
     uint64_t own_commands;
     dgraft_index foreign_command; /* 0: none */
     bool foreign_snapshot;
@@ -55,6 +57,19 @@ static void see_record(void *context, const char *path, uint64_t offset, const s
     }
 }
 
+void kv_seen_add(struct kv_seen *seen, uint64_t sequence, const struct dgraft_record *record)
+{
+    struct kv_command command;
+    if (record->entry.kind != DGRAFT_ENTRY_COMMAND) {
+        return;
+    }
+    seen->sequence = sequence;
+    if (kv_entry_parse(record->tag, record->payload, record->entry.payload_bytes, &command) != NULL) {
+        seen->foreign_sequence = sequence;
+        seen->foreign_command = record->entry.index;
+    }
+}
+
 /* Reads a segment or a snapshot. A snapshot that does not begin like a store is foreign only if it is intact. */
 static void see_file(struct evidence *evidence, const char *path)
 {
@@ -62,10 +77,16 @@ static void see_file(struct evidence *evidence, const char *path)
     struct dgraft_inspect_summary summary;
     struct dgraft_why why;
     uint8_t magic[8];
-    const bool store =
-        kv_state_head_read(evidence->fs, path, magic, sizeof magic) && dgraft_get_u64(magic) == KV_SNAPSHOT_MAGIC;
-    if (!store && dgraft_inspect(evidence->fs, path, &visitor, &summary, &why) == DGRAFT_OK &&
-        summary.snapshot.index != 0) {
+    const bool has_head = kv_state_head_read(evidence->fs, path, magic, sizeof magic);
+    if (has_head && dgraft_get_u64(magic) == KV_SNAPSHOT_MAGIC) {
+        return;
+    }
+
+    const char *slash = strrchr(path, '/');
+    const bool is_intact = has_head && slash != NULL && evidence->intact_snapshot != 0 &&
+                           dgraft_snapshot_named(slash + 1).index == evidence->intact_snapshot;
+    if (is_intact ||
+        (dgraft_inspect(evidence->fs, path, &visitor, &summary, &why) == DGRAFT_OK && summary.snapshot.index != 0)) {
         evidence->foreign_snapshot = true;
     }
 }
@@ -109,11 +130,10 @@ static void see_log(struct evidence *evidence, uint64_t enough)
     }
 }
 
-enum reading { READING_LOG = 1, READING_NO_LOG = 2 };
-
-static bool judge(struct dgraft_fs *fs, const char *path, enum reading reading, struct dgraft_why *why)
+static bool judge(struct evidence evidence, struct dgraft_why *why)
 {
-    struct evidence evidence = {.fs = fs, .directory = path};
+    struct dgraft_fs *fs = evidence.fs;
+    const char *path = evidence.directory;
     struct dgraft_program marker;
     struct dgraft_why unread;
     char reason[128] = "";
@@ -126,8 +146,10 @@ static bool judge(struct dgraft_fs *fs, const char *path, enum reading reading, 
         (void)snprintf(reason, sizeof reason, "it is marked as that of \"%s\"", marker.name);
     } else if (fs->ops->list(fs, path, see_snapshot_name, &evidence) == -ENOTDIR) {
         see_file(&evidence, path);
-    } else if (reading == READING_LOG) {
+    } else if (evidence.seen == NULL) {
         see_log(&evidence, marker.marked ? 1 : UINT64_MAX);
+    } else if (!marker.marked || evidence.seen->foreign_sequence == evidence.seen->sequence) {
+        evidence.foreign_command = evidence.seen->foreign_command;
     }
     if (evidence.foreign_snapshot) {
         (void)snprintf(reason, sizeof reason, "the state in its snapshot is not a store of keys");
@@ -145,10 +167,15 @@ static bool judge(struct dgraft_fs *fs, const char *path, enum reading reading, 
 
 bool kv_foreign(struct dgraft_fs *fs, const char *path, struct dgraft_why *why)
 {
-    return judge(fs, path, READING_LOG, why);
+    return judge((struct evidence){.fs = fs, .directory = path}, why);
 }
 
 bool kv_foreign_apart_from_log(struct dgraft_fs *fs, const char *path)
 {
-    return judge(fs, path, READING_NO_LOG, NULL);
+    return kv_foreign_as_seen(fs, path, &(struct kv_seen){.sequence = 0}, 0);
+}
+
+bool kv_foreign_as_seen(struct dgraft_fs *fs, const char *path, const struct kv_seen *seen, dgraft_index snapshot)
+{
+    return judge((struct evidence){.fs = fs, .directory = path, .seen = seen, .intact_snapshot = snapshot}, NULL);
 }

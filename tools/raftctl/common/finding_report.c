@@ -9,6 +9,7 @@
 #include <kv_snapshot.h>
 #include <remedies.h>
 #include <string.h>
+#include <verdict_visit.h>
 
 #define REPLICA_CLUSTER "replica" /* the name of every cluster that replica.h has made */
 
@@ -18,16 +19,12 @@ static void note_name(void *is_replica, const char *path, const struct dgraft_st
     *(bool *)is_replica |= slot->refusal == DGRAFT_ACCEPT && strcmp(slot->identity.cluster_name, REPLICA_CLUSTER) == 0;
 }
 
-bool finding_note_owner(const char *path)
+void finding_note_foreign(const char *path)
 {
     char state[PATH_MAX];
     uint8_t magic[sizeof CLI_CARD_STATE_MAGIC - 1];
     bool is_replica = false;
     struct dgraft_inspect_summary summary;
-    if (!kv_foreign(input_fs(), path, NULL)) {
-        dgraft_advise_commands();
-        return false;
-    }
     dgraft_advise_functions();
     (void)snprintf(state, sizeof state, "%s/state", path);
     if (kv_state_head_read(input_fs(), path, magic, sizeof magic) &&
@@ -39,20 +36,35 @@ bool finding_note_owner(const char *path)
                is_replica) {
         dgraft_remedy_use_replica();
     }
+}
+
+bool finding_note_owner(const char *path)
+{
+    if (!kv_foreign(input_fs(), path, NULL)) {
+        dgraft_advise_commands();
+        return false;
+    }
+    finding_note_foreign(path);
     return true;
 }
 
-/* The store does not load another program's snapshot, which is no finding. */
 enum dgraft_status finding_judge(struct dgraft_fs *fs, const char *path, struct dgraft_verdict *verdict,
                                  struct dgraft_why *why)
 {
+    return finding_judge_visit(fs, path, &(struct verdict_visitor){.begin = NULL}, verdict, why);
+}
+
+/* The store does not load another program's snapshot, which is no finding. */
+enum dgraft_status finding_judge_visit(struct dgraft_fs *fs, const char *path, const struct verdict_visitor *visitor,
+                                       struct dgraft_verdict *verdict, struct dgraft_why *why)
+{
     struct kv *store = kv_new();
     if (store == NULL) {
-        return dgraft_judge(fs, path, NULL, verdict, why);
+        return dgraft_judge_visit(fs, path, NULL, visitor, verdict, why);
     }
     store->only_digests = true;
     const struct dgraft_state_machine machine = kv_machine(store);
-    const enum dgraft_status status = dgraft_judge(fs, path, &machine, verdict, why);
+    const enum dgraft_status status = dgraft_judge_visit(fs, path, &machine, visitor, verdict, why);
     kv_free(store);
     return status;
 }

@@ -10,9 +10,17 @@ enum finding_form { FINDINGS_AS_TEXT, FINDINGS_AS_JSON };
 /* Lets this process's advice suit the program whose files these are. Returns whether that is another one than raftd. */
 bool finding_note_owner(const char *path);
 
+/* The same for files that are known to be another program's. */
+void finding_note_foreign(const char *path);
+
 /* As dgraft_judge. A snapshot of raftd is loaded, too, in little memory. */
 enum dgraft_status finding_judge(struct dgraft_fs *fs, const char *path, struct dgraft_verdict *verdict,
                                  struct dgraft_why *why);
+
+/* The same, with a visitor as for dgraft_judge_visit. */
+struct verdict_visitor;
+enum dgraft_status finding_judge_visit(struct dgraft_fs *fs, const char *path, const struct verdict_visitor *visitor,
+                                       struct dgraft_verdict *verdict, struct dgraft_why *why);
 
 /* Returns an object with the fields kind, text and remedy. */
 json_t *finding_json(const struct dgraft_finding *finding);

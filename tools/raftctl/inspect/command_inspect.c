@@ -179,7 +179,6 @@ static bool inspect_path(struct arguments *arguments, const char *path)
         if (i > 0 && !arguments->json && !arguments->view.quiet) {
             (void)putchar('\n');
         }
-        arguments->view.foreign = finding_note_owner(input.paths[i]);
         const bool one = (arguments->json ? inspect_show_json : inspect_show_text)(stdout, input_fs(), input.paths[i],
                                                                                    &arguments->view);
         healthy = healthy && one;
@@ -205,7 +204,8 @@ const struct argp command_inspect_argp = {
 
 int command_inspect(int argc, char **argv)
 {
-    struct arguments arguments = {.view = {.rows = INSPECT_ROWS_SOME, .from = 1, .to = UINT64_MAX}};
+    struct arguments arguments = {
+        .view = {.rows = INSPECT_ROWS_SOME, .from = 1, .to = UINT64_MAX, .finds_owner = true}};
     bool healthy = true;
     cli_parse(&command_inspect_argp, argc, argv, &arguments);
     arguments.view.shorten = arguments.view.rows == INSPECT_ROWS_SOME && isatty(STDOUT_FILENO) == 1;

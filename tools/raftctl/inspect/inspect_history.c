@@ -115,44 +115,6 @@ void inspect_history_close_gap(struct inspect_history *history, const struct dgr
     }
 }
 
-static void on_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
-{
-    (void)path;
-    inspect_history_snapshot(context, header);
-}
-
-static void on_segment(void *context, const char *path, const struct dgraft_segment_header *header)
-{
-    (void)path;
-    inspect_history_segment(context, header);
-}
-
-static void on_batch(void *context, const char *path, const struct dgraft_batch *batch)
-{
-    (void)path;
-    inspect_history_batch(context, batch);
-}
-
-static void on_record(void *context, const char *path, uint64_t offset, const struct dgraft_record *record,
-                      enum dgraft_refusal refusal)
-{
-    (void)path, (void)offset, (void)refusal;
-    inspect_history_record(context, record);
-}
-
-void inspect_history_read(struct inspect_history *history, struct dgraft_fs *fs, const char *path)
-{
-    const struct dgraft_inspect_visitor visitor = {.context = history,
-                                                   .snapshot = on_snapshot,
-                                                   .segment = on_segment,
-                                                   .batch = on_batch,
-                                                   .record = on_record,
-                                                   .trust_batches = true};
-    struct dgraft_inspect_summary summary;
-    const enum dgraft_status status = dgraft_inspect(fs, path, &visitor, &summary, NULL);
-    (void)status; /* the second pass meets the same error, and reports it */
-}
-
 void inspect_judge_free(struct inspect_judge *judge)
 {
     inspect_sessions_free(judge->sessions);

@@ -53,7 +53,7 @@ struct inspect_history {
 
 void inspect_history_free(struct inspect_history *history);
 
-/* The first pass, for a caller with a visitor of its own. */
+/* The first pass. What cannot be read is not known to be committed. */
 void inspect_history_snapshot(struct inspect_history *history, const struct dgraft_snapshot_header *header);
 void inspect_history_segment(struct inspect_history *history, const struct dgraft_segment_header *header);
 void inspect_history_batch(struct inspect_history *history, const struct dgraft_batch *batch);
@@ -73,9 +73,6 @@ static inline void inspect_history_record(struct inspect_history *history, const
         history->commit = record->entry.index;
     }
 }
-
-/* The whole first pass. What cannot be read is not known to be committed. */
-void inspect_history_read(struct inspect_history *history, struct dgraft_fs *fs, const char *path);
 
 struct inspect_sessions;
 

@@ -6,6 +6,7 @@
 #include "json_output.h"
 #include "time_units.h"
 #include <finding_report.h>
+#include <inspect_bulk.h>
 
 #include <stdlib.h>
 
@@ -154,11 +155,18 @@ void inspect_json_record(FILE *stream, const struct inspect_options *options, co
     inspect_object_print(stream, object);
 }
 
+/* Returns whether a running node has written the current batch after the first pass, so that the summary lacks it. */
+static bool is_late(const struct json_view *view)
+{
+    return view->result.verdict.summary.running && view->judge.intact &&
+           inspect_place_before(view->result.history.end, view->judge.reading);
+}
+
 static void on_batch(void *context, const char *path, const struct dgraft_batch *batch)
 {
     struct json_view *view = context;
     inspect_judge_batch(&view->judge, batch);
-    if (inspect_wants_batch(view->options, batch)) {
+    if (!is_late(view) && inspect_wants_batch(view->options, batch)) {
         inspect_json_batch(view->stream, path, batch);
     }
 }
@@ -168,7 +176,7 @@ static void on_record(void *context, const char *path, uint64_t offset, const st
 {
     struct json_view *view = context;
     const enum inspect_status status = inspect_judge_record(&view->judge, record, refusal);
-    if (inspect_wants_record(view->options, record)) {
+    if (!is_late(view) && inspect_wants_record(view->options, record)) {
         inspect_json_record(view->stream, view->options, path, offset, record, refusal, status);
     }
 }
@@ -288,7 +296,8 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
 
 bool inspect_show_json(FILE *stream, struct dgraft_fs *fs, const char *path, const struct inspect_options *options)
 {
-    struct json_view view = {.stream = stream, .options = options, .fs = fs};
+    struct inspect_options own = *options;
+    struct json_view view = {.stream = stream, .options = &own, .fs = fs};
     bool rows = options->rows != INSPECT_ROWS_NONE && !options->quiet;
     struct dgraft_inspect_visitor visitor = {.context = &view,
                                              .state_slot = on_slot,
@@ -297,14 +306,21 @@ bool inspect_show_json(FILE *stream, struct dgraft_fs *fs, const char *path, con
                                              .batch = rows ? on_batch : NULL,
                                              .record = rows ? on_record : NULL,
                                              .finding = on_finding};
-    struct inspect_history history = {.commit = 0};
-    if (rows) {
-        inspect_history_read(&history, fs, path);
+    struct inspect_result *result = &view.result;
+    inspect_run(fs, path, NULL, &own, result);
+
+    view.judge.history = &result->history;
+    if (!options->quiet) {
+        struct dgraft_why why = {.text = ""};
+        const enum dgraft_status status = dgraft_inspect_again(fs, path, &visitor, &result->verdict.summary, &why);
+        if (status != DGRAFT_OK) {
+            result->status = status;
+            result->why = why;
+        }
     }
-    view.judge.history = &history;
-    inspect_run(fs, path, options->quiet ? NULL : &visitor, &view.result);
+
     inspect_judge_free(&view.judge);
-    inspect_history_free(&history);
+    inspect_history_free(&result->history);
     inspect_json_summary(stream, path, &view.result);
     return inspect_healthy(&view.result);
 }

@@ -58,17 +58,35 @@ void inspect_row_snapshot(const struct dgraft_snapshot_header *header, char *row
                    header->snapshot.digest);
 }
 
-void inspect_row_batch(const char *path, const struct dgraft_batch *batch, char *row)
+struct batch_row inspect_row_of_batch(const char *path, const struct dgraft_batch *batch)
+{
+    return (struct batch_row){.segment = strtoull(segment_number(path), NULL, 10),
+                              .offset = batch->offset,
+                              .number = batch->number,
+                              .keep = batch->first - 1,
+                              .commit = batch->commit,
+                              .wall_clock_ns = batch->wall_clock_ns,
+                              .count = batch->count,
+                              .refusal = (uint8_t)batch->refusal,
+                              .mends = batch->mends};
+}
+
+void inspect_row_print_batch(FILE *stream, const struct batch_row *row)
 {
     char written[CLI_RFC3339_BYTES];
-    if (batch->refusal != DGRAFT_ACCEPT) {
-        (void)snprintf(row, ROW_BYTES, "  %7s %7" PRIu64 " %9s  %-8s", segment_number(path), batch->offset, "-",
-                       verdict(batch->refusal));
+    char segment[24] = "?";
+    if (row->segment != 0) {
+        (void)snprintf(segment, sizeof segment, "%" PRIu64, row->segment);
+    }
+
+    if (row->refusal != DGRAFT_ACCEPT) {
+        (void)fprintf(stream, "  %7s %7" PRIu64 " %9s  %-8s\n", segment, row->offset, "-",
+                      verdict((enum dgraft_refusal)row->refusal));
         return;
     }
-    (void)snprintf(row, ROW_BYTES, "  %7s %7" PRIu64 " %9" PRIu64 "  %-8s %9" PRIu64 " %5u %9" PRIu64 "  %s",
-                   segment_number(path), batch->offset, batch->number, batch->mends ? "mends" : "ok", batch->first - 1,
-                   batch->count, batch->commit, cli_rfc3339(batch->wall_clock_ns, written));
+    (void)fprintf(stream, "  %7s %7" PRIu64 " %9" PRIu64 "  %-8s %9" PRIu64 " %5u %9" PRIu64 "  %s\n", segment,
+                  row->offset, row->number, row->mends ? "mends" : "ok", row->keep, row->count, row->commit,
+                  cli_rfc3339(row->wall_clock_ns, written));
 }
 
 char *inspect_hint_whole(const struct inspect_options *options, const struct dgraft_record *record,
@@ -86,9 +104,8 @@ void inspect_text_batch_heading(FILE *stream)
 
 void inspect_text_batch(FILE *stream, const char *path, const struct dgraft_batch *batch)
 {
-    char row[ROW_BYTES];
-    inspect_row_batch(path, batch, row);
-    (void)fprintf(stream, "%s\n", row);
+    const struct batch_row row = inspect_row_of_batch(path, batch);
+    inspect_row_print_batch(stream, &row);
 }
 
 void inspect_text_record(FILE *stream, const struct inspect_options *options, const struct dgraft_record *record,

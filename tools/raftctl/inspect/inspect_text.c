@@ -1,27 +1,29 @@
-/* Prints the tables of `raftctl inspect` for people. A long table is shortened to its first and last rows. Which rows
- * are the last is known only after counting them, so they are formatted in a second pass, because formatting a row
- * takes longer than reading it. A complete table is printed in a pass of its own. So the memory is bounded. */
+/* Prints the tables of `raftctl inspect` for people. A long table is shortened to its first and last rows. The first
+ * pass collects all tables but that of the records, which the second pass prints. To keep the memory bounded, a complete
+ * table of more than BATCH_ROWS_MAX batches is printed in a pass of its own. */
 #include "inspect_hint.h"
 #include "inspect_row.h"
 #include "inspect_view.h"
 
 #include <cli_escape.h>
 #include <cli_wrap.h>
+#include <inspect_bulk.h>
 #include <inttypes.h>
 #include <status_view.h>
 #include <stdlib.h>
 #include <string.h>
+#include <verdict_visit.h>
 
-#define HEAD_ROWS    12u
-#define TAIL_ROWS    12u
-#define FINDINGS_MAX 200u
+#define HEAD_ROWS      12u
+#define TAIL_ROWS      12u
+#define FINDINGS_MAX   200u
+#define BATCH_ROWS_MAX ((uint64_t)(HEAD_ROWS + TAIL_ROWS) << 15) /* 44 MB */
 
 /* The first and the last rows of a table. */
 struct rows {
     const char *title;
     const char *heading;
     uint64_t count;
-    uint64_t tail_begin; /* rows from here on are kept; none until it is known */
     char head[HEAD_ROWS][ROW_BYTES];
     char tail[TAIL_ROWS][ROW_BYTES]; /* a ring: row n after the head's is at n % TAIL_ROWS */
 };
@@ -35,7 +37,9 @@ struct view {
     struct rows slots;
     struct rows snapshots;
     struct rows segments;
-    struct rows batches;
+    struct batch_row *batch_rows; /* HEAD_ROWS, and then a ring */
+    uint64_t batch_capacity;
+    uint64_t batches; /* that the options select */
     uint64_t records; /* that the options select */
     uint64_t records_passed;
     struct inspect_judge judge;
@@ -52,18 +56,29 @@ static char *row_next(struct rows *rows)
     return number < HEAD_ROWS ? rows->head[number] : rows->tail[(number - HEAD_ROWS) % TAIL_ROWS];
 }
 
-/* Returns the buffer for the next row; NULL: the row is omitted, and only counted. */
-static char *row_if_shown(struct rows *rows)
+static struct batch_row *batch_row_at(const struct view *view, uint64_t number)
 {
-    const uint64_t number = rows->count;
-    if (number >= HEAD_ROWS && number < rows->tail_begin) {
-        rows->count++;
-        return NULL;
+    if (number < HEAD_ROWS) {
+        return &view->batch_rows[number];
     }
-    return row_next(rows);
+    return &view->batch_rows[HEAD_ROWS + (number - HEAD_ROWS) % (view->batch_capacity - HEAD_ROWS)];
 }
 
-static void rows_print(FILE *stream, const struct rows *rows, const char *rest)
+/* Makes room for one more row of a complete table. If it cannot, the ring begins to overwrite rows. */
+static void grow_batch_rows(struct view *view)
+{
+    if (view->options->rows != INSPECT_ROWS_ALL || view->batches != view->batch_capacity ||
+        view->batches >= BATCH_ROWS_MAX) {
+        return;
+    }
+    struct batch_row *larger = realloc(view->batch_rows, 2 * (size_t)view->batch_capacity * sizeof *larger);
+    if (larger != NULL) {
+        view->batch_rows = larger;
+        view->batch_capacity *= 2;
+    }
+}
+
+static void rows_print(FILE *stream, const struct rows *rows)
 {
     uint64_t tail = rows->count > HEAD_ROWS ? rows->count - HEAD_ROWS : 0;
     if (rows->count == 0) {
@@ -74,7 +89,7 @@ static void rows_print(FILE *stream, const struct rows *rows, const char *rest)
         (void)fprintf(stream, "%s\n", rows->head[i]);
     }
     if (tail > TAIL_ROWS) {
-        (void)fprintf(stream, "  ... %" PRIu64 " more%s\n", tail - TAIL_ROWS, rest);
+        (void)fprintf(stream, "  ... %" PRIu64 " more\n", tail - TAIL_ROWS);
     }
     for (uint64_t i = tail > TAIL_ROWS ? tail - TAIL_ROWS : 0; i < tail; i++) {
         (void)fprintf(stream, "%s\n", rows->tail[i % TAIL_ROWS]);
@@ -108,10 +123,8 @@ static void on_batch(void *context, const char *path, const struct dgraft_batch 
 {
     struct view *view = context;
     if (inspect_wants_batch(view->options, batch)) {
-        char *row = row_if_shown(&view->batches);
-        if (row != NULL) {
-            inspect_row_batch(path, batch, row);
-        }
+        grow_batch_rows(view);
+        *batch_row_at(view, view->batches++) = inspect_row_of_batch(path, batch);
     }
 }
 
@@ -252,49 +265,47 @@ static void print_identity(const struct view *view, const char *path, const stru
 /* Prints a table in a pass of its own. */
 static void print_pass(struct view *view, const char *path, struct dgraft_inspect_visitor visitor)
 {
-    struct dgraft_inspect_summary summary;
     visitor.context = view;
-    if (dgraft_inspect(view->fs, path, &visitor, &summary, NULL) != DGRAFT_OK) {
+    if (dgraft_inspect_again(view->fs, path, &visitor, &view->result.verdict.summary, NULL) != DGRAFT_OK) {
         (void)fprintf(view->stream, "  ... stopped: the rest was readable a moment ago, and no longer is\n");
     }
 }
 
 static void print_batches(struct view *view, const char *path)
 {
-    struct rows *rows = &view->batches;
-    if (view->options->rows == INSPECT_ROWS_ALL) {
-        (void)fprintf(view->stream, "\n%s (%" PRIu64 ")\n%s\n", rows->title, rows->count, rows->heading);
+    const uint64_t omitted = view->batches > view->batch_capacity ? view->batches - view->batch_capacity : 0;
+    (void)fprintf(view->stream, "\nbatches (%" PRIu64 ")\n%s\n", view->batches, BATCHES_HEADING);
+    if (omitted != 0 && view->options->rows == INSPECT_ROWS_ALL) {
         print_pass(view, path, (struct dgraft_inspect_visitor){.batch = stream_batch});
         return;
     }
-    if (rows->count > HEAD_ROWS) { /* the files are read once more, for the last rows */
-        rows->tail_begin = rows->count > HEAD_ROWS + TAIL_ROWS ? rows->count - TAIL_ROWS : HEAD_ROWS;
-        rows->count = 0;
-        print_pass(view, path, (struct dgraft_inspect_visitor){.batch = on_batch});
+
+    for (uint64_t i = 0; i < view->batches; i++) {
+        if (i == HEAD_ROWS && omitted != 0) {
+            (void)fprintf(view->stream, "  ... %" PRIu64 " more (--records shows all)\n", omitted);
+            i += omitted;
+        }
+        inspect_row_print_batch(view->stream, batch_row_at(view, i));
     }
-    rows_print(view->stream, rows, " (--records shows all)");
 }
 
 static void print_records(struct view *view, const char *path)
 {
-    struct inspect_history history = {.commit = 0};
-    inspect_history_read(&history, view->fs, path);
-    view->judge.history = &history;
+    view->judge.history = &view->result.history;
     (void)fprintf(view->stream, "\nrecords (%" PRIu64 ")\n%s\n", view->records, RECORDS_HEADING);
     print_pass(
         view, path,
         (struct dgraft_inspect_visitor){
             .snapshot = judge_snapshot, .segment = judge_segment, .batch = judge_batch, .record = stream_record});
     inspect_judge_free(&view->judge);
-    inspect_history_free(&history);
 }
 
 static void print_tables(struct view *view, const char *path)
 {
-    rows_print(view->stream, &view->slots, "");
-    rows_print(view->stream, &view->snapshots, "");
-    rows_print(view->stream, &view->segments, "");
-    if (view->batches.count > 0) {
+    rows_print(view->stream, &view->slots);
+    rows_print(view->stream, &view->snapshots);
+    rows_print(view->stream, &view->segments);
+    if (view->batches > 0) {
         print_batches(view, path);
     }
     if (view->records > 0) {
@@ -321,23 +332,42 @@ static void print_interruption(FILE *stream, const struct inspect_result *result
     }
 }
 
+static void clear_tables(void *context)
+{
+    struct view *view = context;
+    view->slots = (struct rows){.title = "state slots", .heading = SLOTS_HEADING};
+    view->snapshots = (struct rows){.title = "snapshots", .heading = SNAPSHOTS_HEADING};
+    view->segments = (struct rows){.title = "segments", .heading = SEGMENTS_HEADING};
+    view->batches = view->records = view->findings_count = 0;
+
+    if (view->findings != NULL) {
+        (void)fclose(view->findings);
+    }
+    free(view->findings_text);
+    view->findings = NULL;
+    view->findings_text = NULL;
+}
+
 bool inspect_show_text(FILE *stream, struct dgraft_fs *fs, const char *path, const struct inspect_options *options)
 {
+    struct inspect_options own = *options;
+    const size_t batch_capacity = HEAD_ROWS + TAIL_ROWS;
+    struct batch_row *batch_rows = malloc(batch_capacity * sizeof *batch_rows);
     struct view *view = calloc(1, sizeof(*view));
     char line[INSPECT_VERDICT_BYTES];
     char escaped[1024];
-    if (view == NULL) {
+    if (view == NULL || batch_rows == NULL) {
+        free(view);
+        free(batch_rows);
         (void)fputs("raftctl inspect: out of memory\n", stderr);
         return false;
     }
     struct inspect_result *result = &view->result;
     view->stream = stream;
     view->fs = fs;
-    view->options = options;
-    view->slots = (struct rows){.title = "state slots", .heading = SLOTS_HEADING};
-    view->snapshots = (struct rows){.title = "snapshots", .heading = SNAPSHOTS_HEADING};
-    view->segments = (struct rows){.title = "segments", .heading = SEGMENTS_HEADING};
-    view->batches = (struct rows){.title = "batches", .heading = BATCHES_HEADING, .tail_begin = UINT64_MAX};
+    view->options = &own;
+    view->batch_rows = batch_rows;
+    view->batch_capacity = batch_capacity;
     const bool rows = options->rows != INSPECT_ROWS_NONE && !options->quiet;
     struct dgraft_inspect_visitor visitor = {.context = view,
                                              .state_slot = on_slot,
@@ -346,7 +376,8 @@ bool inspect_show_text(FILE *stream, struct dgraft_fs *fs, const char *path, con
                                              .batch = rows ? on_batch : NULL,
                                              .record = rows ? on_record : NULL,
                                              .finding = on_finding};
-    inspect_run(fs, path, options->quiet ? NULL : &visitor, result);
+    inspect_run(fs, path, &(struct verdict_visitor){visitor, clear_tables}, &own, result);
+
     if (!options->quiet && result->status == DGRAFT_OK) {
         print_identity(view, path, &result->verdict.summary);
         print_tables(view, path);
@@ -354,10 +385,10 @@ bool inspect_show_text(FILE *stream, struct dgraft_fs *fs, const char *path, con
     }
     (void)fprintf(stream, "%s: %s\n", cli_escape_text(path, escaped, sizeof(escaped)),
                   inspect_verdict(result, line, sizeof(line)));
-    if (view->findings != NULL) {
-        (void)fclose(view->findings);
-    }
-    free(view->findings_text);
+
+    clear_tables(view);
+    inspect_history_free(&result->history);
+    free(view->batch_rows);
     const bool healthy = inspect_healthy(result);
     free(view);
     return healthy;

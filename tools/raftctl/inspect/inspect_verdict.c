@@ -1,50 +1,11 @@
 /* Summarizes an inspection in one sentence, and decides which batches and records were requested. */
-#include "inspect_other.h"
 #include "inspect_view.h"
 
-#include <cli_card.h>
 #include <cli_escape.h>
-#include <dgraft/program.h>
 #include <dgraft/snapshot_members.h>
-#include <finding_report.h>
 #include <inttypes.h>
 #include <status_line.h>
 #include <string.h>
-
-/* A node may have started or stopped since its lock was checked: then the mark has changed meanwhile. */
-static struct apply_interruption find_interruption(struct dgraft_fs *fs, const char *path,
-                                                   const struct inspect_result *result,
-                                                   const struct apply_marker *before)
-{
-    const struct dgraft_inspect_summary *summary = &result->verdict.summary;
-    struct apply_marker mark;
-    if (!inspect_readable(result) || !summary->has_identity) {
-        return (struct apply_interruption){.times = 0};
-    }
-    dgraft_apply_marker_read(fs, path, &mark);
-    const struct apply_marker_scope scope = {.store = summary->identity.store,
-                                             .applied = summary->snapshot.index,
-                                             .last = summary->last.index,
-                                             .running = summary->running || mark.first != before->first};
-    return dgraft_apply_marker_decode(&mark, &scope);
-}
-
-void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_visitor *visitor,
-                 struct inspect_result *result)
-{
-    struct apply_marker before;
-    struct dgraft_program program;
-    dgraft_apply_marker_read(fs, path, &before);
-    result->status =
-        visitor != NULL ? dgraft_inspect(fs, path, visitor, &result->verdict.summary, &result->why) : DGRAFT_OK;
-    if (result->status == DGRAFT_OK) {
-        result->status = finding_judge(fs, path, &result->verdict, &result->why);
-    }
-    result->interruption = find_interruption(fs, path, result, &before);
-    result->other = result->status == DGRAFT_STATUS_DAMAGED ? inspect_other(fs, path) : NULL;
-    result->has_database =
-        dgraft_program_read(fs, path, &program, NULL) == DGRAFT_OK && strcmp(program.name, CLI_CARD_PROGRAM) == 0;
-}
 
 bool inspect_healthy(const struct inspect_result *result)
 {

@@ -21,9 +21,10 @@ struct inspect_options {
     dgraft_index from; /* show only records, and batches with records, from this index on */
     dgraft_index to;   /* and up to this one */
     enum inspect_payload payload;
-    bool quiet;   /* show only the verdict */
-    bool foreign; /* the path holds another program's data: no command is shown as one of raftd */
-    bool shorten; /* long descriptions of records are cut, for a terminal */
+    bool quiet;       /* show only the verdict */
+    bool foreign;     /* the path holds another program's data: no command is shown as one of raftd */
+    bool shorten;     /* long descriptions of records are cut, for a terminal */
+    bool finds_owner; /* the files decide `foreign`, and whose remedies this process gives */
 };
 
 static inline enum inspect_payload inspect_payload_form(const struct inspect_options *options)
@@ -40,11 +41,15 @@ struct inspect_result {
     const char *other; /* describes the file if another command reads it; otherwise NULL */
     struct apply_interruption interruption;
     bool has_database; /* it is an SQLite member's directory, whose database file is not read */
+    struct inspect_history history;
 };
 
-/* Judges a path, and shows its contents to a visitor unless that is NULL. */
-void inspect_run(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_visitor *visitor,
-                 struct inspect_result *result);
+struct verdict_visitor;
+
+/* Judges a path, and shows its contents to a visitor unless that is NULL. May set options->foreign. `result` must be all
+ * zero, and the caller frees its history. */
+void inspect_run(struct dgraft_fs *fs, const char *path, const struct verdict_visitor *visitor,
+                 struct inspect_options *options, struct inspect_result *result);
 
 /* Returns whether the summary is complete: it is not if a newer version wrote a part of the files. */
 bool inspect_readable(const struct inspect_result *result);
