@@ -125,9 +125,8 @@ static inline struct dgraft_storage *open_storage(void)
     return storage;
 }
 
-static inline void write_batch(dgraft_index commit)
+static inline void write_batch_to(struct dgraft_storage *storage, dgraft_index commit)
 {
-    struct dgraft_storage *storage = open_storage();
     const struct iovec piece = {records, records_bytes};
     const struct dgraft_storage_write write = {.state = true,
                                                .term = term,
@@ -145,11 +144,17 @@ static inline void write_batch(dgraft_index commit)
     RIG_REQUIRE(dgraft_storage_prepare(storage, &write) == DGRAFT_OK);
     dgraft_storage_perform(storage);
     RIG_REQUIRE(dgraft_storage_complete(storage, &why) == DGRAFT_OK);
-    RIG_REQUIRE(dgraft_storage_close(storage, &why) == DGRAFT_OK);
     keep += count;
     restart = 0;
     count = 0;
     records_bytes = 0;
+}
+
+static inline void write_batch(dgraft_index commit)
+{
+    struct dgraft_storage *storage = open_storage();
+    write_batch_to(storage, commit);
+    RIG_REQUIRE(dgraft_storage_close(storage, &why) == DGRAFT_OK);
 }
 
 /* Writes one committed entry that fills a segment. */
