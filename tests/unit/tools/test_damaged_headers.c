@@ -79,7 +79,7 @@ Test(damaged_headers, are_reported_by_log_where_the_node_does_not_need_them)
     write_snapshot(3, &(struct sessions){.count = 0}, NULL);
     fill_segment();
     memory_fs_bytes(memory, "n1/log-0000000000000001", &size)[3000] ^= 4;
-    cr_assert_not(show());
+    cr_assert(show(), "nothing is missing");
     cr_assert_str_eq(story(), "1:ok 2:ok 3:ok 4:ok ");
     cr_assert_not_null(strstr(messages, "the segment's header"));
 }

@@ -17,8 +17,8 @@ static void summarize_finding(void *context, const char *path, uint64_t offset, 
     (void)remedy;
     if (severity != DGRAFT_SEVERITY_NOTE || (summary->has_bad_header && offset == 0)) {
         log_print_message(summary->options, path, "at offset %" PRIu64 ": %s", offset, text);
-        summary->damaged = true;
     }
+    summary->damaged |= severity != DGRAFT_SEVERITY_NOTE;
     summary->has_bad_header = false;
 }
 
