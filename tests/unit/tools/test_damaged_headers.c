@@ -2,6 +2,7 @@
 #include "log_rig.h"
 
 #include <criterion/criterion.h>
+#include <log_raw.h>
 
 TestSuite(damaged_headers, .init = setup, .fini = teardown);
 
@@ -82,6 +83,20 @@ Test(damaged_headers, are_reported_by_log_where_the_node_does_not_need_them)
     cr_assert(show(), "nothing is missing");
     cr_assert_str_eq(story(), "1:ok 2:ok 3:ok 4:ok ");
     cr_assert_not_null(strstr(messages, "the segment's header"));
+}
+
+Test(damaged_headers, leave_one_match_for_raw_after_a_repair)
+{
+    const struct dgraft_record record = {
+        .entry = {.index = 2, .term = 1, .kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = 1},
+        .payload = (const uint8_t *)"x"};
+    struct log_line line = {.status = INSPECT_STATUS_OK};
+    struct log_raw raw = {.matches = 0};
+    log_entry_view(&record, LOG_OWNER_OTHER, &line.entry);
+    cr_assert(log_raw_add(&raw, &line));
+    cr_assert(log_raw_add(&raw, &line));
+    cr_assert_eq(raw.matches, 1);
+    free(raw.bytes);
 }
 
 Test(damaged_headers, show_no_stale_entry_of_a_reused_file_under_any_name)

@@ -8,7 +8,9 @@ bool log_raw_add(struct log_raw *chosen, const struct log_line *line)
 {
     const struct log_entry *entry = &line->entry;
     const bool superseded = line->status == INSPECT_STATUS_REPLACED || line->status == INSPECT_STATUS_DAMAGED;
-    if (entry->bytes == NULL) {
+    const bool is_copy = chosen->matches != 0 && entry->record->entry.index == chosen->index &&
+                         entry->record->entry.term == chosen->term; /* from a repair */
+    if (entry->bytes == NULL || is_copy) {
         return true;
     }
     *(superseded ? &chosen->replaced : &chosen->matches) += 1;
@@ -17,6 +19,7 @@ bool log_raw_add(struct log_raw *chosen, const struct log_line *line)
     }
     free(chosen->bytes);
     chosen->index = entry->record->entry.index;
+    chosen->term = entry->record->entry.term;
     chosen->status = line->status;
     chosen->status_name = log_line_status(line);
     chosen->condition = line->condition;

@@ -8,6 +8,7 @@
 struct log_raw {
     uint64_t matches;
     uint64_t replaced;
+    dgraft_term term;
     dgraft_index index;
     const char *status_name;
     enum inspect_status status;
