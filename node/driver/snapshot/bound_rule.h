@@ -48,7 +48,7 @@ struct bound_verdict {
     uint64_t reserve_bytes;
     uint64_t margin_bytes;
     uint64_t tail_bytes_max;
-    bool is_due;  /* a snapshot: the log has two thirds of its share, and the snapshot would free some of it */
+    bool is_due;  /* a snapshot: the log has most of its share, and the snapshot would free some of it */
     bool is_full; /* the log has all of its share, so whatever else takes space must yield */
 };
 

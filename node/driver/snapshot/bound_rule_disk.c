@@ -71,7 +71,9 @@ struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts
         verdict.end = verdict.earlier_terms_end;
     }
 
-    const bool is_long = facts->end - facts->after_snapshot >= share / 3 * 2;
+    /* The snapshot begins while there is room for the commands that arrive during it. */
+    const uint64_t headroom = dgraft_min(share / 3, facts->state_bytes / 2 + 4 * facts->segment_bytes);
+    const bool is_long = facts->end - facts->after_snapshot >= share - headroom;
     verdict.is_full = facts->end - facts->begin >= share;
     verdict.is_due = (is_long || verdict.is_full) && facts->after_applied > facts->after_snapshot;
     return verdict;
