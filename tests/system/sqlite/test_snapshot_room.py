@@ -62,6 +62,7 @@ class SnapshotRoom(OnSmallDisks):
             self.assertEqual(self.write_crowded(member, 1, 2, 3), FULL)
         status = json.loads(run(RAFTCTL, "status", "--json", "--servers", name(1), code=1))
         self.assertEqual(status["writes"], "stopped")
+        self.assertLess(status["servers"][0]["status"]["term"], 100, "the members pass the leadership round")
 
         self.free(1, 2, 3)
         self.assert_all_resume(members)

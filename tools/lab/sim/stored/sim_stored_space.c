@@ -2,7 +2,6 @@
  * Its one writer sends a commit only if its own member and a majority have room. The rules of sim_stored.h hold, and:
  *
  *   I-REFUSE   No commit is refused on volumes without other files, while nothing fails.
- *   I-STEADY   While all volumes fill up together, the members hand the leadership over only a few times.
  *   L-SMALL    While commits are refused and the disks are not full, small commands are done, also after a restart.
  *   L-SPACE    Once the other files are gone, all members take a third of a volume of commits, and save their states.
  *   L-DELETE   A state that grows too large to be saved takes commits until its disk is full. */
@@ -13,7 +12,6 @@
 #define PATIENCE_NS   (20 * NS_PER_S)
 #define COMMIT_BYTES  SIM_STORED_COMMAND_BYTES_MAX
 #define SMALL_BYTES   8u
-#define HANDOVERS_MAX 20u
 #define REMOVAL_STEPS 12u
 
 enum commit_end { COMMIT_DONE, COMMIT_REFUSED, COMMIT_FAILED };
@@ -198,7 +196,6 @@ static bool remove_files_in_steps(struct sim_stored_world *world)
 static bool does_small_commands(struct sim_stored_world *world)
 {
     const uint64_t free_bytes = 4 * SIM_STORED_SEGMENT_BYTES;
-    const dgraft_term last_term = world->last->status.core.term + HANDOVERS_MAX;
     struct sim_stored_member *writer;
     do {
         for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
@@ -209,9 +206,6 @@ static bool does_small_commands(struct sim_stored_world *world)
             return false;
         }
         writer = world->done->member; /* it has not fallen behind */
-        if (writer->status.core.term > last_term) {
-            return sim_stored_fail(writer, "I-STEADY", "has seen more than %u elections", HANDOVERS_MAX);
-        }
     } while (!writer->status.majority_lacks_room);
 
     sim_stored_note(writer, SIM_COUNT_SPACE_REFUSED);
