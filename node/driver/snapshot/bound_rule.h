@@ -20,10 +20,13 @@ struct bound_facts {
     uint64_t backup_bytes;    /* of the files that backups keep open */
     uint64_t snapshot_bytes;  /* of the newest one */
     uint64_t state_bytes;     /* of the next one, as far as that is known */
-    uint64_t stored_bytes;    /* of the files of a state on a disk; 0: it wants no bound now */
-    uint64_t unapplied_bytes; /* of the log; only for such a state */
     uint64_t segment_bytes;
     uint64_t entry_bytes_max;
+
+    /* Only for a state on a disk; the first two as in machine_footprint.h. */
+    uint64_t stored_bytes;
+    uint64_t staged_bytes;
+    uint64_t unapplied_bytes; /* of the log */
 
     /* Offsets into the log's files (log_space.h). */
     uint64_t begin;

@@ -15,7 +15,7 @@ static uint64_t longest_log(const struct bound_facts *facts, uint64_t snapshot_b
 static bool is_hopeless(const struct bound_facts *facts)
 {
     const uint64_t shortest_log = dgraft_max(facts->volume_bytes / 16, 4 * facts->segment_bytes);
-    if (longest_log(facts, dgraft_max(facts->snapshot_bytes, facts->state_bytes)) < shortest_log) {
+    if (longest_log(facts, facts->state_bytes) < shortest_log) {
         return true; /* the state is too large */
     }
     return facts->end - facts->after_snapshot > longest_log(facts, facts->snapshot_bytes);
@@ -27,6 +27,14 @@ static bool is_hopeless(const struct bound_facts *facts)
 static uint64_t wanted_margin(const struct bound_facts *facts)
 {
     return 2 * (facts->volume_bytes / 16 + dgraft_sub_or_zero(facts->volume_bytes / 8, facts->state_bytes));
+}
+
+/* A member that stops within a large transaction must save its staged parts, too. The log leaves room for that only
+ * from what it has beyond twice the state, or such transactions would fail on every tight volume. */
+static uint64_t room_for_staged(const struct bound_facts *facts, uint64_t share)
+{
+    const uint64_t surplus = dgraft_sub_or_zero(share, 2 * facts->state_bytes);
+    return dgraft_min(2 * facts->staged_bytes, dgraft_min(surplus, share / 2));
 }
 
 /* An entry that is not applied yet may still add its size to the state, and to the next snapshot. */
@@ -58,12 +66,12 @@ struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts
 
     const uint64_t longest = longest_log(facts, facts->snapshot_bytes);
     const uint64_t margin = dgraft_min(wanted_margin(facts), longest / 3);
-    const uint64_t share = longest - margin;
+    const uint64_t share = longest - margin - room_for_staged(facts, longest - margin);
     struct bound_verdict verdict = {.end = allow_for_growth(facts, facts->begin + share),
                                     .earlier_terms_end = allow_for_growth(facts, facts->begin + share + margin / 2),
                                     .reserve_bytes = facts->state_bytes,
                                     .margin_bytes = 2 * facts->segment_bytes,
-                                    .tail_bytes_max = share / 4};
+                                    .tail_bytes_max = share / 4 + 1};
 
     /* Commands wait for a snapshot that is coming. If none is, the program is told to refuse them. */
     if (facts->last_save != SAVE_STORED || facts->streams_backup) {
@@ -71,9 +79,10 @@ struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts
         verdict.end = verdict.earlier_terms_end;
     }
 
-    /* The snapshot begins while there is room for the commands that arrive during it. */
+    /* The snapshot begins while there is room for the commands that arrive during it, and between large
+     * transactions if it can. */
     const uint64_t headroom = dgraft_min(share / 3, facts->state_bytes / 2 + 4 * facts->segment_bytes);
-    const bool is_long = facts->end - facts->after_snapshot >= share - headroom;
+    const bool is_long = facts->end - facts->after_snapshot >= share - headroom && facts->staged_bytes == 0;
     verdict.is_full = facts->end - facts->begin >= share;
     verdict.is_due = (is_long || verdict.is_full) && facts->after_applied > facts->after_snapshot;
     return verdict;

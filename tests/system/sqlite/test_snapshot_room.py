@@ -6,7 +6,7 @@ import shutil
 import unittest
 
 from harness import run, until, use_own_mounts
-from sql_rig import RAFTCTL, data, rows
+from sql_rig import MEMBERS, RAFTCTL, data, rows
 from test_no_room import COUNT, FULL, MIB, OnSmallDisks, name
 
 VOLUME_MIB, DATABASE_MIB = 150, 28
@@ -86,7 +86,17 @@ class SnapshotRoom(OnSmallDisks):
 
         third = self.worker().open(name(3))
         self.commit(third, UPDATE)
-        self.assertNotIn("installed", third.logged())
+        servers = json.loads(run(RAFTCTL, "status", "--json", "--servers", name(1), code=None))["servers"]
+        self.assertEqual([server["status"]["snapshots"]["installed"] for server in servers], [0, 0, 0])
+
+    def test_the_parts_of_a_refused_commit_give_way_to_the_snapshot(self):
+        """The commit exceeds the log's share, and no snapshot fits beside the parts that were sent."""
+        member, = self.start(1, mib=300, members=MEMBERS.split(",")[0])
+        self.insert(member, 82)
+        run(RAFTCTL, "snapshot", "--servers", name(1))
+        until("a short log", lambda: shutil.disk_usage(self.disks[1]).free > 106 * MIB)
+        self.assertEqual(member.outcome(f"UPDATE t SET x = randomblob({MIB // 2}) WHERE rowid BETWEEN 2 AND 47"), FULL)
+        self.commit(member, UPDATE)
 
     def test_a_database_that_is_too_large_to_save_takes_deletes(self):
         member, = self.start(1, mib=VOLUME_MIB)

@@ -44,7 +44,7 @@ static void close_database(void)
 
 TestSuite(sql_footprint, .init = open_database, .fini = close_database);
 
-Test(sql_footprint, counts_the_reserve_and_the_staged_parts)
+Test(sql_footprint, counts_staged_parts_as_lasting_only_if_they_enlarge_the_file)
 {
     const uint64_t stored_bytes = machine.footprint.stored_bytes;
     const uint64_t saved_bytes = machine.footprint.saved_bytes;
@@ -52,6 +52,10 @@ Test(sql_footprint, counts_the_reserve_and_the_staged_parts)
     cr_assert(saved_bytes > DATABASE_BYTES && saved_bytes < DATABASE_BYTES + SQL_BLOCK_BYTES);
 
     const uint64_t staged_bytes = apply_change(SQL_COMMAND_PART, DATABASE_BYTES / 4 * 3);
+    cr_assert(machine.footprint.staged_bytes == staged_bytes && machine.footprint.saved_bytes == saved_bytes);
+
+    (void)apply_change(SQL_COMMAND_PART, 2 * DATABASE_BYTES);
+    cr_assert(machine.footprint.staged_bytes == 0);
     cr_assert(machine.footprint.stored_bytes == stored_bytes + staged_bytes);
     cr_assert(machine.footprint.saved_bytes == saved_bytes + staged_bytes);
 }

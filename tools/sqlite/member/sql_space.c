@@ -6,6 +6,8 @@
 #define ASK_EVERY_NS    (10 * NS_PER_MS)
 #define ASK_ABOVE_BYTES (UINT64_C(64) << 10)
 
+#define DROP_MS 1000u
+
 static int check_logs(struct sql_cluster *cluster, uint64_t change_bytes, struct sql_why *why)
 {
     const uint64_t now_ns = sql_now_ns();
@@ -28,7 +30,7 @@ static int check_logs(struct sql_cluster *cluster, uint64_t change_bytes, struct
     return SQLITE_OK;
 }
 
-int sql_space_check(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t file_bytes, struct sql_why *why)
+static int check_room(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t file_bytes, struct sql_why *why)
 {
     const int error = sql_machine_check_room(&cluster->machine, change_bytes, file_bytes);
     if (error != 0 && !sql_is_full(error)) {
@@ -39,4 +41,39 @@ int sql_space_check(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t
                         cluster->machine.directory, (unsigned)(SQL_MARGIN_BYTES >> 20), sql_error_text(error));
     }
     return check_logs(cluster, change_bytes, why);
+}
+
+/* The parts of a failed commit stay until the next one, which may be refused because a snapshot has no room for them. An
+ * empty first part replaces them. Another member's commit may still succeed, unless the majority lacks room. */
+static void drop_staged_parts(struct sql_cluster *cluster)
+{
+    const struct sql_ledger *ledger = &cluster->machine.state.ledger;
+    (void)pthread_mutex_lock(&cluster->machine.lock);
+    const bool has_parts = ledger->staged_bytes != 0;
+    const bool are_own = ledger->staged_member == cluster->id;
+    const struct sql_command empty_part = {.kind = SQL_COMMAND_PART,
+                                           .member = cluster->id,
+                                           .epoch = (uint32_t)cluster->settled_epoch,
+                                           .transaction = ledger->staged_transaction,
+                                           .version = ledger->version,
+                                           .file_bytes = ledger->file_bytes};
+    (void)pthread_mutex_unlock(&cluster->machine.lock);
+    if (!has_parts || cluster->closed) {
+        return;
+    }
+
+    struct dgraft_replica_status status = {.majority_lacks_room = false};
+    dgraft_replica_get_status(cluster->replica, &status);
+    if (are_own || status.majority_lacks_room) {
+        (void)sql_cluster_tell(cluster, empty_part, DROP_MS, &(struct sql_why){""});
+    }
+}
+
+int sql_space_check(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t file_bytes, struct sql_why *why)
+{
+    const int code = check_room(cluster, change_bytes, file_bytes, why);
+    if (code == SQLITE_FULL) {
+        drop_staged_parts(cluster);
+    }
+    return code;
 }

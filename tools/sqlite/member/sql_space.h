@@ -5,7 +5,8 @@
 
 #include "sql_cluster.h"
 
-/* Returns SQLITE_FULL unless there is room for that many bytes of changes, which give the file that size. */
+/* Returns SQLITE_FULL unless there is room for that many bytes of changes, which give the file that size. A
+ * refusal ends the commit that this member has begun. Call it without the lock. */
 int sql_space_check(struct sql_cluster *cluster, uint64_t change_bytes, uint64_t file_bytes, struct sql_why *why);
 
 #endif

@@ -128,14 +128,18 @@ void sql_apply_measure(struct sql_machine *machine)
     const struct sql_state *state = &machine->state;
     const struct sql_ledger *ledger = &state->ledger;
     const uint64_t checksum_bytes = sizeof(uint32_t) * sql_block_count(ledger->file_bytes);
-    machine->footprint.saved_bytes = SQL_LEDGER_BYTES + ledger->staged_bytes + checksum_bytes + ledger->file_bytes;
+    const uint64_t growth =
+        machine->batch.coming_file_bytes - sql_min(machine->batch.coming_file_bytes, ledger->file_bytes);
+    const uint64_t lasting_bytes = sql_min(ledger->staged_bytes, growth); /* these parts will enlarge the file */
+    machine->footprint.saved_bytes = SQL_LEDGER_BYTES + ledger->file_bytes + lasting_bytes + checksum_bytes;
+    machine->footprint.staged_bytes = ledger->staged_bytes - lasting_bytes;
 
     if (state->image == NULL || staged_commit_frees_space(machine)) {
         machine->footprint.stored_bytes = 0;
         return;
     }
-    machine->footprint.stored_bytes = sql_image_size(state->image) + ledger->staged_bytes + checksum_bytes +
-                                      sql_room_reserve_bytes(ledger->file_bytes);
+    machine->footprint.stored_bytes =
+        sql_image_size(state->image) + lasting_bytes + checksum_bytes + sql_room_reserve_bytes(ledger->file_bytes);
 }
 
 void sql_apply_end_batch(void *context, const void *bookmark)

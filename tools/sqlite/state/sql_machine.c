@@ -306,6 +306,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory, int (*p
         machine->checkpoints.has_none = true;
     }
     sql_room_open(&machine->room, directory, machine->state.ledger.file_bytes);
+    machine->checkpoints.has_parts = machine->state.ledger.staged_bytes != 0;
     machine->newest_version = machine->state.ledger.version;
     machine->fault = error;
     sql_apply_measure(machine);

@@ -46,6 +46,7 @@ struct sql_batch {
 struct sql_checkpoints {
     uint64_t log_bytes; /* since the last one of a batch. Only the replica's functions use the fields up to `lock` */
     bool has_none;
+    bool has_parts;       /* the last one that was begun repeats staged parts, whose space the next one frees */
     bool is_replaced;     /* the state, since the last one */
     uint64_t failed_with; /* 1 + the disk's free bytes when the last one that was to free space failed; otherwise 0 */
     bool has_thread;

@@ -32,6 +32,7 @@ static struct saving *begin_saving(struct sql_machine *machine)
     if (saving != NULL) {
         saving->machine = machine;
         saving->number = ++machine->checkpoints.begun;
+        machine->checkpoints.has_parts = machine->state.ledger.staged_bytes != 0;
         sql_state_freeze(&machine->state, &saving->frozen);
         memcpy(saving->bookmark, machine->bookmark, sizeof saving->bookmark);
     }
@@ -169,9 +170,10 @@ void sql_saving_note_batch(struct sql_machine *machine)
     const bool is_futile =
         frees && checkpoints->failed_with != 0 && checkpoints->failed_with == sql_room_free_bytes(&machine->room) + 1;
     const bool is_urgent = checkpoints->is_replaced || (frees && !is_futile) || is_first;
+    const bool is_outdated = checkpoints->has_parts || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES;
     /* Within a large commit, each checkpoint would repeat all its parts. */
-    const bool is_due = checkpoints->is_replaced || (machine->state.ledger.staged_bytes == 0 &&
-                                                     (is_urgent || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES));
+    const bool is_due =
+        checkpoints->is_replaced || (machine->state.ledger.staged_bytes == 0 && (is_urgent || is_outdated));
     struct saving *saving = is_due && is_bookmark(machine->bookmark) ? begin_saving(machine) : NULL;
     if (saving != NULL) {
         await_thread(checkpoints);

@@ -81,6 +81,24 @@ Test(bound_rule_disk, leaves_room_for_a_leaders_snapshot_of_an_eighth_of_the_vol
     cr_assert_not(takes_entry(facts));
 }
 
+Test(bound_rule_disk, leaves_room_for_staged_parts_only_beyond_twice_the_state)
+{
+    struct bound_facts facts = without_space(log_of(3500));
+    facts.staged_bytes = 500;
+    cr_assert_eq(dgraft_bound_decide_on_disk(&facts).notice_end, BEGIN + 7600 - 2 * 500);
+    facts.staged_bytes = 3000;
+    cr_assert_eq(dgraft_bound_decide_on_disk(&facts).notice_end, BEGIN + 2 * 2000);
+    cr_assert_not(dgraft_bound_decide_on_disk(&facts).is_due);
+}
+
+Test(bound_rule_disk, stays_after_a_snapshot_that_is_larger_than_the_state)
+{
+    struct bound_facts facts = without_space(log_of(550));
+    facts.stored_bytes = facts.state_bytes = 4900;
+    facts.snapshot_bytes = 5400;
+    cr_assert_not(takes_entry(facts));
+}
+
 Test(bound_rule_disk, has_no_bound_if_waiting_would_not_help)
 {
     cr_assert(!takes_entry(without_space(log_of(9600))) && takes_entry(without_space(log_of(9601))));
