@@ -39,7 +39,7 @@ void dgraft_inspect_tell_lost(struct dgraft_inspect_pass *pass, const char *path
     if (start->status == DGRAFT_OK && start->lost.count == 0 && !forgot) {
         pass->summary->mended++;
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_WATCH,
-                            "%s; nothing of the log is missing any more", text);
+                            "%s; the node has all entries that it needs", text);
         return;
     }
     const char *remedy = DGRAFT_REMEDY_DAMAGE;

@@ -53,7 +53,7 @@ raftctl_folder(key LINKS raftctl_common
 raftctl_folder(inspect LINKS raftctl_format
     SOURCES command_inspect.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c inspect_payload.c
             inspect_history.c inspect_object.c inspect_row.c inspect_run.c inspect_sessions.c inspect_text.c
-            inspect_verdict.c)
+            inspect_path.c inspect_verdict.c)
 dgraft_uses_private(raftctl_inspect PUBLIC directory state) # the table of sessions, marker files
 dgraft_uses_private(raftctl_inspect PRIVATE restore) # verdict_visit.h
 target_include_directories(raftctl_inspect PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h

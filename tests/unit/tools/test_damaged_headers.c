@@ -2,6 +2,7 @@
 #include "log_rig.h"
 
 #include <criterion/criterion.h>
+#include <dgraft/history.h>
 #include <log_raw.h>
 
 TestSuite(damaged_headers, .init = setup, .fini = teardown);
@@ -72,7 +73,7 @@ Test(damaged_headers, hide_nothing_in_any_segment)
     }
 }
 
-Test(damaged_headers, are_reported_by_log_where_the_node_does_not_need_them)
+static void damage_unneeded_header(void)
 {
     uint64_t size;
     fill_segment();
@@ -80,9 +81,37 @@ Test(damaged_headers, are_reported_by_log_where_the_node_does_not_need_them)
     write_snapshot(3, &(struct sessions){.count = 0}, NULL);
     fill_segment();
     memory_fs_bytes(memory, "n1/log-0000000000000001", &size)[3000] ^= 4;
+}
+
+Test(damaged_headers, are_reported_by_log_where_the_node_does_not_need_them)
+{
+    damage_unneeded_header();
     cr_assert(show(), "nothing is missing");
     cr_assert_str_eq(story(), "1:ok 2:ok 3:ok 4:ok ");
     cr_assert_not_null(strstr(messages, "the segment's header"));
+    cr_assert_null(strstr(messages, "missing"), "%s", messages);
+}
+
+Test(damaged_headers, are_not_called_batches_in_the_verdict)
+{
+    damage_unneeded_header();
+    cr_assert(inspect("n1"));
+    cr_assert_not_null(strstr(out, "1 place is damaged"), "%s", out);
+}
+
+Test(damaged_headers, are_reported_by_log_under_their_real_path)
+{
+    struct dgraft_history_view view;
+    struct dgraft_fs *below = options.below = fs;
+    damage_unneeded_header();
+    fs = dgraft_history_fs(&view, below, 1);
+    cr_assert(show());
+    cr_assert_not_null(strstr(messages, "n1/log-0000000000000001"), "%s", messages);
+
+    cr_assert_eq(below->ops->make_directory(below, "n1/kept"), 0);
+    cr_assert_eq(below->ops->rename(below, "n1/log-0000000000000001", "n1/kept/log-0000000000000001"), 0);
+    cr_assert(show());
+    cr_assert_not_null(strstr(messages, "n1/kept/log-0000000000000001"), "%s", messages);
 }
 
 Test(damaged_headers, leave_one_match_for_raw_after_a_repair)

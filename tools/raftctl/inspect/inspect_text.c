@@ -17,7 +17,7 @@
 #define HEAD_ROWS      12u
 #define TAIL_ROWS      12u
 #define FINDINGS_MAX   200u
-#define BATCH_ROWS_MAX ((uint64_t)(HEAD_ROWS + TAIL_ROWS) << 15) /* 44 MB */
+#define BATCH_ROWS_MAX ((uint64_t)(HEAD_ROWS + TAIL_ROWS) << 15) /* 786,432 rows take 44 MB */
 
 /* The first and the last rows of a table. */
 struct rows {

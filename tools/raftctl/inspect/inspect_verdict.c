@@ -78,8 +78,8 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
     }
     if (summary->mended != 0) {
         (void)snprintf(repaired, sizeof(repaired),
-                       "; %u batch%s damaged, but what was needed of %s was written again or was replaced since",
-                       summary->mended, summary->mended == 1 ? " is" : "es are", summary->mended == 1 ? "it" : "them");
+                       "; %u place%s damaged, but what was needed of %s was written again or was replaced since",
+                       summary->mended, summary->mended == 1 ? " is" : "s are", summary->mended == 1 ? "it" : "them");
     }
     (void)snprintf(text, text_bytes, "healthy: %s%s%s%s; %s", entries,
                    summary->running ? " (a node is running here)" : "", torn, repaired,

@@ -263,6 +263,7 @@ static bool show_history(const struct log_options *show, const char *path)
 static bool show_path(struct log_options show, const char *path)
 {
     struct input input;
+    show.below = input_fs();
     if (show.mode == LOG_MODE_RAW) {
         const char *one = input_open_one("raftctl log", path);
         return one != NULL && show_history(&show, one);

@@ -22,6 +22,7 @@ struct log_options {
     size_t last;                 /* show only so many of the newest matches; 0: all */
     uint64_t duration_ns;        /* for FOLLOW; 0: no limit */
     struct log_decoder *decoder; /* NULL: none */
+    struct dgraft_fs *below;     /* the real files, if the log is read through a view (dgraft/history.h); else NULL */
 };
 
 /* Returns false, after a message, if the log is damaged or unreadable, or entries had to be skipped. */

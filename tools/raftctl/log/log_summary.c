@@ -5,6 +5,7 @@
 
 #include <inspect_bulk.h>
 #include <inspect_follow.h>
+#include <inspect_path.h>
 #include <inttypes.h>
 
 enum { RECORD_KIND_AT = 4 }; /* in a record's header */
@@ -16,7 +17,9 @@ static void summarize_finding(void *context, const char *path, uint64_t offset, 
     struct log_summary *summary = context;
     (void)remedy;
     if (severity != DGRAFT_SEVERITY_NOTE || (summary->has_bad_header && offset == 0)) {
-        log_print_message(summary->options, path, "at offset %" PRIu64 ": %s", offset, text);
+        char kept[PATH_MAX];
+        const char *real = inspect_real_path(summary->options->below, path, kept);
+        log_print_message(summary->options, real, "at offset %" PRIu64 ": %s", offset, text);
     }
     summary->damaged |= severity != DGRAFT_SEVERITY_NOTE;
     summary->has_bad_header = false;
