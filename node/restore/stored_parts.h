@@ -72,7 +72,8 @@ enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struc
  * segments, it only sets `needed`, and fails: the files must be opened again. */
 enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why);
 
-/* Only loads the snapshot at own.path, which an inspection has found intact, and compares the state with its saved digest. */
+/* Only loads the snapshot at own.path, which an inspection has found intact, and compares the state with its saved
+ * digest. */
 enum dgraft_status dgraft_stored_check_own(struct stored *stored, struct dgraft_why *why);
 
 #endif

@@ -1,5 +1,6 @@
-/* Does the work of dgraft_history_check alongside an inspection, so that the log is read once for both. The tap takes the
- * intact batches from the inspection's visitor, and reads by itself only kept segments and what the inspection skips. */
+/* Does the work of dgraft_history_check alongside an inspection, so that the log is read once for both. The tap takes
+ * the intact batches from the inspection's visitor, and reads by itself only kept segments and what the inspection
+ * skips. */
 #ifndef DGRAFT_STORAGE_HISTORY_TAP_H
 #define DGRAFT_STORAGE_HISTORY_TAP_H
 

@@ -1,4 +1,5 @@
-/* Inspections for tools that read a large log, and cannot afford a call for each record, or to check all of it twice. */
+/* Inspections for tools that read a large log, and cannot afford a call for each record, or to check all of it
+ * twice. */
 #ifndef DGRAFT_INSPECT_BULK_H
 #define DGRAFT_INSPECT_BULK_H
 
@@ -13,8 +14,8 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_bulk(struct dgraft_fs *fs, con
                                                        dgraft_inspect_records *records,
                                                        struct dgraft_inspect_summary *summary, struct dgraft_why *why);
 
-/* As dgraft_inspect. If an `earlier` inspection of the directory found nothing damaged or torn, this one reads neither the
- * snapshot's contents nor the unused ends of segments. */
+/* As dgraft_inspect. If an `earlier` inspection of the directory found nothing damaged or torn, this one reads neither
+ * the snapshot's contents nor the unused ends of segments. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_again(struct dgraft_fs *fs, const char *path,
                                                         const struct dgraft_inspect_visitor *visitor,
                                                         const struct dgraft_inspect_summary *earlier,

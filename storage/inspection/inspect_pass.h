@@ -79,8 +79,8 @@ void dgraft_inspect_tell_lost(struct dgraft_inspect_pass *pass, const char *path
 /* Reports that a newer version wrote this place. */
 void dgraft_inspect_tell_newer(struct dgraft_inspect_pass *pass, const char *path, uint64_t offset);
 
-/* Reads a segment's header, or rebuilds it. No batch up to the number `older` can be in it. Returns OK, or the status for the file
- * system's error. */
+/* Reads a segment's header, or rebuilds it. No batch up to the number `older` can be in it. Returns OK, or the status
+ * for the file system's error. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_header(struct dgraft_inspect_pass *pass, uint64_t older,
                                                          struct dgraft_inspect_segment *segment);
 

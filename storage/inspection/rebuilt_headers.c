@@ -47,8 +47,8 @@ static uint64_t find_follows(struct dgraft_disk *disk, struct dgraft_place place
     return follows != 0 ? follows : first->number - 1;
 }
 
-/* A lone file's first batch is never stale: its place is cleared before a reused file gets a segment's name. Stale batches
- * after it were written under another sequence, and so fail their checksums. */
+/* A lone file's first batch is never stale: its place is cleared before a reused file gets a segment's name. Stale
+ * batches after it were written under another sequence, and so fail their checksums. */
 static struct dgraft_identity infer_identity(struct dgraft_disk *disk, int file, uint64_t sequence)
 {
     uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES];

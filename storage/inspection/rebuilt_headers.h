@@ -10,9 +10,9 @@
 
 struct dgraft_disk;
 
-/* Makes a header for an open segment of the directory `disk`. Returns false, and leaves *header alone, unless the file has
- * a damaged header and a first batch. `identity` is NULL for a lone file: the header then gets a disk id that only serves
- * to check its batches. */
+/* Makes a header for an open segment of the directory `disk`. Returns false, and leaves *header alone, unless the file
+ * has a damaged header and a first batch. `identity` is NULL for a lone file: the header then gets a disk id that only
+ * serves to check its batches. */
 bool dgraft_header_rebuild(struct dgraft_disk *disk, int file, const struct dgraft_identity *identity,
                            uint64_t sequence, struct dgraft_segment_header *header);
 

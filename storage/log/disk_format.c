@@ -252,8 +252,8 @@ static uint32_t batch_checksum(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES], c
     return dgraft_crc32c(0, covered, sizeof covered);
 }
 
-/* A CRC is linear, and the id comes first. So running the CRC backwards over all covered bits turns the difference of two
- * checksums into the id's low 32 bits. */
+/* A CRC is linear, and the id comes first. So running the CRC backwards over all covered bits turns the difference of
+ * two checksums into the id's low 32 bits. */
 uint64_t dgraft_batch_solve_store(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES], uint64_t sequence, uint64_t offset)
 {
     const uint32_t polynomial = UINT32_C(0x82f63b78); /* of CRC-32C, reflected */

@@ -76,8 +76,8 @@ void dgraft_batch_encode(struct dgraft_batch *batch, const struct dgraft_place *
 enum dgraft_refusal dgraft_batch_decode(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES],
                                         const struct dgraft_place *place, struct dgraft_batch *out);
 
-/* Returns a disk id with which the checksum of a batch's header is correct at this sequence and offset. If the header is
- * intact, that id accepts exactly the batches that the real one accepts in the same segment. */
+/* Returns a disk id with which the checksum of a batch's header is correct at this sequence and offset. If the header
+ * is intact, that id accepts exactly the batches that the real one accepts in the same segment. */
 uint64_t dgraft_batch_solve_store(const uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES], uint64_t sequence, uint64_t offset);
 
 /* Returns whether the bytes begin as a batch does. */

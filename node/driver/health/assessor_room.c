@@ -3,7 +3,8 @@
  *
  * A log cannot refuse an entry and take the next. So a program that needs small commands even when all disks are full
  * must stop sending large ones in time. That concerns a state on a disk, which competes with the log. A member with a
- * bound (bound_rule.h) says when its log nears it without a snapshot; with a state in memory, that is the only notice. */
+ * bound (bound_rule.h) says when its log nears it without a snapshot; with a state in memory, that is the only
+ * notice. */
 #include "assessor.h"
 
 #include "file_names.h"

@@ -3,8 +3,8 @@
 
 #include "min_max.h"
 
-/* Returns how long the log could be beside the state and two snapshots, if the volume had no other files. The rest of the
- * last segment and the prepared one do not count as log. */
+/* Returns how long the log could be beside the state and two snapshots, if the volume had no other files. The rest of
+ * the last segment and the prepared one do not count as log. */
 static uint64_t longest_log(const struct bound_facts *facts, uint64_t snapshot_bytes)
 {
     const uint64_t taken = facts->stored_bytes + snapshot_bytes + facts->state_bytes + 2 * facts->segment_bytes;
@@ -21,9 +21,9 @@ static bool is_hopeless(const struct bound_facts *facts)
     return facts->end - facts->after_snapshot > longest_log(facts, facts->snapshot_bytes);
 }
 
-/* The first half of the margin is lent to what reads need: the entries that were under way, elections, and the program's
- * small commands. The second is for the file system's own data, and for a leader's snapshot of a state that has grown
- * to the manual's eighth of the volume. */
+/* The first half of the margin is lent to what reads need: the entries that were under way, elections, and the
+ * program's small commands. The second is for the file system's own data, and for a leader's snapshot of a state that
+ * has grown to the manual's eighth of the volume. */
 static uint64_t wanted_margin(const struct bound_facts *facts)
 {
     return 2 * (facts->volume_bytes / 16 + dgraft_sub_or_zero(facts->volume_bytes / 8, facts->state_bytes));

@@ -33,8 +33,8 @@ static uint64_t tail_bytes_max(const struct snapshotter *snapshotter)
     const uint64_t configured_bytes = snapshotter->base->options.snapshot_tail_bytes;
     uint64_t limit_bytes = snapshotter->bound.tail_bytes_max;
     if (space_is_short(snapshotter)) {
-        /* Some entries stay even now. Disks fill together, so a member that has only missed an election may have no room
-         * to receive a snapshot. */
+        /* Some entries stay even now. Disks fill together, so a member that has only missed an election may have no
+         * room to receive a snapshot. */
         limit_bytes = dgraft_base_segment_bytes(snapshotter->base) / SHORT_TAIL_SHARE;
     }
 

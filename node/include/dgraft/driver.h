@@ -376,9 +376,9 @@ struct dgraft_driver_options {
     /* The members that should lead: see `leaders` in struct dgraft_node_options. Borrowed for the call. */
     const char *leaders;
     bool no_early_election; /* see struct dgraft_node_options */
-    /* A machine with `apply_durably` keeps this much of the log before a snapshot, or a sixteenth of the snapshot's size
-     * if that is more, however many entries these are. While the node is the only member, or its disk has little free
-     * space, core.compact_tail and snapshot_tail_bytes apply instead. 0: they always apply. */
+    /* A machine with `apply_durably` keeps this much of the log before a snapshot, or a sixteenth of the snapshot's
+     * size if that is more, however many entries these are. While the node is the only member, or its disk has little
+     * free space, core.compact_tail and snapshot_tail_bytes apply instead. 0: they always apply. */
     uint64_t snapshot_long_tail_bytes;
 };
 

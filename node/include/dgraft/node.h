@@ -62,8 +62,9 @@ struct dgraft_node_options {
     /* When to make a snapshot: after this many entries, or when they take this many bytes of the log and at least as
      * many as the last snapshot. 0 in both: only on request. The log before the snapshot is deleted except for the
      * newest snapshot_tail entries (0: 1,024), so that a follower which lacks fewer needs no snapshot. If
-     * snapshot_tail and snapshot_tail_bytes are both 0, a machine with `apply_durably` keeps more for other members while
-     * its disk has room: a sixteenth of the snapshot's size and at least 32 MiB, however many entries these are. */
+     * snapshot_tail and snapshot_tail_bytes are both 0, a machine with `apply_durably` keeps more for other members
+     * while its disk has room: a sixteenth of the snapshot's size and at least 32 MiB, however many entries these
+     * are. */
     uint64_t snapshot_every;
     uint64_t snapshot_log_bytes;
     uint64_t snapshot_tail;

@@ -20,8 +20,8 @@ static int history_file;
 static void (*tell_replaced)(uint64_t place);
 static _Atomic uint64_t highest_committed;
 
-/* Replaces the C library's function. On a disk this small the log keeps no long tail, so a member needs a snapshot after
- * it has missed 1,024 entries instead of 32 MiB. */
+/* Replaces the C library's function. On a disk this small the log keeps no long tail, so a member needs a snapshot
+ * after it has missed 1,024 entries instead of 32 MiB. */
 int fstatvfs(int file, struct statvfs *facts) /* NOLINT(readability-inconsistent-declaration-parameter-name) */
 {
     (void)file;

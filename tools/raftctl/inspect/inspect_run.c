@@ -1,5 +1,5 @@
-/* The first of inspect's two passes (inspect_view.h). One reading gives the verdict, the history from which records get their
- * status, the owner of the files, and whatever the caller collects. */
+/* The first of inspect's two passes (inspect_view.h). One reading gives the verdict, the history from which records get
+ * their status, the owner of the files, and whatever the caller collects. */
 #include "inspect_other.h"
 #include "inspect_view.h"
 
@@ -97,8 +97,8 @@ static void judge_path(struct dgraft_fs *fs, const char *path, struct first_pass
     result->status = finding_judge_visit(fs, path, &visitor, &result->verdict, &result->why);
 }
 
-/* Judges a path whose owner only its contents show, and returns whether that is another program than raftd. Remedies are
- * written for raftd at first, so a path that needs those of another program is judged again. */
+/* Judges a path whose owner only its contents show, and returns whether that is another program than raftd. Remedies
+ * are written for raftd at first, so a path that needs those of another program is judged again. */
 static bool judge_with_owner(struct dgraft_fs *fs, const char *path, struct first_pass *pass,
                              struct inspect_result *result)
 {

@@ -1,6 +1,6 @@
 /* Prints the tables of `raftctl inspect` for people. A long table is shortened to its first and last rows. The first
- * pass collects all tables but that of the records, which the second pass prints. To keep the memory bounded, a complete
- * table of more than BATCH_ROWS_MAX batches is printed in a pass of its own. */
+ * pass collects all tables but that of the records, which the second pass prints. To keep the memory bounded, a
+ * complete table of more than BATCH_ROWS_MAX batches is printed in a pass of its own. */
 #include "inspect_hint.h"
 #include "inspect_row.h"
 #include "inspect_view.h"

@@ -46,8 +46,8 @@ struct inspect_result {
 
 struct verdict_visitor;
 
-/* Judges a path, and shows its contents to a visitor unless that is NULL. May set options->foreign. `result` must be all
- * zero, and the caller frees its history. */
+/* Judges a path, and shows its contents to a visitor unless that is NULL. May set options->foreign. `result` must be
+ * all zero, and the caller frees its history. */
 void inspect_run(struct dgraft_fs *fs, const char *path, const struct verdict_visitor *visitor,
                  struct inspect_options *options, struct inspect_result *result);
 

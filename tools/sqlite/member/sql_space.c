@@ -43,8 +43,8 @@ static int check_room(struct sql_cluster *cluster, uint64_t change_bytes, uint64
     return check_logs(cluster, change_bytes, why);
 }
 
-/* The parts of a failed commit stay until the next one, which may be refused because a snapshot has no room for them. An
- * empty first part replaces them. Another member's commit may still succeed, unless the majority lacks room. */
+/* The parts of a failed commit stay until the next one, which may be refused because a snapshot has no room for them.
+ * An empty first part replaces them. Another member's commit may still succeed, unless the majority lacks room. */
 static void drop_staged_parts(struct sql_cluster *cluster)
 {
     const struct sql_ledger *ledger = &cluster->machine.state.ledger;

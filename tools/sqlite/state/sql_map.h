@@ -1,8 +1,8 @@
-/* A sparse array of numbers, which are 0 until they are set. A zeroed struct is empty. It takes about 4.4 bytes for each
- * block of a file, where a hash table would take twenty times as many.
+/* A sparse array of numbers, which are 0 until they are set. A zeroed struct is empty. It takes about 4.4 bytes for
+ * each block of a file, where a hash table would take twenty times as many.
  *
- * Every commit fills and clears a few maps. So time and memory depend on the number of keys that were set, and hardly on
- * how high they are. */
+ * Every commit fills and clears a few maps. So time and memory depend on the number of keys that were set, and hardly
+ * on how high they are. */
 #ifndef SQL_MAP_H
 #define SQL_MAP_H
 

@@ -1,4 +1,5 @@
-/* The bound beside a state on a disk, on round numbers. The longest log is 9,600, the margin 2,000, and the share 7,600. */
+/* The bound beside a state on a disk, on round numbers. The longest log is 9,600, the margin 2,000, and the share
+ * 7,600. */
 #include "bound_rule.h"
 
 #include <criterion/criterion.h>
@@ -53,7 +54,8 @@ Test(bound_rule_disk, sends_the_notice_half_a_margin_before_the_end_if_none_is_c
     cr_assert_eq(dgraft_bound_decide_on_disk(&facts).notice_end, BEGIN + 7600);
 }
 
-/* If the applied part of a segment counted, each new leader would reach its bound with its first entry, and hand over. */
+/* If the applied part of a segment counted, each new leader would reach its bound with its first entry, and hand
+ * over. */
 Test(bound_rule_disk, counts_only_unapplied_entries_three_times)
 {
     struct bound_facts facts = log_of(7500);

@@ -9,8 +9,8 @@
 #define PADDING_MAX   4096u
 #define JOURNAL_BYTES 256u /* that a transaction needs while it runs */
 
-/* For `state`, the cache of sessions and the headers of snapshots. The bound neglects them beside real segments, but here
- * they take as much as three. */
+/* For `state`, the cache of sessions and the headers of snapshots. The bound neglects them beside real segments, but
+ * here they take as much as three. */
 #define SMALL_FILES_BYTES (3 * SIM_STORED_SEGMENT_BYTES)
 
 static bool happens(const struct sim_stored_member *member, uint32_t rate)

@@ -121,8 +121,8 @@ static bool demand_command(struct sim_stored_member *member, uint32_t bytes, con
                            member->status.unhealthy_why);
 }
 
-/* A state beyond the manual's eighth of the volume does not grow much during the faults. A member that has crashed might
- * otherwise have no room for its leader's snapshot. */
+/* A state beyond the manual's eighth of the volume does not grow much during the faults. A member that has crashed
+ * might otherwise have no room for its leader's snapshot. */
 static bool refuses_nothing(struct sim_stored_world *world)
 {
     const struct sim_stored_plan *plan = &world->plan;
