@@ -27,10 +27,11 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
 
     /* A commit that inserts rows adds as much to the state as to the log. */
     plan->command_bytes = sim_random_between(random, COMMIT_BYTES / 2, COMMIT_BYTES);
-    plan->state_bytes_max = volume_bytes * sim_random_between(random, 10, 26) / 100;
-    if (sim_random_chance(random, 300000)) { /* it leaves little more than the shortest log that gets a bound */
-        plan->state_bytes_max = (volume_bytes - 13 * SIM_STORED_SEGMENT_BYTES) / 3;
-    }
+
+    /* The largest state that keeps its bound. Five segments are for the shortest log, five for spare and small files,
+     * and six for the sessions in two snapshots, which grow with each restart. */
+    const uint64_t largest_bytes = (volume_bytes - 16 * SIM_STORED_SEGMENT_BYTES) / 3;
+    plan->state_bytes_max = dgraft_min(volume_bytes * sim_random_between(random, 10, 33) / 100, largest_bytes);
 }
 
 static struct sim_stored_member *draw_member(struct sim_stored_world *world)
