@@ -27,6 +27,7 @@ struct bound_facts {
     uint64_t stored_bytes;
     uint64_t staged_bytes;
     uint64_t unapplied_bytes; /* of the log */
+    bool awaits_commit; /* a follower has started, and saves nothing until its last entries are committed or replaced */
 
     /* Offsets into the log's files (log_space.h). */
     uint64_t begin;

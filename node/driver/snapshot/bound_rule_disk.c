@@ -79,6 +79,11 @@ struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts
         verdict.end = verdict.earlier_terms_end;
     }
 
+    /* That commit may need an entry here. The stored state has grown by the unapplied ones before the start. */
+    if (facts->awaits_commit) {
+        verdict.end = verdict.earlier_terms_end = facts->begin + share + margin / 4 * 3;
+    }
+
     /* The snapshot begins while there is room for the commands that arrive during it, and between large
      * transactions if it can. */
     const uint64_t headroom = dgraft_min(share / 3, facts->state_bytes / 2 + 4 * facts->segment_bytes);

@@ -10,6 +10,7 @@ dgraft_add_test(sim/forward TIER quick KIND sim COMMAND dgraft_sim --seeds 20 --
 dgraft_add_test(sim/programs TIER quick KIND sim COMMAND dgraft_sim --seeds 12 --slice --acts digest,upgrade,clock)
 dgraft_add_test(sim/stored TIER ci KIND sim COMMAND dgraft_sim --seeds 300 --acts stored)
 dgraft_add_test(sim/space TIER ci KIND sim COMMAND dgraft_sim --seeds 16 --acts space)
+dgraft_add_test(sim/space_old_files TIER ci KIND sim COMMAND dgraft_sim --seed 3698 --acts space)
 dgraft_add_test(sim/life TIER ci KIND sim COMMAND dgraft_sim --seeds 100 --acts life)
 dgraft_add_test(sim/callers TIER ci KIND sim COMMAND dgraft_sim --seeds 60 --slice --acts callers)
 dgraft_add_test(sim/seeds TIER search KIND searches LABELS searches

@@ -75,6 +75,16 @@ Test(bound_rule_disk, takes_an_entry_if_nothing_can_be_applied_or_freed)
     cr_assert(takes_entry(facts));
 }
 
+Test(bound_rule_disk, takes_an_entry_while_a_started_follower_awaits_a_commit)
+{
+    struct bound_facts facts = log_of(8700);
+    facts.needs_entry = false;
+    facts.unapplied_bytes = 2000;
+    cr_assert_not(takes_entry(facts));
+    facts.awaits_commit = true;
+    cr_assert_eq(dgraft_bound_decide_on_disk(&facts).end, BEGIN + 7600 + 1500);
+}
+
 Test(bound_rule_disk, leaves_room_for_a_leaders_snapshot_of_an_eighth_of_the_volume)
 {
     struct bound_facts facts = without_space(log_of(16000 - 2000 - 3 * 100));
