@@ -146,11 +146,15 @@ uint64_t dgraft_log_space_volume(struct dgraft_storage *storage)
     return bytes > 0 ? (uint64_t)bytes : 0;
 }
 
+uint64_t dgraft_log_space_draft(const struct dgraft_storage *storage, enum dgraft_snapshot_draft draft)
+{
+    return storage->drafts[draft].file >= 0 ? storage->drafts[draft].offset : 0;
+}
+
 uint64_t dgraft_log_space_yielding(const struct dgraft_storage *storage)
 {
-    const struct dgraft_draft *received = &storage->drafts[DGRAFT_SNAPSHOT_RECEIVED];
     const uint64_t spare_bytes = dgraft_pool_count(&storage->writer.pool) * storage->writer.segment_bytes;
-    return spare_bytes + (received->file >= 0 ? received->offset : 0);
+    return spare_bytes + dgraft_log_space_draft(storage, DGRAFT_SNAPSHOT_RECEIVED);
 }
 
 bool dgraft_log_space_yield_to(struct dgraft_storage *storage, enum dgraft_snapshot_draft draft)

@@ -37,6 +37,8 @@ uint64_t dgraft_log_space_end(const struct dgraft_storage *storage);
 uint64_t dgraft_log_space_available(struct dgraft_storage *storage);
 /* Returns the size of the volume; 0: unknown. */
 uint64_t dgraft_log_space_volume(struct dgraft_storage *storage);
+/* Between jobs: returns the size of a draft; 0: there is none. */
+uint64_t dgraft_log_space_draft(const struct dgraft_storage *storage, enum dgraft_snapshot_draft draft);
 /* Between jobs: returns how much the next function would free for this node's own draft. */
 uint64_t dgraft_log_space_yielding(const struct dgraft_storage *storage);
 /* Within a job: removes the spares and the other draft, because `draft` lacks room. Returns whether there were any. */

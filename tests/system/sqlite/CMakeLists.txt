@@ -41,10 +41,13 @@ if(NOT DGRAFT_SANITIZE)
                  serve surroundings)
         dgraft_sqlite_test(${name} TIER ci KIND sqlite NEEDS sqlite_programs)
     endforeach()
-    foreach(name no_room snapshot_room)
-        dgraft_add_test(sqlite/${name} TIER ci KIND sqlite NEEDS sqlite_programs
-            COMMAND ${DGRAFT_SYSTEM_PYTHON} -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py" -v PROPERTIES ${built})
-    endforeach()
+    dgraft_add_test(sqlite/no_room TIER ci KIND sqlite NEEDS sqlite_programs
+        COMMAND ${DGRAFT_SYSTEM_PYTHON} -B "${CMAKE_CURRENT_SOURCE_DIR}/test_no_room.py" -v PROPERTIES ${built})
+    set(snapshot_room ${DGRAFT_SYSTEM_PYTHON} -B "${CMAKE_CURRENT_SOURCE_DIR}/test_snapshot_room.py" -v)
+    dgraft_add_test(sqlite/snapshot_room TIER ci KIND sqlite NEEDS sqlite_programs
+        COMMAND ${snapshot_room} SnapshotRoom PROPERTIES ${built})
+    dgraft_add_test(sqlite/snapshot_room_minority TIER system KIND sqlite NEEDS sqlite_programs
+        COMMAND ${snapshot_room} Minority PROPERTIES ${built})
     dgraft_long_tests(60 sqlite/no_room sqlite/lost)
     dgraft_long_tests(30 sqlite/serve sqlite/import sqlite/members sqlite/waits)
 endif()

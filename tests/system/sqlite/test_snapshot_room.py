@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import unittest
+from pathlib import Path
 
 from harness import run, until, use_own_mounts
 from sql_rig import MEMBERS, RAFTCTL, data, rows
@@ -13,7 +14,7 @@ VOLUME_MIB, DATABASE_MIB = 150, 28
 UPDATE = f"UPDATE t SET x = randomblob({MIB // 2}) WHERE rowid = 2"
 
 
-class SnapshotRoom(OnSmallDisks):
+class OnTightDisks(OnSmallDisks):
     def start_filled(self, count, **settings):
         members = self.start(count, mib=VOLUME_MIB, **settings)
         self.insert(members[0], DATABASE_MIB)
@@ -49,6 +50,8 @@ class SnapshotRoom(OnSmallDisks):
         for member in members:
             self.assertEqual(member.sql("PRAGMA integrity_check"), ["ok"])
 
+
+class SnapshotRoom(OnTightDisks):
     def test_commits_are_refused_in_time_and_reads_work_after_a_crash(self):
         members = self.start_filled(3)
         self.assertEqual(self.write_crowded(members[0], 1, 2, 3), FULL)
@@ -67,6 +70,34 @@ class SnapshotRoom(OnSmallDisks):
         self.free(1, 2, 3)
         self.assert_all_resume(members)
 
+    def test_the_parts_of_a_refused_commit_give_way_to_the_snapshot(self):
+        """The commit exceeds the log's share, and no snapshot fits beside the parts that were sent."""
+        member, = self.start(1, mib=300, members=MEMBERS.split(",")[0])
+        self.insert(member, 82)
+        run(RAFTCTL, "snapshot", "--servers", name(1))
+        until("a short log", lambda: shutil.disk_usage(self.disks[1]).free > 106 * MIB)
+        self.assertEqual(member.outcome(f"UPDATE t SET x = randomblob({MIB // 2}) WHERE rowid BETWEEN 2 AND 47"), FULL)
+        self.commit(member, UPDATE)
+
+    def test_the_draft_of_a_failed_snapshot_gives_way_to_the_next(self):
+        member, = self.start_filled(1, members=MEMBERS.split(",")[0])
+        raft = Path(f"{name(1)}.dgraft/raft")
+        (raft / "members.mark").unlink(missing_ok=True)
+        (raft / "members.mark").mkdir()  # a snapshot then fails in its last step
+        until("a refusal", lambda: member.outcome(UPDATE) == FULL)
+        until("the draft", (raft / "snapshot.new").exists)
+        (raft / "members.mark").rmdir()
+        self.commit(member, UPDATE)
+
+    def test_a_database_that_is_too_large_to_save_takes_deletes(self):
+        member, = self.start(1, mib=VOLUME_MIB)
+        self.insert(member, VOLUME_MIB * 34 // 100)
+        member.sql("PRAGMA secure_delete = OFF", "DELETE FROM t WHERE rowid > 3", "VACUUM")
+        self.assertLess(data(name(1)).stat().st_size, 2 * MIB)
+        self.assert_all_resume([member])
+
+
+class Minority(OnTightDisks):
     def test_a_crowded_leader_hands_over_and_catches_up_later(self):
         members = first, second, _ = self.start_filled(3, leaders=1)
         self.assertIsNone(self.write_crowded(second, 1))
@@ -88,22 +119,6 @@ class SnapshotRoom(OnSmallDisks):
         self.commit(third, UPDATE)
         servers = json.loads(run(RAFTCTL, "status", "--json", "--servers", name(1), code=None))["servers"]
         self.assertEqual([server["status"]["snapshots"]["installed"] for server in servers], [0, 0, 0])
-
-    def test_the_parts_of_a_refused_commit_give_way_to_the_snapshot(self):
-        """The commit exceeds the log's share, and no snapshot fits beside the parts that were sent."""
-        member, = self.start(1, mib=300, members=MEMBERS.split(",")[0])
-        self.insert(member, 82)
-        run(RAFTCTL, "snapshot", "--servers", name(1))
-        until("a short log", lambda: shutil.disk_usage(self.disks[1]).free > 106 * MIB)
-        self.assertEqual(member.outcome(f"UPDATE t SET x = randomblob({MIB // 2}) WHERE rowid BETWEEN 2 AND 47"), FULL)
-        self.commit(member, UPDATE)
-
-    def test_a_database_that_is_too_large_to_save_takes_deletes(self):
-        member, = self.start(1, mib=VOLUME_MIB)
-        self.insert(member, VOLUME_MIB * 34 // 100)
-        member.sql("PRAGMA secure_delete = OFF", "DELETE FROM t WHERE rowid > 3", "VACUUM")
-        self.assertLess(data(name(1)).stat().st_size, 2 * MIB)
-        self.assert_all_resume([member])
 
 
 if __name__ == "__main__":
