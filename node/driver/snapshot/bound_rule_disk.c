@@ -79,9 +79,15 @@ struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts
         verdict.end = verdict.earlier_terms_end;
     }
 
-    /* That commit may need an entry here. The stored state has grown by the unapplied ones before the start. */
+    /* The awaited commit may need an entry here. The state has grown by the unapplied ones before the start. */
     if (facts->awaits_commit) {
         verdict.end = verdict.earlier_terms_end = facts->begin + share + margin / 4 * 3;
+    }
+
+    /* If the staged parts leave no room for a snapshot, only the entry that commits or drops them helps. */
+    const bool parts_fit = facts->end - facts->after_snapshot + 2 * facts->staged_bytes <= longest;
+    if (verdict.notice_end != 0 && facts->needs_entry && !parts_fit) {
+        verdict.end = dgraft_max(verdict.end, facts->end + 1);
     }
 
     /* The snapshot begins while there is room for the commands that arrive during it, and between large

@@ -103,6 +103,16 @@ Test(bound_rule_disk, leaves_room_for_staged_parts_only_beyond_twice_the_state)
     cr_assert_not(dgraft_bound_decide_on_disk(&facts).is_due);
 }
 
+Test(bound_rule_disk, takes_entries_while_staged_parts_leave_no_room_for_a_snapshot)
+{
+    struct bound_facts facts = without_space(log_of(8600));
+    facts.staged_bytes = 500;
+    cr_assert_not(takes_entry(facts));
+    facts.staged_bytes = 501;
+    cr_assert(takes_entry(facts));
+    cr_assert_leq(dgraft_bound_decide_on_disk(&facts).notice_end, facts.end);
+}
+
 Test(bound_rule_disk, stays_after_a_snapshot_that_is_larger_than_the_state)
 {
     struct bound_facts facts = without_space(log_of(550));
