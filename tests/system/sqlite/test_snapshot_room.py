@@ -3,11 +3,13 @@
 import json
 import os
 import shutil
+import sqlite3
 import unittest
+from contextlib import closing
 from pathlib import Path
 
-from harness import run, until, use_own_mounts
-from sql_rig import MEMBERS, RAFTCTL, data, rows
+from harness import run, small_disk, until, use_own_mounts
+from sql_rig import RAFTCTL, TOOL, data, rows
 from test_no_room import COUNT, FULL, MIB, OnSmallDisks, name
 
 VOLUME_MIB, DATABASE_MIB = 150, 28
@@ -72,15 +74,18 @@ class SnapshotRoom(OnTightDisks):
 
     def test_the_parts_of_a_refused_commit_give_way_to_the_snapshot(self):
         """The commit exceeds the log's share, and no snapshot fits beside the parts that were sent."""
-        member, = self.start(1, mib=300, members=MEMBERS.split(",")[0])
-        self.insert(member, 82)
-        run(RAFTCTL, "snapshot", "--servers", name(1))
-        until("a short log", lambda: shutil.disk_usage(self.disks[1]).free > 106 * MIB)
-        self.assertEqual(member.outcome(f"UPDATE t SET x = randomblob({MIB // 2}) WHERE rowid BETWEEN 2 AND 47"), FULL)
+        self.enterContext(small_disk(Path("disk1").resolve(), 300))
+        with closing(sqlite3.connect("plain")) as plain:
+            plain.executescript(f"PRAGMA synchronous = OFF; CREATE TABLE t(x); INSERT INTO t {rows(164, MIB // 2)}")
+        run(TOOL, "import", "plain", name(1), "--id", "1")
+        member = self.worker().open(name(1))
+        member.sql(*[UPDATE] * 14)  # 7 MiB of the 22 that the log may have
+
+        self.assertEqual(member.outcome(f"UPDATE t SET x = randomblob({MIB // 2}) WHERE rowid <= 42"), FULL)
         self.commit(member, UPDATE)
 
     def test_the_draft_of_a_failed_snapshot_gives_way_to_the_next(self):
-        member, = self.start_filled(1, members=MEMBERS.split(",")[0])
+        member, = self.start_filled(1)
         raft = Path(f"{name(1)}.dgraft/raft")
         (raft / "members.mark").unlink(missing_ok=True)
         (raft / "members.mark").mkdir()  # a snapshot then fails in its last step
