@@ -39,6 +39,7 @@ struct sim_volume_trial {
     dgraft_node_set members;
     dgraft_node_set voters;
     uint64_t volume_bytes;
+    uint64_t session_bytes; /* that the earlier acts have left */
     uint32_t command_bytes;
     uint32_t large;          /* per million commands: up to a sixteenth of the volume */
     dgraft_node_set crowded; /* members whose volumes have had other files */

@@ -9,7 +9,7 @@
 #define PASSED_BY_MAX   (6 * SIM_VOLUME_WRITERS)
 #define LARGE_BYTES_MAX 65000u
 
-/* What a snapshot's file has besides the filler: its header, the members and the sessions. */
+/* What a snapshot's file has besides the filler: its header, the members, and what this act adds to the sessions. */
 #define SNAPSHOT_HEAD_BYTES 16384u
 
 struct sim_node *sim_volume_leader(const struct sim_volume_trial *trial)
@@ -28,7 +28,9 @@ struct sim_node *sim_volume_leader(const struct sim_volume_trial *trial)
 void sim_volume_grow_state(struct sim_volume_trial *trial, uint64_t percent)
 {
     uint32_t *filler_bytes = &trial->run->plan.snapshots.filler_least_bytes;
-    *filler_bytes = (uint32_t)dgraft_max(*filler_bytes, trial->volume_bytes * percent / 100 - SNAPSHOT_HEAD_BYTES);
+    const uint64_t head_bytes = SNAPSHOT_HEAD_BYTES + trial->session_bytes;
+    *filler_bytes =
+        (uint32_t)dgraft_max(*filler_bytes, dgraft_sub_or_zero(trial->volume_bytes * percent / 100, head_bytes));
     sim_trace_line(&trial->run->trace, 0, "the state has %u bytes", *filler_bytes);
 
     if (trial->run->plan.snapshots.keeps_history) {
