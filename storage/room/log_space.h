@@ -23,7 +23,7 @@ struct log_space {
 
 /* Notes the segments that a start has found or made. Returns false if there is no memory. */
 bool dgraft_log_space_load(struct dgraft_storage *storage, const struct dgraft_recovery *recovery);
-/* Before a write: reserves memory for the segment that it may begin. Returns false if there is none. */
+/* Before a write: reserves memory for the segment that it may begin. Returns false if that fails. */
 bool dgraft_log_space_reserve(struct dgraft_storage *storage);
 void dgraft_log_space_note_write(struct dgraft_storage *storage);
 
@@ -37,7 +37,7 @@ uint64_t dgraft_log_space_end(const struct dgraft_storage *storage);
 uint64_t dgraft_log_space_available(struct dgraft_storage *storage);
 /* Returns the size of the volume; 0: unknown. */
 uint64_t dgraft_log_space_volume(struct dgraft_storage *storage);
-/* Between jobs: returns the size of a draft; 0: there is none. */
+/* Between jobs: returns the size of a draft, or 0 if its file does not exist. */
 uint64_t dgraft_log_space_draft(const struct dgraft_storage *storage, enum dgraft_snapshot_draft draft);
 /* Between jobs: returns how much the next function would free for this node's own draft. */
 uint64_t dgraft_log_space_yielding(const struct dgraft_storage *storage);

@@ -48,6 +48,7 @@ struct bound_verdict {
     uint64_t proposals_end;     /* for a leader, besides `end` */
     uint64_t earlier_terms_end; /* in place of `end`, for the entries before a leader's first one */
     bool all_terms_pass;        /* that holds for the leader's own entries, too */
+    uint64_t small_end;         /* for the small commands that follow a notice; 0: the program sends none */
 
     uint64_t reserve_bytes;
     uint64_t margin_bytes;

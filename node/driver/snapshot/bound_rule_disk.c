@@ -67,8 +67,10 @@ struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts
     const uint64_t longest = longest_log(facts, facts->snapshot_bytes);
     const uint64_t margin = dgraft_min(wanted_margin(facts), longest / 3);
     const uint64_t share = longest - margin - room_for_staged(facts, longest - margin);
+    const uint64_t small_end = facts->begin + share + margin / 2;
     struct bound_verdict verdict = {.end = allow_for_growth(facts, facts->begin + share),
-                                    .earlier_terms_end = allow_for_growth(facts, facts->begin + share + margin / 2),
+                                    .earlier_terms_end = allow_for_growth(facts, small_end),
+                                    .small_end = small_end,
                                     .reserve_bytes = facts->state_bytes,
                                     .margin_bytes = 2 * facts->segment_bytes,
                                     .tail_bytes_max = share / 4 + 1};

@@ -54,6 +54,15 @@ Test(bound_rule_disk, sends_the_notice_half_a_margin_before_the_end_if_none_is_c
     cr_assert_eq(dgraft_bound_decide_on_disk(&facts).notice_end, BEGIN + 7600);
 }
 
+/* A member avoids leading from there on, so unapplied entries must not move that offset. */
+Test(bound_rule_disk, lets_a_member_lead_while_it_has_room_for_small_commands)
+{
+    struct bound_facts facts = without_space(log_of(8000));
+    cr_assert_eq(dgraft_bound_decide_on_disk(&facts).small_end, BEGIN + 8600);
+    facts.unapplied_bytes = 500;
+    cr_assert_eq(dgraft_bound_decide_on_disk(&facts).small_end, BEGIN + 8600);
+}
+
 /* If the applied part of a segment counted, each new leader would reach its bound with its first entry, and hand
  * over. */
 Test(bound_rule_disk, counts_only_unapplied_entries_three_times)
