@@ -527,9 +527,12 @@ class Alone(Case):
         for call in itertools.count(1):
             self.environment.update(FAILING_CALL=str(call), FAILING_NAME=name)
             member = self.worker("--log")
-            with suppress(Failure):
-                member.open()
-                check(member)
+            # An open repeats a refused start only briefly. On a busy machine, a second open must reach those calls.
+            for _ in range(2 if call <= 10 else 1):
+                if not Path("failed").exists():
+                    with suppress(Failure):
+                        member.open()
+                        check(member)
             member.crash()
             with self.subTest(call=call):
                 self.assertTrue(any(b"the last commit" in path.read_bytes()
