@@ -52,8 +52,8 @@ node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_jso
     admin_upgrade.c admin_verdicts.c)
 node_folder(client client_address.c client_answer.c client_attempt.c client_check.c client_cluster.c client_expire.c
     client_host.c client_keys.c client_open.c client_outcome.c client_report.c client_request.c client_search.c
-    client_server.c client_servers.c client_session.c client_socket.c client_status_poll.c client_threads.c
-    client_turn.c name_lookup.c)
+    client_server.c client_servers.c client_session.c client_socket.c client_status_poll.c client_table.c
+    client_threads.c client_timers.c client_turn.c name_lookup.c)
 node_folder(client/kv kv_calls.c kv_face.c kv_page.c kv_request.c)
 node_folder(client/caller caller_calls.c caller_face.c caller_request.c)
 node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c

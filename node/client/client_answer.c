@@ -14,18 +14,6 @@ struct arrival {
     bool is_current; /* it is to the request's last attempt, not a late one to an earlier attempt */
 };
 
-static struct client_request *find_request(struct client_engine *client, const struct dgraft_client_answer *answer)
-{
-    for (unsigned i = 0; i < client->request_count; i++) {
-        struct client_request *request = client->requests[i];
-        if (request->session == answer->client && request->sequence == answer->sequence &&
-            answer->kind == client_sent_kind(client, request)) {
-            return request;
-        }
-    }
-    return NULL;
-}
-
 /* Finds out whether an answer is to the last attempt. A server with several addresses may answer from another one than
  * it was asked at. The client uses that address from now on, because fragments are acknowledged from there, too. */
 static bool match_attempt(struct client_engine *client, struct client_request *request, const struct arrival *arrival)
@@ -199,25 +187,24 @@ static void take_decline(struct client_engine *client, struct client_request *re
     }
     memcpy(request->outcome.why, refusal->why, sizeof refusal->why);
     if (is_first && dgraft_client_search_return(client, now_ns)) { /* later, the leader has probably been replaced */
-        dgraft_client_attempt_restart(request, now_ns);
+        dgraft_client_attempt_restart(client, request, now_ns);
         return;
     }
     if (request->attempt.server == client->search.target) {
         dgraft_client_search_leave(client, 0, now_ns);
     }
-    dgraft_client_attempt_restart(request, dgraft_client_search_at(client, request, now_ns));
+    dgraft_client_attempt_restart(client, request, dgraft_client_search_at(client, request, now_ns));
 }
 
 /* A late answer counts, too: on a slow link every one is late. */
 static void take_postponement(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
-    if (!client_is_waiter(request) && client->waiter_count == CLIENT_WAITERS_MAX) {
+    if (!client_is_waiter(request) && client_waiter_count(client) == CLIENT_WAITERS_MAX) {
         dgraft_client_fail(client, request, ENDING_TOO_MANY,
                            "it has no answer yet, and %u questions of this caller wait already: ask it later",
                            CLIENT_WAITERS_MAX);
         return;
     }
-    client->waiter_count += client_is_waiter(request) ? 0 : 1;
     dgraft_client_attempt_postpone(client, request, now_ns);
 }
 
@@ -238,7 +225,7 @@ static void take_refusal(struct client_engine *client, struct client_request *re
             dgraft_client_attempt_answered(request);
             dgraft_client_search_miss(client, request);
             dgraft_client_search_next(client, arrival->now_ns);
-            dgraft_client_attempt_back_off(request, arrival->now_ns);
+            dgraft_client_attempt_back_off(client, request, arrival->now_ns);
         }
         break;
     case REFUSAL_DECLINED:
@@ -270,10 +257,11 @@ static void take_rejection(struct client_engine *client, struct client_request *
     }
     if (answer->result == DGRAFT_CLIENT_NOT_LEADER && request->server == CLIENT_LEADER) {
         const bool leads_on = dgraft_client_search_follow(client, request, answer, now_ns);
-        dgraft_client_attempt_restart(request, leads_on ? now_ns : dgraft_client_search_at(client, request, now_ns));
+        dgraft_client_attempt_restart(client, request,
+                                      leads_on ? now_ns : dgraft_client_search_at(client, request, now_ns));
         return;
     }
-    dgraft_client_attempt_back_off(request, now_ns);
+    dgraft_client_attempt_back_off(client, request, now_ns);
     /* A follower that lags answers BUSY, too. If this server leads, the next one says so. */
     if (request->history.rejections % 2 == 0 && request->server == CLIENT_LEADER &&
         request->attempt.server == client->search.target) {
@@ -285,7 +273,7 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
                         const struct dgraft_datagram *message, dgraft_time_ns now_ns)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
-    struct client_request *request = find_request(client, answer);
+    struct client_request *request = dgraft_client_table_find(client, answer);
     struct arrival arrival = {.frame = frame, .message = message, .now_ns = now_ns};
     if (request == NULL) {
         return;
@@ -316,7 +304,7 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
 static void sort_answer(struct client_engine *client, const struct dgraft_frame *frame,
                         const struct dgraft_datagram *message, dgraft_time_ns now_ns)
 {
-    struct client_request *request = find_request(client, &frame->answer);
+    struct client_request *request = dgraft_client_table_find(client, &frame->answer);
     const bool takes_any = client->mode == CLIENT_BRIEF && request != NULL && request->server != CLIENT_LEADER;
     const enum client_sender sender = dgraft_client_status_poll_take(client, frame, now_ns);
     const bool is_own = sender == CLIENT_SENDER_OWN || sender == CLIENT_SENDER_LIKELY;

@@ -41,16 +41,24 @@ void dgraft_client_attempt_abandon(struct client_request *request)
     request->attempt.state = ATTEMPT_IDLE;
 }
 
-void dgraft_client_attempt_restart(struct client_request *request, dgraft_time_ns at_ns)
+void dgraft_client_attempt_plan(struct client_engine *client, struct client_request *request, dgraft_time_ns at_ns)
 {
     request->attempt.retry_at_ns = at_ns;
+    if (client_is_waiter(request) && at_ns < request->timer.at_ns) {
+        dgraft_client_timer_set(&client->waiter_timers, &request->timer, at_ns);
+    }
+}
+
+void dgraft_client_attempt_restart(struct client_engine *client, struct client_request *request, dgraft_time_ns at_ns)
+{
+    dgraft_client_attempt_plan(client, request, at_ns);
     request->attempt.wait_ns = CLIENT_WAIT_FIRST_NS;
 }
 
-void dgraft_client_attempt_back_off(struct client_request *request, dgraft_time_ns now_ns)
+void dgraft_client_attempt_back_off(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
     const uint64_t doublings = dgraft_min(request->history.rejections++, DOUBLINGS_MAX);
-    request->attempt.retry_at_ns = now_ns + (BACK_OFF_NS << doublings);
+    dgraft_client_attempt_plan(client, request, now_ns + (BACK_OFF_NS << doublings));
 }
 
 /* The sequence and the client's random number spread the repetitions of waiters that began together. */
@@ -61,15 +69,17 @@ void dgraft_client_attempt_postpone(struct client_engine *client, struct client_
     request->attempt.address = client_server_of(client, request)->address;
     request->history.postponed_at_ns = request->begun_ns = now_ns;
     request->history.rejections = 0;
-    dgraft_client_attempt_restart(request, now_ns + CLIENT_REPEAT_NS - early_ns);
+    dgraft_client_attempt_restart(client, request, now_ns + CLIENT_REPEAT_NS - early_ns);
+    dgraft_client_table_schedule(client, request, now_ns); /* the next turn finds out what is due first */
 }
 
 /* The pause is a quarter of the request's age, so a request goes on soon after a short election, and waiting clients do
- * not flood a cluster without a leader. Many or large requests pause longer. */
+ * not flood a cluster without a leader. Many or large requests pause longer, but waiters delay only each other. */
 dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, const struct client_request *request,
                                        dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns load_ns = client->request_count * (SEARCH_PER_REQUEST_NS + transfer_ns(request));
+    const unsigned count = client_is_waiter(request) ? client->request_count : client->ordinary_count;
+    const dgraft_time_ns load_ns = count * (SEARCH_PER_REQUEST_NS + transfer_ns(request));
     return now_ns + dgraft_min(dgraft_max(age_ns(request, now_ns) / 4, SEARCH_MIN_NS + load_ns), SEARCH_MAX_NS);
 }
 
@@ -111,7 +121,7 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
     }
     dgraft_client_attempt_abandon(request);
     if (!choose_address(client, request, now_ns)) {
-        attempt->retry_at_ns = now_ns + NAME_WAIT_NS;
+        dgraft_client_attempt_plan(client, request, now_ns + NAME_WAIT_NS);
         return;
     }
     struct client_server *server = client_server_of(client, request);
@@ -120,7 +130,7 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
     request->history.tried |= request->history.asked;
     /* Another server does not reset the back-off: they may all be overloaded. */
     attempt->wait_ns = dgraft_min(dgraft_max(attempt->wait_ns, age_ns(request, now_ns) / 2), CLIENT_WAIT_MAX_NS);
-    attempt->retry_at_ns = now_ns + attempt->wait_ns + transfer_ns(request);
+    dgraft_client_attempt_plan(client, request, now_ns + attempt->wait_ns + transfer_ns(request));
     attempt->wait_ns = dgraft_min(2 * attempt->wait_ns, CLIENT_WAIT_MAX_NS);
     if (request->server == CLIENT_LEADER) {
         dgraft_client_search_redial(client, request, now_ns);
@@ -144,7 +154,7 @@ void dgraft_client_resend(struct client_engine *client, dgraft_time_ns now_ns)
         if (request->session == client->id) { /* a command stays in its session */
             dgraft_client_encode(client, request);
         }
-        dgraft_client_attempt_restart(request, now_ns);
+        dgraft_client_attempt_restart(client, request, now_ns);
         dgraft_client_send(client, request, now_ns);
     }
 }
@@ -180,7 +190,7 @@ void dgraft_client_attempt_retry(struct client_engine *client, struct client_req
         leave_silent_address(client, request, now_ns);
     } else if (attempt->state == ATTEMPT_SENT && dgraft_client_socket_fragments(client, request) &&
                server->heard_at_ns <= attempt->sent_at_ns) {
-        attempt->retry_at_ns = silent_at_ns;
+        dgraft_client_attempt_plan(client, request, silent_at_ns);
         return;
     }
     dgraft_client_send(client, request, now_ns);
@@ -206,7 +216,8 @@ void dgraft_client_leave_closed_port(struct client_engine *client, dgraft_time_n
         struct client_server *server = client_server_of(client, request);
         if (attempt->state != ATTEMPT_IDLE && request->server == CLIENT_LEADER &&
             dgraft_client_server_address(server, &client->socket.watched) == (int)attempt->address) {
-            attempt->retry_at_ns = dgraft_min(attempt->retry_at_ns, dgraft_client_search_at(client, request, now_ns));
+            dgraft_client_attempt_plan(
+                client, request, dgraft_min(attempt->retry_at_ns, dgraft_client_search_at(client, request, now_ns)));
             dgraft_client_server_closed(server);
         }
     }

@@ -22,7 +22,7 @@ bool dgraft_client_check_is_due(const struct client_engine *client, const struct
 
 void dgraft_client_check_begin(struct client_engine *client, const struct client_request *request)
 {
-    for (unsigned i = 0; i < client->request_count; i++) {
+    for (unsigned i = 0; i < client->awake_count; i++) {
         const struct client_request *other = client->requests[i];
         if (other != request && other->attempt.state == ATTEMPT_CHECKING &&
             other->attempt.server == request->attempt.server && other->attempt.address == request->attempt.address &&
@@ -33,24 +33,29 @@ void dgraft_client_check_begin(struct client_engine *client, const struct client
     dgraft_client_status_poll_one(client, request->attempt.server);
 }
 
-/* A server with several addresses may answer from another one than it was asked at. */
-static void note_address(struct client_engine *client, const struct dgraft_frame *frame,
+/* A server with several addresses may answer from another one than it was asked at. Returns whether the client's cluster
+ * had not answered at one of these before. */
+static bool note_address(struct client_engine *client, const struct dgraft_frame *frame,
                          const struct dgraft_address *source, dgraft_time_ns own_at_ns)
 {
+    bool is_new = false;
     for (unsigned i = 0; i < client->servers.count; i++) {
         const int address = dgraft_client_server_address(&client->servers.items[i], source);
         if (address >= 0) {
+            is_new = is_new || client->servers.items[i].own_at_ns[address] == 0;
             dgraft_client_server_trust(&client->servers.items[i], (unsigned)address, 0, own_at_ns);
         }
     }
     if (!dgraft_client_status_poll_asked(client, &frame->answer)) {
-        return;
+        return is_new;
     }
     unsigned asked = 0;
     struct client_server *server = dgraft_client_status_poll_server(client, frame->answer.sequence, &asked);
     if (server != NULL) {
+        is_new = is_new || server->own_at_ns[asked] == 0;
         dgraft_client_server_trust(server, asked, own_at_ns != 0 ? frame->header.from : 0, own_at_ns);
     }
+    return is_new;
 }
 
 bool dgraft_client_check_again(struct client_engine *client, const struct dgraft_address *source, dgraft_node_id node)
@@ -88,9 +93,14 @@ void dgraft_client_check_take(struct client_engine *client, const struct dgraft_
         return;
     }
     const int leader = sender == CLIENT_SENDER_OWN ? checked_leader(client, frame, source, now_ns) : -1;
-    note_address(client, frame, source, sender == CLIENT_SENDER_OWN ? client->socket.emptied_at_ns : 0);
+    const bool is_new =
+        note_address(client, frame, source, sender == CLIENT_SENDER_OWN ? client->socket.emptied_at_ns : 0);
     dgraft_client_status_poll_confirm(client);
-    for (unsigned i = 0; i < client->request_count; i++) {
+
+    /* Waiters are reads, so they check an address only once. */
+    const bool concerns_waiters = sender == CLIENT_SENDER_OWN && (is_new || leader >= 0);
+    const unsigned count = concerns_waiters ? client->awake_count : client->ordinary_count;
+    for (unsigned i = 0; i < count; i++) {
         struct client_request *request = client->requests[i];
         const bool returns = leader >= 0 && request->server == CLIENT_LEADER &&
                              request->attempt.server != (unsigned)leader && (request->history.asked >> leader & 1) != 0;
@@ -100,7 +110,7 @@ void dgraft_client_check_take(struct client_engine *client, const struct dgraft_
         if (returns ||
             (request->attempt.state == ATTEMPT_CHECKING && !dgraft_client_check_is_due(client, request, now_ns))) {
             dgraft_client_attempt_abandon(request);
-            dgraft_client_attempt_restart(request, now_ns);
+            dgraft_client_attempt_restart(client, request, now_ns);
         }
     }
 }

@@ -16,6 +16,7 @@
 #include "client_attempt.h"
 #include "client_face.h"
 #include "client_host.h"
+#include "client_timers.h"
 
 #define CLIENT_REQUESTS_MAX      64u   /* the most requests under way, besides the waiters */
 #define CLIENT_WAITERS_MAX       4096u /* questions that a leader has postponed */
@@ -61,6 +62,8 @@ struct client_request {
     dgraft_time_ns timeout_ns; /* from which its owner has computed that; 0: the client's */
     uint8_t *version_field;    /* where in the payload the client writes the version of the commands; NULL: nowhere */
     struct client_ticket retried; /* the command that it continues */
+    /* Unless NULL, is called as it ends, before the outcome is complete. It must not use the client. */
+    void (*note_end)(struct client_request *request);
 
     struct client_outcome outcome;
 
@@ -79,6 +82,10 @@ struct client_request {
     bool may_be_done;                /* an earlier attempt may have done it: its answer was lost, or did not say */
     struct client_attempt attempt;
     struct request_history history;
+
+    unsigned place; /* these three are for client_table.c */
+    struct client_request *next_in_bucket;
+    struct client_timer timer; /* of a waiter: nothing is due for it before */
 };
 
 #define CLIENT_LEADER (-1)
@@ -143,6 +150,9 @@ void dgraft_client_refuse(struct client_request *request, const char *why);
 
 /* Discards a request under way, whose result is then unknown. */
 void dgraft_client_drop(struct client_engine *client, struct client_request *request);
+
+/* Drops a request under way, unless it may have taken effect. Returns whether it did. */
+bool dgraft_client_withdraw(struct client_engine *client, struct client_request *request);
 
 /* Returns whether a request ended because its time was up, not because of an answer. */
 bool dgraft_client_timed_out(const struct client_request *request);

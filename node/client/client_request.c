@@ -3,7 +3,6 @@
 
 #include "min_max.h"
 
-#include <assert.h>
 #include <dgraft/record.h>
 #include <stdarg.h>
 #include <string.h>
@@ -42,7 +41,7 @@ bool dgraft_client_begin(struct client_engine *client, struct client_request *re
     const dgraft_time_ns now_ns = client_now(client);
     const bool is_retry = request->retried.session != 0;
     request->class_ = client->face->classify(request->kind);
-    if (client->request_count - client->waiter_count == CLIENT_REQUESTS_MAX) {
+    if (client->ordinary_count == CLIENT_REQUESTS_MAX) {
         return false;
     }
     if (client_is_command(request) && !is_retry && !dgraft_client_session_has_room(client)) {
@@ -66,7 +65,7 @@ bool dgraft_client_begin(struct client_engine *client, struct client_request *re
     reset_request(client, request, now_ns);
     dgraft_client_encode(client, request);
     dgraft_client_status_poll_resume(client, now_ns);
-    client->requests[client->request_count++] = request;
+    dgraft_client_table_add(client, request);
     if (request->kind == DGRAFT_ADMIN_STATUS) {
         dgraft_client_status_poll_expect(client, now_ns);
     }
@@ -121,18 +120,13 @@ static void set_outcome(struct client_request *request, enum client_ending endin
     }
 }
 
-static void remove_request(struct client_engine *client, const struct client_request *request)
+static void remove_request(struct client_engine *client, struct client_request *request)
 {
-    unsigned index = 0;
-    while (index < client->request_count && client->requests[index] != request) {
-        index++;
-    }
-    assert(index < client->request_count);
-    client->request_count--;
-    client->waiter_count -= client_is_waiter(request) ? 1 : 0;
-    memmove(&client->requests[index], &client->requests[index + 1],
-            (client->request_count - index) * sizeof client->requests[0]);
+    dgraft_client_table_remove(client, request);
     dgraft_client_socket_cancel(client, request);
+    if (request->note_end != NULL) {
+        request->note_end(request);
+    }
 }
 
 void dgraft_client_complete(struct client_engine *client, struct client_request *request)
@@ -169,6 +163,17 @@ void dgraft_client_drop(struct client_engine *client, struct client_request *req
     if (request->outcome.state == CLIENT_UNDER_WAY) {
         dgraft_client_fail(client, request, ENDING_DROPPED, "given up");
     }
+}
+
+bool dgraft_client_withdraw(struct client_engine *client, struct client_request *request)
+{
+    if (dgraft_client_is_in_doubt(request, ENDING_DROPPED)) {
+        return false;
+    }
+
+    dgraft_client_socket_abandon(client, request, client_now(client));
+    dgraft_client_drop(client, request);
+    return true;
 }
 
 bool dgraft_client_timed_out(const struct client_request *request)

@@ -148,7 +148,7 @@ void dgraft_client_search_redial(struct client_engine *client, const struct clie
         struct client_request *other = client->requests[i];
         if (other->attempt.server == 0 && other->attempt.state != ATTEMPT_IDLE) {
             dgraft_client_attempt_abandon(other);
-            dgraft_client_attempt_restart(other, now_ns);
+            dgraft_client_attempt_restart(client, other, now_ns);
         }
     }
 }

@@ -7,7 +7,7 @@
 
 bool dgraft_client_session_has_room(const struct client_engine *client)
 {
-    for (unsigned i = 0; i < client->request_count; i++) {
+    for (unsigned i = 0; i < client->ordinary_count; i++) {
         const struct client_request *request = client->requests[i];
         if (request->phase == PHASE_OPENING) {
             return false; /* one request is enough to open it */
@@ -21,7 +21,7 @@ bool dgraft_client_session_has_room(const struct client_engine *client)
 
 static bool is_session_in_use(const struct client_engine *client)
 {
-    for (unsigned i = 0; i < client->request_count; i++) {
+    for (unsigned i = 0; i < client->ordinary_count; i++) {
         if (client->requests[i]->session == client->session) {
             return true;
         }

@@ -99,7 +99,7 @@ void dgraft_client_flush(struct client_engine *client)
 void dgraft_client_socket_cancel(struct client_engine *client, const struct client_request *ended)
 {
     uint64_t unused = dgraft_client_socket_fragments(client, ended) ? ended->history.asked : 0;
-    for (unsigned i = 0; i < client->request_count && unused != 0; i++) {
+    for (unsigned i = 0; i < client->awake_count && unused != 0; i++) {
         if (dgraft_client_socket_fragments(client, client->requests[i])) {
             unused &= ~client->requests[i]->history.asked;
         }
@@ -224,7 +224,7 @@ static bool is_in_use(const struct client_engine *client, dgraft_time_ns now_ns)
             return true;
         }
     }
-    for (unsigned i = 0; i < client->request_count; i++) {
+    for (unsigned i = 0; i < client->ordinary_count; i++) {
         const struct client_request *request = client->requests[i];
         const dgraft_time_ns heard_at_ns = client->servers.items[request->attempt.server].heard_at_ns;
         if (request->server != CLIENT_LEADER && request->attempt.state != ATTEMPT_IDLE &&
@@ -275,7 +275,11 @@ void dgraft_client_socket_abandon(struct client_engine *client, const struct cli
     struct client_socket *socket = &client->socket;
     struct dgraft_fragments_stats stats;
     dgraft_fragments_stats(socket->fragments, &stats);
-    const bool saw_large_answers = stats.incoming_bytes > 0 || socket->assembled_at_ns > request->begun_ns;
+
+    /* Complete answers suggest a queue only if they came while this one was overdue. A waiter's is not. */
+    const bool is_overdue = now_ns >= request->deadline_ns && !client_is_waiter(request);
+    const bool saw_large_answers =
+        stats.incoming_bytes > 0 || (is_overdue && socket->assembled_at_ns > request->begun_ns);
     if (saw_large_answers && socket->abandoned_at_ns == 0) {
         socket->abandoned_at_ns = now_ns;
     }
@@ -288,7 +292,10 @@ bool dgraft_client_socket_shed(struct client_engine *client, dgraft_time_ns now_
     if (client->socket.abandoned_at_ns == 0) {
         return false;
     }
-    for (unsigned i = 0; i < client->request_count; i++) {
+    if (client->awake_count < client->request_count && now_ns < client->socket.abandoned_at_ns + CLIENT_REPEAT_NS) {
+        return false; /* by then each postponed question is repeated, and so begins anew */
+    }
+    for (unsigned i = 0; i < client->awake_count; i++) {
         if (client->requests[i]->begun_ns < client->socket.abandoned_at_ns) {
             return false;
         }

@@ -4,6 +4,7 @@
 #define CLIENT_STATE_H
 
 #include "client_cluster.h"
+#include "client_list.h"
 #include "client_socket.h"
 #include "client_status_poll.h"
 
@@ -52,13 +53,17 @@ struct client_engine {
     dgraft_time_ns waited_ns; /* opening took so long, which the first requests' time includes */
     dgraft_time_ns rtt_ns;    /* how long the last answer to a request took, */
     dgraft_time_ns rtt_at_ns; /* and when it came */
-    struct client_request *requests[CLIENT_REQUESTS_MAX + CLIENT_WAITERS_MAX];
+    int interrupt;            /* an eventfd that ends the wait of a turn; -1: none */
+    bool uses_tcp;            /* for all servers, also those that others name */
+    bool status_refused;      /* by some server: its program does not answer raftctl */
+    bool was_declined;        /* some server takes no calls, and names no leader: its status must show the others */
+
+    unsigned ordinary_count; /* this group is explained in client_table.c */
+    unsigned awake_count;
     unsigned request_count;
-    unsigned waiter_count; /* among these */
-    int interrupt;         /* an eventfd that ends the wait of a turn; -1: none */
-    bool uses_tcp;         /* for all servers, also those that others name */
-    bool status_refused;   /* by some server: its program does not answer raftctl */
-    bool was_declined;     /* some server takes no calls, and names no leader: its status must show the others */
+    struct client_timers waiter_timers;
+    struct client_request *requests[CLIENT_REQUESTS_MAX + CLIENT_WAITERS_MAX];
+    struct client_request *waiters_by_sequence[CLIENT_BUCKETS];
 };
 
 static inline bool client_is_command(const struct client_request *request)
@@ -69,6 +74,11 @@ static inline bool client_is_command(const struct client_request *request)
 static inline bool client_is_waiter(const struct client_request *request)
 {
     return request->history.postponed_at_ns != 0;
+}
+
+static inline unsigned client_waiter_count(const struct client_engine *client)
+{
+    return client->request_count - client->ordinary_count;
 }
 
 static inline dgraft_time_ns client_timeout_of(const struct client_engine *client, const struct client_request *request)
@@ -102,6 +112,18 @@ static inline dgraft_time_ns client_session_now(const struct client_engine *clie
 {
     return client->host->session_clock(client->host->context);
 }
+
+/* client_table.c. The first three reorder the waiters in `requests`. */
+
+void dgraft_client_table_add(struct client_engine *client, struct client_request *request);
+void dgraft_client_table_remove(struct client_engine *client, struct client_request *request);
+
+/* Sets the timer of a waiter, which may have just become one, and files it by the state of its attempt. */
+void dgraft_client_table_schedule(struct client_engine *client, struct client_request *waiter, dgraft_time_ns at_ns);
+
+/* Returns NULL if the answer is to no request under way. */
+struct client_request *dgraft_client_table_find(struct client_engine *client,
+                                                const struct dgraft_client_answer *answer);
 
 /* client_request.c */
 
@@ -166,9 +188,11 @@ void dgraft_client_attempt_postpone(struct client_engine *client, struct client_
 /* Notes that some attempt may have taken effect, although no answer says so. */
 void dgraft_client_attempt_doubt(struct client_request *request);
 
-/* Set when the next attempt is due: at a time, and with a short wait for its answer; or after a rejection. */
-void dgraft_client_attempt_restart(struct client_request *request, dgraft_time_ns at_ns);
-void dgraft_client_attempt_back_off(struct client_request *request, dgraft_time_ns now_ns);
+/* Set when the next attempt is due: at a time; the same, with a short wait for its answer; or after a rejection. */
+void dgraft_client_attempt_plan(struct client_engine *client, struct client_request *request, dgraft_time_ns at_ns);
+void dgraft_client_attempt_restart(struct client_engine *client, struct client_request *request, dgraft_time_ns at_ns);
+void dgraft_client_attempt_back_off(struct client_engine *client, struct client_request *request,
+                                    dgraft_time_ns now_ns);
 
 /* Call these when the next attempt is due, and when the request's time is up. */
 void dgraft_client_attempt_retry(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns);

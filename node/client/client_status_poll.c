@@ -201,7 +201,7 @@ static void repeat_checks(struct client_engine *client, dgraft_time_ns now_ns)
         struct client_request *request = client->requests[i];
         if (request->attempt.state == ATTEMPT_CHECKING) {
             dgraft_client_attempt_abandon(request);
-            request->attempt.retry_at_ns = now_ns;
+            dgraft_client_attempt_plan(client, request, now_ns);
         }
     }
 }
@@ -382,17 +382,6 @@ void dgraft_client_status_poll_resume(struct client_engine *client, dgraft_time_
     status_poll->asking_at_ns = now_ns;
 }
 
-/* Returns whether a request needs the leader now. A postponed question has heard from it. */
-static bool needs_leader(const struct client_engine *client)
-{
-    for (unsigned i = client->request_count; i-- > 0;) {
-        if (client->requests[i]->attempt.state != ATTEMPT_POSTPONED) {
-            return true;
-        }
-    }
-    return false;
-}
-
 dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgraft_time_ns now_ns)
 {
     struct client_status_poll *status_poll = &client->status_poll;
@@ -406,7 +395,8 @@ dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgra
     if (now_ns >= all_due_ns(client)) {
         judge_round(client, JUDGE_AT_END, now_ns);
     }
-    if (client->mode == CLIENT_LASTING && needs_leader(client)) {
+    if (client->mode == CLIENT_LASTING &&
+        client->awake_count > 0) { /* a postponed question has heard from the leader */
         dgraft_client_status_poll_expect(client, now_ns);
     }
     if (dgraft_client_key_reread(client, now_ns) || now_ns >= all_due_ns(client)) {

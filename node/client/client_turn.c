@@ -7,7 +7,8 @@
 #include <poll.h>
 #include <sys/eventfd.h>
 
-#define POLL_MAX_MS 60000u
+#define POLL_MAX_MS      60000u
+#define WAITERS_PER_TURN 64u
 
 /* Ends a request to a server whose name does not exist. Returns whether it has ended. */
 static bool end_nameless(struct client_engine *client, struct client_request *request)
@@ -38,29 +39,57 @@ static dgraft_time_ns continue_request(struct client_engine *client, struct clie
     return dgraft_min(dgraft_min(test_ns, request->attempt.retry_at_ns), end_ns);
 }
 
-/* Ends requests whose time is up, and repeats those that are due. Returns when the next one is due. */
-static dgraft_time_ns wake_requests(struct client_engine *client, dgraft_time_ns now_ns)
+/* Ends a request whose time is up, or repeats it if that is due. Returns when the next thing is. */
+static dgraft_time_ns wake_request(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
     dgraft_time_ns next_ns = UINT64_MAX;
-    for (unsigned i = 0; i < client->request_count;) { /* a request that ends leaves the list */
-        struct client_request *request = client->requests[i];
-        const dgraft_time_ns late_ns =
-            dgraft_min(request->attempt.retry_at_ns, request->attempt.sent_at_ns + CLIENT_WAIT_FIRST_NS);
-        if (now_ns >= dgraft_min(late_ns, request->deadline_ns) &&
-            dgraft_client_socket_renew(client, request, now_ns)) {
-            dgraft_client_resend(client, now_ns);
-            next_ns = now_ns;
+    const dgraft_time_ns late_ns =
+        dgraft_min(request->attempt.retry_at_ns, request->attempt.sent_at_ns + CLIENT_WAIT_FIRST_NS);
+    if (now_ns >= dgraft_min(late_ns, request->deadline_ns) && dgraft_client_socket_renew(client, request, now_ns)) {
+        dgraft_client_resend(client, now_ns);
+        next_ns = now_ns;
+    }
+
+    if (now_ns >= request->deadline_ns) {
+        dgraft_client_attempt_expire(client, request, now_ns);
+        dgraft_client_socket_abandon(client, request, now_ns);
+        dgraft_client_expire(client, request);
+    } else if (!end_nameless(client, request)) {
+        next_ns = dgraft_min(next_ns, continue_request(client, request, now_ns));
+    }
+    return next_ns;
+}
+
+/* Waiters that are due together take several turns, so that their answers are received before they overflow the socket. */
+static void wake_waiters(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    for (unsigned i = 0; i < WAITERS_PER_TURN && client_timers_due_ns(&client->waiter_timers) <= now_ns; i++) {
+        struct client_request *waiter = CLIENT_OWNER(client->waiter_timers.first, struct client_request, timer);
+        const dgraft_time_ns due_ns = wake_request(client, waiter, now_ns);
+        if (waiter->outcome.state == CLIENT_UNDER_WAY) {
+            dgraft_client_table_schedule(client, waiter, due_ns);
         }
-        if (now_ns >= request->deadline_ns) {
-            dgraft_client_attempt_expire(client, request, now_ns);
-            dgraft_client_socket_abandon(client, request, now_ns);
-            dgraft_client_expire(client, request);
-        } else if (!end_nameless(client, request)) {
-            next_ns = dgraft_min(next_ns, continue_request(client, request, now_ns));
+    }
+}
+
+/* Returns when the next request is due. */
+static dgraft_time_ns wake_requests(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    wake_waiters(client, now_ns);
+
+    dgraft_time_ns next_ns = UINT64_MAX;
+    for (unsigned i = 0; i < client->ordinary_count;) {
+        struct client_request *request = client->requests[i];
+        next_ns = dgraft_min(next_ns, wake_request(client, request, now_ns));
+        if (request->outcome.state == CLIENT_UNDER_WAY) { /* otherwise it has left the table */
             i++;
         }
     }
-    return dgraft_client_socket_shed(client, now_ns) ? now_ns : next_ns;
+
+    if (dgraft_client_socket_shed(client, now_ns)) {
+        return now_ns;
+    }
+    return dgraft_min(next_ns, client_timers_due_ns(&client->waiter_timers));
 }
 
 /* Does everything that is due. Returns when the next thing is. */

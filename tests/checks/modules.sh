@@ -107,6 +107,8 @@ client->socket\. socket
 client->keys\. keys
 client->search\. search
 client->status_poll\. status_poll
+retry_at_ns attempt
+client->(ordinary|awake|request)_count table
 (attempt(->|\.)state|may_be_done) attempt|request
 END
 exit $status

@@ -123,7 +123,7 @@ static void check(const struct scene *scene)
                     ask->outcome.answer_bytes <= ask->outcome.buffer->capacity - at);
         }
     }
-    require(under_way == scene->client->request_count && waiters == scene->client->waiter_count);
+    require(under_way == scene->client->request_count && waiters == client_waiter_count(scene->client));
     require(scene->client->servers.count <= CLIENT_SERVERS_MAX &&
             scene->client->search.target < scene->client->servers.count);
 }

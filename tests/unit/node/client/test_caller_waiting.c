@@ -93,7 +93,7 @@ Test(caller_waiting, takes_an_unasked_answer)
     run_for(5 * MS);
     cr_assert_eq(waiter->outcome.state, CLIENT_DONE);
     expect_end(waiter, DGRAFT_REPLICA_DONE, DGRAFT_CALLER_OTHER);
-    cr_assert_eq(world.client->waiter_count, 0);
+    cr_assert_eq(client_waiter_count(world.client), 0);
 }
 
 Test(caller_waiting, waiters_take_no_place_of_a_command_and_have_their_own_limit)
@@ -107,7 +107,7 @@ Test(caller_waiting, waiters_take_no_place_of_a_command_and_have_their_own_limit
     }
     expect_command_done();
     expect_end(begin_call(CALLER_QUERY, 60 * SECOND), DGRAFT_REPLICA_NOT_DONE, DGRAFT_CALLER_OTHER);
-    cr_assert_eq(world.client->waiter_count, CLIENT_WAITERS_MAX);
+    cr_assert_eq(client_waiter_count(world.client), CLIENT_WAITERS_MAX);
 }
 
 Test(caller_waiting, repeats_about_once_a_second_and_does_not_poll_all_servers)
