@@ -141,6 +141,9 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
         attempt->state = ATTEMPT_CHECKING;
         return;
     }
+    if (client_is_command(request) && !request->sent && now_ns >= request->deadline_ns) {
+        return; /* as after a late answer to its OPEN: it is about to end, and would then be in doubt */
+    }
     note_sent(client, request);
     if (dgraft_client_socket_send(client, request, &server->addresses[attempt->address], now_ns)) {
         attempt->state = ATTEMPT_SENT; /* otherwise the next attempt comes anyway */

@@ -3,15 +3,22 @@
 
 #include "client_engine.h"
 #include "clock.h"
+#include "library_thread.h"
+#include "min_max.h"
 #include "tcp.h"
+#include "time_units.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+#define POLL_MAX_NS (60 * NS_PER_S)
 
 dgraft_time_ns dgraft_client_clock(void)
 {
@@ -75,8 +82,71 @@ static char *absolute_path(void *context, const char *path)
     return size >= 0 ? absolute : NULL;
 }
 
+static void await_datagram(void *context, struct dgraft_transport *transport, int descriptor, dgraft_time_ns wait_ns)
+{
+    struct pollfd ready[2] = {{.fd = transport->ops->descriptor(transport), .events = POLLIN},
+                              {.fd = descriptor, .events = POLLIN}};
+    (void)context;
+    (void)poll(ready, 2, (int)((dgraft_min(wait_ns, POLL_MAX_NS) + NS_PER_MS - 1) / NS_PER_MS));
+    if (ready[1].revents != 0) {
+        eventfd_t count;
+        (void)eventfd_read(descriptor, &count);
+    }
+}
+
+static void interrupt_wait(void *context, int descriptor)
+{
+    (void)context;
+    (void)eventfd_write(descriptor, 1);
+}
+
+static void await_post(void *context, sem_t *woken)
+{
+    (void)context;
+    while (sem_wait(woken) != 0) { /* a signal has interrupted it */
+    }
+}
+
+static void post_semaphore(void *context, sem_t *woken)
+{
+    (void)context;
+    (void)sem_post(woken);
+}
+
+static void *start_thread(void *context, void *(*run)(void *argument), void *argument)
+{
+    pthread_t *thread = malloc(sizeof *thread);
+    (void)context;
+    if (thread != NULL && dgraft_thread_create(thread, NULL, run, argument) != 0) {
+        free(thread);
+        return NULL;
+    }
+    return thread;
+}
+
+static void join_thread(void *context, void *thread)
+{
+    (void)context;
+    (void)pthread_join(*(pthread_t *)thread, NULL);
+    free(thread);
+}
+
+static void detach_thread(void *context, void *thread)
+{
+    (void)context;
+    (void)pthread_detach(*(pthread_t *)thread);
+    free(thread);
+}
+
 const struct client_host *dgraft_client_system_host(void)
 {
+    static const struct client_scheduler scheduler = {.await_datagram = await_datagram,
+                                                      .interrupt = interrupt_wait,
+                                                      .sleep = await_post,
+                                                      .wake = post_semaphore,
+                                                      .start_thread = start_thread,
+                                                      .join_thread = join_thread,
+                                                      .detach_thread = detach_thread};
     static const struct client_host system = {.clock = read_monotonic,
                                               .session_clock = read_boot_time,
                                               .draw = draw_number,
@@ -86,6 +156,7 @@ const struct client_host *dgraft_client_system_host(void)
                                               .lasting_path = absolute_path,
                                               .lookup_begin = dgraft_lookup_begin,
                                               .lookup_result = dgraft_lookup_result,
-                                              .lookup_release = dgraft_lookup_release};
+                                              .lookup_release = dgraft_lookup_release,
+                                              .scheduler = &scheduler};
     return &system;
 }

@@ -5,6 +5,24 @@
 #include "name_lookup.h"
 
 #include <dgraft/sealing.h>
+#include <semaphore.h>
+
+/* How a client's threads start and wait. None waits while it holds a lock, so a host may run them one at a time. */
+struct client_scheduler {
+    /* Waits at most wait_ns, for a datagram or for `interrupt` with this eventfd, which may be -1. An interruption that
+     * finds no wait ends the next one. */
+    void (*await_datagram)(void *context, struct dgraft_transport *transport, int descriptor, dgraft_time_ns wait_ns);
+    void (*interrupt)(void *context, int descriptor);
+
+    /* As sem_wait and sem_post, but they do not fail. */
+    void (*sleep)(void *context, sem_t *woken);
+    void (*wake)(void *context, sem_t *woken);
+
+    /* Returns NULL on failure. Otherwise one of the next two frees the handle. */
+    void *(*start_thread)(void *context, void *(*run)(void *argument), void *argument);
+    void (*join_thread)(void *context, void *thread);
+    void (*detach_thread)(void *context, void *thread);
+};
 
 struct client_host {
     void *context;
@@ -29,6 +47,8 @@ struct client_host {
     void (*lookup_release)(void *context, void *lookup);
     /* For a client with the scheme tcp://, as dgraft_tcp_client_open. NULL: `open_socket` is used. */
     enum dgraft_status (*open_tcp)(void *context, struct dgraft_transport **out, char *why, size_t why_bytes);
+    /* May be NULL if the owner only calls dgraft_client_step. */
+    const struct client_scheduler *scheduler;
 };
 
 /* Reads "HOST:PORT" without asking a name server. Returns OK and the address if HOST is numeric; NOT_FOUND if it is a
@@ -36,7 +56,7 @@ struct client_host {
 enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_address *out, char *why,
                                               size_t why_bytes);
 
-/* Returns the operating system's clocks, sockets, files and name service. */
+/* Returns the operating system's clocks, sockets, files, threads and name service. */
 const struct client_host *dgraft_client_system_host(void);
 
 #endif

@@ -4,10 +4,8 @@
 #include "min_max.h"
 
 #include <assert.h>
-#include <poll.h>
-#include <sys/eventfd.h>
 
-#define POLL_MAX_MS      60000u
+#define PAUSE_NS         (50 * NS_PER_MS) /* well below the wait for an answer */
 #define WAITERS_PER_TURN 64u
 
 /* Ends a request to a server whose name does not exist. Returns whether it has ended. */
@@ -119,42 +117,35 @@ dgraft_time_ns dgraft_client_step(struct client_engine *client)
     return send_due(client, client_now(client));
 }
 
-static struct pollfd poll_for_socket(const struct client_engine *client)
+static void await_datagram(const struct client_engine *client, dgraft_time_ns wait_ns)
 {
-    struct dgraft_transport *transport = client->socket.transport;
-    return (struct pollfd){.fd = transport->ops->descriptor(transport), .events = POLLIN};
-}
-
-static int poll_ms(dgraft_time_ns wait_ns)
-{
-    return (int)((dgraft_min(wait_ns, POLL_MAX_MS * NS_PER_MS) + NS_PER_MS - 1) / NS_PER_MS);
+    const struct client_host *host = client->host;
+    host->scheduler->await_datagram(host->context, client->socket.transport, client->interrupt, wait_ns);
 }
 
 void dgraft_client_turn(struct client_engine *client, dgraft_time_ns wait_ns)
 {
     const dgraft_time_ns now_ns = client_now(client);
     const unsigned under_way = client->request_count;
-    const dgraft_time_ns due_ns = send_due(client, now_ns);
+
+    /* Answers that came while the owner was busy must not count as missing. They may also have made room for it. */
+    const bool has_paused = now_ns - client->socket.emptied_at_ns > PAUSE_NS;
+    const dgraft_time_ns due_ns = has_paused ? dgraft_client_step(client) : send_due(client, now_ns);
     if (client->request_count == 0) {
         return;
     }
-    const bool waits = due_ns > now_ns && client->request_count == under_way;
-    struct pollfd ready[2] = {poll_for_socket(client), {.fd = client->interrupt, .events = POLLIN}};
-    (void)poll(ready, 2, waits ? poll_ms(dgraft_min(due_ns - now_ns, wait_ns)) : 0);
-    if (ready[1].revents != 0) {
-        eventfd_t count;
-        (void)eventfd_read(client->interrupt, &count);
-    }
+
+    const bool waits = due_ns > now_ns && client->request_count == under_way && !has_paused;
+    await_datagram(client, waits ? dgraft_min(due_ns - now_ns, wait_ns) : 0);
     receive_all(client);
 }
 
 void dgraft_client_linger(struct client_engine *client)
 {
     const struct client_status_poll *status_poll = &client->status_poll;
-    struct pollfd ready = poll_for_socket(client);
     dgraft_time_ns now_ns = client_now(client);
     while (status_poll->unanswered > 0 && now_ns < status_poll->answered_by_ns) {
-        (void)poll(&ready, 1, poll_ms(status_poll->answered_by_ns - now_ns));
+        await_datagram(client, status_poll->answered_by_ns - now_ns);
         now_ns = client_now(client);
         dgraft_client_socket_receive(client, now_ns);
         (void)dgraft_client_socket_wake(client, now_ns);

@@ -314,7 +314,7 @@ static void scene_begin(struct scene *scene, enum client_mode mode)
     memset(scene, 0, sizeof *scene);
     scene->transport = (struct dgraft_transport){.ops = &ops, .datagram_bytes_max = DATAGRAM_BYTES};
     scene->host = (struct client_host){scene, read_clock,   read_clock,   draw_seven,     open_socket, NULL,
-                                       NULL,  begin_lookup, find_nothing, release_lookup, NULL};
+                                       NULL,  begin_lookup, find_nothing, release_lookup, NULL,        NULL};
     scene->now_ns = 1000 * MS;
     require(dgraft_client_open_with(&options, &scene->client, why, sizeof why) == DGRAFT_OK);
 }

@@ -94,6 +94,7 @@ bool dgraft_client_begin(struct client_engine *client, struct client_request *as
                                    .payload_bytes = ask->payload_bytes,
                                    .server = ask->server,
                                    .until_ns = ask->until_ns,
+                                   .note_end = ask->note_end,
                                    .deadline_ns = now_ns + SECOND_NS};
     client->asks[client->request_count++] = ask;
     return true;
@@ -108,6 +109,15 @@ void dgraft_client_drop(struct client_engine *client, struct client_request *ask
         }
     }
     client->request_count = kept;
+    if (ask->note_end != NULL) {
+        ask->note_end(ask);
+    }
+}
+
+bool dgraft_client_withdraw(struct client_engine *client, struct client_request *ask)
+{
+    dgraft_client_drop(client, ask);
+    return true;
 }
 
 static void answer(struct client_engine *client, struct client_request *ask)
@@ -154,9 +164,16 @@ void dgraft_client_call(struct client_engine *client, struct client_request *ask
     }
 }
 
+static dgraft_time_ns read_clock(void *context)
+{
+    (void)context;
+    return now_ns;
+}
+
 const struct client_host *dgraft_client_system_host(void)
 {
-    return NULL; /* a script needs none */
+    static const struct client_host host = {.clock = read_clock}; /* one thread, which never waits */
+    return &host;
 }
 
 enum dgraft_status dgraft_client_open_with(const struct client_config *options, struct client_engine **out, char *why,

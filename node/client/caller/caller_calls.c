@@ -6,30 +6,77 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-struct dgraft_caller {
-    struct shared_client *client;
-    uint32_t program;
-    unsigned timeout_ms;
-};
+_Static_assert(DGRAFT_CALLER_CALLS_MAX == CLIENT_ASYNC_CALLS_MAX, "the header states the limit");
+
+/* The public type is another name for a shared client. */
+static struct shared_client *shared_of(struct dgraft_caller *caller)
+{
+    return (struct shared_client *)caller;
+}
 
 struct dgraft_caller *dgraft_caller_open(const struct dgraft_caller_options *options, char *why, size_t why_bytes)
 {
-    char text[CLIENT_WHY_BYTES] = "out of memory";
-    struct dgraft_caller *caller = malloc(sizeof *caller);
-    if (caller != NULL) {
-        caller->program = caller_program_sum(options->program);
-        caller->timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : CLIENT_TIMEOUT_DEFAULT_MS;
-        caller->client = dgraft_client_open_shared(dgraft_client_caller_face(), options->servers, options->key_file,
-                                                   caller->timeout_ms, text);
-        if (caller->client != NULL) {
-            return caller;
-        }
+    return dgraft_client_open_caller(dgraft_client_system_host(), options, why, why_bytes);
+}
+
+/* Returns false in a child made by fork. Otherwise leave_caller must follow. */
+static bool enter_caller(struct dgraft_caller *caller, int *cancel)
+{
+    if (!dgraft_client_enter(shared_of(caller))) {
+        return false;
     }
-    free(caller);
-    if (why != NULL) {
-        (void)snprintf(why, why_bytes, "%s", text);
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, cancel);
+    return true;
+}
+
+static void leave_caller(struct dgraft_caller *caller, int cancel)
+{
+    dgraft_client_leave(shared_of(caller));
+    (void)pthread_setcancelstate(cancel, NULL);
+}
+
+static struct client_request new_request(enum dgraft_caller_kind kind, unsigned timeout_ms)
+{
+    return (struct client_request){.kind = kind == DGRAFT_CALLER_QUERY ? CALLER_QUERY : CALLER_SUBMIT,
+                                   .timeout_ns = timeout_ms * NS_PER_MS};
+}
+
+/* Returns as dgraft_client_call_encode does. */
+static uint8_t *encode_request(struct dgraft_caller *caller, struct client_request *request, const void *bytes,
+                               size_t size)
+{
+    const struct shared_settings *settings = dgraft_client_settings(shared_of(caller));
+    if (request->timeout_ns == 0) {
+        request->timeout_ns = settings->timeout_ms * NS_PER_MS;
     }
-    return NULL;
+    return dgraft_client_call_encode(request, settings->program, bytes, size);
+}
+
+/* Returns false if the result has no ticket of a caller. */
+static bool take_ticket(struct client_request *request, const struct dgraft_replica_result *result)
+{
+    request->retried = (struct client_ticket){result->session, result->sequence, result->token};
+    return dgraft_client_ticket_is_valid(&request->retried);
+}
+
+/* `fault` says why the call could not be made, or is NULL. */
+static enum dgraft_replica_end report_call(struct client_call *call, const char *fault,
+                                           struct dgraft_replica_result *result)
+{
+    if (call->was_stopped) {
+        fault = "the caller was stopped or closed";
+    }
+    if (fault != NULL) {
+        dgraft_client_refuse(&call->request, fault);
+    }
+
+    const enum dgraft_replica_end end =
+        dgraft_client_call_report(&call->request, call->answer, call->answer_bytes, result);
+    if (fault != NULL || call->was_cancelled) {
+        result->cause = DGRAFT_CALLER_OTHER;
+    }
+    /* Only a retry is in doubt without having been sent, and the next one would meet the same fault. */
+    return fault != NULL && end == DGRAFT_REPLICA_UNKNOWN ? DGRAFT_REPLICA_GIVEN_UP : end;
 }
 
 /* Sends a request and waits for it. Returns why it cannot be sent; NULL: it has ended. */
@@ -44,24 +91,22 @@ static const char *perform(struct dgraft_caller *caller, struct client_call *cal
     if (size > DGRAFT_CALLER_BYTES_MAX) {
         return "the command or question is too large: it may have 1048576 bytes (1 MiB)";
     }
-    const struct dgraft_caller own = *caller; /* it may be closed during the call */
-    if (!dgraft_client_enter(own.client)) {
-        return "the caller belongs to the parent process: open another one after fork";
+    if (dgraft_client_is_own_thread()) {
+        return "`done` must not wait for a call: use dgraft_caller_call_async";
     }
     int cancel;
-    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
-    if (call->request.timeout_ns == 0) {
-        call->request.timeout_ns = own.timeout_ms * NS_PER_MS;
+    if (!enter_caller(caller, &cancel)) {
+        return "the caller belongs to the parent process: open another one after fork";
     }
-    uint8_t *payload = dgraft_client_call_encode(&call->request, own.program, bytes, size);
+
+    uint8_t *payload = encode_request(caller, &call->request, bytes, size);
     const char *fault = "out of memory";
     if (payload != NULL) {
-        dgraft_client_perform(own.client, call);
-        fault = call->was_stopped ? "the caller was stopped or closed" : NULL;
+        dgraft_client_perform(shared_of(caller), call);
+        fault = NULL;
     }
     free(payload);
-    dgraft_client_leave(own.client);
-    (void)pthread_setcancelstate(cancel, NULL);
+    leave_caller(caller, cancel);
     return fault;
 }
 
@@ -70,18 +115,9 @@ static enum dgraft_replica_end make_call(struct dgraft_caller *caller, struct cl
 {
     struct dgraft_replica_result unread = {.reply = NULL};
     const char *fault = perform(caller, call, bytes, size);
-    if (fault != NULL) {
-        dgraft_client_refuse(&call->request, fault);
-    }
-    const enum dgraft_replica_end end =
-        dgraft_client_call_report(&call->request, call->answer, call->answer_bytes, result != NULL ? result : &unread);
-    if (result == NULL) {
-        free(unread.reply);
-    } else if (fault != NULL) {
-        result->cause = DGRAFT_CALLER_OTHER;
-    }
-    /* Only a retry is in doubt without having been sent, and the next one would meet the same fault. */
-    return fault != NULL && end == DGRAFT_REPLICA_UNKNOWN ? DGRAFT_REPLICA_GIVEN_UP : end;
+    const enum dgraft_replica_end end = report_call(call, fault, result != NULL ? result : &unread);
+    free(unread.reply);
+    return end;
 }
 
 /* Ends a call that cannot be made. The ticket in the result stays. */
@@ -102,8 +138,7 @@ static enum dgraft_replica_end make_retry(struct dgraft_caller *caller, struct c
         return end_invalid(result, DGRAFT_REPLICA_NOT_DONE,
                            "there is nothing to retry: pass the result of a command that ended as UNKNOWN");
     }
-    call->request.retried = (struct client_ticket){result->session, result->sequence, result->token};
-    if (!dgraft_client_ticket_is_valid(&call->request.retried)) {
+    if (!take_ticket(&call->request, result)) {
         return end_invalid(result, DGRAFT_REPLICA_GIVEN_UP,
                            "this result does not come from a caller: retry the command where it was submitted");
     }
@@ -114,8 +149,7 @@ enum dgraft_replica_end dgraft_caller_call_sized(size_t result_bytes, struct dgr
                                                  enum dgraft_caller_kind kind, const void *bytes, size_t size,
                                                  struct dgraft_replica_result *result, unsigned timeout_ms)
 {
-    struct client_call call = {.request = {.kind = kind == DGRAFT_CALLER_QUERY ? CALLER_QUERY : CALLER_SUBMIT,
-                                           .timeout_ns = timeout_ms * NS_PER_MS}};
+    struct client_call call = {.request = new_request(kind, timeout_ms)};
     if (result != NULL && result_bytes < CALLER_RESULT_BYTES) {
         if (result_bytes >= offsetof(struct dgraft_replica_result, why) + sizeof result->why) {
             (void)snprintf(result->why, sizeof result->why,
@@ -157,17 +191,100 @@ enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const 
     return dgraft_caller_call_sized(CALLER_RESULT_BYTES, caller, DGRAFT_CALLER_QUERY, question, size, result, 0);
 }
 
+struct started_call {
+    struct async_call async;
+    uint8_t *payload;
+    void (*done)(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result);
+};
+
+static void call_done(struct async_call *async)
+{
+    struct started_call *started = CLIENT_OWNER(async, struct started_call, async);
+    struct dgraft_replica_result result = {.reply = NULL};
+    const enum dgraft_replica_end end = report_call(&async->call, NULL, &result);
+    started->done(async->argument, end, &result);
+
+    free(result.reply);
+    free(started->payload);
+    free(started);
+}
+
+static enum dgraft_replica_start start_call(struct dgraft_caller *caller, const struct client_request *request,
+                                            const void *bytes, size_t size, const struct dgraft_replica_call *call)
+{
+    struct started_call *started = malloc(sizeof *started);
+    if (started == NULL) {
+        return DGRAFT_REPLICA_BUSY;
+    }
+    started->async =
+        (struct async_call){.call.request = *request, .report = call_done, .argument = call->argument, .bytes = size};
+    started->done = call->done;
+    started->payload = encode_request(caller, &started->async.call.request, bytes, size);
+
+    enum dgraft_replica_start start = DGRAFT_REPLICA_BUSY;
+    if (started->payload != NULL) {
+        start = dgraft_client_start(shared_of(caller), &started->async);
+    }
+    if (start != DGRAFT_REPLICA_STARTED) {
+        free(started->payload);
+        free(started);
+    }
+    return start;
+}
+
+/* Returns whether the program's structs have all fields that a caller reads, and set none that this library lacks. */
+static bool has_known_layout(const struct dgraft_replica_sizes *sizes, const struct dgraft_replica_call *call)
+{
+    for (size_t i = dgraft_replica_header_sizes.call; i < sizes->call; i++) {
+        if (((const unsigned char *)call)[i] != 0) {
+            return false;
+        }
+    }
+    return sizes->call >= offsetof(struct dgraft_replica_call, local) && sizes->result >= CALLER_RESULT_BYTES;
+}
+
+enum dgraft_replica_start dgraft_caller_call_async_sized(const struct dgraft_replica_sizes *sizes,
+                                                         struct dgraft_caller *caller, enum dgraft_caller_kind kind,
+                                                         const void *bytes, size_t size,
+                                                         const struct dgraft_replica_call *call)
+{
+    if (caller == NULL || call == NULL || !has_known_layout(sizes, call) || call->done == NULL) {
+        return DGRAFT_REPLICA_INVALID;
+    }
+    if (kind < DGRAFT_CALLER_SUBMIT || kind > DGRAFT_CALLER_QUERY || size > DGRAFT_CALLER_BYTES_MAX ||
+        (bytes == NULL && size > 0)) {
+        return DGRAFT_REPLICA_INVALID;
+    }
+    struct client_request request = new_request(kind, call->timeout_ms);
+    const bool is_retry = call->retry != NULL;
+    if (is_retry != (kind == DGRAFT_CALLER_RETRY) || (is_retry && !take_ticket(&request, call->retry))) {
+        return DGRAFT_REPLICA_INVALID;
+    }
+
+    int cancel;
+    if (!enter_caller(caller, &cancel)) {
+        return DGRAFT_REPLICA_CLOSED;
+    }
+    const enum dgraft_replica_start start = start_call(caller, &request, bytes, size, call);
+    leave_caller(caller, cancel);
+    return start;
+}
+
+void dgraft_caller_cancel(struct dgraft_caller *caller, void *argument)
+{
+    int cancel;
+    if (caller != NULL && enter_caller(caller, &cancel)) {
+        dgraft_client_cancel(shared_of(caller), argument);
+        leave_caller(caller, cancel);
+    }
+}
+
 void dgraft_caller_stop(struct dgraft_caller *caller)
 {
-    if (caller != NULL) {
-        dgraft_client_stop(caller->client);
-    }
+    dgraft_client_stop(shared_of(caller));
 }
 
 void dgraft_caller_close(struct dgraft_caller *caller)
 {
-    if (caller != NULL) {
-        dgraft_client_close_shared(caller->client);
-        free(caller);
-    }
+    dgraft_client_close_shared(shared_of(caller));
 }

@@ -1,5 +1,6 @@
 /* The client as caller.h uses it (caller_protocol.h). */
 #include "caller_request.h"
+#include "client_threads.h"
 
 static enum request_class classify_kind(uint32_t kind)
 {
@@ -49,4 +50,20 @@ const struct client_face *dgraft_client_caller_face(void)
         .sealed_silence = "is a member running there, is the address right, do firewalls let UDP through, and does the "
                           "cluster use this key, or none?"};
     return &face;
+}
+
+struct dgraft_caller *dgraft_client_open_caller(const struct client_host *host,
+                                                const struct dgraft_caller_options *options, char *why,
+                                                size_t why_bytes)
+{
+    const struct shared_settings settings = {.host = host,
+                                             .face = dgraft_client_caller_face(),
+                                             .timeout_ms = options->timeout_ms,
+                                             .program = caller_program_sum(options->program)};
+    char text[CLIENT_WHY_BYTES];
+    struct shared_client *shared = dgraft_client_open_shared(&settings, options->servers, options->key_file, text);
+    if (shared == NULL && why != NULL) {
+        (void)snprintf(why, why_bytes, "%s", text);
+    }
+    return (struct dgraft_caller *)shared;
 }

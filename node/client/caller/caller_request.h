@@ -14,6 +14,11 @@ _Static_assert(sizeof(void *) != 8 ||
 
 const struct client_face *dgraft_client_caller_face(void);
 
+/* As dgraft_caller_open, on any host that has a scheduler. The host is retained until the caller is freed. */
+struct dgraft_caller *dgraft_client_open_caller(const struct client_host *host,
+                                                const struct dgraft_caller_options *options, char *why,
+                                                size_t why_bytes);
+
 /* Gives a SUBMIT or QUERY its payload. `program` is from caller_program_sum, and `size` is within the limit. A QUERY
  * can wait only if it has a `timeout_ns`. Returns the payload, transferred; NULL if there is no memory. */
 uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t program, const void *bytes, size_t size);

@@ -37,8 +37,9 @@ static struct shared_client *shared_of(struct dgraft_kv *kv)
 struct dgraft_kv *dgraft_kv_open(const char *servers, const char *key_file, unsigned timeout_ms, char *why)
 {
     char text[CLIENT_WHY_BYTES];
-    struct shared_client *shared =
-        dgraft_client_open_shared(dgraft_client_kv_face(), servers, key_file, timeout_ms, text);
+    const struct shared_settings settings = {
+        .host = dgraft_client_system_host(), .face = dgraft_client_kv_face(), .timeout_ms = timeout_ms};
+    struct shared_client *shared = dgraft_client_open_shared(&settings, servers, key_file, text);
     if (shared == NULL && why != NULL) {
         (void)snprintf(why, DGRAFT_KV_WHY_BYTES, "%s", text);
     }

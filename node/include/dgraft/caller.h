@@ -14,12 +14,13 @@
  * A caller may stay open, and idle, for any time. During calls, and only then, it follows changes of members, names and
  * keys, and a restore, as the client of kv.h does. It must be able to reach every member.
  *
- * Threads: any number of threads may share a caller, and their requests travel together. A thread that is cancelled
- * (pthread_cancel) during a call completes it. Signal handlers must not call these functions, and neither must a
- * member's callbacks: they could wait for themselves.
+ * Threads: any number of threads may share a caller, and their requests travel together. It has 32 commands in flight,
+ * and queues the others. A thread that is cancelled (pthread_cancel) during a call completes it. Signal handlers must
+ * not call these functions. A member's callbacks must call none that waits: they could wait for themselves.
  *
  * Processes: a caller belongs to the process that opened it. In a child made by fork, calls end as NOT_DONE, or
- * GIVEN_UP for a retry, and stopping and closing do nothing: open another caller there. */
+ * GIVEN_UP for a retry. Asynchronous ones are refused as CLOSED, and no `done` runs. Cancelling, stopping and closing
+ * do nothing: open another caller there. */
 #ifndef DGRAFT_CALLER_H
 #define DGRAFT_CALLER_H
 
@@ -30,6 +31,7 @@ extern "C" {
 #endif
 
 #define DGRAFT_CALLER_BYTES_MAX 1048576u /* largest size of a command, a question, or the reply to either */
+#define DGRAFT_CALLER_CALLS_MAX 8192u    /* asynchronous calls of one caller that are under way */
 
 struct dgraft_caller; /* a client of one cluster */
 
@@ -107,12 +109,44 @@ enum dgraft_replica_end dgraft_caller_call_sized(size_t result_bytes, struct dgr
                                                  enum dgraft_caller_kind kind, const void *bytes, size_t size,
                                                  struct dgraft_replica_result *result, unsigned timeout_ms);
 
-/* Ends the calls that wait, as UNKNOWN or NOT_DONE, and refuses all later ones. If other threads may still begin calls,
- * call this, wait for these threads, and then close the caller. NULL is ignored. */
+/* Starts one of the three calls, and returns at once. The bytes are copied. Of `call`, it uses `done`, `argument`,
+ * `timeout_ms`, which counts from now (0: the caller's), and `retry`, which only a RETRY has.
+ *
+ *     struct dgraft_replica_call call = {.done = take_answer, .argument = request, .timeout_ms = 60000};
+ *     if (dgraft_caller_call_async(caller, DGRAFT_CALLER_QUERY, question, size, &call) != DGRAFT_REPLICA_STARTED) ...
+ *
+ * After STARTED, `done` is called exactly once: perhaps before this function has returned, and before
+ * dgraft_caller_close returns at the latest. The result and its `reply` are valid until `done` returns; free neither.
+ *
+ * `done` runs on the caller's one thread, which the first such call starts, and which blocks signals as a replica's
+ * threads do. All calls of the caller wait meanwhile, so queue the result and wake your event loop. `done` may start
+ * and cancel calls, and stop or close the caller. Calls that wait are refused there, but work on other threads.
+ *
+ * Unlike a replica's, these commands have no order. If one depends on another, start it when that is DONE.
+ *
+ * Returns BUSY beyond DGRAFT_CALLER_CALLS_MAX calls or 64 MiB, or if memory or threads are short: try again on a timer.
+ * Returns CLOSED if the caller was stopped, and INVALID for wrong arguments. A retry that does not start leaves its
+ * command UNKNOWN. */
+#define dgraft_caller_call_async(...) dgraft_caller_call_async_sized(&dgraft_replica_header_sizes, __VA_ARGS__)
+enum dgraft_replica_start dgraft_caller_call_async_sized(const struct dgraft_replica_sizes *sizes,
+                                                         struct dgraft_caller *caller, enum dgraft_caller_kind kind,
+                                                         const void *bytes, size_t size,
+                                                         const struct dgraft_replica_call *call);
+
+/* Cancels the asynchronous calls that are under way with this `argument`, and returns at once. Each still gets its
+ * `done`, so keep the argument's memory until then. A NULL caller is ignored.
+ *
+ * A question ends as NOT_DONE, with the cause OTHER, unless its answer comes first. So does a command that has not been
+ * sent, but a retry stays UNKNOWN. A command or retry that has been sent goes on to its own end. */
+void dgraft_caller_cancel(struct dgraft_caller *caller, void *argument);
+
+/* Ends the calls under way, as UNKNOWN or NOT_DONE, and refuses all later ones. It waits for nothing. If other threads
+ * may still begin calls, call this, wait for these threads, and then close the caller. NULL is ignored. */
 void dgraft_caller_stop(struct dgraft_caller *caller);
 
-/* Stops the caller, ends its session, and frees it as soon as the calls under way have returned. No call may begin from
- * now on. NULL is ignored. */
+/* Stops the caller, and waits for every `done`, so hold no lock that these need. If `done` itself closes the caller,
+ * the others follow when it has returned. As soon as all calls have returned, the session ends and the caller is freed.
+ * From now on only `done` may use the caller, and its calls are refused. NULL is ignored. */
 void dgraft_caller_close(struct dgraft_caller *caller);
 
 #ifdef __cplusplus

@@ -240,7 +240,7 @@ static void serve_fragment(struct server *server, const struct dgraft_datagram *
     server->transport->ops->flush(server->transport);
 }
 
-static void serve_all(void)
+void serve_all(void)
 {
     struct dgraft_datagram datagram;
     release_delayed();
@@ -328,6 +328,16 @@ static void release_lookup(void *context, void *lookup)
     free(lookup);
 }
 
+const struct client_host world_host = {.clock = read_clock,
+                                       .session_clock = read_clock,
+                                       .draw = draw_number,
+                                       .open_socket = open_socket,
+                                       .read_key = read_key,
+                                       .lasting_path = copy_path,
+                                       .lookup_begin = begin_lookup,
+                                       .lookup_result = lookup_result,
+                                       .lookup_release = release_lookup};
+
 void world_begin(void)
 {
     memset(delayed, 0, sizeof delayed);
@@ -358,11 +368,8 @@ void world_end(void)
 
 void open_client(const char *servers, dgraft_time_ns timeout_ns, enum client_mode life)
 {
-    static const struct client_host host = {NULL,          read_clock,     read_clock, draw_number,
-                                            open_socket,   read_key,       copy_path,  begin_lookup,
-                                            lookup_result, release_lookup, NULL};
-    const struct client_config options = {servers,   world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &host,
-                                          world.face};
+    const struct client_config options = {
+        servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &world_host, world.face};
     char why[CLIENT_WHY_BYTES] = "";
     cr_assert_eq(dgraft_client_open_with(&options, &world.client, why, sizeof why), DGRAFT_OK, "%s", why);
 }

@@ -59,6 +59,7 @@ struct world {
 };
 
 extern struct world world;
+extern const struct client_host world_host; /* without a scheduler */
 
 /* Starts the servers, of which 1 to 3 are members and 1 leads. The others are down. */
 void world_begin(void);
@@ -76,6 +77,9 @@ void start_other(unsigned server, uint64_t cluster);
 /* Makes all servers accept these keys, each of which is 32 times the same byte; 0: none. */
 void use_keys(uint8_t first, uint8_t second);
 struct dgraft_key key_of(uint8_t byte);
+
+/* Lets the servers answer what has arrived. */
+void serve_all(void);
 
 void run_for(dgraft_time_ns duration_ns);
 

@@ -208,7 +208,7 @@ static void begin_if_due(struct sim_callers_client *client, struct sim_callers_c
     }
 }
 
-/* Returns whether the try has ended, or must begin again as in client_threads.c. */
+/* Returns whether the try has ended, or must begin again as in client_queue.c. */
 static bool collect_try(struct sim_callers_client *client, struct sim_callers_call *call)
 {
     struct sim_life_world *world = client->world;
@@ -314,17 +314,12 @@ void sim_callers_reopen(struct sim_callers_client *client)
     }
     client->timeout_ns = timeouts_ms[sim_random_below(world->random, 4)] * NS_PER_MS;
     client->is_old = world->callers->waiters > 0 && sim_random_chance(world->random, 250000);
-    client->host = (struct client_host){client,
-                                        read_clock,
-                                        read_clock,
-                                        draw_number,
-                                        open_socket,
-                                        NULL,
-                                        NULL,
-                                        NULL,
-                                        NULL,
-                                        NULL,
-                                        sim_callers_open_balancer};
+    client->host = (struct client_host){.context = client,
+                                        .clock = read_clock,
+                                        .session_clock = read_clock,
+                                        .draw = draw_number,
+                                        .open_socket = open_socket,
+                                        .open_tcp = sim_callers_open_balancer};
     sim_trace_line(&world->run->trace, 0, "callers: caller %u opens with %s", index_of(client), list);
     const struct client_config options = {.servers = list,
                                           .timeout_ns = client->timeout_ns,

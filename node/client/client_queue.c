@@ -1,0 +1,136 @@
+/* Moves calls through a client (client_queue.h). No step reads a call that has nothing to do. */
+#include "client_queue.h"
+
+#include "min_max.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CANCELLED_TEXT "the call was cancelled"
+
+void dgraft_client_queue_init(struct client_queue *queue, struct client_engine *client, const struct client_host *host)
+{
+    *queue = (struct client_queue){.client = client, .host = host};
+    client_list_init(&queue->queued);
+    client_list_init(&queue->begun);
+    client_list_init(&queue->finished);
+    client_list_init(&queue->ended);
+}
+
+static void note_end(struct client_request *request)
+{
+    struct client_call *call = CLIENT_OWNER(request, struct client_call, request);
+    client_list_append(&call->queue->finished, &call->link);
+}
+
+static void enqueue_before(struct client_link *place, struct client_call *call)
+{
+    call->request.outcome.state = CLIENT_UNDER_WAY;
+    client_list_append(place, &call->link);
+    dgraft_client_timer_set(&call->queue->deadlines, &call->timer, call->request.until_ns);
+}
+
+void dgraft_client_queue_add(struct client_queue *queue, struct client_call *call)
+{
+    call->queue = queue;
+    call->request.server = CLIENT_LEADER;
+    call->request.note_end = note_end;
+    enqueue_before(&queue->queued, call);
+}
+
+static void end_queued(struct client_call *call, const char *why)
+{
+    dgraft_client_timer_clear(&call->timer);
+    dgraft_client_refuse(&call->request, why);
+    client_list_append(&call->queue->ended, &call->link);
+}
+
+static void end_dropped(struct client_call *call, const char *why)
+{
+    (void)snprintf(call->request.outcome.why, sizeof call->request.outcome.why, "%s", why);
+    client_list_append(&call->queue->ended, &call->link);
+}
+
+/* A command that was sent goes on. Dropping it would leave it in doubt, and cost its session. */
+void dgraft_client_queue_cancel(struct client_queue *queue, struct client_call *call)
+{
+    call->is_unwanted = true;
+    if (call->timer.source != NULL) {
+        call->was_cancelled = true;
+        end_queued(call, CANCELLED_TEXT);
+    } else if (call->request.outcome.state == CLIENT_UNDER_WAY &&
+               dgraft_client_withdraw(queue->client, &call->request)) {
+        call->was_cancelled = true;
+        end_dropped(call, CANCELLED_TEXT);
+    }
+}
+
+void dgraft_client_queue_end_all(struct client_queue *queue)
+{
+    struct client_call *call;
+    while ((call = client_first_call(&queue->begun)) != NULL) {
+        dgraft_client_drop(queue->client, &call->request);
+        end_dropped(call, "the client was stopped or closed before the answer came");
+    }
+    while ((call = client_first_call(&queue->queued)) != NULL) {
+        call->was_stopped = true;
+        end_queued(call, "the client was stopped or closed");
+    }
+}
+
+/* Returns how long the calls can wait for which the client has no room. */
+static dgraft_time_ns begin_queued(struct client_queue *queue)
+{
+    const dgraft_time_ns now_ns = queue->host->clock(queue->host->context);
+    while (client_timers_due_ns(&queue->deadlines) <= now_ns) {
+        end_queued(CLIENT_OWNER(queue->deadlines.first, struct client_call, timer),
+                   "the time was up before the request was sent, because earlier ones had no answer yet");
+    }
+
+    struct client_call *call;
+    while ((call = client_first_call(&queue->queued)) != NULL && dgraft_client_begin(queue->client, &call->request)) {
+        dgraft_client_timer_clear(&call->timer);
+        client_list_append(&queue->begun, &call->link);
+    }
+    return client_timers_due_ns(&queue->deadlines) - now_ns;
+}
+
+/* Answers share buffers whose references only one thread may count, so each call gets a copy. */
+static void copy_answer(struct client_call *call)
+{
+    call->answer_bytes = call->request.outcome.answer_bytes;
+    call->answer = call->answer_bytes > 0 ? malloc(call->answer_bytes + 1) : NULL;
+    if (call->answer != NULL) {
+        memcpy(call->answer, call->request.outcome.answer, call->answer_bytes);
+        call->answer[call->answer_bytes] = 0;
+    }
+    dgraft_client_clear(&call->request);
+}
+
+static void sort_finished(struct client_queue *queue)
+{
+    struct client_link *younger = queue->queued.next;
+    struct client_call *call;
+    while ((call = client_first_call(&queue->finished)) != NULL) {
+        if (dgraft_client_repeats(&call->request) && !call->is_unwanted) {
+            enqueue_before(younger, call);
+        } else {
+            copy_answer(call);
+            client_list_append(&queue->ended, &call->link);
+        }
+    }
+}
+
+void dgraft_client_queue_turn(struct client_queue *queue, dgraft_time_ns wait_ns)
+{
+    const dgraft_time_ns patience_ns = dgraft_min(wait_ns, begin_queued(queue));
+    dgraft_client_turn(queue->client, client_list_is_empty(&queue->ended) ? patience_ns : 0);
+    sort_finished(queue);
+}
+
+struct client_call *dgraft_client_queue_newest(const struct client_queue *queue)
+{
+    const struct client_link *list = client_list_is_empty(&queue->queued) ? &queue->begun : &queue->queued;
+    return client_list_is_empty(list) ? NULL : CLIENT_OWNER(list->previous, struct client_call, link);
+}
