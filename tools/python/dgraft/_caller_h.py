@@ -4,10 +4,11 @@ from ctypes import POINTER, Structure, c_char_p, c_int, c_size_t, c_uint, c_void
 from functools import partial
 
 from . import _replica_h
-from ._library import function
+from ._library import function, quick_function
 
 PREFIX = 'dgraft_caller_'
 
+CALLS_MAX = 8192
 OTHER, REFUSED, UNAVAILABLE, NOT_YET = range(4)
 SUBMIT, RETRY, QUERY = range(1, 4)
 
@@ -19,6 +20,9 @@ class Options(Structure):
 open = function(PREFIX + 'open', c_void_p, POINTER(Options), c_char_p, c_size_t)
 call = partial(function(PREFIX + 'call_sized', c_int, c_size_t, c_void_p, c_int, c_char_p, c_size_t,
                         POINTER(_replica_h.Result), c_uint), sizeof(_replica_h.Result))
+call_async = partial(quick_function(PREFIX + 'call_async_sized', c_int, POINTER(c_size_t), c_void_p, c_int, c_char_p,
+                                    c_size_t, POINTER(_replica_h.Call)), _replica_h.SIZES)
+cancel = quick_function(PREFIX + 'cancel', None, c_void_p, c_void_p)
 stop = function(PREFIX + 'stop', None, c_void_p)
 close = function(PREFIX + 'close', None, c_void_p)
-free = function('dgraft_kv_free', None, c_void_p)  # the library's own free()
+free = quick_function('dgraft_kv_free', None, c_void_p)  # the library's own free()

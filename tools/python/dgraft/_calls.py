@@ -5,6 +5,7 @@ until `done`. So a caller may leave at any moment, by KeyboardInterrupt or cance
 
 import asyncio
 import itertools
+import threading
 import time
 from collections import deque
 from collections.abc import Callable
@@ -36,9 +37,9 @@ class Call:
     local = False  # a read that needs no other member; these have places of their own in the library
     wake: Callable[[], object]
 
-    def __init__(self, replica: int, timeout: float) -> None:
+    def __init__(self, handle: int, timeout: float) -> None:
         milliseconds(timeout)
-        self.replica = replica
+        self.handle = handle
         self.deadline = time.monotonic() + timeout
 
     def send(self, options: c.Call) -> int:
@@ -116,7 +117,7 @@ class Command(Call):
     def send(self, options: c.Call) -> int:
         if self.earlier is not None:
             options.retry = pointer(self.earlier)
-        start: int = c.submit_async(self.replica, self.command, len(self.command), options)
+        start: int = c.submit_async(self.handle, self.command, len(self.command), options)
         return start
 
     def unknown(self, why: str, result: c.Result) -> Unknown:
@@ -166,7 +167,7 @@ class Read(Call):
 
     def send(self, options: c.Call) -> int:
         options.local = self.local
-        start: int = c.read_async(self.replica, _LOOK, options)
+        start: int = c.read_async(self.handle, _LOOK, options)
         return start
 
     def end(self, end: int, result: c.Result) -> None:
@@ -175,8 +176,8 @@ class Read(Call):
 
 
 class Lane:
-    """The calls of one event loop on one replica. Except for local reads, they start in the order in which they came,
-    also if the library is busy. One wake-up of the loop delivers all that have ended."""
+    """The calls of one event loop on one replica or caller. Except for local reads, they start in the order in which
+    they came, also if the library is busy. One wake-up of the loop delivers all that have ended."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
@@ -223,6 +224,20 @@ class Lane:
             future = self.ended.popleft()
             if not future.cancelled():
                 future.set_result(None)
+
+
+class Lanes:
+    """Keeps a lane for the event loop of each thread."""
+
+    def __init__(self) -> None:
+        self.of_thread = threading.local()
+
+    def current(self) -> Lane:
+        loop = asyncio.get_running_loop()
+        lane: Lane | None = getattr(self.of_thread, 'lane', None)
+        if lane is None or lane.loop is not loop:
+            lane = self.of_thread.lane = Lane(loop)
+        return lane
 
 
 def _look(state: int, number: int) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 
 from . import _kv_h as c
 from ._arguments import Bytes, address_list, as_bytes, milliseconds, string, unsigned
-from ._connection import Connected, Connection, Request
+from ._connection import Connected, Connection, PooledConnection, Request
 from ._errors import NotDone, OpenError, Unknown
 from ._library import bytes_at, sentence
 from ._threads import immortal
@@ -92,7 +92,7 @@ def _list(function: Any, prefix: Data, limit: int | None) -> Request[dict[bytes,
     return request
 
 
-class Client(Connected):
+class Client(Connected[PooledConnection]):
     """A client for raftd, the replicated key-value store. Close it, or use `with` or `async with`.
 
     servers   "HOST:PORT,HOST:PORT", or a list of addresses. One running member is enough to find the others.
@@ -121,57 +121,57 @@ class Client(Connected):
         handle = c.open(address_list(servers), string('key_file', key_file), milliseconds(timeout), why)
         if handle is None:
             raise OpenError(sentence(why.value))
-        super().__init__('client', Connection(handle, c.stop, c.close, WORKERS_MAX))
+        super().__init__('client', PooledConnection(handle, c.stop, c.close, WORKERS_MAX))
 
     def get(self, key: Data) -> bytes | None:
         """Returns the value of a key, or None if the key does not exist."""
-        return self._wait(_get(key))
+        return self._usable().wait(_get(key))
 
     def put(self, key: Data, value: Data) -> None:
         """Stores a value under a key."""
-        self._wait(_change(c.put, key, value))
+        self._usable().wait(_change(c.put, key, value))
 
     def delete(self, key: Data) -> None:
         """Removes a key, if it exists."""
-        self._wait(_change(c.delete, key))
+        self._usable().wait(_change(c.delete, key))
 
     def compare_and_set(self, key: Data, expected: Data | None, value: Data | None) -> bool:
         """Stores `value` if the key has the value `expected`, in one step, and returns whether it did.
 
         None stands for a key that does not exist: as `expected` it creates a key, and as `value` it removes one. Raises
         NotDone until `raftctl upgrade` has been run once for the cluster."""
-        return self._wait(_compare_and_set(key, expected, value))
+        return self._usable().wait(_compare_and_set(key, expected, value))
 
     def list(self, prefix: Data = b'', *, limit: int | None = None) -> dict[bytes, bytes]:
         """Returns the keys that begin with `prefix`, or the first `limit` of them, in order and with their values.
 
         They are read in pages, each with its own timeout, so this is not a picture of one moment."""
-        return self._wait(_list(c.list, prefix, limit))
+        return self._usable().wait(_list(c.list, prefix, limit))
 
     def keys(self, prefix: Data = b'', *, limit: int | None = None) -> builtins.list[bytes]:
         """As `list`, without fetching the values."""
-        return [*self._wait(_list(c.list_keys, prefix, limit))]
+        return [*self._usable().wait(_list(c.list_keys, prefix, limit))]
 
     async def get_async(self, key: Data) -> bytes | None:
         """As `get`, for asyncio."""
-        return await self._await(_get(key))
+        return await self._usable().wait_async(_get(key))
 
     async def put_async(self, key: Data, value: Data) -> None:
         """As `put`, for asyncio."""
-        await self._await(_change(c.put, key, value))
+        await self._usable().wait_async(_change(c.put, key, value))
 
     async def delete_async(self, key: Data) -> None:
         """As `delete`, for asyncio."""
-        await self._await(_change(c.delete, key))
+        await self._usable().wait_async(_change(c.delete, key))
 
     async def compare_and_set_async(self, key: Data, expected: Data | None, value: Data | None) -> bool:
         """As `compare_and_set`, for asyncio."""
-        return await self._await(_compare_and_set(key, expected, value))
+        return await self._usable().wait_async(_compare_and_set(key, expected, value))
 
     async def list_async(self, prefix: Data = b'', *, limit: int | None = None) -> dict[bytes, bytes]:
         """As `list`, for asyncio."""
-        return await self._await(_list(c.list, prefix, limit))
+        return await self._usable().wait_async(_list(c.list, prefix, limit))
 
     async def keys_async(self, prefix: Data = b'', *, limit: int | None = None) -> builtins.list[bytes]:
         """As `keys`, for asyncio."""
-        return [*await self._await(_list(c.list_keys, prefix, limit))]
+        return [*await self._usable().wait_async(_list(c.list_keys, prefix, limit))]

@@ -54,6 +54,11 @@ def function(name: str, result: Any, *arguments: Any) -> Any:
     return found
 
 
+def quick_function(name: str, result: Any, *arguments: Any) -> Any:
+    """For a function that never waits. It keeps that lock, which a thread that computes would not return for 5 ms."""
+    return ctypes.cast(function(name, result, *arguments), ctypes.PYFUNCTYPE(result, *arguments))
+
+
 def sentence(text: bytes) -> str:
     """Returns a message of the library, in the terms of this package."""
     message = text.decode(errors='backslashreplace')

@@ -11,6 +11,7 @@ import traceback
 from contextlib import suppress
 from functools import cache, wraps
 
+from ._errors import NotDone
 from ._threads import Workers, calls_back
 from ._waiting import Gate, is_patched, original, remember_main_hub, tell_program
 
@@ -56,7 +57,10 @@ def _patch_logging_once() -> None:
         if is_patched():
             tell_program(handle)
         else:
-            _log_thread(os.getpid()).submit(handle)
+            try:
+                _log_thread(os.getpid()).submit(handle)
+            except NotDone:  # the record is lost, because an exception in `apply` would end the process
+                return
         if not overdue:
             overdue = not handled.wait(_WAIT_S)
 

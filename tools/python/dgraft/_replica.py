@@ -6,15 +6,16 @@ import atexit
 import ctypes
 import os
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
+from contextlib import contextmanager
 from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
 from . import _replica_h as c
 from ._arguments import (Address, Bytes, Members, address_of, as_bytes, check_function, flag, leader_list, member_list,
                          milliseconds, required_string, string, unsigned)
-from ._calls import ERRORS, Call, Command, Lane, Read
+from ._calls import ERRORS, Call, Command, Lanes, Read
 from ._errors import NotDone, OpenError, Unknown
 from ._library import sentence
 from ._logging import prepare_logging
@@ -27,6 +28,10 @@ T = TypeVar('T')
 Path = str | os.PathLike[str]
 
 _open: set['Replica[Any]'] = set()
+
+
+class _NotOpened(OpenError, NotDone):
+    """The same Replica may try again."""
 
 
 class Replica(Generic[S]):
@@ -96,29 +101,21 @@ class Replica(Generic[S]):
         self._process = os.getpid()
         self._stop = new_queue()
         self._closed: Future[None] | None = None
-        self._lanes = threading.local()
+        self._lanes = Lanes()
 
     # Opening and closing.
 
     def open(self) -> Self:
         """Opens the replica, or raises OpenError. Only the first start waits for the other members, for all of them."""
         check_may_wait()
-        self._use_state()
-        try:
+        with self._using_state():
             self._begin().result()
-        except BaseException:
-            self._ask_to_stop()
-            raise
         return self
 
     async def open_async(self) -> Self:
         """As `open`, for asyncio."""
-        self._use_state()
-        try:
+        with self._using_state():
             await asyncio.wrap_future(self._begin())
-        except BaseException:
-            self._ask_to_stop()
-            raise
         return self
 
     def close(self) -> None:
@@ -151,11 +148,21 @@ class Replica(Generic[S]):
         self._cancel_start.value = 1
         self._stop.put(None)
 
-    def _use_state(self) -> None:
+    @contextmanager
+    def _using_state(self) -> Iterator[None]:
         if not self._unused.acquire(blocking=False):
             raise RuntimeError('this Replica has been used, and its object would get the same commands twice: make a '
                                'new Replica with a new object')
         prepare_logging()
+
+        try:
+            yield
+        except NotDone as error:  # for lack of a thread
+            self._unused.release()
+            raise _NotOpened(*error.args) from None
+        except BaseException:
+            self._ask_to_stop()
+            raise
 
     def _begin(self) -> 'Future[None]':
         self._process = os.getpid()
@@ -200,7 +207,8 @@ class Replica(Generic[S]):
 
     async def submit_async(self, command: Bytes, *, timeout: float = 10) -> bytes:
         """As `submit`, for asyncio. The commands of one loop that are done took effect in the order of their calls."""
-        result: bytes = await self._lane().wait(Command(self._replica(), timeout, as_bytes('a command', command)))
+        call = Command(self._replica(), timeout, as_bytes('a command', command))
+        result: bytes = await self._lanes.current().wait(call)
         return result
 
     def submit_future(self, command: Bytes, *, timeout: float = 10) -> 'Future[bytes]':
@@ -220,7 +228,7 @@ class Replica(Generic[S]):
 
     async def retry_async(self, unknown: Unknown, *, timeout: float = 10) -> bytes:
         """As `retry`, for asyncio."""
-        result: bytes = await self._lane().wait(self._retry(unknown, timeout))
+        result: bytes = await self._lanes.current().wait(self._retry(unknown, timeout))
         return result
 
     def retry_future(self, unknown: Unknown, *, timeout: float = 10) -> 'Future[bytes]':
@@ -238,7 +246,7 @@ class Replica(Generic[S]):
 
     async def read_async(self, look: Callable[[S], T], *, local: bool = False, timeout: float = 10) -> T:
         """As `read`, for asyncio. `look` is a plain function."""
-        result: T = await self._lane().wait(self._read(look, local, timeout))
+        result: T = await self._lanes.current().wait(self._read(look, local, timeout))
         return result
 
     def read_future(self, look: Callable[[S], T], *, local: bool = False, timeout: float = 10) -> 'Future[T]':
@@ -259,13 +267,6 @@ class Replica(Generic[S]):
 
         check_function('look', look)
         return Read(self._replica(), timeout, look_at_whole_state, flag('local', local))
-
-    def _lane(self) -> Lane:
-        loop = asyncio.get_running_loop()
-        lane: Lane | None = getattr(self._lanes, 'lane', None)
-        if lane is None or lane.loop is not loop:
-            lane = self._lanes.lane = Lane(loop)
-        return lane
 
     def status(self) -> Status:
         """Returns this member's status, without waiting for others."""
@@ -343,9 +344,9 @@ class Replica(Generic[S]):
                 if not c.restore(self._options, source, why, len(why)):
                     raise self._open_error(why.value)
 
-        self._use_state()
-        self._options.bookmark = self._machine.bookmark()
-        in_thread(run).result()
+        with self._using_state():
+            self._options.bookmark = self._machine.bookmark()
+            in_thread(run).result()
 
     def _operate(self, function: Any, timeout: float, *arguments: object) -> None:
         check_may_wait()

@@ -109,10 +109,12 @@ def _end(struct: Any) -> int:
     return int(last.offset + last.size)
 
 
+SIZES = (c_size_t * len(SIZED))(*map(_end, SIZED))
+
+
 def _sized(name: str, result: Any, *arguments: Any) -> Any:
     """Returns a function that takes the structs above. Under its plain name it takes those of 0.2.0."""
-    sizes = (c_size_t * len(SIZED))(*map(_end, SIZED))
-    return partial(function(f'{PREFIX}{name}_sized', result, POINTER(c_size_t), *arguments), sizes)
+    return partial(function(f'{PREFIX}{name}_sized', result, POINTER(c_size_t), *arguments), SIZES)
 
 
 open = _sized('open', c_void_p, POINTER(Options), c_char_p, c_size_t)

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from ._errors import NotDone
 from ._waiting import Gate, is_patched, original, this_thread
 
 T = TypeVar('T')
@@ -38,6 +39,10 @@ def check_may_wait() -> None:
     if calls_back():
         raise RuntimeError('called from apply, a read or another function that a replica runs, this would wait for '
                            'itself: call it from another thread')
+
+
+def may_wait_in_library() -> bool:
+    return not is_patched() and threading.current_thread() is not threading.main_thread()
 
 
 def immortal(callback: T) -> T:
@@ -93,10 +98,13 @@ def new_queue() -> 'queue.SimpleQueue[Any]':
 
 
 def _start_thread(run: Callable[..., object], *arguments: object) -> None:
-    if is_patched():
-        original(_thread, 'start_new_thread')(run, arguments)
-    else:
-        threading.Thread(target=run, args=arguments, name='dgraft', daemon=True).start()
+    try:
+        if is_patched():
+            original(_thread, 'start_new_thread')(run, arguments)
+        else:
+            threading.Thread(target=run, args=arguments, name='dgraft', daemon=True).start()
+    except RuntimeError as error:
+        raise NotDone(f'cannot start a thread ({error}): try again, or raise the limit on tasks') from None
 
 
 def _take_one(tokens: list[None]) -> bool:
@@ -139,8 +147,9 @@ class Workers:
 
     def submit(self, work: Callable[[], T]) -> 'Future[T]':
         future: Future[T] = SharedFuture()
-        if not _take_one(self.idle) and _take_one(self.room):
+        if not _take_one(self.idle) and self.room:
             _start_thread(self.serve)
+            _take_one(self.room)  # only now, so that no job waits for a thread that failed to start
         self.jobs.put((future, work))
         return future
 
