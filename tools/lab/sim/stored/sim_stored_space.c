@@ -4,7 +4,8 @@
  *   I-REFUSE   No commit is refused on volumes without other files, while nothing fails.
  *   L-SMALL    While commits are refused and the disks are not full, small commands are done, also after a restart.
  *   L-SPACE    Once the other files are gone, all members take a third of a volume of commits, and save their states.
- *   L-DELETE   A state that grows too large to be saved takes commits until its disk is full. */
+ *   L-DELETE   A state that grows too large to be saved takes commits until its disk is full. A member that
+ *              falls behind may have no room for a snapshot before that, and the others must then go on. */
 #include "min_max.h"
 #include "sim_stored.h"
 
@@ -15,6 +16,13 @@
 #define REMOVAL_STEPS 12u
 
 enum commit_end { COMMIT_DONE, COMMIT_REFUSED, COMMIT_FAILED };
+
+/* The largest state that keeps its bound. Five segments are for the shortest log, five for spare and small files, and
+ * six for the sessions in two snapshots, which grow with each restart. */
+static uint64_t largest_state_bytes(uint64_t volume_bytes)
+{
+    return (volume_bytes - 16 * SIM_STORED_SEGMENT_BYTES) / 3;
+}
 
 static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
 {
@@ -28,10 +36,8 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     /* A commit that inserts rows adds as much to the state as to the log. */
     plan->command_bytes = sim_random_between(random, COMMIT_BYTES / 2, COMMIT_BYTES);
 
-    /* The largest state that keeps its bound. Five segments are for the shortest log, five for spare and small files,
-     * and six for the sessions in two snapshots, which grow with each restart. */
-    const uint64_t largest_bytes = (volume_bytes - 16 * SIM_STORED_SEGMENT_BYTES) / 3;
-    plan->state_bytes_max = dgraft_min(volume_bytes * sim_random_between(random, 10, 33) / 100, largest_bytes);
+    plan->state_bytes_max =
+        dgraft_min(volume_bytes * sim_random_between(random, 10, 33) / 100, largest_state_bytes(volume_bytes));
 }
 
 static struct sim_stored_member *draw_member(struct sim_stored_world *world)
@@ -100,6 +106,18 @@ static void trace_files(const struct sim_stored_member *member)
     }
 }
 
+/* Returns whether a member has fallen behind the snapshot of a state that is too large, and has no room for that. */
+static bool is_stranded(struct sim_stored_member *member)
+{
+    const struct sim_stored_world *world = member->world;
+    if (world->done == NULL || world->plan.state_bytes_max <= largest_state_bytes(world->plan.volume_bytes)) {
+        return false;
+    }
+    const struct dgraft_snapshot *needed = &world->done->member->status.core.snapshot;
+    return member->status.core.last.index < needed->position.index &&
+           sim_stored_measure(member) + needed->size > world->plan.volume_bytes;
+}
+
 /* Repeats a command until it is done. A small one ignores shortages, as a FENCE does. */
 static bool demand_command(struct sim_stored_member *member, uint32_t bytes, const char *rule)
 {
@@ -107,6 +125,9 @@ static bool demand_command(struct sim_stored_member *member, uint32_t bytes, con
     for (const uint64_t until_ns = world->now_ns + PATIENCE_NS; world->now_ns < until_ns;) {
         for (struct sim_stored_member *other = &world->members[1]; other <= world->last; other++) {
             sim_stored_start(other);
+        }
+        if (is_stranded(member)) {
+            member = world->done->member;
         }
         if (bytes == SMALL_BYTES ? is_running(member) && await_command(member, bytes)
                                  : try_commit(member) == COMMIT_DONE) {
