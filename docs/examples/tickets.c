@@ -1,4 +1,4 @@
-/* A service that hands out ticket numbers, each of them once. tickets_client.c calls it.
+/* A service that hands out ticket numbers, each of them once. tickets_client.c and tickets_watch.c call it.
  *
  *     ./tickets DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 [KEY_FILE] */
 #include <dgraft/replica.h>
@@ -20,11 +20,16 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     return (size_t)sprintf(result, "%lu", ++*(unsigned long *)state);
 }
 
-static void query(void *state, const void *question, size_t size)
+/* Answers with the last ticket. If the question is that number, it waits for another one. */
+static void query(void *state, const void *known, size_t size)
 {
-    char text[32];
-    (void)question, (void)size;
-    dgraft_replica_reply(text, (size_t)sprintf(text, "%lu", *(unsigned long *)state));
+    char version[32];
+    const size_t length = (size_t)sprintf(version, "%lu", *(unsigned long *)state);
+    if (size == length && memcmp(known, version, length) == 0) {
+        dgraft_replica_postpone();
+    } else {
+        dgraft_replica_reply(version, length);
+    }
 }
 
 static bool save(void *state, struct dgraft_replica_writer *writer)

@@ -132,7 +132,7 @@ void dgraft_replica_refuse(const char *why);
 /* For `query` only: there is no answer yet, whatever this run replies, unless it refuses. The caller waits, and `query`
  * runs again after later commands, until it answers or the call's time is up. Nothing goes into the log.
  *
- * Runs may skip states, so wait for what lasts: "the version is above 7", not "the version is 8". All waiting questions
+ * Runs may skip states, so wait for what lasts: "the version is not 7", not "the version is 8". All waiting questions
  * run each time, in a tenth of the leader's time, so keep `query` quick. The leader keeps 4,096 questions of up to 4 KiB;
  * others run about once a second. */
 void dgraft_replica_postpone(void);
