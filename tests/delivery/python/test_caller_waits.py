@@ -85,7 +85,6 @@ class Waits(ServiceCase):
         self.serve()
         self.ends(self.program(f'''
             import gevent
-            dgraft._connection.GREENLETS_MAX = 4
             caller = dgraft.Caller({SERVER!r}, timeout=PATIENCE)
             jobs = [gevent.spawn(caller.query, b'await x') for _ in range(4)]
             gevent.sleep(0.01)
@@ -94,18 +93,17 @@ class Waits(ServiceCase):
             assert [job.get() for job in jobs] == [b'await x'] * 3
         ''', first=PATCH), 0)
 
-    def test_cancellation_and_ctrl_c_free_the_thread(self) -> None:
+    def test_cancellation_and_ctrl_c_end_the_question(self) -> None:
         self.serve()
         self.ends(self.program(f'''
             import asyncio, unittest
-            dgraft._connection.GREENLETS_MAX = dgraft._connection.WAITERS_MAX = 1
             caller = dgraft.Caller({SERVER!r}, timeout=0.1)
             signal_the_wait(signal.SIGINT, signal.default_int_handler)
             unittest.TestCase().assertRaises(KeyboardInterrupt, caller.query, b'await x', timeout={FOR_EVER})
             caller.query(b'', timeout=PATIENCE)
             waiter = asyncio.wait_for(caller.query_async(b'await x', timeout={FOR_EVER}), 0.05)
             unittest.TestCase().assertRaises(TimeoutError, asyncio.run, waiter)
-            asyncio.run(caller.query_async(b'', timeout=PATIENCE))
+            until('both questions to end', lambda: not dgraft._caller_calls._under_way)
         '''), 0)
 
     def test_a_forked_child_opens_the_caller_again(self) -> None:

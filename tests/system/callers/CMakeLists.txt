@@ -4,11 +4,12 @@ if(CMAKE_CROSSCOMPILING)
 endif()
 dgraft_test_helper(caller_service LINKS harness dgraft::node)
 dgraft_test_helper(caller_client LINKS harness dgraft::node)
+dgraft_test_helper(caller_mix LINKS harness dgraft::node)
 dgraft_test_helper(kv_writer LINKS harness dgraft::node)
 dgraft_test_helper(caller_keys LINKS harness dgraft::node)
 target_include_directories(caller_keys PRIVATE ${DGRAFT_NODE_FOLDERS})
-add_custom_target(callers_programs DEPENDS caller_service caller_client caller_keys kv_writer)
-add_dependencies(threads_programs caller_service caller_client)
+add_custom_target(callers_programs DEPENDS caller_service caller_client caller_keys caller_mix kv_writer)
+add_dependencies(threads_programs caller_service caller_client caller_mix)
 if(DGRAFT_SHARED)
     foreach(name caller_service caller_client)
         add_executable(${name}_shared ${name}.c)
@@ -33,13 +34,16 @@ dgraft_long_tests(10 callers/calls callers/crowd)
 dgraft_add_test(callers/tunnels TIER ci LABELS cluster NEEDS callers_programs raftd raftctl
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tunnels.py ${CMAKE_BINARY_DIR})
 
-foreach(name job_queue job_queue_worker)
+foreach(name job_queue job_queue_worker tickets tickets_watch)
     add_executable(example_${name} ${PROJECT_SOURCE_DIR}/docs/examples/${name}.c)
     target_link_libraries(example_${name} PRIVATE dgraft::node)
 endforeach()
 dgraft_add_test(callers/job_queue TIER quick LABELS cluster
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_job_queue>
             $<TARGET_FILE:example_job_queue_worker> $<TARGET_FILE:raftctl>)
+dgraft_add_test(callers/tickets_watch TIER quick LABELS cluster
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tickets_watch.py $<TARGET_FILE:example_tickets>
+            $<TARGET_FILE:example_tickets_watch> $<TARGET_FILE:raftctl>)
 
 # For docs/performance.md: figures.py runs it.
 dgraft_test_helper(caller_speed EXCLUDE_FROM_ALL LINKS harness dgraft::node)

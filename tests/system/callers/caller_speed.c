@@ -127,6 +127,46 @@ static void compare_with_waiters(struct dgraft_caller *caller, unsigned threads)
     }
 }
 
+static atomic_uint async_waiters;
+
+static void end_async_waiter(void *unused, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    (void)unused, (void)result;
+    failed_waiters += end != DGRAFT_REPLICA_DONE;
+    async_waiters--;
+}
+
+static void start_async_waiters(struct dgraft_caller *owner)
+{
+    char question[TEXT_BYTES_MAX];
+    const struct dgraft_replica_call call = {.done = end_async_waiter};
+    (void)snprintf(question, sizeof question, "await 0 %u", ++awaited);
+    async_waiters = WAITERS;
+    for (unsigned i = 0; i < WAITERS; i++) {
+        CHECK(dgraft_caller_call_async(owner, DGRAFT_CALLER_QUERY, question, strlen(question) + 1, &call) ==
+                  DGRAFT_REPLICA_STARTED,
+              "a waiter does not start");
+    }
+}
+
+/* The waiters belong to the commands' caller, and to another one. Four runs span one repetition of each. */
+static void compare_owners(struct dgraft_caller *caller, unsigned threads)
+{
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        double rates[2] = {0, 0};
+        for (unsigned nth = round; nth < round + 2; nth++) {
+            start_async_waiters(nth % 2 == 0 ? caller : waiters_callers[0]);
+            nap_ms(SETTLE_MS);
+            for (unsigned part = 0; part < 4; part++) {
+                rates[nth % 2] += run_threads(submit_until_end, caller, threads) / 4;
+            }
+            (void)wake_waiters(caller, 0);
+            AWAIT(async_waiters == 0);
+        }
+        (void)printf("owners-%u %.0f %.0f\n", threads, rates[0], rates[1]);
+    }
+}
+
 static double cpu_seconds_of(pid_t process)
 {
     clockid_t clock;
@@ -148,6 +188,8 @@ static void measure_waiters(const char *servers, pid_t leader)
     }
     compare_with_waiters(caller, 1);
     compare_with_waiters(caller, THREADS_MAX);
+    compare_owners(caller, 1);
+    compare_owners(caller, THREADS_MAX);
 
     start_waiters(WAITERS, SETTLE_MS);
     const double used = cpu_seconds_of(leader);

@@ -6,6 +6,7 @@ All clusters have three members on loopback, with their directories under $TMPDI
 """
 import sys
 import time
+from itertools import product
 from pathlib import Path
 from statistics import median
 
@@ -57,10 +58,11 @@ def measure_waiters(programs):
         figures.setdefault(name, []).append([*map(float, values)])
     wakes = [ms for ms, in figures["wake"]]
     print(f"DONE to the answer of one waiter: median {median(wakes):.3f} ms, at most {max(wakes):.3f}")
-    for threads in 1, 256:
-        beside, alone = zip(*figures[f"rates-{threads}"])
+    sides = {"rates": ("1,000 waiters", "without"), "owners": ("1,000 waiters of their caller", "with another's")}
+    for (name, (first, second)), threads in product(sides.items(), (1, 256)):
+        beside, alone = zip(*figures[f"{name}-{threads}"])
         ratios = [one / other for one, other in zip(beside, alone)]
-        print(f"{threads} threads: {median(beside):.0f} commands/s with 1,000 waiters, {median(alone):.0f} without; "
+        print(f"{threads} threads: {median(beside):.0f} commands/s with {first}, {median(alone):.0f} {second}; "
               f"median ratio {median(ratios):.2f}, from {min(ratios):.2f} to {max(ratios):.2f}")
     print(f"leader with 1,000 idle waiters on four callers: {figures['idle'][0][0]:.1%} of a CPU")
     print(f"kill of the leader under them: all answered {figures['kill'][0][0]:.0f} ms after the next DONE; "

@@ -289,6 +289,13 @@ class Threads(Scene):
         service.release()
         self.assertEqual(caller.ask("gather"), "200")
 
+    def test_blocking_and_asynchronous_calls_with_cancels_and_closes(self):
+        service = self.started(1)
+        said = run(PROGRAMS / "caller_mix", service.servers, 200 if given.long else 16)
+        done, cancelled, doubted = map(int, said.split())
+        self.assertEqual(service.tallies(), {(done, 0)})
+        self.assertTrue(done and cancelled and doubted, said)
+
     def end_during_call(self, how):
         service = self.started(1)
         caller = service.caller()

@@ -240,8 +240,9 @@ static void serve_fragment(struct server *server, const struct dgraft_datagram *
     server->transport->ops->flush(server->transport);
 }
 
-void serve_all(void)
+bool serve_all(void)
 {
+    const size_t released = answers.released;
     struct dgraft_datagram datagram;
     release_delayed();
     release_answers();
@@ -259,6 +260,7 @@ void serve_all(void)
             server->transport->ops->flush(server->transport);
         }
     }
+    return answers.released != released;
 }
 
 static dgraft_time_ns read_clock(void *context)
@@ -414,7 +416,7 @@ void run_for(dgraft_time_ns duration_ns)
 {
     for (const dgraft_time_ns end_ns = world.now_ns + duration_ns; world.now_ns < end_ns; world.now_ns += 5 * MS) {
         (void)dgraft_client_step(world.client);
-        serve_all();
+        (void)serve_all();
     }
 }
 

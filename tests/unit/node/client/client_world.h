@@ -78,8 +78,8 @@ void start_other(unsigned server, uint64_t cluster);
 void use_keys(uint8_t first, uint8_t second);
 struct dgraft_key key_of(uint8_t byte);
 
-/* Lets the servers answer what has arrived. */
-void serve_all(void);
+/* Lets the servers answer what has arrived. Returns whether the client has got a datagram. */
+bool serve_all(void);
 
 void run_for(dgraft_time_ns duration_ns);
 

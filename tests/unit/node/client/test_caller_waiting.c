@@ -4,7 +4,10 @@
 #include <caller_request.h>
 #include <client_state.h>
 #include <criterion/criterion.h>
+#include <signal.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #define ALL "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"
 
@@ -96,7 +99,7 @@ Test(caller_waiting, takes_an_unasked_answer)
     cr_assert_eq(client_waiter_count(world.client), 0);
 }
 
-Test(caller_waiting, waiters_take_no_place_of_a_command_and_have_their_own_limit)
+static void begin_all_waiters(void)
 {
     for (unsigned i = 0; i < CLIENT_WAITERS_MAX; i++) {
         (void)begin_call(CALLER_QUERY, 60 * SECOND);
@@ -105,9 +108,63 @@ Test(caller_waiting, waiters_take_no_place_of_a_command_and_have_their_own_limit
             world.now_ns -= 5 * MS; /* so that no repetition is due */
         }
     }
+}
+
+Test(caller_waiting, waiters_take_no_place_of_a_command_and_have_their_own_limit)
+{
+    begin_all_waiters();
     expect_command_done();
     expect_end(begin_call(CALLER_QUERY, 60 * SECOND), DGRAFT_REPLICA_NOT_DONE, DGRAFT_CALLER_OTHER);
     cr_assert_eq(client_waiter_count(world.client), CLIENT_WAITERS_MAX);
+}
+
+static size_t page_bytes;
+static volatile sig_atomic_t used_pages;
+
+static char *page_of(void *address)
+{
+    return (char *)address - (uintptr_t)address % page_bytes;
+}
+
+static void allow_page(int signal, siginfo_t *fault, void *context)
+{
+    (void)signal, (void)context;
+    used_pages++;
+    if (mprotect(page_of(fault->si_addr), page_bytes, PROT_READ | PROT_WRITE) != 0) {
+        abort();
+    }
+}
+
+Test(caller_waiting, a_command_and_an_answer_read_few_waiters)
+{
+    begin_all_waiters();
+    run_for(20 * MS);
+    page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+    char *from = page_of(calls) + page_bytes;
+    const size_t bytes = (size_t)(page_of(&calls[CLIENT_WAITERS_MAX]) - from);
+    struct sigaction before;
+    cr_assert_eq(sigaction(SIGSEGV, &(struct sigaction){.sa_sigaction = allow_page, .sa_flags = SA_SIGINFO}, &before),
+                 0);
+    cr_assert_eq(mprotect(from, bytes, PROT_NONE), 0);
+
+    expect_command_done();
+    refusal = -1;
+    deliver_duplicate(1, &calls[3000]);
+    expect_end(&calls[3000], DGRAFT_REPLICA_DONE, DGRAFT_CALLER_OTHER);
+
+    cr_assert(mprotect(from, bytes, PROT_READ | PROT_WRITE) == 0 && sigaction(SIGSEGV, &before, NULL) == 0);
+    cr_assert(used_pages > 0 && used_pages < 40, "%d of %zu pages were used", used_pages, bytes / page_bytes);
+}
+
+Test(caller_waiting, waiters_do_not_slow_down_a_commands_search_for_the_leader)
+{
+    begin_all_waiters();
+    elect(0);
+    const struct client_request *command = begin_call(CALLER_SUBMIT, SECOND);
+    run_for(20 * MS);
+    elect(2);
+    run_for(60 * MS);
+    cr_assert_eq(command->outcome.state, CLIENT_DONE);
 }
 
 Test(caller_waiting, repeats_about_once_a_second_and_does_not_poll_all_servers)

@@ -12,12 +12,18 @@ enum { LARGE_BYTES = 1000000, RUSH_THREADS = 10 }; /* one answer occupies the li
 /* The only byte of a question. */
 static const uint8_t large = 'L';
 static const uint8_t unanswered = 'U';
+static const uint8_t postponed = 'P';
 
 static uint32_t question_kind;
 
 static bool answer_question(const struct dgraft_client_request *request, struct dgraft_client_answer *answer)
 {
     static uint8_t report[LARGE_BYTES];
+    if (request->payload[0] == postponed) {
+        answer->result = DGRAFT_CLIENT_REFUSED;
+        answer->index = CALLER_NOT_YET;
+        return true;
+    }
     answer->payload = report;
     answer->payload_bytes = sizeof report;
     return request->payload[0] == large;
@@ -154,4 +160,38 @@ Test(large_answers, a_timeout_without_them_keeps_the_socket)
     ask(&last, &large, TIMEOUT_NS);
     expect_large_answer(&last);
     cr_assert_eq(world.sockets, 1);
+}
+
+Test(large_answers, a_wait_that_ends_after_one_keeps_the_socket)
+{
+    static struct client_request waiter;
+    world.answer_byte_ns = 0;
+    open_caller();
+    ask(&waiter, &postponed, 700 * MS);
+    ask(&last, &large, 600 * MS);
+    expect_large_answer(&last);
+    finish(&waiter);
+    cr_assert_eq(waiter.outcome.ending, ENDING_NOT_YET);
+
+    ask(&last, &large, TIMEOUT_NS);
+    expect_large_answer(&last);
+    cr_assert_eq(world.sockets, 1);
+}
+
+Test(large_answers, withdrawn_ones_do_not_block_the_next)
+{
+    static struct client_request withdrawn[RUSH_THREADS];
+    static struct client_request waiter;
+    open_caller();
+    ask(&waiter, &postponed, 60 * SECOND);
+    for (unsigned i = 0; i < RUSH_THREADS; i++) {
+        ask(&withdrawn[i], &large, TIMEOUT_NS);
+    }
+    run_for(100 * MS);
+    for (unsigned i = 0; i < RUSH_THREADS; i++) {
+        cr_assert(dgraft_client_withdraw(world.client, &withdrawn[i]));
+    }
+
+    ask(&last, &large, TIMEOUT_NS);
+    expect_large_answer(&last);
 }

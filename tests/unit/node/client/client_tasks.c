@@ -1,0 +1,164 @@
+/* A scheduler for client_host.h on the virtual clock (client_tasks.h). */
+#include "client_tasks.h"
+
+#include <caller_request.h>
+#include <criterion/criterion.h>
+#include <sim_task.h>
+
+enum { TASKS_MAX = 8 };
+
+/* A wait ends at that time, or when it can take the semaphore, unless that is NULL. */
+struct wait {
+    dgraft_time_ns until_ns;
+    sem_t *woken;
+};
+
+static struct task {
+    struct sim_task thread;
+    void *(*run)(void *argument);
+    void *argument;
+    struct wait wait;
+} tasks[TASKS_MAX];
+
+bool threads_are_short;
+static _Thread_local struct task *current;
+static sem_t news; /* a datagram or an interruption */
+
+static bool ends_now(const struct wait *wait)
+{
+    return (wait->woken != NULL && sem_trywait(wait->woken) == 0) || world.now_ns >= wait->until_ns;
+}
+
+/* Returns whether any has run. */
+static bool resume_tasks(void)
+{
+    bool has_run = false;
+    for (struct task *task = tasks; task < tasks + TASKS_MAX; task++) {
+        if (task->thread.is_under_way && ends_now(&task->wait)) {
+            sim_task_resume(&task->thread);
+            has_run = true;
+        }
+    }
+    return has_run;
+}
+
+static void wait_for(struct wait wait)
+{
+    if (current != NULL) {
+        current->wait = wait;
+        sim_task_yield(&current->thread);
+        return;
+    }
+
+    while (!ends_now(&wait)) {
+        if (!resume_tasks()) {
+            world.now_ns += MS;
+            cr_assert_lt(world.now_ns, 1300 * SECOND, "a thread is never woken");
+        }
+        if (serve_all()) {
+            (void)sem_post(&news);
+        }
+    }
+}
+
+void sleep_for(dgraft_time_ns duration_ns)
+{
+    wait_for((struct wait){.until_ns = world.now_ns + duration_ns});
+}
+
+static void run_task(void *context)
+{
+    current = context;
+    (void)current->run(current->argument);
+}
+
+void *start_task(void *(*run)(void *argument), void *argument)
+{
+    struct task *task = tasks;
+    while (task->thread.is_under_way) {
+        cr_assert_lt(++task, tasks + TASKS_MAX);
+    }
+    task->run = run;
+    task->argument = argument;
+    sim_task_start(&task->thread, run_task, task);
+    return task;
+}
+
+void join_task(void *task)
+{
+    while (((struct task *)task)->thread.is_under_way) {
+        sleep_for(MS);
+    }
+}
+
+const void *current_task(void)
+{
+    return current;
+}
+
+unsigned count_tasks(void)
+{
+    unsigned count = 0;
+    for (const struct task *task = tasks; task < tasks + TASKS_MAX; task++) {
+        count += task->thread.is_under_way;
+    }
+    return count;
+}
+
+static void await_datagram(void *context, struct dgraft_transport *transport, int descriptor, dgraft_time_ns wait_ns)
+{
+    (void)context, (void)transport, (void)descriptor;
+    wait_for((struct wait){world.now_ns + wait_ns, &news});
+}
+
+static void interrupt_wait(void *context, int descriptor)
+{
+    (void)context, (void)descriptor;
+    (void)sem_post(&news);
+}
+
+static void await_post(void *context, sem_t *woken)
+{
+    (void)context;
+    wait_for((struct wait){UINT64_MAX, woken});
+}
+
+static void post_semaphore(void *context, sem_t *woken)
+{
+    (void)context;
+    (void)sem_post(woken);
+}
+
+static void *start_thread(void *context, void *(*run)(void *argument), void *argument)
+{
+    (void)context;
+    return threads_are_short ? NULL : start_task(run, argument);
+}
+
+static void join_thread(void *context, void *thread)
+{
+    (void)context;
+    join_task(thread);
+}
+
+static void detach_thread(void *context, void *thread)
+{
+    (void)context, (void)thread;
+}
+
+struct dgraft_caller *open_simulated_caller(unsigned timeout_ms)
+{
+    static const struct client_scheduler scheduler = {await_datagram, interrupt_wait, await_post,   post_semaphore,
+                                                      start_thread,   join_thread,    detach_thread};
+    static struct client_host host;
+    host = world_host;
+    host.scheduler = &scheduler;
+    cr_assert_eq(sem_init(&news, 0, 0), 0);
+
+    char why[CLIENT_WHY_BYTES] = "";
+    const struct dgraft_caller_options options = {.servers = "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001",
+                                                  .timeout_ms = timeout_ms};
+    struct dgraft_caller *caller = dgraft_client_open_caller(&host, &options, why, sizeof why);
+    cr_assert_not_null(caller, "%s", why);
+    return caller;
+}
