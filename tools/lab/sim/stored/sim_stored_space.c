@@ -113,9 +113,15 @@ static bool is_stranded(struct sim_stored_member *member)
     if (world->done == NULL || world->plan.state_bytes_max <= largest_state_bytes(world->plan.volume_bytes)) {
         return false;
     }
-    const struct dgraft_snapshot *needed = &world->done->member->status.core.snapshot;
-    return member->status.core.last.index < needed->position.index &&
-           sim_stored_measure(member) + needed->size > world->plan.volume_bytes;
+
+    for (const struct sim_stored_member *other = &world->members[1]; other <= world->last; other++) {
+        const struct dgraft_snapshot *needed = &other->status.core.snapshot;
+        if (member->status.core.last.index < needed->position.index &&
+            sim_stored_measure(member) + needed->size > world->plan.volume_bytes) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Repeats a command until it is done. A small one ignores shortages, as a FENCE does. */
