@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from . import _caller_h as c
 from ._arguments import Address, Bytes, address_list, as_bytes, milliseconds, string
-from ._caller_calls import CallerCall, Ending
+from ._caller_calls import CallerCall
 from ._calls import Lanes
 from ._connection import Connection, Reopening
 from ._errors import Cause, Error, GivenUp, NotDone, NotYet, OpenError, Refused, ResultLost, Unknown
@@ -37,12 +37,6 @@ class _Ticket(NamedTuple):
     token: int
 
 
-def _require_done(call: CallerCall, ending: Ending) -> Ending:
-    if ending.end != DONE:
-        raise _error(ending.end, call.sent, ending.outcome)
-    return ending
-
-
 def _unknown(why: str, command: bytes, outcome: Outcome) -> Unknown:
     error = Unknown(why)
     error._retry = _Ticket(command, outcome.session, outcome.sequence, outcome.token)
@@ -67,8 +61,7 @@ def _not_done(cause: int, why: str) -> NotDone:
     return error
 
 
-def _result(ending: Ending) -> Result:
-    _, outcome, reply = ending
+def _result(outcome: Outcome, reply: bytes) -> Result:
     returned = bytes(outcome.bytes)[:outcome.size]
     may_be_hash = outcome.size == RESULT_BYTES_MAX
     if outcome.result_lost or (may_be_hash and outcome.reply_lost):
@@ -135,7 +128,7 @@ class Caller(Reopening):
         """Submits a command, and returns what `apply` returned for it. The command is applied once.
 
         Raises Refused, with the reason that `accept` gave; another NotDone; Unknown (see `retry`); or ResultLost."""
-        return _result(self._wait(self._command(command, timeout)))
+        return _result(*self._wait(self._command(command, timeout)))
 
     def retry(self, unknown: Unknown, *, timeout: float | None = None) -> Result:
         """Continues the command that raised `unknown`, and returns its result. It is applied once in all.
@@ -143,7 +136,7 @@ class Caller(Reopening):
         Call it as long as it raises Unknown. Any caller of the cluster can continue, also in another process: the
         exception can be pickled. It raises GivenUp if this caller is closed, or if the members no longer remember. They
         do for five minutes, unless 2,048 other callers come meanwhile."""
-        return _result(self._wait(self._retry(unknown, timeout)))
+        return _result(*self._wait(self._retry(unknown, timeout)))
 
     def query(self, question: Bytes, *, timeout: float | None = None) -> bytes:
         """Returns the answer of the leader's `query`, which reflects every command that was done before this call.
@@ -152,19 +145,19 @@ class Caller(Reopening):
         Cancellation or Ctrl-C ends it at once.
 
         Raises Refused, NotYet if the time is up during such a wait, or another NotDone. It is safe to ask again."""
-        return self._wait(self._question(question, timeout)).reply
+        return self._wait(self._question(question, timeout))[1]
 
     async def submit_async(self, command: Bytes, *, timeout: float | None = None) -> Result:
         """As `submit`, for asyncio."""
-        return _result(await self._await(self._command(command, timeout)))
+        return _result(*await self._await(self._command(command, timeout)))
 
     async def retry_async(self, unknown: Unknown, *, timeout: float | None = None) -> Result:
         """As `retry`, for asyncio."""
-        return _result(await self._await(self._retry(unknown, timeout)))
+        return _result(*await self._await(self._retry(unknown, timeout)))
 
     async def query_async(self, question: Bytes, *, timeout: float | None = None) -> bytes:
         """As `query`, for asyncio."""
-        return (await self._await(self._question(question, timeout))).reply
+        return (await self._await(self._question(question, timeout)))[1]
 
     def _command(self, command: Bytes, timeout: float | None) -> CallerCall:
         return CallerCall(c.SUBMIT, as_bytes('a command', command), self._seconds(timeout))
@@ -185,28 +178,34 @@ class Caller(Reopening):
         milliseconds(timeout)
         return float(timeout)
 
-    def _wait(self, call: CallerCall) -> Ending:
+    def _wait(self, call: CallerCall) -> tuple[Outcome, bytes]:
         check_may_wait()
         try:
             connection = self._own(call.deadline)  # this variable keeps the handle open
             call.handle = connection.handle
-            ending = call.wait()
+            end, outcome, reply = call.wait()
         except NotDone as error:
             raise self._not_started(call, error) from None
         finally:
             call.cancel()
-        return _require_done(call, ending)
 
-    async def _await(self, call: CallerCall) -> Ending:
+        if end != DONE:
+            raise _error(end, call.sent, outcome)
+        return outcome, reply
+
+    async def _await(self, call: CallerCall) -> tuple[Outcome, bytes]:
         try:
             connection = await self._own_async(call.deadline)
             call.handle = connection.handle
-            ending = await self._lanes.current().wait(call)
+            end, outcome, reply = await self._lanes.current().wait(call)
         except NotDone as error:
             raise self._not_started(call, error) from None
         finally:
             call.cancel()
-        return _require_done(call, ending)
+
+        if end != DONE:
+            raise _error(end, call.sent, outcome)
+        return outcome, reply
 
     def _not_started(self, call: CallerCall, error: NotDone) -> Error:
         """For a retry, NotDone would claim that the earlier try had no effect."""

@@ -9,7 +9,6 @@ import math
 import os
 import time
 from ctypes import pointer
-from typing import NamedTuple
 
 from . import _caller_h as c
 from . import _replica_h
@@ -20,20 +19,14 @@ from ._replica_h import Result as Outcome
 from ._threads import immortal, may_wait_in_library
 from ._waiting import original
 
+Ending = tuple[int, Outcome, bytes]  # the library's end, result and reply
+
 EXIT_PATIENCE = 5  # seconds for each `done`: Ctrl-C may have left the number of a call that was refused
 
 _numbers = itertools.count(1)
 _under_way: dict[int, 'CallerCall'] = {}
 _thread_id = original(_thread, 'get_ident')
 _exiting_thread: int | None = None
-
-
-class Ending(NamedTuple):
-    """What the library has reported."""
-
-    end: int
-    outcome: Outcome
-    reply: bytes
 
 
 class CallerCall(Call):
@@ -48,7 +41,6 @@ class CallerCall(Call):
         self.kind = kind
         self.sent = sent
         self.earlier = earlier
-        self.process = os.getpid()
 
     def milliseconds_left(self) -> int:
         left = self.deadline - time.monotonic()
@@ -66,7 +58,7 @@ class CallerCall(Call):
         if _exiting_thread is not None and _exiting_thread != _thread_id():
             raise NotDone('the process is exiting')
 
-        self.number = next(_numbers)
+        self.number, self.process = next(_numbers), os.getpid()
         size, options = len(self.sent), _replica_h.Call(_DONE, self.number, self.milliseconds_left())
         if self.earlier is not None:
             options.retry = pointer(self.earlier)
@@ -95,9 +87,10 @@ class CallerCall(Call):
         outcome = Outcome() if self.earlier is None else self.earlier
         try:
             end = c.call(self.handle, self.kind, self.sent, len(self.sent), outcome, self.milliseconds_left())
-            return Ending(end, outcome, bytes_at(outcome.reply, outcome.reply_size))
+            return end, outcome, bytes_at(outcome.reply, outcome.reply_size)
         finally:
-            c.free(outcome.reply)
+            if outcome.reply:
+                c.free(outcome.reply)
 
 
 def await_last_done() -> None:
@@ -115,7 +108,7 @@ def _done(number: int, end: int, result: int) -> None:
     call = _under_way[number]
     try:
         outcome = Outcome.from_buffer_copy(Outcome.from_address(result))
-        call.value = Ending(end, outcome, bytes_at(outcome.reply, outcome.reply_size))
+        call.value = end, outcome, bytes_at(outcome.reply, outcome.reply_size)
     except BaseException as error:
         call.error = error
 
