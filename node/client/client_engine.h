@@ -154,6 +154,9 @@ void dgraft_client_drop(struct client_engine *client, struct client_request *req
 /* Drops a request under way, unless it may have taken effect. Returns whether it did. */
 bool dgraft_client_withdraw(struct client_engine *client, struct client_request *request);
 
+/* Returns whether requests are under way, and all are waiters. */
+bool dgraft_client_has_only_waiters(const struct client_engine *client);
+
 /* Returns whether a request ended because its time was up, not because of an answer. */
 bool dgraft_client_timed_out(const struct client_request *request);
 

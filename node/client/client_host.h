@@ -14,8 +14,8 @@ struct client_scheduler {
     void (*await_datagram)(void *context, struct dgraft_transport *transport, int descriptor, dgraft_time_ns wait_ns);
     void (*interrupt)(void *context, int descriptor);
 
-    /* As sem_wait and sem_post, but they do not fail. */
-    void (*sleep)(void *context, sem_t *woken);
+    /* As sem_wait and sem_post. `sleep` returns false after wait_ns, or earlier; never if that is UINT64_MAX. */
+    bool (*sleep)(void *context, sem_t *woken, dgraft_time_ns wait_ns);
     void (*wake)(void *context, sem_t *woken);
 
     /* Returns NULL on failure. Otherwise one of the next two frees the handle. */

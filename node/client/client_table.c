@@ -83,6 +83,11 @@ void dgraft_client_table_schedule(struct client_engine *client, struct client_re
     dgraft_client_timer_set(&client->waiter_timers, &waiter->timer, at_ns);
 }
 
+bool dgraft_client_has_only_waiters(const struct client_engine *client)
+{
+    return client->request_count > 0 && client->ordinary_count == 0;
+}
+
 static bool is_answer_to(const struct client_engine *client, const struct client_request *request,
                          const struct dgraft_client_answer *answer)
 {

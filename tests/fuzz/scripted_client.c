@@ -198,6 +198,12 @@ void dgraft_client_refuse(struct client_request *ask, const char *why)
     (void)snprintf(ask->outcome.why, sizeof ask->outcome.why, "%s", why);
 }
 
+bool dgraft_client_has_only_waiters(const struct client_engine *client)
+{
+    (void)client;
+    return false;
+}
+
 bool dgraft_client_repeats(const struct client_request *ask)
 {
     (void)ask;

@@ -50,6 +50,11 @@ static bool serve_once(struct shared_client *shared)
     (void)pthread_mutex_lock(&shared->lock);
     struct client_thread *thread = shared->thread;
 
+    if (thread->is_runner && dgraft_client_should_lend(shared, NULL)) {
+        thread->is_runner = false;
+        dgraft_client_unlock_and_lend(shared, &thread->woken);
+        return true;
+    }
     if (thread->is_runner && thread->call_count > 0) {
         dgraft_client_take_arrived(shared);
         take_cancelled(shared);

@@ -4,8 +4,12 @@
  * wakes the threads whose requests have ended. When its own has ended, it hands its job to a thread that still waits.
  * So a single thread never waits for another one, and the requests of many share their system calls.
  *
- * Asynchronous calls belong to the client's own thread. While it has any, other runners make way for it, so that no
- * report runs on a thread of the program. While it has none, it sleeps, and costs the other calls nothing. */
+ * Asynchronous calls belong to the client's own thread. Any runner may send them, but makes way for that thread when one
+ * must be cancelled or reported. While the thread has no calls, it sleeps.
+ *
+ * A runner whose question waits would keep the job for long, and cost each other call two context switches. So it
+ * *lends* the job to the next thread that calls. While it is lent, the job may stay vacant between two calls, and the
+ * lender checks every millisecond that they keep coming. */
 #ifndef CLIENT_SHARED_H
 #define CLIENT_SHARED_H
 
@@ -17,7 +21,7 @@
 struct client_thread {
     void *handle;
     sem_t woken;
-    struct client_link unreported; /* its calls that have ended */
+    struct client_link unreported; /* its calls that have ended; belongs to the runner */
 
     bool is_runner; /* this group needs the client's lock */
     unsigned call_count;
@@ -36,6 +40,8 @@ struct shared_client {
     struct client_link arrived;
     bool has_runner;
     bool runner_waits; /* or is about to, and has not been interrupted yet */
+    bool is_lent;
+    unsigned handovers;
     bool stopped;
     struct client_thread *thread; /* NULL: not started. It does not change once `stopped` is set */
 
@@ -49,7 +55,7 @@ static inline dgraft_time_ns shared_now(const struct shared_client *shared)
 
 static inline void shared_sleep(const struct shared_client *shared, sem_t *woken)
 {
-    shared->settings.host->scheduler->sleep(shared->settings.host->context, woken);
+    (void)shared->settings.host->scheduler->sleep(shared->settings.host->context, woken, UINT64_MAX);
 }
 
 static inline void shared_wake(const struct shared_client *shared, sem_t *woken)
@@ -65,11 +71,15 @@ void dgraft_client_prepare_call(const struct shared_client *shared, struct clien
 /* Releases the lock, and makes the runner look at what has changed. */
 void dgraft_client_unlock_and_interrupt(struct shared_client *shared);
 
-/* These three are for the runner, which holds the lock. A turn is as in client_queue.h, and wakes the threads whose
+/* These are for the runner, which holds the lock. A turn is as in client_queue.h, and wakes the threads whose
  * calls have ended, except that of `own`. */
 void dgraft_client_take_arrived(struct shared_client *shared);
 void dgraft_client_unlock_and_turn(struct shared_client *shared, const struct client_call *own, dgraft_time_ns wait_ns);
 void dgraft_client_unlock_and_hand_over(struct shared_client *shared);
+
+/* After a loan the thread is no runner, and must sleep on `woken`, its own semaphore. */
+bool dgraft_client_should_lend(const struct shared_client *shared, const struct client_call *own);
+void dgraft_client_unlock_and_lend(struct shared_client *shared, sem_t *woken);
 
 /* client_async.c */
 

@@ -12,6 +12,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#define LOAN_NS NS_PER_MS
+
 /* Transfers the client. Returns NULL and sets errno on failure. */
 static struct shared_client *share_client(struct client_engine *client, const struct shared_settings *settings)
 {
@@ -175,37 +177,94 @@ void dgraft_client_unlock_and_turn(struct shared_client *shared, const struct cl
     pass_on_ended(shared, own);
 }
 
-static bool has_async_calls(const struct shared_client *shared)
+static bool needs_own_thread(const struct shared_client *shared)
 {
-    return shared->thread != NULL && shared->thread->call_count > 0;
+    const struct client_thread *thread = shared->thread;
+    return thread != NULL && !(client_list_is_empty(&thread->unreported) && client_list_is_empty(&thread->cancelled));
 }
 
-/* Of the program's threads, the newest will probably keep the job longest. */
-void dgraft_client_unlock_and_hand_over(struct shared_client *shared)
+static bool has_only_waiters(const struct shared_client *shared)
 {
-    sem_t *next = NULL;
-    if (has_async_calls(shared)) {
-        shared->thread->is_runner = true;
-        next = &shared->thread->woken;
-    } else {
-        dgraft_client_take_arrived(shared);
-        struct client_call *newest = dgraft_client_queue_newest(&shared->queue);
-        next = newest != NULL ? &newest->woken : NULL;
+    return dgraft_client_has_only_waiters(shared->queue.client) && client_list_is_empty(&shared->queue.queued) &&
+           !needs_own_thread(shared);
+}
+
+/* Returns the semaphore of the next runner, or NULL. The thread of the newest call will probably keep the job longest. */
+static sem_t *appoint_runner(struct shared_client *shared)
+{
+    if (shared->is_lent && has_only_waiters(shared)) {
+        return NULL;
     }
 
+    struct client_call *newest = dgraft_client_queue_newest(&shared->queue);
+    if (needs_own_thread(shared) || (newest != NULL && newest->is_async)) {
+        shared->thread->is_runner = true;
+        return &shared->thread->woken;
+    }
+    return newest != NULL ? &newest->woken : NULL;
+}
+
+void dgraft_client_unlock_and_hand_over(struct shared_client *shared)
+{
+    dgraft_client_take_arrived(shared);
+    sem_t *next = appoint_runner(shared);
     shared->has_runner = next != NULL;
     shared->runner_waits = false;
+    shared->handovers++;
     (void)pthread_mutex_unlock(&shared->lock);
+
     if (next != NULL) {
         shared_wake(shared, next);
     }
 }
 
+bool dgraft_client_should_lend(const struct shared_client *shared, const struct client_call *own)
+{
+    if (shared->is_lent || client_list_is_empty(&shared->arrived) || !has_only_waiters(shared)) {
+        return false;
+    }
+    const struct client_call *newest = CLIENT_OWNER(shared->arrived.previous, struct client_call, link);
+    return newest != own && !newest->is_async;
+}
+
+void dgraft_client_unlock_and_lend(struct shared_client *shared, sem_t *woken)
+{
+    const struct client_host *host = shared->settings.host;
+    unsigned handovers = shared->handovers + 1;
+    shared->is_lent = true;
+    dgraft_client_unlock_and_hand_over(shared);
+
+    bool is_woken;
+    for (;;) {
+        is_woken = host->scheduler->sleep(host->context, woken, LOAN_NS);
+        (void)pthread_mutex_lock(&shared->lock);
+        if (is_woken || shared->handovers == handovers) {
+            break;
+        }
+        handovers = shared->handovers;
+        (void)pthread_mutex_unlock(&shared->lock);
+    }
+
+    shared->is_lent = false;
+    if (shared->has_runner) {
+        (void)pthread_mutex_unlock(&shared->lock);
+    } else {
+        dgraft_client_unlock_and_hand_over(shared);
+    }
+    if (is_woken) {
+        shared_wake(shared, woken); /* for the sleep that follows */
+    }
+}
+
 /* Returns whether the thread's own call has ended. Otherwise it has made way, and will be woken. */
-static bool be_runner(struct shared_client *shared, const struct client_call *own)
+static bool be_runner(struct shared_client *shared, struct client_call *own)
 {
     (void)pthread_mutex_lock(&shared->lock);
-    while (!own->ended && !has_async_calls(shared)) {
+    while (!own->ended && !needs_own_thread(shared)) {
+        if (dgraft_client_should_lend(shared, own)) {
+            dgraft_client_unlock_and_lend(shared, &own->woken);
+            return false;
+        }
         dgraft_client_take_arrived(shared);
         dgraft_client_unlock_and_turn(shared, own, UINT64_MAX);
         (void)pthread_mutex_lock(&shared->lock);

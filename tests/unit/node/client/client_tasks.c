@@ -11,6 +11,7 @@ enum { TASKS_MAX = 8 };
 struct wait {
     dgraft_time_ns until_ns;
     sem_t *woken;
+    bool is_woken;
 };
 
 static struct task {
@@ -21,12 +22,14 @@ static struct task {
 } tasks[TASKS_MAX];
 
 bool threads_are_short;
+unsigned wakings;
 static _Thread_local struct task *current;
 static sem_t news; /* a datagram or an interruption */
 
-static bool ends_now(const struct wait *wait)
+static bool ends_now(struct wait *wait)
 {
-    return (wait->woken != NULL && sem_trywait(wait->woken) == 0) || world.now_ns >= wait->until_ns;
+    wait->is_woken = wait->woken != NULL && sem_trywait(wait->woken) == 0;
+    return wait->is_woken || world.now_ns >= wait->until_ns;
 }
 
 /* Returns whether any has run. */
@@ -42,28 +45,30 @@ static bool resume_tasks(void)
     return has_run;
 }
 
-static void wait_for(struct wait wait)
+static bool wait_for(dgraft_time_ns duration_ns, sem_t *woken)
 {
+    struct wait wait = {.until_ns = duration_ns == UINT64_MAX ? UINT64_MAX : world.now_ns + duration_ns,
+                        .woken = woken};
     if (current != NULL) {
         current->wait = wait;
         sim_task_yield(&current->thread);
-        return;
+        return current->wait.is_woken;
     }
 
     while (!ends_now(&wait)) {
-        if (!resume_tasks()) {
+        if (serve_all()) {
+            (void)sem_post(&news);
+        } else if (!resume_tasks()) {
             world.now_ns += MS;
             cr_assert_lt(world.now_ns, 1300 * SECOND, "a thread is never woken");
         }
-        if (serve_all()) {
-            (void)sem_post(&news);
-        }
     }
+    return wait.is_woken;
 }
 
 void sleep_for(dgraft_time_ns duration_ns)
 {
-    wait_for((struct wait){.until_ns = world.now_ns + duration_ns});
+    (void)wait_for(duration_ns, NULL);
 }
 
 static void run_task(void *context)
@@ -108,7 +113,7 @@ unsigned count_tasks(void)
 static void await_datagram(void *context, struct dgraft_transport *transport, int descriptor, dgraft_time_ns wait_ns)
 {
     (void)context, (void)transport, (void)descriptor;
-    wait_for((struct wait){world.now_ns + wait_ns, &news});
+    (void)wait_for(wait_ns, &news);
 }
 
 static void interrupt_wait(void *context, int descriptor)
@@ -117,15 +122,16 @@ static void interrupt_wait(void *context, int descriptor)
     (void)sem_post(&news);
 }
 
-static void await_post(void *context, sem_t *woken)
+static bool await_post(void *context, sem_t *woken, dgraft_time_ns wait_ns)
 {
     (void)context;
-    wait_for((struct wait){UINT64_MAX, woken});
+    return wait_for(wait_ns, woken);
 }
 
 static void post_semaphore(void *context, sem_t *woken)
 {
     (void)context;
+    wakings++;
     (void)sem_post(woken);
 }
 

@@ -8,6 +8,7 @@
 #include <dgraft/caller.h>
 
 extern bool threads_are_short;
+extern unsigned wakings; /* of a sleeping thread by another one */
 
 /* One may be open at a time. */
 struct dgraft_caller *open_simulated_caller(unsigned timeout_ms);

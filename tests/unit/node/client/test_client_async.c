@@ -133,6 +133,30 @@ Test(client_async, a_blocking_call_makes_way_and_takes_over_again)
     cr_assert_eq(result.cause, DGRAFT_CALLER_NOT_YET);
 }
 
+static void expect_few_wakings(void)
+{
+    sleep_for(10 * MS);
+    wakings = 0;
+    for (unsigned i = 0; i < 100; i++) {
+        submit_blocking();
+    }
+    cr_assert_leq(wakings, 3);
+}
+
+Test(client_async, waiters_cost_a_blocking_thread_no_switches_and_are_served_when_it_has_left)
+{
+    struct dgraft_replica_result result;
+    void *blocked = start_task(wait_blocking, &result);
+    expect_few_wakings();
+    join_task(blocked);
+    cr_assert_eq(result.cause, DGRAFT_CALLER_NOT_YET);
+
+    start_call(DGRAFT_CALLER_QUERY, "wait", &first, 0);
+    expect_few_wakings();
+    sleep_for(TIMEOUT_MS * MS);
+    expect_ends(&first, 1, DGRAFT_REPLICA_NOT_DONE, DGRAFT_CALLER_NOT_YET);
+}
+
 Test(client_async, a_cancel_ends_only_the_questions_that_have_its_argument_now)
 {
     start_call(DGRAFT_CALLER_QUERY, "wait", &first, 0);
@@ -309,6 +333,7 @@ Test(client_async, wrong_arguments_start_nothing)
 }
 
 enum { DRAWN_CALLS = 120, DRAWN_MS_MAX = 1500 };
+enum { LENT_MS = 2 }; /* how long waiters may be without a runner */
 
 static struct {
     unsigned seed;
@@ -354,7 +379,7 @@ static uint64_t run_seed(unsigned seed)
     open_caller();
     memset(&drawn, 0, sizeof drawn);
     drawn.seed = seed;
-    world.round_trip_ns = draw_below(20) * MS;
+    world.round_trip_ns = seed % 2 * draw_below(20) * MS;
 
     void *other = start_task(make_drawn_calls, NULL);
     (void)make_drawn_calls(NULL);
@@ -363,7 +388,8 @@ static uint64_t run_seed(unsigned seed)
 
     uint64_t hash = 0;
     for (unsigned i = 0; i < DRAWN_CALLS; i++) {
-        cr_assert(drawn.seen[i].count == 1 && drawn.seen[i].at_ns <= drawn.due_ns[i], "seed %u, call %u", seed, i);
+        cr_assert(drawn.seen[i].count == 1 && drawn.seen[i].at_ns <= drawn.due_ns[i] + LENT_MS * MS, "seed %u, call %u",
+                  seed, i);
         hash = hash * 31 + drawn.seen[i].at_ns + drawn.seen[i].end;
     }
     return hash;
