@@ -33,8 +33,8 @@ void dgraft_client_check_begin(struct client_engine *client, const struct client
     dgraft_client_status_poll_one(client, request->attempt.server);
 }
 
-/* A server with several addresses may answer from another one than it was asked at. Returns whether the client's cluster
- * had not answered at one of these before. */
+/* A server with several addresses may answer from another one than it was asked at. Returns whether one of these
+ * addresses had no answer of the client's cluster before. */
 static bool note_address(struct client_engine *client, const struct dgraft_frame *frame,
                          const struct dgraft_address *source, dgraft_time_ns own_at_ns)
 {

@@ -62,7 +62,7 @@ dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, cons
 bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
                                 dgraft_time_ns now_ns);
 
-/* Notes that a request's time is up, or that it is withdrawn. If large answers were arriving, its own may be among them. */
+/* Notes that a request expires or is withdrawn. If large answers were arriving, its own may be among them. */
 void dgraft_client_socket_abandon(struct client_engine *client, const struct client_request *request,
                                   dgraft_time_ns now_ns);
 

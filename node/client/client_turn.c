@@ -58,7 +58,7 @@ static dgraft_time_ns wake_request(struct client_engine *client, struct client_r
     return next_ns;
 }
 
-/* Waiters that are due together take several turns, so that their answers are received before they overflow the socket. */
+/* Waiters that are due together take several turns, so that their answers do not overflow the socket. */
 static void wake_waiters(struct client_engine *client, dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < WAITERS_PER_TURN && client_timers_due_ns(&client->waiter_timers) <= now_ns; i++) {

@@ -1,11 +1,11 @@
 /* What client_threads.c and client_async.c share.
  *
- * One thread at a time, the *runner*, uses the client: it begins all calls that have arrived, waits for the network, and
- * wakes the threads whose requests have ended. When its own has ended, it hands its job to a thread that still waits.
- * So a single thread never waits for another one, and the requests of many share their system calls.
+ * One thread at a time, the *runner*, uses the client: it begins all calls that have arrived, waits for the network,
+ * and wakes the threads whose requests have ended. When its own has ended, it hands its job to a thread that still
+ * waits. So a single thread never waits for another one, and the requests of many share their system calls.
  *
- * Asynchronous calls belong to the client's own thread. Any runner may send them, but makes way for that thread when one
- * must be cancelled or reported. While the thread has no calls, it sleeps.
+ * Asynchronous calls belong to the client's own thread. Any runner may send them, but makes way for that thread when
+ * one must be cancelled or reported. While the thread has no calls, it sleeps.
  *
  * A runner whose question waits would keep the job for long, and cost each other call two context switches. So it
  * *lends* the job to the next thread that calls. While it is lent, the job may stay vacant between two calls, and the

@@ -1,4 +1,4 @@
-/* Opens and closes a shared client, and lets the threads that wait for calls take turns at running it (client_shared.h). */
+/* Opens and closes a shared client, and lets the calling threads take turns at running it (client_shared.h). */
 #include "client_shared.h"
 
 #include "admin_escape.h"
@@ -189,7 +189,7 @@ static bool has_only_waiters(const struct shared_client *shared)
            !needs_own_thread(shared);
 }
 
-/* Returns the semaphore of the next runner, or NULL. The thread of the newest call will probably keep the job longest. */
+/* Returns the semaphore of the next runner, or NULL. The newest call's thread will probably keep the job longest. */
 static sem_t *appoint_runner(struct shared_client *shared)
 {
     if (shared->is_lent && has_only_waiters(shared)) {
