@@ -42,9 +42,11 @@ static struct client_request new_request(enum dgraft_caller_kind kind, unsigned 
 }
 
 /* Returns as dgraft_client_call_encode does. */
-static uint8_t *encode_request(struct dgraft_caller *caller, struct client_request *request, const void *bytes,
-                               size_t size)
+static uint8_t *encode_call(struct dgraft_caller *caller, struct client_call *call, const void *bytes, size_t size)
 {
+    struct client_request *request = &call->request;
+    call->is_urgent = request->kind == CALLER_SUBMIT; /* after a change, thousands of watchers ask again at once */
+
     const struct shared_settings *settings = dgraft_client_settings(shared_of(caller));
     if (request->timeout_ns == 0) {
         request->timeout_ns = settings->timeout_ms * NS_PER_MS;
@@ -99,7 +101,7 @@ static const char *perform(struct dgraft_caller *caller, struct client_call *cal
         return "the caller belongs to the parent process: open another one after fork";
     }
 
-    uint8_t *payload = encode_request(caller, &call->request, bytes, size);
+    uint8_t *payload = encode_call(caller, call, bytes, size);
     const char *fault = "out of memory";
     if (payload != NULL) {
         dgraft_client_perform(shared_of(caller), call);
@@ -219,7 +221,7 @@ static enum dgraft_replica_start start_call(struct dgraft_caller *caller, const 
     started->async =
         (struct async_call){.call.request = *request, .report = call_done, .argument = call->argument, .bytes = size};
     started->done = call->done;
-    started->payload = encode_request(caller, &started->async.call.request, bytes, size);
+    started->payload = encode_call(caller, &started->async.call, bytes, size);
 
     enum dgraft_replica_start start = DGRAFT_REPLICA_BUSY;
     if (started->payload != NULL) {

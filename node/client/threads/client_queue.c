@@ -12,6 +12,7 @@
 void dgraft_client_queue_init(struct client_queue *queue, struct client_engine *client, const struct client_host *host)
 {
     *queue = (struct client_queue){.client = client, .host = host};
+    client_list_init(&queue->urgent);
     client_list_init(&queue->queued);
     client_list_init(&queue->begun);
     client_list_init(&queue->finished);
@@ -36,7 +37,7 @@ void dgraft_client_queue_add(struct client_queue *queue, struct client_call *cal
     call->queue = queue;
     call->request.server = CLIENT_LEADER;
     call->request.note_end = note_end;
-    enqueue_before(&queue->queued, call);
+    enqueue_before(call->is_urgent ? &queue->urgent : &queue->queued, call);
 }
 
 static void end_queued(struct client_call *call, const char *why)
@@ -73,9 +74,19 @@ void dgraft_client_queue_end_all(struct client_queue *queue)
         dgraft_client_drop(queue->client, &call->request);
         end_dropped(call, "the client was stopped or closed before the answer came");
     }
-    while ((call = client_first_call(&queue->queued)) != NULL) {
+    while (queue->deadlines.first != NULL) {
+        call = CLIENT_OWNER(queue->deadlines.first, struct client_call, timer);
         call->was_stopped = true;
         end_queued(call, "the client was stopped or closed");
+    }
+}
+
+static void begin_in_order(struct client_queue *queue, const struct client_link *list)
+{
+    struct client_call *call;
+    while ((call = client_first_call(list)) != NULL && dgraft_client_begin(queue->client, &call->request)) {
+        dgraft_client_timer_clear(&call->timer);
+        client_list_append(&queue->begun, &call->link);
     }
 }
 
@@ -88,11 +99,8 @@ static dgraft_time_ns begin_queued(struct client_queue *queue)
                    "the time was up before the request was sent, because earlier ones had no answer yet");
     }
 
-    struct client_call *call;
-    while ((call = client_first_call(&queue->queued)) != NULL && dgraft_client_begin(queue->client, &call->request)) {
-        dgraft_client_timer_clear(&call->timer);
-        client_list_append(&queue->begun, &call->link);
-    }
+    begin_in_order(queue, &queue->urgent);
+    begin_in_order(queue, &queue->queued);
     return client_timers_due_ns(&queue->deadlines) - now_ns;
 }
 
@@ -110,7 +118,7 @@ static void copy_answer(struct client_call *call)
 
 static void sort_finished(struct client_queue *queue)
 {
-    struct client_link *younger = queue->queued.next;
+    struct client_link *younger = queue->urgent.next;
     struct client_call *call;
     while ((call = client_first_call(&queue->finished)) != NULL) {
         if (dgraft_client_repeats(&call->request) && !call->is_unwanted) {
@@ -131,6 +139,11 @@ void dgraft_client_queue_turn(struct client_queue *queue, dgraft_time_ns wait_ns
 
 struct client_call *dgraft_client_queue_newest(const struct client_queue *queue)
 {
-    const struct client_link *list = client_list_is_empty(&queue->queued) ? &queue->begun : &queue->queued;
-    return client_list_is_empty(list) ? NULL : CLIENT_OWNER(list->previous, struct client_call, link);
+    const struct client_link *lists[] = {&queue->queued, &queue->urgent, &queue->begun};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        if (!client_list_is_empty(lists[i])) {
+            return CLIENT_OWNER(lists[i]->previous, struct client_call, link);
+        }
+    }
+    return NULL;
 }

@@ -14,6 +14,7 @@
 
 struct client_call {
     struct client_request request; /* the owner sets kind, payload and timeout; it gets the outcome, but no answer */
+    bool is_urgent;                /* set by the owner: it is begun before the queued calls that are not */
     /* CLIENT_DONE: a copy with a zero byte after it, transferred; NULL if it is empty or has no memory. */
     uint8_t *answer;
     size_t answer_bytes;
@@ -33,8 +34,9 @@ struct client_call {
 struct client_queue {
     struct client_engine *client;
     const struct client_host *host;
+    struct client_link urgent;
     struct client_link queued;
-    struct client_timers deadlines; /* of these */
+    struct client_timers deadlines; /* of both */
     struct client_link begun;
     struct client_link finished; /* only within the functions below */
     struct client_link ended;    /* the owner takes them */

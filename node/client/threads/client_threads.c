@@ -185,7 +185,7 @@ static bool needs_own_thread(const struct shared_client *shared)
 
 static bool has_only_waiters(const struct shared_client *shared)
 {
-    return dgraft_client_has_only_waiters(shared->queue.client) && client_list_is_empty(&shared->queue.queued) &&
+    return dgraft_client_has_only_waiters(shared->queue.client) && shared->queue.deadlines.first == NULL &&
            !needs_own_thread(shared);
 }
 

@@ -120,7 +120,7 @@ enum dgraft_replica_end dgraft_caller_call_sized(size_t result_bytes, struct dgr
  *
  * `done` runs on the caller's one thread, which the first such call starts, and which blocks signals as a replica's
  * threads do. All calls of the caller wait meanwhile, so queue the result and wake your event loop. `done` may start
- * and cancel calls, and stop or close the caller. Calls that wait are refused there, but work on other threads.
+ * and cancel calls, and stop or close the caller. Calls that wait end there as NOT_DONE, or GIVEN_UP for a retry.
  *
  * Unlike a replica's, these commands have no order. If one depends on another, start it when that is DONE.
  *

@@ -232,6 +232,17 @@ Test(client_async, a_timeout_includes_the_queue)
     cr_assert(second.at_ns == due_ns && commands == 1 + 2 * IN_FLIGHT);
 }
 
+Test(client_async, a_command_passes_queued_questions)
+{
+    submit_blocking();
+    world.round_trip_ns = 20 * MS;
+    for (unsigned i = 0; i < 4000; i++) {
+        start_call(DGRAFT_CALLER_QUERY, "wait", &first, 0);
+    }
+    sleep_for(10 * MS);
+    cr_assert_eq(dgraft_caller_call(caller, DGRAFT_CALLER_SUBMIT, "x", 1, NULL, 50), DGRAFT_REPLICA_DONE);
+}
+
 static void take_a_second(void)
 {
     sleep_for(SECOND);
