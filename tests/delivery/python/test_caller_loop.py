@@ -105,6 +105,21 @@ class Loop(ServiceCase):
         ''', first='import atexit; atexit.register(lambda: print(len(dgraft._caller_calls._under_way)))'), 0)
         self.assertEqual((output, errors), ('0\n', ''))
 
+    def test_the_thread_keeps_its_state_where_a_fork_needs_that_and_close_frees_it(self):
+        self.serve()
+        self.ends(self.program(f'''
+            import weakref
+            local, marks = threading.local(), []
+            def mark_thread(*_):
+                marks.append(weakref.ref(vars(local).setdefault('mark', Notes())))
+            dgraft._caller_calls.bytes_at = mark_thread
+            with dgraft.Caller({SERVER!r}, timeout=PATIENCE) as caller:
+                caller.query(b'')
+                caller.query(b'')
+                assert (marks[0]() is not None) == (sys.version_info < (3, 12))
+            assert marks[1]() is None
+        '''), 0)
+
     def test_the_watch_of_the_guide_sees_a_lower_version(self):
         class Versioned(Service):
             def query(self, known):

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from . import _caller_h as c
 from ._arguments import Address, Bytes, address_list, as_bytes, milliseconds, string
-from ._caller_calls import CallerCall
+from ._caller_calls import CallerCall, close_handle
 from ._calls import Lanes
 from ._connection import Connection, Reopening
 from ._errors import Cause, Error, GivenUp, NotDone, NotYet, OpenError, Refused, ResultLost, Unknown
@@ -118,7 +118,7 @@ class Caller(Reopening):
             handle = c.open(options, why, len(why))
             if handle is None:
                 raise OpenError(sentence(why.value))
-            return Connection(handle, c.stop, c.close)
+            return Connection(handle, c.stop, close_handle)
 
         self._timeout = float(timeout)
         self._lanes = Lanes()

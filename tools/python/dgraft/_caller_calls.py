@@ -7,8 +7,9 @@ import _thread
 import itertools
 import math
 import os
+import sys
 import time
-from ctypes import pointer
+from ctypes import PYFUNCTYPE, c_void_p, pointer, pythonapi
 
 from . import _caller_h as c
 from . import _replica_h
@@ -16,7 +17,7 @@ from ._calls import BUSY_PAUSE, Call
 from ._errors import Error, NotDone
 from ._library import bytes_at
 from ._replica_h import Result as Outcome
-from ._threads import immortal, may_wait_in_library
+from ._threads import calls_back, enter_callback, immortal, may_wait_in_library
 from ._waiting import original
 
 Ending = tuple[int, Outcome, bytes]  # the library's end, result and reply
@@ -27,6 +28,8 @@ _numbers = itertools.count(1)
 _under_way: dict[int, 'CallerCall'] = {}
 _thread_id = original(_thread, 'get_ident')
 _exiting_thread: int | None = None
+_kept_states: dict[tuple[int, int], int] = {}  # by process and handle: the interpreter's state of the caller's thread
+_thread_state = PYFUNCTYPE(c_void_p)(('PyThreadState_Get', pythonapi))
 
 
 class CallerCall(Call):
@@ -51,8 +54,8 @@ class CallerCall(Call):
     def refusal(self, start: int) -> Error:
         if start == _replica_h.CLOSED:
             return NotDone('the caller is closed: make a new one')
-        return NotDone(f'the time was up before the call could start: this caller has {c.CALLS_MAX} calls or 64 MiB '
-                       'under way, or the process is short of threads, memory or processor time')
+        return NotDone(f'the time was up before the call could start: keep fewer than {c.CALLS_MAX} calls or 64 MiB '
+                       'under way, check the limits on threads and memory, or give it more time')
 
     def start(self) -> bool:
         if _exiting_thread is not None and _exiting_thread != _thread_id():
@@ -81,7 +84,8 @@ class CallerCall(Call):
             c.cancel(self.handle, self.number)
 
     def wait(self) -> Ending:
-        return self.wait_in_library() if may_wait_in_library() else super().wait()
+        ending: Ending = self.wait_in_library() if may_wait_in_library() else super().wait()
+        return ending
 
     def wait_in_library(self) -> Ending:
         outcome = Outcome() if self.earlier is None else self.earlier
@@ -104,9 +108,26 @@ def await_last_done() -> None:
             original(time, 'sleep')(BUSY_PAUSE)
 
 
+def close_handle(handle: int) -> None:
+    state = _kept_states.pop((os.getpid(), handle), None)
+    c.close(handle)
+    if state is not None and state != _thread_state():  # so its thread has ended
+        pythonapi.PyThreadState_Clear(c_void_p(state))
+        pythonapi.PyThreadState_Delete(c_void_p(state))
+
+
+def _keep_thread_state(handle: int) -> None:
+    """ctypes would make one for each `done`. If Python 3.11 forks at that moment, the child may hang. Later versions
+    bind a state to its thread, so close_handle could not free it."""
+    if sys.version_info < (3, 12) and not calls_back():
+        enter_callback()
+        _kept_states[os.getpid(), handle] = _thread_state()
+
+
 def _done(number: int, end: int, result: int) -> None:
     call = _under_way[number]
     try:
+        _keep_thread_state(call.handle)
         outcome = Outcome.from_buffer_copy(Outcome.from_address(result))
         call.value = end, outcome, bytes_at(outcome.reply, outcome.reply_size)
     except BaseException as error:
