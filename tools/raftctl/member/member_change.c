@@ -88,6 +88,14 @@ static bool is_stranger(const struct member_view *node, const struct member_view
     return !related && knows_disks(node);
 }
 
+static void warn_silent_by_tcp(const char *program, const char *shown, uint64_t node)
+{
+    (void)fprintf(stderr,
+                  "%s: no node answers by TCP at %s; start node %" PRIu64 " there with udp+tcp:// in `listen`. "
+                  "Through a tunnel, forward a port to it and add that to --servers\n",
+                  program, shown, node);
+}
+
 bool member_change_check_address(const char *program, struct client_engine *client, const char *key_file,
                                  double timeout_seconds, struct member_change *change)
 {
@@ -110,10 +118,7 @@ bool member_change_check_address(const char *program, struct client_engine *clie
         return false;
     }
     if (!change->answers && !change->apart && by_tcp) {
-        (void)fprintf(stderr,
-                      "%s: no node answers by TCP at %s; start node %" PRIu64 " there with udp+tcp:// in `listen`. "
-                      "Through a tunnel, forward a port to it and add that to --servers\n",
-                      program, shown, node);
+        warn_silent_by_tcp(program, shown, node);
         return false;
     }
     if (!change->answers && !change->apart) {
