@@ -176,6 +176,7 @@ class Ahead(Case):
         """The log then begins within a large transaction."""
         members = self.cluster(save_after_mib=1)
         members[2].sql("INSERT INTO t VALUES (1)", "CREATE TABLE large AS SELECT 1 AS x")
+        # The entries that member 3 lacks may begin in the second segment.
         until("a shorter log", lambda: members[2].sql("UPDATE large SET x = randomblob(6000000)")
               or not Path("m3.dgraft/raft/log-0000000000000001").exists())
         members[2].end()
@@ -581,7 +582,7 @@ class Withheld(Case):
         right.sql(*["UPDATE large SET x = randomblob(900000)"] * 20)
         until("a save of the wrong state", lambda: "had to save its wrong state" in self.wrong.logged())
         until("a shorter log", lambda: right.sql("UPDATE large SET x = randomblob(900000)")
-              or not Path("m1.dgraft/raft/log-0000000000000001").exists())
+              or min(Path("m1.dgraft/raft").glob("log-*")).name > "log-0000000000000002")
         right.end()
         self.behind = self.worker().open("m3", local=1)
         until("the way out", lambda: "--accept-suspect" in json.dumps(self.behind.status()))

@@ -51,7 +51,8 @@ def own_data_fills_the_volume(stage):
     assert stage.ask("get", "greeting") == "hello"
     assert "disk is too full" in stage.ask("put", "more", "@large", code=1)
     until("the status to say so", lambda: stage.status()["writes"] == "store_full")
-    assert "larger volumes" in stage.ask("status", code=1)
+    # For a second after a snapshot, the status may still count the old one, and advise freeing space.
+    until("the advice", lambda: "larger volumes" in stage.ask("status", code=1))
     stage.ask("delete", keys[0])
     stage.ask("put", "more", "@large")
 
