@@ -3,7 +3,6 @@
 #include "time_units.h"
 
 #include <assert.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -267,8 +266,9 @@ int dgraft_client_server_begin(struct client_engine *client, const char *text)
         struct client_server *server = &client->servers.items[count];
         dgraft_client_look_up(client, server, 0, client_now(client));
         if (server->is_name && server->lookup == NULL) {
-            (void)snprintf(server->lookup_why, sizeof server->lookup_why, "the host in %.80s is unknown: %s", text,
-                           gai_strerror(EAI_MEMORY));
+            (void)snprintf(server->lookup_why, sizeof server->lookup_why,
+                           "cannot start a thread to look up %.80s: try again, or raise the limit on tasks", text);
+            client->servers.lacked_thread = true;
         }
     } else if (index >= 0 && client->servers.items[index].address_count == 0) {
         dgraft_client_look_up(client, &client->servers.items[index], CLIENT_NAME_DOUBTED_NS, client_now(client));
@@ -373,7 +373,7 @@ enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgr
         (void)snprintf(why, why_bytes,
                        looking == 0 ? "%s" : "the host in %.80s is unknown: the name server does not answer",
                        looking == 0 ? first->lookup_why : first->text);
-        return DGRAFT_STATUS_ADDRESS;
+        return client->servers.lacked_thread ? DGRAFT_STATUS_NO_MEMORY : DGRAFT_STATUS_ADDRESS;
     }
     if (client->mode !=
         CLIENT_LASTING) { /* otherwise every name may matter later, and no call waits for another's name */

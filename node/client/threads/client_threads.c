@@ -52,7 +52,8 @@ struct shared_client *dgraft_client_open_shared(const struct shared_settings *se
     struct shared_client *shared = NULL;
     int cancel;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
-    if (dgraft_client_open_with(&config, &client, text, sizeof text) == DGRAFT_OK) {
+    const enum dgraft_status status = dgraft_client_open_with(&config, &client, text, sizeof text);
+    if (status == DGRAFT_OK) {
         shared = share_client(client, &own);
         if (shared == NULL) {
             (void)snprintf(text, sizeof text, "cannot open a client: %s", strerror(errno));
@@ -60,6 +61,9 @@ struct shared_client *dgraft_client_open_shared(const struct shared_settings *se
     }
     (void)pthread_setcancelstate(cancel, NULL);
     dgraft_escape(text, strlen(text), why, CLIENT_WHY_BYTES);
+    if (shared == NULL) {
+        errno = status == DGRAFT_STATUS_NO_MEMORY ? EAGAIN : EINVAL;
+    }
     return shared;
 }
 

@@ -62,7 +62,7 @@ struct dgraft_caller_options {
 
 /* Opens a caller. It looks up names, but contacts no member, so the cluster need not run yet. Returns NULL on failure,
  * as when no name in `servers` resolves, and writes a sentence to `why`, which has space for `why_bytes`
- * (DGRAFT_REPLICA_WHY_BYTES is enough). */
+ * (DGRAFT_REPLICA_WHY_BYTES is enough). errno is then EAGAIN if threads were short. */
 struct dgraft_caller *dgraft_caller_open(const struct dgraft_caller_options *options, char *why, size_t why_bytes);
 
 /* Submits a command, and waits until the leader has applied it. `result` may be NULL.
@@ -93,7 +93,8 @@ enum dgraft_replica_end dgraft_caller_retry(struct dgraft_caller *caller, const 
  * to free(). A zero byte follows every reply, which `reply_size` does not count. `result` may be NULL.
  *
  * If `query` calls dgraft_replica_postpone, this call waits for a later state, also across a change of leader. Waiting
- * questions hold up no other call. A caller may have 4,096; a further one ends as NOT_DONE. */
+ * questions hold up no other call, unless their repetitions fill the link: 1,000 take about 2 Mbit/s. A caller may have
+ * 4,096; a further one ends as NOT_DONE. */
 enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const void *question, size_t size,
                                             struct dgraft_replica_result *result);
 

@@ -64,7 +64,8 @@ enum dgraft_kv_end {
  * later call waits for `timeout_ms` at most; 0: 10,000. If `servers` begins with "tcp://", the client reaches all
  * members by TCP; they need "udp+tcp://" in `listen`.
  *
- * Returns NULL on failure. It looks up names, but contacts no server, so the cluster need not run yet. */
+ * Returns NULL on failure; errno is then EAGAIN if threads were short. It looks up names, but contacts no server, so
+ * the cluster need not run yet. */
 struct dgraft_kv *dgraft_kv_open(const char *servers, const char *key_file, unsigned timeout_ms, char *why);
 
 /* Reads the value of a key. After DONE, *value is a copy that you must pass to dgraft_kv_free. A zero byte follows it,

@@ -199,7 +199,8 @@ struct dgraft_replica_options {
 };
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with
- * the cause and the remedy to `why`, which has space for `why_bytes` (DGRAFT_REPLICA_WHY_BYTES is enough).
+ * the cause and the remedy to `why`, which has space for `why_bytes` (DGRAFT_REPLICA_WHY_BYTES is enough). errno is
+ * then EAGAIN if threads were short.
  *
  * It returns before the members have found each other: dgraft_replica_submit and _read wait for that. Only the first
  * start waits for the others, and a new member waits until it has been accepted. */

@@ -166,3 +166,27 @@ class Shortage(ServiceCase):
                 self.assertRaises(dgraft.NotDone, replica.save)
                 replica.submit(b'x', timeout=PATIENCE)
             replica.save(timeout=PATIENCE)
+
+    def test_opening_is_not_done_if_the_library_cannot_start_its_own_threads(self):
+        self.ends(self.program('''
+            import ctypes, unittest
+            def set_default_stack(size):
+                libc, attributes = ctypes.CDLL(None), ctypes.create_string_buffer(128)
+                libc.pthread_attr_init(attributes)
+                libc.pthread_attr_setstacksize(attributes, ctypes.c_size_t(size))
+                assert libc.pthread_setattr_default_np(attributes) == 0
+
+            openers = (lambda: alone(Notes()).open(), lambda: dgraft.Caller('localhost:7001'),
+                       lambda: dgraft.Client('localhost:7001'))
+            threading.stack_size(2**23)  # Python's threads still start
+            for opener in openers:
+                set_default_stack(2**60)
+                unittest.TestCase().assertRaisesRegex(dgraft.NotDone, 'thread', opener)
+                set_default_stack(2**23)
+                opener().close()
+        '''), 0)
+        with self.assertRaises(dgraft.OpenError) as raised:
+            dgraft.Caller('no port')
+        self.assertNotIsInstance(raised.exception, dgraft.NotDone)
+        with mock.patch('subprocess.run', side_effect=BlockingIOError):
+            self.assertRaises(dgraft.NotDone, dgraft.check, Notes, [b'x'])

@@ -11,8 +11,8 @@ from ._arguments import Address, Bytes, address_list, as_bytes, milliseconds, st
 from ._caller_calls import CallerCall, close_handle
 from ._calls import Lanes
 from ._connection import Connection, Reopening
-from ._errors import Cause, Error, GivenUp, NotDone, NotYet, OpenError, Refused, ResultLost, Unknown
-from ._library import sentence
+from ._errors import Cause, Error, GivenUp, NotDone, NotYet, Refused, ResultLost, Unknown
+from ._library import open_error
 from ._machine import hash_of_result
 from ._replica_h import DONE, NOT_DONE, RESULT_BYTES_MAX, UNKNOWN, WHY_BYTES
 from ._replica_h import Result as Outcome
@@ -117,7 +117,7 @@ class Caller(Reopening):
             why = ctypes.create_string_buffer(WHY_BYTES)
             handle = c.open(options, why, len(why))
             if handle is None:
-                raise OpenError(sentence(why.value))
+                raise open_error(why.value)
             return Connection(handle, c.stop, close_handle)
 
         self._timeout = float(timeout)

@@ -28,7 +28,7 @@ _numbers = itertools.count(1)
 _under_way: dict[int, 'CallerCall'] = {}
 _thread_id = original(_thread, 'get_ident')
 _exiting_thread: int | None = None
-_kept_states: dict[tuple[int, int], int] = {}  # by process and handle: the interpreter's state of the caller's thread
+_kept_states: dict[tuple[int, int], list[int]] = {}  # by process and handle: Python's state of the caller's thread
 _thread_state = PYFUNCTYPE(c_void_p)(('PyThreadState_Get', pythonapi))
 
 
@@ -62,6 +62,7 @@ class CallerCall(Call):
             raise NotDone('the process is exiting')
 
         self.number, self.process = next(_numbers), os.getpid()
+        self.kept_states = _kept_states.setdefault((self.process, self.handle), [])
         size, options = len(self.sent), _replica_h.Call(_DONE, self.number, self.milliseconds_left())
         if self.earlier is not None:
             options.retry = pointer(self.earlier)
@@ -109,25 +110,25 @@ def await_last_done() -> None:
 
 
 def close_handle(handle: int) -> None:
-    state = _kept_states.pop((os.getpid(), handle), None)
-    c.close(handle)
-    if state is not None and state != _thread_state():  # so its thread has ended
-        pythonapi.PyThreadState_Clear(c_void_p(state))
-        pythonapi.PyThreadState_Delete(c_void_p(state))
+    states = _kept_states.pop((os.getpid(), handle), [])
+    c.close(handle)  # the first `done` may come only now
+    if states and states[0] != _thread_state():  # so its thread has ended
+        pythonapi.PyThreadState_Clear(c_void_p(states[0]))
+        pythonapi.PyThreadState_Delete(c_void_p(states[0]))
 
 
-def _keep_thread_state(handle: int) -> None:
+def _keep_thread_state(states: list[int]) -> None:
     """ctypes would make one for each `done`. If Python 3.11 forks at that moment, the child may hang. Later versions
     bind a state to its thread, so close_handle could not free it."""
     if sys.version_info < (3, 12) and not calls_back():
         enter_callback()
-        _kept_states[os.getpid(), handle] = _thread_state()
+        states.append(_thread_state())
 
 
 def _done(number: int, end: int, result: int) -> None:
     call = _under_way[number]
     try:
-        _keep_thread_state(call.handle)
+        _keep_thread_state(call.kept_states)
         outcome = Outcome.from_buffer_copy(Outcome.from_address(result))
         call.value = end, outcome, bytes_at(outcome.reply, outcome.reply_size)
     except BaseException as error:

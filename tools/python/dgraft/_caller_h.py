@@ -4,7 +4,7 @@ from ctypes import POINTER, Structure, c_char_p, c_int, c_size_t, c_uint, c_void
 from functools import partial
 
 from . import _replica_h
-from ._library import function, quick_function
+from ._library import function, opening_function, quick_function
 
 PREFIX = 'dgraft_caller_'
 
@@ -17,7 +17,7 @@ class Options(Structure):
     _fields_ = [('servers', c_char_p), ('key_file', c_char_p), ('program', c_char_p), ('timeout_ms', c_uint)]
 
 
-open = function(PREFIX + 'open', c_void_p, POINTER(Options), c_char_p, c_size_t)
+open = opening_function(PREFIX + 'open', POINTER(Options), c_char_p, c_size_t)
 call = partial(function(PREFIX + 'call_sized', c_int, c_size_t, c_void_p, c_int, c_char_p, c_size_t,
                         POINTER(_replica_h.Result), c_uint), sizeof(_replica_h.Result))
 call_async = partial(quick_function(PREFIX + 'call_async_sized', c_int, POINTER(c_size_t), c_void_p, c_int, c_char_p,

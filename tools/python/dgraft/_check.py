@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ._arguments import Bytes, as_bytes, milliseconds, string, unsigned
+from ._errors import NotDone
 from ._machine import State
 
 OTHER_HASH_SEEDS = 5
@@ -150,8 +151,11 @@ def _run_worker(folder: Path, task: str, hash_seed: int) -> Report:
     answer.unlink(missing_ok=True)
     flags = ['-O'] * sys.flags.optimize + ['-B'] * sys.dont_write_bytecode
     environment = {**os.environ, 'PYTHONHASHSEED': str(hash_seed), WORKER_MARK: task, 'TMPDIR': str(folder)}
-    done = subprocess.run([sys.executable, *flags, '-u', '-c', WORKER, folder, *sys.path], stdin=subprocess.DEVNULL,
-                          env=environment)
+    try:
+        done = subprocess.run([sys.executable, *flags, '-u', '-c', WORKER, folder, *sys.path], stdin=subprocess.DEVNULL,
+                              env=environment)
+    except BlockingIOError:
+        raise NotDone('cannot start a process: try again, or raise the limit on tasks') from None
     if done.returncode == -signal.SIGALRM:
         return Report(Finding.CRASH, 'a method did not return within `timeout`')
     if not answer.exists():

@@ -18,7 +18,10 @@ class Error(Exception):
 
 
 class OpenError(Error):
-    """A replica, caller or client could not be opened, or a directory could not be restored."""
+    """A replica, caller or client could not be opened, or a directory could not be restored.
+
+    If threads were short, the exception is also a NotDone. Try again later, with a new Replica and a new state.
+    """
 
 
 class NotDone(Error):
@@ -28,6 +31,10 @@ class NotDone(Error):
     """
 
     cause: Cause = Cause.OTHER
+
+
+class NotOpenedNow(OpenError, NotDone):
+    """Threads or memory were short. A later try may succeed."""
 
 
 class Refused(NotDone):

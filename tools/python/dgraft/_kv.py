@@ -9,8 +9,8 @@ from typing import Any
 from . import _kv_h as c
 from ._arguments import Bytes, address_list, as_bytes, milliseconds, string, unsigned
 from ._connection import Connected, Connection, PooledConnection, Request
-from ._errors import NotDone, OpenError, Unknown
-from ._library import bytes_at, sentence
+from ._errors import NotDone, Unknown
+from ._library import bytes_at, open_error, sentence
 from ._threads import immortal
 
 Data = str | Bytes
@@ -120,7 +120,7 @@ class Client(Connected[PooledConnection]):
         why = ctypes.create_string_buffer(c.WHY_BYTES)
         handle = c.open(address_list(servers), string('key_file', key_file), milliseconds(timeout), why)
         if handle is None:
-            raise OpenError(sentence(why.value))
+            raise open_error(why.value)
         super().__init__('client', PooledConnection(handle, c.stop, c.close, WORKERS_MAX))
 
     def get(self, key: Data) -> bytes | None:

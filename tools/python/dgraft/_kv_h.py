@@ -2,7 +2,7 @@
 
 from ctypes import CFUNCTYPE, POINTER, c_bool, c_char_p, c_int, c_size_t, c_uint, c_void_p, py_object
 
-from ._library import function
+from ._library import function, opening_function
 
 PREFIX = 'dgraft_kv_'
 
@@ -12,7 +12,7 @@ DONE, NOT_DONE, UNKNOWN, NOT_FOUND, CONDITION_FAILED = range(5)
 Visit = CFUNCTYPE(c_bool, py_object, c_void_p, c_size_t, c_void_p, c_size_t)
 _bytes = c_char_p, c_size_t
 
-open = function(PREFIX + 'open', c_void_p, c_char_p, c_char_p, c_uint, c_char_p)
+open = opening_function(PREFIX + 'open', c_char_p, c_char_p, c_uint, c_char_p)
 get = function(PREFIX + 'get', c_int, c_void_p, *_bytes, POINTER(c_void_p), POINTER(c_size_t), c_char_p)
 free = function(PREFIX + 'free', None, c_void_p)
 put = function(PREFIX + 'put', c_int, c_void_p, *_bytes * 2, c_char_p)

@@ -1,10 +1,13 @@
 """Finds and loads the shared library, and has what all calls into it need."""
 
 import ctypes
+import errno
 import os
 import re
 from pathlib import Path
 from typing import Any
+
+from ._errors import NotOpenedNow, OpenError
 
 NAME = 'libdgraft_shared.so.0'
 
@@ -57,6 +60,17 @@ def function(name: str, result: Any, *arguments: Any) -> Any:
 def quick_function(name: str, result: Any, *arguments: Any) -> Any:
     """For a function that never waits. It keeps that lock, which a thread that computes would not return for 5 ms."""
     return ctypes.cast(function(name, result, *arguments), ctypes.PYFUNCTYPE(result, *arguments))
+
+
+def opening_function(name: str, *arguments: Any) -> Any:
+    """For a function that returns a handle, or None. Then `open_error` must follow on the same thread."""
+    return ctypes.cast(function(name, ctypes.c_void_p), ctypes.CFUNCTYPE(ctypes.c_void_p, *arguments, use_errno=True))
+
+
+def open_error(why: bytes) -> OpenError:
+    if ctypes.get_errno() == errno.EAGAIN:
+        return NotOpenedNow(sentence(why))
+    return OpenError(sentence(why))
 
 
 def sentence(text: bytes) -> str:

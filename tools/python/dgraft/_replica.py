@@ -16,8 +16,8 @@ from . import _replica_h as c
 from ._arguments import (Address, Bytes, Members, address_of, as_bytes, check_function, flag, leader_list, member_list,
                          milliseconds, required_string, string, unsigned)
 from ._calls import ERRORS, Call, Command, Lanes, Read
-from ._errors import NotDone, OpenError, Unknown
-from ._library import sentence
+from ._errors import NotDone, NotOpenedNow, OpenError, Unknown
+from ._library import open_error, sentence
 from ._logging import prepare_logging
 from ._machine import Machine, State
 from ._status import Status, status_of
@@ -28,10 +28,6 @@ T = TypeVar('T')
 Path = str | os.PathLike[str]
 
 _open: set['Replica[Any]'] = set()
-
-
-class _NotOpened(OpenError, NotDone):
-    """The same Replica may try again."""
 
 
 class Replica(Generic[S]):
@@ -157,9 +153,11 @@ class Replica(Generic[S]):
 
         try:
             yield
+        except NotOpenedNow:  # the library may have loaded the state
+            raise
         except NotDone as error:  # for lack of a thread
             self._unused.release()
-            raise _NotOpened(*error.args) from None
+            raise NotOpenedNow(*error.args) from None
         except BaseException:
             self._ask_to_stop()
             raise
@@ -177,7 +175,7 @@ class Replica(Generic[S]):
         with self._machine.attached(self._options):
             self._handle = c.open(self._options, why, len(why))
             if self._handle is None:
-                opened.set_exception(self._open_error(why.value))
+                opened.set_exception(self._with_cause(open_error(why.value)))
                 return
             _open.add(self)
             opened.set_result(None)
@@ -185,8 +183,7 @@ class Replica(Generic[S]):
             c.close(self._handle)
             _open.discard(self)
 
-    def _open_error(self, why: bytes) -> OpenError:
-        error = OpenError(sentence(why))
+    def _with_cause(self, error: OpenError) -> OpenError:
         error.__cause__ = self._machine.load_error
         return error
 
@@ -342,7 +339,7 @@ class Replica(Generic[S]):
         def run() -> None:
             with self._machine.attached(self._options):
                 if not c.restore(self._options, source, why, len(why)):
-                    raise self._open_error(why.value)
+                    raise self._with_cause(OpenError(sentence(why.value)))
 
         with self._using_state():
             self._options.bookmark = self._machine.bookmark()

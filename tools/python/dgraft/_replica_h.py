@@ -5,7 +5,7 @@ from ctypes import c_void_p
 from functools import partial
 from typing import Any
 
-from ._library import function
+from ._library import function, opening_function
 
 PREFIX = 'dgraft_replica_'
 
@@ -117,7 +117,7 @@ def _sized(name: str, result: Any, *arguments: Any) -> Any:
     return partial(function(f'{PREFIX}{name}_sized', result, POINTER(c_size_t), *arguments), SIZES)
 
 
-open = _sized('open', c_void_p, POINTER(Options), c_char_p, c_size_t)
+open = partial(opening_function(PREFIX + 'open_sized', POINTER(c_size_t), POINTER(Options), c_char_p, c_size_t), SIZES)
 close = function(PREFIX + 'close', None, c_void_p)
 write = function(PREFIX + 'write', None, c_void_p, c_char_p, c_size_t)
 save_is_wanted = function(PREFIX + 'save_is_wanted', c_bool, c_void_p)
