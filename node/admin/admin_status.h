@@ -21,6 +21,7 @@ struct admin_status {
     uint64_t arrived;     /* requests since the start */
     uint32_t transfers;   /* transfers of leadership begun since the start */
     bool clients_apart;   /* as in struct dgraft_admin_options */
+    bool accepts_tcp;     /* likewise */
     struct dgraft_status_fields fields;
     const char *program; /* its name; NULL or empty: none */
 };

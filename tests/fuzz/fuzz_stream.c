@@ -12,6 +12,7 @@ static struct oracle {
     uint8_t bytes[STREAM_BYTES_MAX];
     size_t size;
     size_t at;
+    unsigned member; /* of the last item */
     bool accepts;
     bool is_invalid;
 } oracle;
@@ -21,8 +22,10 @@ static struct input next_datagram(void)
 {
     while (oracle.size - oracle.at >= 8) {
         const uint8_t *item = oracle.bytes + oracle.at;
-        const size_t length = dgraft_get_u32(item + 4);
-        oracle.is_invalid = memcmp(item, "dgst", 4) != 0 || length > 65000 || (length == 0 && oracle.accepts);
+        const size_t length = dgraft_get_u16(item + 4);
+        oracle.member = dgraft_get_u16(item + 6);
+        oracle.is_invalid =
+            memcmp(item, "dgst", 4) != 0 || length > 65000 || oracle.member > 64 || (length == 0 && oracle.accepts);
         const size_t bytes = 8 + length + (8 - length % 8) % 8;
         if (oracle.is_invalid || bytes > oracle.size - oracle.at) {
             break;
@@ -43,6 +46,14 @@ static void check_ending(struct tcp_links *links, const struct tcp_link *link)
     require(oracle.is_invalid);
 }
 
+static bool note_member(struct tcp_links *links, struct tcp_link *link, dgraft_node_id member,
+                        struct dgraft_datagram *datagram)
+{
+    require(link == links->slots);
+    datagram->token = member;
+    return datagram->size > 0;
+}
+
 static void take_all(struct tcp_links *links, size_t at_once)
 {
     struct dgraft_datagram batch[BATCH_MAX];
@@ -52,7 +63,7 @@ static void take_all(struct tcp_links *links, size_t at_once)
         for (size_t i = 0; i < count; i++) {
             const struct input wanted = next_datagram();
             require(wanted.left > 0 && batch[i].size == wanted.left && (uintptr_t)batch[i].bytes % 8 == 0);
-            require(memcmp(batch[i].bytes, wanted.at, wanted.left) == 0);
+            require(memcmp(batch[i].bytes, wanted.at, wanted.left) == 0 && batch[i].token == oracle.member);
             dgraft_buffer_release(batch[i].buffer);
         }
     } while (count == at_once);
@@ -63,7 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct input input = {data, size < STREAM_BYTES_MAX ? size : STREAM_BYTES_MAX};
     const uint8_t flags = input_byte(&input);
-    struct tcp_links links = {.accepts = (flags & 1) != 0, .ending = check_ending};
+    struct tcp_links links = {.accepts = (flags & 1) != 0, .ending = check_ending, .sort_item = note_member};
     int ends[2];
     oracle = (struct oracle){.accepts = links.accepts};
     require(dgraft_tcp_links_open(&links, 1) && socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);

@@ -21,6 +21,8 @@ dgraft_fuzzer(udp INPUT_BYTES_MAX 384 COVERS "UDP datagrams, path MTU probes and
 
 dgraft_fuzzer(stream INPUT_BYTES_MAX 2048 COVERS "the TCP stream between a client and a member"
               SOURCES fuzz_stream.c LINKS dgraft::wire INCLUDES ${DGRAFT_WIRE_FOLDERS})
+dgraft_fuzzer(relay INPUT_BYTES_MAX 1536 COVERS "the filter of datagrams that a member relays for a client"
+              SOURCES fuzz_relay.c LINKS dgraft::wire PkgConfig::XXHASH INCLUDES ${DGRAFT_WIRE_FOLDERS})
 
 dgraft_fuzzer(leaders INPUT_BYTES_MAX 256 COVERS "the list of members that should lead"
               SOURCES fuzz_leaders.c LINKS dgraft::wire)

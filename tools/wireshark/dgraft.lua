@@ -470,34 +470,39 @@ end)
 -- The ports of the examples are AFS's, which would be asked first.
 DissectorTable.get("udp.port"):add("7001-7009", dgraft)
 
--- Clients over TCP: each datagram is an item of "dgst", its length, its bytes, and zeros up to a multiple of 8.
+-- Clients over TCP: each datagram is an item of "dgst", its length, a member, its bytes, and zeros up to a multiple of 8.
 local items = Proto("dgraft_tcp", "dgraft over TCP")
 local f_item_length = ProtoField.uint32("dgraft_tcp.length", "length of the datagram")
-items.fields = {f_item_length}
-local ITEM_HEAD_BYTES, ITEM_DATAGRAM_BYTES_MAX = 8, 65000
+local f_item_member = ProtoField.uint16("dgraft_tcp.member", "member to or from which it is relayed")
+items.fields = {f_item_length, f_item_member}
+local ITEM_HEAD_BYTES, ITEM_DATAGRAM_BYTES_MAX, ITEM_MEMBER_MAX = 8, 65000, 64
 
 local function is_item(buffer, at)
-    return buffer(at, 4):raw() == "dgst" and buffer(at + 4, 4):le_uint() <= ITEM_DATAGRAM_BYTES_MAX
+    return buffer(at, 4):raw() == "dgst" and buffer(at + 4, 2):le_uint() <= ITEM_DATAGRAM_BYTES_MAX
+        and buffer(at + 6, 2):le_uint() <= ITEM_MEMBER_MAX
 end
 
 local function item_bytes(buffer, _, at)
     if not is_item(buffer, at) then
         return buffer:len() - at
     end
-    return ITEM_HEAD_BYTES + math.ceil(buffer(at + 4, 4):le_uint() / 8) * 8
+    return ITEM_HEAD_BYTES + math.ceil(buffer(at + 4, 2):le_uint() / 8) * 8
 end
 
 local function add_item(buffer, pinfo, tree)
     local item = tree:add(items, buffer())
     if not is_item(buffer, 0) then
         pinfo.cols.info = "not an item"
-        complain(item, "an item has a wrong magic or length")
+        complain(item, "an item has a wrong magic, length or member")
         return buffer:len()
     end
-    local length = buffer(4, 4):le_uint()
-    item:add_le(f_item_length, buffer(4, 4))
+    local length, member = buffer(4, 2):le_uint(), buffer(6, 2):le_uint()
+    item:add_le(f_item_length, buffer(4, 2))
+    item:add_le(f_item_member, buffer(6, 2))
     if length == 0 then
-        pinfo.cols.info = "greeting"
+        pinfo.cols.info = member == 0 and "greeting" or "member " .. member .. " is unreachable"
+    elseif length >= 8 and buffer(ITEM_HEAD_BYTES, 4):raw() == "dgro" then
+        pinfo.cols.info = "offer to relay"
     elseif dissect_datagram(buffer(ITEM_HEAD_BYTES, length):tvb(), pinfo, tree) == 0 then
         complain(item, "an item holds no datagram of dgraft")
     end

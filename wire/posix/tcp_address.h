@@ -1,7 +1,9 @@
 /* How addresses show that a client comes by TCP (transport/tcp/tcp.h).
  *
  * A datagram from an accepted link has a *tagged* source: the other end's address, with a number for the link where a
- * socket address has zeros. Only that link leads back there, and such a source is never a member's. */
+ * socket address has zeros. Only that link leads back there, and such a source is never a member's.
+ *
+ * In a client, a tag is the id of a member, to which the server at that address shall relay. */
 #ifndef DGRAFT_TCP_ADDRESS_H
 #define DGRAFT_TCP_ADDRESS_H
 
@@ -34,11 +36,21 @@ static inline size_t dgraft_tcp_tag_offset(const struct dgraft_address *address)
     return 0;
 }
 
-/* Returns 0 unless this is the source of an accepted link. */
+/* Returns 0 if there is no tag. */
 static inline uint32_t dgraft_tcp_tag(const struct dgraft_address *address)
 {
     const size_t offset = dgraft_tcp_tag_offset(address);
     return offset != 0 ? dgraft_get_u32(address->bytes + offset) : 0;
+}
+
+static inline struct dgraft_address dgraft_tcp_tagged(const struct dgraft_address *address, uint32_t tag)
+{
+    struct dgraft_address tagged = *address;
+    const size_t offset = dgraft_tcp_tag_offset(address);
+    if (offset != 0) {
+        dgraft_put_u32(tagged.bytes + offset, tag);
+    }
+    return tagged;
 }
 
 #endif

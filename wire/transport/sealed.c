@@ -301,6 +301,14 @@ static dgraft_time_ns sealed_port_watch(struct dgraft_transport *transport, dgra
     return inner->ops->port_watch != NULL ? inner->ops->port_watch(inner, id, now_ns) : 0;
 }
 
+static void sealed_members_set(struct dgraft_transport *transport, dgraft_node_set members)
+{
+    struct dgraft_transport *inner = end_of(transport)->sealed->inner;
+    if (inner->ops->members_set != NULL) {
+        inner->ops->members_set(inner, members);
+    }
+}
+
 static void sealed_port_probe(struct dgraft_transport *transport, dgraft_node_id id)
 {
     struct dgraft_transport *inner = end_of(transport)->sealed->inner;
@@ -453,6 +461,7 @@ static enum dgraft_status end_open(struct sealed *sealed, struct end *end, const
                                                     .port_probe = sealed_port_probe,
                                                     .port_report = sealed_port_report,
                                                     .port_watch = sealed_port_watch,
+                                                    .members_set = sealed_members_set,
                                                     .peer_trip_ns = sealed_peer_trip_ns,
                                                     .peer_divert = sealed_peer_divert};
     end->transport = *sealed->inner;

@@ -69,6 +69,15 @@ static void reach(struct peers *peers, dgraft_node_id id, const char *address)
     members->reached &= ~dgraft_node_set_of(id);
 }
 
+static dgraft_node_set ids_of(const struct dgraft_members *members)
+{
+    dgraft_node_set ids = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        ids |= dgraft_node_set_of(members->items[i].id);
+    }
+    return ids;
+}
+
 /* Makes the transport reach all members, and no removed ones. */
 static void reach_members(struct peers *peers)
 {
@@ -91,6 +100,10 @@ static void reach_members(struct peers *peers)
         transport->ops->peer_remove(transport, dgraft_node_set_first(left));
     }
     members->reached &= wanted | members->non_members;
+
+    if (transport->ops->members_set != NULL) {
+        transport->ops->members_set(transport, ids_of(&members->now));
+    }
 }
 
 static void forget_members_before(struct peers *peers)
@@ -330,9 +343,5 @@ void dgraft_peers_set_applied(struct peers *peers, dgraft_index index, const str
 
 dgraft_node_set dgraft_peers_applied_ids(const struct peers *peers)
 {
-    dgraft_node_set ids = 0;
-    for (uint32_t i = 0; i < peers->members.applied.count; i++) {
-        ids |= dgraft_node_set_of(peers->members.applied.items[i].id);
-    }
-    return ids;
+    return ids_of(&peers->members.applied);
 }

@@ -89,6 +89,7 @@ struct dgraft_admin_options {
     dgraft_time_ns (*clock)(void *context); /* the driver's clock; NULL: the status has no times */
     void *clock_context;
     bool clients_apart; /* clients use another port than the members; the status reports this */
+    bool accepts_tcp;   /* clients may come by TCP; likewise */
 };
 
 /* Returns NULL if there is no memory. */

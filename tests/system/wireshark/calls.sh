@@ -96,6 +96,8 @@ shows "$(segment "$(item 0000)")" 'dgraft_tcp.length == 0 && !dgraft.malformed'
 shows "$(segment "$sealed$close${query:0:6}")" "dgraft_tcp.length == 53 && dgraft.sealed && @ == $CLOSE && !dgraft.malformed"
 shows "$(segment "${query:6:60}")" '!dgraft'
 shows "$(segment "${query:66}")" '@.question == 67:65:74 && !dgraft.malformed'
+shows "$(segment "$(item 00006467726f00000000)")" 'dgraft_tcp.length == 8 && !dgraft.malformed'
+shows "$(segment "${close:0:12}0200${close:16}")" "dgraft_tcp.member == 2 && @ == $CLOSE && !dgraft.malformed"
 shows "$(segment "$(item 0000010203)")" 'dgraft_tcp.length == 3 && dgraft.malformed'
 shows "$(segment "64677374$(number 4 65001)")" '!dgraft_tcp.length && dgraft.malformed'
 check_capture -T

@@ -17,6 +17,7 @@ dgraft_test_program(wire SPLIT transports closing SOURCES raw_frame.c lossy_net.
                     LINKS held_clock dgraft::wire PkgConfig::XXHASH
                     INCLUDES ${DGRAFT_WIRE_FOLDERS}
                     DEFINES WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md"
+                            RELAY_STREAM="${CMAKE_CURRENT_SOURCE_DIR}/0.7.0-relay.stream"
                             WIRESHARK_DISSECTOR="${PROJECT_SOURCE_DIR}/tools/wireshark/dgraft.lua")
 if(DGRAFT_BUS)
     target_compile_definitions(test_wire PRIVATE DGRAFT_TEST_BUS)

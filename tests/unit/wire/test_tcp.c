@@ -1,131 +1,7 @@
-/* Links over loopback. The other end is a plain socket, and the test holds the clock. */
-#include "tcp_links.h"
-#include "udp_ends.h"
-
-#include <errno.h>
-#include <sys/resource.h>
-#include <unistd.h>
-
-#define KNOWN_MAX 25u /* with FILES descriptors */
-#define FILES     100u
-#define MIB       ((size_t)1024 * 1024)
-
-static struct dgraft_transport *member;
-
-static void hold_clocks(void)
-{
-    hold_rounds();
-    clock_hold(CLOCK_MONOTONIC);
-}
-
-static void close_member(void)
-{
-    if (member != NULL) {
-        member->ops->close(member);
-    }
-}
+/* Both ends of a link, without the relay. */
+#include "tcp_ends.h"
 
 TestSuite(tcp, .init = hold_clocks, .fini = close_member);
-
-/* Returns the previous limit. */
-static rlim_t limit_files(rlim_t count)
-{
-    struct rlimit limit;
-    cr_assert_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
-    const rlim_t before = limit.rlim_cur;
-    limit.rlim_cur = count;
-    cr_assert_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
-    return before;
-}
-
-static void open_member(rlim_t files)
-{
-    const rlim_t before = limit_files(files);
-    member = open_at("udp+tcp://127.0.0.1:0", 0, 0);
-    (void)limit_files(before);
-}
-
-static struct dgraft_address member_address(void)
-{
-    struct dgraft_address address;
-    char text[80];
-    char why[80];
-    member->ops->local_address(member, text, sizeof text);
-    cr_assert_eq(dgraft_udp_resolve(text, &address, why, sizeof why), DGRAFT_OK, "%s", why);
-    return address;
-}
-
-static bool is_readable(int descriptor, int wait_ms)
-{
-    return poll(&(struct pollfd){.fd = descriptor, .events = POLLIN}, 1, wait_ms) == 1;
-}
-
-/* Returns -1 if the connection is refused. */
-static int connect_plain(void)
-{
-    struct sockaddr_in to;
-    memcpy(&to, member_address().bytes, sizeof to);
-    int plain = socket(AF_INET, SOCK_STREAM, 0);
-    cr_assert_geq(plain, 0);
-    if (connect(plain, (struct sockaddr *)&to, sizeof to) != 0) {
-        cr_assert_eq(errno, ECONNREFUSED);
-        dgraft_tcp_close(&plain);
-    }
-    return plain;
-}
-
-/* Lets the member work until the socket has news. The member must hand out nothing. */
-static void serve_until_readable(int plain)
-{
-    for (int tries = 0; !is_readable(plain, tries > 0); tries++) {
-        cr_assert_lt(tries, HANG_MS);
-        expect_nothing(member);
-    }
-}
-
-static void expect_greeting(int plain)
-{
-    char bytes[TCP_ITEM_HEAD_BYTES];
-    serve_until_readable(plain);
-    cr_assert_eq(recv(plain, bytes, sizeof bytes, MSG_WAITALL), (ssize_t)sizeof bytes);
-    cr_assert_arr_eq(bytes, "dgst\0\0\0\0", sizeof bytes);
-}
-
-static int dial(void)
-{
-    const int plain = connect_plain();
-    expect_greeting(plain);
-    clock_advance_ms(CLOCK_MONOTONIC, 1); /* so that one link is the oldest */
-    return plain;
-}
-
-static void write_plain(int plain, const void *bytes, size_t size)
-{
-    cr_assert_eq(send(plain, bytes, size, MSG_NOSIGNAL), (ssize_t)size);
-}
-
-static void expect_end(int plain)
-{
-    char byte;
-    serve_until_readable(plain);
-    cr_assert_leq(recv(plain, &byte, 1, 0), 0);
-    (void)close(plain);
-}
-
-static void send_to(struct dgraft_transport *transport, struct dgraft_address to, const void *bytes, size_t size)
-{
-    const struct iovec piece = {(void *)(uintptr_t)bytes, size};
-    const struct dgraft_outgoing outgoing = {
-        .address = to, .pieces = &piece, .piece_count = 1, .segment_bytes = TCP_CLIENT_BYTES};
-    cr_assert_eq(transport->ops->send(transport, &outgoing), DGRAFT_OK);
-}
-
-static struct dgraft_address take_source(void)
-{
-    const struct dgraft_datagram datagram = take_one(member);
-    dgraft_buffer_release(datagram.buffer);
-    return datagram.source;
-}
 
 static const char ping[16] = "dgst\4\0\0\0ping\0\0\0";
 
@@ -302,23 +178,6 @@ Test(tcp, queues_hold_four_mib_each_and_thirty_two_in_all)
     free(bytes);
 }
 
-static struct dgraft_transport *open_client(void)
-{
-    struct dgraft_transport *client = NULL;
-    char why[80];
-    cr_assert_eq(dgraft_tcp_client_open(&client, why, sizeof why), DGRAFT_OK, "%s", why);
-    add_peer(client, 1, member);
-    return client;
-}
-
-/* Returns the source at which the member sees the client. The client reads nothing. */
-static struct dgraft_address ask(struct dgraft_transport *client)
-{
-    send_to(client, member_address(), "ping", 4);
-    client->ops->flush(client);
-    return take_source();
-}
-
 Test(tcp, a_client_replaces_a_link_that_it_has_waited_on_for_two_seconds)
 {
     open_member(FILES);
@@ -350,5 +209,58 @@ Test(tcp, a_link_that_ends_unanswered_is_a_closed_port)
     member = NULL;
     receive_something(client);
     cr_assert_eq(client->ops->port_report(client, 1), DGRAFT_PORT_SUSPECT);
+    client->ops->close(client);
+}
+
+/* A proxy accepts five connections in five seconds, and then greets one of them. */
+static void expect_greeted_link_to_win(unsigned greeted)
+{
+    struct dgraft_address proxy;
+    struct sockaddr_in local = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof local;
+    const int listener = socket(AF_INET, SOCK_STREAM, 0);
+    cr_assert(bind(listener, (struct sockaddr *)&local, size) == 0 && listen(listener, 5) == 0);
+    cr_assert_eq(getsockname(listener, (struct sockaddr *)&local, &size), 0);
+    proxy = (struct dgraft_address){.size = size};
+    memcpy(proxy.bytes, &local, size);
+
+    struct dgraft_transport *client = open_client();
+    int links[5];
+    char bytes[sizeof ping];
+    for (unsigned i = 0; i < 5; i++) {
+        send_to(client, proxy, "ping", 4);
+        cr_assert(is_readable(listener, HANG_MS));
+        links[i] = accept(listener, NULL, NULL);
+        client->ops->flush(client);
+        cr_assert_eq(recv(links[i], bytes, sizeof bytes, MSG_WAITALL), (ssize_t)sizeof bytes);
+        clock_advance_ms(CLOCK_MONOTONIC, 1000);
+    }
+
+    write_plain(links[greeted], "dgst\0\0\0\0", TCP_ITEM_HEAD_BYTES);
+    receive_something(client);
+    send_to(client, proxy, "ping", 4);
+    client->ops->flush(client);
+    for (unsigned i = 0; i < 5; i++) {
+        cr_assert_eq(recv(links[i], bytes, sizeof bytes, MSG_WAITALL), i == greeted ? (ssize_t)sizeof bytes : 0);
+    }
+    client->ops->close(client);
+}
+
+Test(tcp, a_client_keeps_its_first_ungreeted_link_while_it_tries_others)
+{
+    open_member(FILES);
+    expect_greeted_link_to_win(0); /* a slow tunnel */
+    expect_greeted_link_to_win(4); /* a balancer that first chose members that hang */
+}
+
+/* The first window of fragments is divided among the peers. */
+Test(tcp, a_client_has_only_one_peer)
+{
+    struct dgraft_address address;
+    open_member(FILES);
+    struct dgraft_transport *client = open_client();
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
+        cr_assert_eq(client->ops->peer_address(client, id, &address), id == 1);
+    }
     client->ops->close(client);
 }

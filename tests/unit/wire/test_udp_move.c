@@ -76,3 +76,40 @@ Test(udp_move, a_lost_address_without_a_name_is_reported)
     cr_assert_not_null(strstr(reported, "127.0.0.3:"), "%s", reported);
     end->ops->close(end);
 }
+
+Test(udp_move, a_listener_that_cannot_follow_says_so_and_tries_again)
+{
+    char reported[400] = "";
+    char home[80];
+    char why[200] = "";
+    struct sockaddr_in moved = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK + 3)};
+    socklen_t size = sizeof moved;
+    const int squatter = socket(AF_INET, SOCK_STREAM, 0);
+    cr_assert_eq(bind(squatter, (struct sockaddr *)&moved, size), 0);
+    cr_assert_eq(getsockname(squatter, (struct sockaddr *)&moved, &size), 0);
+
+    struct dgraft_transport *end = NULL;
+    const struct dgraft_udp_options options = {
+        .listen = home, .self = 1, .report = keep_report, .report_context = reported};
+    (void)snprintf(home, sizeof home, "udp+tcp://home:%u", ntohs(moved.sin_port));
+    name_set("home", "127.0.0.3");
+    cr_assert_eq(dgraft_udp_open(&options, &end, why, sizeof why), DGRAFT_OK, "%s", why);
+    host_loses("127.0.0.3");
+    name_set("home", "127.0.0.4");
+    for (int tries = 0; strstr(reported, "TCP") == NULL; tries++) {
+        cr_assert_lt(tries, TRIES, "%s", reported);
+        end->ops->flush(end);
+        expect_nothing(end);
+        rest();
+    }
+
+    (void)close(squatter);
+    const int client = socket(AF_INET, SOCK_STREAM, 0);
+    for (int tries = 0; connect(client, (struct sockaddr *)&moved, size) != 0; tries++) {
+        cr_assert_lt(tries, TRIES);
+        expect_nothing(end);
+        rest();
+    }
+    (void)close(client);
+    end->ops->close(end);
+}

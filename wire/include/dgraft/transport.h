@@ -158,6 +158,9 @@ struct dgraft_transport_ops {
      * `now_ns` until the next call. Returns that time for the newest one whose unguessable bytes a report has quoted
      * since the last call; 0: none. NULL: only reports about probes count. */
     dgraft_time_ns (*port_watch)(struct dgraft_transport *transport, dgraft_node_id id, dgraft_time_ns now_ns);
+    /* Names the current members; peers may be other nodes, too. A transport relays its clients' datagrams only to
+     * these. NULL: it relays nothing. */
+    void (*members_set)(struct dgraft_transport *transport, dgraft_node_set members);
 };
 
 /* Writes an address as text, for messages to people. */

@@ -13,6 +13,7 @@
 #define ALL_QUEUES_BYTES_MAX ((size_t)32 * 1024 * 1024)
 #define SMALL_QUEUE_BYTES    ((size_t)8 * 1024) /* every link may have so much, and keeps it when it is empty */
 #define LARGE_BYTES_MAX      ((size_t)4 * 1024 * 1024)
+#define SORTED_OUT_MAX       256u /* after so many items for the owner, a `receive` reads no further link */
 
 bool dgraft_tcp_links_open(struct tcp_links *links, unsigned slot_count)
 {
@@ -24,7 +25,7 @@ bool dgraft_tcp_links_open(struct tcp_links *links, unsigned slot_count)
         return false;
     }
     while (links->slot_count < slot_count) {
-        links->slots[links->slot_count++].descriptor = -1;
+        links->slots[links->slot_count++] = (struct tcp_link){.descriptor = -1, .relay = -1};
     }
     links->poller = epoll_create1(EPOLL_CLOEXEC);
     return links->poller >= 0;
@@ -44,6 +45,7 @@ void dgraft_tcp_links_close_sockets(struct tcp_links *links)
     dgraft_tcp_close(&links->poller);
     for (unsigned i = 0; i < links->slot_count; i++) {
         dgraft_tcp_close(&links->slots[i].descriptor);
+        dgraft_tcp_close(&links->slots[i].relay);
     }
 }
 
@@ -109,6 +111,14 @@ static void free_unfinished(struct tcp_links *links, struct tcp_link *link)
     link->unfinished_bytes = 0;
 }
 
+void dgraft_tcp_link_close_relay(const struct tcp_links *links, struct tcp_link *link)
+{
+    if (link->relay >= 0) {
+        (void)dgraft_tcp_links_watch(links, EPOLL_CTL_DEL, link->relay, 0, 0);
+        dgraft_tcp_close(&link->relay);
+    }
+}
+
 /* A child made by fork may hold the socket, too, so closing alone would end neither the connection nor its events. */
 void dgraft_tcp_link_drop(struct tcp_links *links, struct tcp_link *link)
 {
@@ -116,10 +126,15 @@ void dgraft_tcp_link_drop(struct tcp_links *links, struct tcp_link *link)
         (void)dgraft_tcp_links_watch(links, EPOLL_CTL_DEL, link->descriptor, 0, 0);
         (void)shutdown(link->descriptor, SHUT_RDWR);
     }
+    if (links->arrival.link == link) {
+        links->arrival.link = NULL;
+    }
+
     dgraft_tcp_close(&link->descriptor);
+    dgraft_tcp_link_close_relay(links, link);
     free_queue(links, link);
     free_unfinished(links, link);
-    *link = (struct tcp_link){.descriptor = -1, .is_listed = link->is_listed};
+    *link = (struct tcp_link){.descriptor = -1, .relay = -1, .is_listed = link->is_listed};
 }
 
 /* Returns false if the queue may not grow by so many bytes. */
@@ -148,7 +163,8 @@ static bool make_room(struct tcp_links *links, struct tcp_link *link, size_t byt
     return queued + bytes <= link->queue_capacity;
 }
 
-void dgraft_tcp_link_send(struct tcp_links *links, struct tcp_link *link, const struct dgraft_outgoing *outgoing)
+void dgraft_tcp_link_send(struct tcp_links *links, struct tcp_link *link, dgraft_node_id member,
+                          const struct dgraft_outgoing *outgoing)
 {
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     size_t left = dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
@@ -162,7 +178,7 @@ void dgraft_tcp_link_send(struct tcp_links *links, struct tcp_link *link, const 
             links->stats.send_failures++;
             return;
         }
-        dgraft_tcp_item_write(link->queue + link->queue_end, &pieces, size);
+        dgraft_tcp_item_write(link->queue + link->queue_end, member, &pieces, size);
         link->queue_end += tcp_item_bytes(size);
         links->stats.sent_datagrams++;
         links->stats.sent_bytes += size;
@@ -243,8 +259,8 @@ static bool read_link(struct tcp_links *links, struct tcp_link *link)
     }
     link->heard_at_ns = tcp_now_ns();
     link->asked_at_ns = 0;
-    links->arrival =
-        (struct tcp_arrival){.buffer = whole > 0 ? dgraft_buffer_new(whole) : NULL, .source = link->address};
+    links->arrival = (struct tcp_arrival){
+        .buffer = whole > 0 ? dgraft_buffer_new(whole) : NULL, .link = link, .source = link->address};
     if (links->arrival.buffer != NULL) {
         memcpy(links->arrival.buffer->bytes, links->scratch, whole);
     }
@@ -255,7 +271,7 @@ static bool read_link(struct tcp_links *links, struct tcp_link *link)
 static void take_event(struct tcp_links *links, const struct epoll_event *event)
 {
     if (event->data.u32 >= TCP_SLOTS_MAX) {
-        links->other_event(links, event->data.u32);
+        links->other_event(links, event);
         return;
     }
     struct tcp_link *link = &links->slots[event->data.u32];
@@ -268,31 +284,37 @@ static void take_event(struct tcp_links *links, const struct epoll_event *event)
     }
 }
 
-/* Writes the arrival's next datagram. Returns false if that is the greeting. */
+/* Writes the arrival's next datagram. Returns false if the item was for the owner. */
 static bool hand_out(struct tcp_links *links, struct dgraft_datagram *out)
 {
     struct tcp_arrival *arrival = &links->arrival;
     const uint8_t *item = arrival->buffer->bytes + arrival->offset;
     const size_t size = dgraft_tcp_item_length(item);
+    const dgraft_node_id member = dgraft_tcp_item_member(item);
+    *out = (struct dgraft_datagram){.bytes = item + TCP_ITEM_HEAD_BYTES, .size = size, .source = arrival->source};
+
+    const bool is_wanted =
+        arrival->link != NULL ? links->sort_item(links, arrival->link, member, out) : member == 0 && size > 0;
+    if (is_wanted) {
+        out->buffer = dgraft_buffer_keep(arrival->buffer);
+    }
     if (size > 0) {
-        *out = (struct dgraft_datagram){.bytes = item + TCP_ITEM_HEAD_BYTES,
-                                        .size = size,
-                                        .buffer = dgraft_buffer_keep(arrival->buffer),
-                                        .source = arrival->source};
         links->stats.received_datagrams++;
         links->stats.received_bytes += size;
     }
+
     arrival->offset += tcp_item_bytes(size);
     if (arrival->offset == arrival->buffer->capacity) {
         dgraft_buffer_release(arrival->buffer);
         arrival->buffer = NULL;
     }
-    return size > 0;
+    return is_wanted;
 }
 
 size_t dgraft_tcp_links_receive(struct tcp_links *links, struct dgraft_datagram *out, size_t count)
 {
     size_t taken = 0;
+    size_t sorted_out = 0;
     if (links->next_event == links->event_count) {
         const int ready = epoll_wait(links->poller, links->events, TCP_EVENTS_MAX, 0);
         links->stats.system_calls++;
@@ -300,10 +322,15 @@ size_t dgraft_tcp_links_receive(struct tcp_links *links, struct dgraft_datagram 
         links->next_event = 0;
     }
     while (taken < count && (links->arrival.buffer != NULL || links->next_event < links->event_count)) {
+        if (links->arrival.buffer == NULL && sorted_out >= SORTED_OUT_MAX) {
+            break; /* the poller still shows the other links */
+        }
         if (links->arrival.buffer == NULL) {
             take_event(links, &links->events[links->next_event++]);
         } else if (hand_out(links, &out[taken])) {
             taken++;
+        } else {
+            sorted_out++;
         }
     }
     return taken;

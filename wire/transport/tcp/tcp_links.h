@@ -16,11 +16,15 @@ struct tcp_link {
     int descriptor;                /* -1: the slot is free */
     struct dgraft_address address; /* the source of its datagrams */
     dgraft_time_ns opened_at_ns;
-    dgraft_time_ns heard_at_ns; /* when a byte last arrived, or it was opened */
-    dgraft_time_ns asked_at_ns; /* client: when it first sent something after that; 0: it has not */
-    bool is_known;              /* server: the node has sent a datagram on it */
-    bool is_full;               /* its socket has no room for the queue */
-    bool is_listed;             /* in `unflushed` */
+    dgraft_time_ns heard_at_ns;   /* when a byte last arrived, or it was opened */
+    dgraft_time_ns asked_at_ns;   /* client: when it first sent something after that; 0: it has not */
+    bool is_known;                /* server: the node has sent a datagram on it. Client: it was greeted */
+    bool is_spare;                /* client: it still awaits its greeting, and a newer link is used meanwhile */
+    bool relays;                  /* the server has offered to */
+    int relay;                    /* server: the UDP socket for that; -1: none */
+    dgraft_time_ns relayed_at_ns; /* when that socket last sent */
+    bool is_full;                 /* its socket has no room for the queue */
+    bool is_listed;               /* in `unflushed` */
     uint8_t *queue;
     size_t queue_capacity;
     size_t queue_begin;
@@ -33,6 +37,7 @@ struct tcp_link {
 struct tcp_arrival {
     struct dgraft_buffer *buffer; /* NULL: no items */
     size_t offset;
+    struct tcp_link *link; /* NULL: it has ended since */
     struct dgraft_address source;
 };
 
@@ -41,7 +46,10 @@ struct tcp_links {
     bool accepts; /* this is the accepting end */
     /* Called before a link is dropped because the other end has closed it, or has sent something invalid. */
     void (*ending)(struct tcp_links *links, const struct tcp_link *link);
-    void (*other_event)(struct tcp_links *links, uint32_t number);
+    /* Sees each item first, and may change its source. Returns whether `receive` shall hand it out. */
+    bool (*sort_item)(struct tcp_links *links, struct tcp_link *link, dgraft_node_id member,
+                      struct dgraft_datagram *datagram);
+    void (*other_event)(struct tcp_links *links, const struct epoll_event *event);
     struct tcp_link *slots;
     unsigned slot_count;
     unsigned *unflushed; /* slots with new items */
@@ -76,9 +84,11 @@ bool dgraft_tcp_link_begin(struct tcp_links *links, struct tcp_link *link, int d
                            const struct dgraft_address *address);
 /* Ends the connection, and frees the slot. A free one is ignored. */
 void dgraft_tcp_link_drop(struct tcp_links *links, struct tcp_link *link);
+void dgraft_tcp_link_close_relay(const struct tcp_links *links, struct tcp_link *link);
 
 /* Queues datagrams until the flush. Each is queued whole, or is lost. */
-void dgraft_tcp_link_send(struct tcp_links *links, struct tcp_link *link, const struct dgraft_outgoing *outgoing);
+void dgraft_tcp_link_send(struct tcp_links *links, struct tcp_link *link, dgraft_node_id member,
+                          const struct dgraft_outgoing *outgoing);
 void dgraft_tcp_links_flush(struct tcp_links *links);
 
 /* As a transport's `receive`. It reads each link once at most, so that none can hold up the others. */

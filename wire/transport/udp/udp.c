@@ -154,6 +154,30 @@ static bool udp_peer_address(const struct dgraft_transport *transport, dgraft_no
     return true;
 }
 
+/* A peer with several addresses answers from the one that its frames come from. A former member may have had either. */
+static dgraft_node_id find_peer(const struct dgraft_transport *transport, const struct dgraft_address *source)
+{
+    const struct dgraft_udp *udp = dgraft_udp_of_const(transport);
+    dgraft_node_id found = 0;
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
+        const bool is_listed_there = dgraft_address_equal(&udp->peers[id - 1], source);
+        const bool is_member = dgraft_node_set_has(udp->tcp_peers.members, id);
+        if (is_listed_there && is_member) {
+            return id;
+        }
+        if ((is_listed_there && found == 0) ||
+            (is_member && dgraft_address_equal(&udp->paths[id - 1].source, source))) {
+            found = id;
+        }
+    }
+    return found;
+}
+
+static void udp_members_set(struct dgraft_transport *transport, dgraft_node_set members)
+{
+    dgraft_udp_of(transport)->tcp_peers.members = members;
+}
+
 static int udp_descriptor(const struct dgraft_transport *transport)
 {
     const struct dgraft_udp *udp = dgraft_udp_of_const(transport);
@@ -228,6 +252,7 @@ static const struct dgraft_transport_ops udp_ops = {.name = "udp",
                                                     .port_probe = dgraft_udp_port_probe,
                                                     .port_report = dgraft_udp_port_report,
                                                     .peer_divert = udp_peer_divert,
+                                                    .members_set = udp_members_set,
                                                     .peer_trip_ns = dgraft_udp_peer_trip_ns,
                                                     .port_watch = dgraft_udp_port_watch};
 
@@ -322,7 +347,8 @@ static enum dgraft_status accept_tcp(struct dgraft_udp *udp, const char *listen,
 {
     char port[100];
     (void)snprintf(port, sizeof port, "%.70s (TCP)", listen);
-    udp->tcp = dgraft_tcp_server_open(udp->descriptor, dgraft_udp_sockets_descriptor(udp));
+    udp->tcp_peers = (struct tcp_peers){.transport = &udp->transport, .find = find_peer, .self = udp->self};
+    udp->tcp = dgraft_tcp_server_open(udp->descriptor, dgraft_udp_sockets_descriptor(udp), &udp->tcp_peers);
     return udp->tcp != NULL ? DGRAFT_OK : bind_failed(port, why, why_bytes);
 }
 

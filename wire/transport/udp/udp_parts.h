@@ -184,6 +184,7 @@ struct dgraft_udp {
     struct dgraft_udp_port_probe port_probe;
     struct dgraft_udp_group group;
     struct tcp_server *tcp; /* NULL: clients come by UDP only */
+    struct tcp_peers tcp_peers;
     struct dgraft_transport_stats stats;
     struct dgraft_udp_outbox out;
     struct dgraft_udp_inbox in;

@@ -169,8 +169,12 @@ void dgraft_udp_listen_move(struct dgraft_udp *udp, const struct dgraft_address 
     if (dup3(fd, udp->descriptor, O_CLOEXEC) >= 0) {
         dgraft_udp_options_set(udp, udp->stats.receive_buffer_bytes, udp->stats.send_buffer_bytes);
         dgraft_udp_group_move(udp);
-        if (udp->tcp != NULL) {
-            dgraft_tcp_server_move(udp->tcp, udp->descriptor, dgraft_udp_sockets_descriptor(udp));
+        if (udp->tcp != NULL &&
+            !dgraft_tcp_server_move(udp->tcp, udp->descriptor, dgraft_udp_sockets_descriptor(udp))) {
+            dgraft_udp_report(udp,
+                              "cannot listen for TCP at this node's new address: %s. Clients can use only UDP there, "
+                              "and the node keeps trying",
+                              strerror(errno));
         }
         dgraft_udp_names_remove(udp->names, udp->self);
     }

@@ -701,6 +701,26 @@ Test(driver, refuses_a_members_frame_that_comes_by_tcp)
     close_endpoints(&endpoints);
 }
 
+/* The relay cannot see into a seal, so a client could otherwise answer in the leader's name. */
+Test(driver, refuses_an_answer_that_is_sealed_as_a_request)
+{
+    static struct endpoints endpoints;
+    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
+    size_t padding = 0;
+    open_endpoints(&endpoints);
+    endpoints.clients->encrypted = true; /* the key with the name 0 has opened the datagram */
+    const struct dgraft_frame_header header = {.cluster = 1, .from = 2};
+    const struct dgraft_client_answer answer = {.client = 1, .sequence = 1, .kind = 1, .result = DGRAFT_CLIENT_OK};
+    const size_t size = dgraft_frame_encode_answer(&header, &answer, head, &padding);
+
+    (void)knock(&endpoints, "clients", head, size);
+    cr_assert_eq(refused_senders(&endpoints), 1);
+    endpoints.clients->keys[0] = UINT32_MAX; /* now that is the key for answers */
+    (void)knock(&endpoints, "clients", head, size);
+    cr_assert_eq(refused_senders(&endpoints), 1);
+    close_endpoints(&endpoints);
+}
+
 Test(driver, counts_what_it_overhears_apart_where_all_hear_everything)
 {
     static struct endpoints endpoints;
