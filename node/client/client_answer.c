@@ -27,6 +27,9 @@ static bool match_attempt(struct client_engine *client, struct client_request *r
     if (dgraft_client_server_address(server, source) >= 0) {
         return true;
     }
+    if (client->uses_tcp) {
+        return false; /* a link has only one address */
+    }
     if (request->retried.session != 0 && dgraft_client_server_at(client, source) >= 0) {
         return false; /* to an earlier call for this command, whose attempts are not in the history */
     }
@@ -178,7 +181,6 @@ static void take_decline(struct client_engine *client, struct client_request *re
         history->declined_since_ns = now_ns;
     }
     dgraft_client_server_declined(client_server_of(client, request), now_ns);
-    dgraft_client_search_miss(client, request);
     client->was_declined = true;
     if (now_ns - history->declined_since_ns >= DECLINED_NS &&
         all_have_declined(&client->servers, history->declined_since_ns)) {
@@ -223,13 +225,14 @@ static void take_refusal(struct client_engine *client, struct client_request *re
     case REFUSAL_BY_OLD:
         if (arrival->is_current) {
             dgraft_client_attempt_answered(request);
-            dgraft_client_search_miss(client, request);
+            dgraft_client_redial_miss(client, &arrival->message->source, 0, arrival->now_ns);
             dgraft_client_search_next(client, arrival->now_ns);
             dgraft_client_attempt_back_off(client, request, arrival->now_ns);
         }
         break;
     case REFUSAL_DECLINED:
         if (arrival->is_current) {
+            dgraft_client_redial_miss(client, &arrival->message->source, 0, arrival->now_ns);
             take_decline(client, request, &refusal, arrival->now_ns);
         }
         break;
@@ -247,15 +250,17 @@ static void take_refusal(struct client_engine *client, struct client_request *re
 }
 
 /* Takes NOT_LEADER, BUSY or UNKNOWN, which end the last attempt and lead to another. */
-static void take_rejection(struct client_engine *client, struct client_request *request,
-                           const struct dgraft_client_answer *answer, dgraft_time_ns now_ns)
+static void take_rejection(struct client_engine *client, struct client_request *request, const struct arrival *arrival)
 {
+    const struct dgraft_client_answer *answer = &arrival->frame->answer;
+    const dgraft_time_ns now_ns = arrival->now_ns;
     dgraft_client_attempt_answered(request);
     dgraft_client_server_served(client_server_of(client, request), now_ns);
     if (answer->result == DGRAFT_CLIENT_UNKNOWN) {
         dgraft_client_attempt_doubt(request);
     }
     if (answer->result == DGRAFT_CLIENT_NOT_LEADER && request->server == CLIENT_LEADER) {
+        dgraft_client_redial_miss(client, &arrival->message->source, answer->leader, now_ns);
         const bool leads_on = dgraft_client_search_follow(client, request, answer, now_ns);
         dgraft_client_attempt_restart(client, request,
                                       leads_on ? now_ns : dgraft_client_search_at(client, request, now_ns));
@@ -266,6 +271,18 @@ static void take_rejection(struct client_engine *client, struct client_request *
     if (request->history.rejections % 2 == 0 && request->server == CLIENT_LEADER &&
         request->attempt.server == client->search.target) {
         dgraft_client_search_leave(client, 0, now_ns);
+    }
+}
+
+/* Nobody knows which attempt is answered, but none was sent before the request began. */
+static void measure_trip(struct client_engine *client, const struct client_request *request, dgraft_time_ns now_ns)
+{
+    if (!client->uses_tcp || client_is_waiter(request) || request->retried.session != 0 ||
+        now_ns <= request->begun_ns) {
+        return;
+    }
+    if (client->trip_ns == 0 || now_ns - request->begun_ns < client->trip_ns) {
+        client->trip_ns = now_ns - request->begun_ns;
     }
 }
 
@@ -280,6 +297,7 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
     }
     arrival.is_current = match_attempt(client, request, &arrival);
     request->history.answered = true;
+    measure_trip(client, request, now_ns);
     if (arrival.is_current && attempt_awaits_answer(&request->attempt)) {
         client->rtt_ns = now_ns - request->attempt.sent_at_ns;
         client->rtt_at_ns = now_ns;
@@ -296,7 +314,7 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
     } else if (answer->result == DGRAFT_CLIENT_NO_SESSION) {
         take_no_session(client, request);
     } else if (arrival.is_current) { /* a late or repeated answer to an older attempt says nothing about the last */
-        take_rejection(client, request, answer, now_ns);
+        take_rejection(client, request, &arrival);
     }
 }
 
@@ -306,9 +324,13 @@ static void sort_answer(struct client_engine *client, const struct dgraft_frame 
 {
     struct client_request *request = dgraft_client_table_find(client, &frame->answer);
     const bool takes_any = client->mode == CLIENT_BRIEF && request != NULL && request->server != CLIENT_LEADER;
-    const enum client_sender sender = dgraft_client_status_poll_take(client, frame, now_ns);
+    const enum client_sender sender = dgraft_client_status_poll_take(client, frame, &message->source, now_ns);
     const bool is_own = sender == CLIENT_SENDER_OWN || sender == CLIENT_SENDER_LIKELY;
     dgraft_client_check_take(client, frame, &message->source, sender, now_ns);
+    if (is_own && client->uses_tcp) {
+        dgraft_client_relay_hear(client, &message->source, frame->header.from, now_ns);
+        dgraft_client_redial_hear(client, &message->source, frame->header.from);
+    }
     if (is_own && dgraft_client_key_confirm(client, &message->source)) {
         dgraft_client_resend(client, now_ns);
     }

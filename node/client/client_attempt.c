@@ -8,6 +8,7 @@
 #define WAIT_PER_BYTE_NS      125u            /* 8 MB/s: additional time for a large value */
 #define SEARCH_MIN_NS         (2 * NS_PER_MS)
 #define SEARCH_MAX_NS         (320 * NS_PER_MS)
+#define DRAW_MAX_NS           (40 * NS_PER_MS) /* between two links to a balancer */
 #define SEARCH_PER_REQUEST_NS (NS_PER_MS / 10)
 #define BACK_OFF_NS           (20 * NS_PER_MS) /* after the first rejection; it doubles each time */
 #define DOUBLINGS_MAX         4u               /* 320 ms */
@@ -16,6 +17,12 @@
 static dgraft_time_ns transfer_ns(const struct client_request *request)
 {
     return (dgraft_time_ns)request->payload_bytes * WAIT_PER_BYTE_NS;
+}
+
+/* No server counts as silent before a round trip has passed. Otherwise a large request would go to each in turn. */
+static dgraft_time_ns least_wait_ns(const struct client_engine *client)
+{
+    return dgraft_min(CLIENT_WAIT_FIRST_NS + client->trip_ns, CLIENT_WAIT_MAX_NS);
 }
 
 static dgraft_time_ns age_ns(const struct client_request *request, dgraft_time_ns now_ns)
@@ -80,7 +87,11 @@ dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, const
 {
     const unsigned count = client_is_waiter(request) ? client->request_count : client->ordinary_count;
     const dgraft_time_ns load_ns = count * (SEARCH_PER_REQUEST_NS + transfer_ns(request));
-    return now_ns + dgraft_min(dgraft_max(age_ns(request, now_ns) / 4, SEARCH_MIN_NS + load_ns), SEARCH_MAX_NS);
+    dgraft_time_ns pause_ns = age_ns(request, now_ns) / 4;
+    if (dgraft_client_redial_draws(client)) {
+        pause_ns = dgraft_min(pause_ns, DRAW_MAX_NS);
+    }
+    return now_ns + dgraft_min(dgraft_max(pause_ns, SEARCH_MIN_NS + load_ns), SEARCH_MAX_NS);
 }
 
 /* Returns false if the attempt must wait for its server's name. */
@@ -90,12 +101,17 @@ static bool choose_address(struct client_engine *client, struct client_request *
     if (client->servers.items[client->search.target].address_count == 0) {
         dgraft_client_search_next(client, now_ns);
     }
+    dgraft_client_relay_bypass(client);
+
     attempt->server = request->server == CLIENT_LEADER ? client->search.target : (unsigned)request->server;
     attempt->sent_at_ns = now_ns;
-    const struct client_server *server = client_server_of(client, request);
+    struct client_server *server = client_server_of(client, request);
     if (server->address_count == 0 || (server->lookup != NULL && now_ns < client->servers.names_until_ns)) {
         return false;
     }
+
+    dgraft_client_redial(client, request, now_ns);
+    dgraft_client_relay_choose(client, server, now_ns);
     attempt->address = server->address;
     return true;
 }
@@ -128,12 +144,12 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
     dgraft_client_server_asked(server, now_ns);
     request->history.asked |= UINT64_C(1) << attempt->server;
     request->history.tried |= request->history.asked;
+    attempt->wait_ns = dgraft_max(attempt->wait_ns, least_wait_ns(client));
     /* Another server does not reset the back-off: they may all be overloaded. */
     attempt->wait_ns = dgraft_min(dgraft_max(attempt->wait_ns, age_ns(request, now_ns) / 2), CLIENT_WAIT_MAX_NS);
     dgraft_client_attempt_plan(client, request, now_ns + attempt->wait_ns + transfer_ns(request));
     attempt->wait_ns = dgraft_min(2 * attempt->wait_ns, CLIENT_WAIT_MAX_NS);
     if (request->server == CLIENT_LEADER) {
-        dgraft_client_search_redial(client, request, now_ns);
         dgraft_client_socket_watch(client, &server->addresses[attempt->address]);
     }
     if (dgraft_client_check_is_due(client, request, now_ns)) {
@@ -168,7 +184,7 @@ static void leave_silent_address(struct client_engine *client, struct client_req
 {
     struct client_attempt *attempt = &request->attempt;
     struct client_server *server = client_server_of(client, request);
-    if (!attempt_awaits_answer(attempt) || server->heard_at_ns >= attempt->sent_at_ns) {
+    if (!attempt_awaits_answer(attempt) || server->address_count == 0 || server->heard_at_ns >= attempt->sent_at_ns) {
         return;
     }
     dgraft_client_look_up(client, server, CLIENT_NAME_DOUBTED_NS, now_ns);
@@ -188,7 +204,7 @@ void dgraft_client_attempt_retry(struct client_engine *client, struct client_req
 {
     struct client_attempt *attempt = &request->attempt;
     const struct client_server *server = client_server_of(client, request);
-    const dgraft_time_ns silent_at_ns = server->fragment_at_ns + CLIENT_WAIT_FIRST_NS + transfer_ns(request);
+    const dgraft_time_ns silent_at_ns = server->fragment_at_ns + least_wait_ns(client) + transfer_ns(request);
     if (now_ns >= silent_at_ns) {
         leave_silent_address(client, request, now_ns);
     } else if (attempt->state == ATTEMPT_SENT && dgraft_client_socket_fragments(client, request) &&
@@ -218,7 +234,8 @@ void dgraft_client_leave_closed_port(struct client_engine *client, dgraft_time_n
         struct client_attempt *attempt = &request->attempt;
         struct client_server *server = client_server_of(client, request);
         if (attempt->state != ATTEMPT_IDLE && request->server == CLIENT_LEADER &&
-            dgraft_client_server_address(server, &client->socket.watched) == (int)attempt->address) {
+            dgraft_client_server_address(server, &client->socket.watched) == (int)attempt->address &&
+            !dgraft_client_relay_may_win(client, attempt)) {
             dgraft_client_attempt_plan(
                 client, request, dgraft_min(attempt->retry_at_ns, dgraft_client_search_at(client, request, now_ns)));
             dgraft_client_server_closed(server);

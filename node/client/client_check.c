@@ -12,7 +12,11 @@
 bool dgraft_client_check_is_due(const struct client_engine *client, const struct client_request *request,
                                 dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns own_at_ns = client->servers.items[request->attempt.server].own_at_ns[request->attempt.address];
+    const struct client_server *server = &client->servers.items[request->attempt.server];
+    const dgraft_time_ns own_at_ns = server->own_at_ns[request->attempt.address];
+    if (dgraft_client_lacks_relay(client, &server->addresses[request->attempt.address])) {
+        return true; /* the request would be lost, and yet be in doubt */
+    }
     if (request->server != CLIENT_LEADER || request->kind == client->face->close_kind) {
         return false;
     }

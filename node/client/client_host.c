@@ -169,6 +169,8 @@ const struct client_host *dgraft_client_system_host(void)
                                               .draw = draw_number,
                                               .open_socket = open_udp,
                                               .open_tcp = open_tcp,
+                                              .relays = dgraft_tcp_client_relays,
+                                              .tag_peer = dgraft_tcp_client_tag_peer,
                                               .read_key = read_key_file,
                                               .lasting_path = absolute_path,
                                               .lookup_begin = dgraft_lookup_begin,

@@ -124,6 +124,11 @@ const char *dgraft_client_scheme(const struct client_engine *client)
     return client->uses_tcp ? TCP_SERVERS_SCHEME : "";
 }
 
+dgraft_time_ns dgraft_client_timeout_ns(const struct client_engine *client)
+{
+    return client->timeout_ns;
+}
+
 void dgraft_client_close(struct client_engine *client)
 {
     if (client == NULL) {

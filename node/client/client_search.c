@@ -28,6 +28,14 @@ void dgraft_client_search_aim(struct client_engine *client, unsigned index)
     client->search.target = index;
 }
 
+void dgraft_client_search_pass_decliner(struct client_engine *client, unsigned leader)
+{
+    const dgraft_time_ns declined_at_ns = client->servers.items[client->search.target].declined_at_ns;
+    if (declined_at_ns != 0 && declined_at_ns == client->servers.items[client->search.target].heard_at_ns) {
+        client->search.target = leader;
+    }
+}
+
 void dgraft_client_search_leave(struct client_engine *client, dgraft_node_id leader, dgraft_time_ns now_ns)
 {
     struct client_server *server = &client->servers.items[client->search.target];
@@ -56,7 +64,7 @@ static int leader_named(struct client_engine *client, const struct dgraft_client
     }
     memcpy(text, answer->payload, answer->payload_bytes);
     text[answer->payload_bytes] = 0;
-    return dgraft_client_server_add(client, text);
+    return dgraft_client_server_add_relayed(client, answer->leader, text);
 }
 
 /* Notes whom a server names as leader, for the message if that one never answers. */
@@ -104,13 +112,6 @@ bool dgraft_client_search_return(struct client_engine *client, dgraft_time_ns no
     return true;
 }
 
-void dgraft_client_search_miss(struct client_engine *client, const struct client_request *request)
-{
-    if (client->uses_tcp && client->servers.given_count == 1 && request->attempt.server == 0) {
-        client->search.missed_leader = true;
-    }
-}
-
 bool dgraft_client_search_follow(struct client_engine *client, const struct client_request *request,
                                  const struct dgraft_client_answer *answer, dgraft_time_ns now_ns)
 {
@@ -120,7 +121,6 @@ bool dgraft_client_search_follow(struct client_engine *client, const struct clie
     forgive_silence(client, answer->leader, index, now_ns);
     dgraft_client_look_up(client, client_server_of(client, request), CLIENT_NAME_DOUBTED_NS, now_ns);
     search->not_leading |= UINT64_C(1) << request->attempt.server;
-    dgraft_client_search_miss(client, request);
     /* Two servers may name each other until a leader is elected, but then the second one does not lead on. */
     const bool leads_on = is_ready(client, index, now_ns) && (search->not_leading >> index & 1) == 0;
     if (search->target != request->attempt.server) {
@@ -134,31 +134,13 @@ bool dgraft_client_search_follow(struct client_engine *client, const struct clie
     return leads_on;
 }
 
-/* The only given server may be a load balancer, where only a new link leads to another member. The client hangs up when
- * it needs that server again, so never if it reaches the leader at the leader's own address. */
-void dgraft_client_search_redial(struct client_engine *client, const struct client_request *request,
-                                 dgraft_time_ns now_ns)
-{
-    if (!client->search.missed_leader || request->attempt.server != 0) {
-        return;
-    }
-    client->search.missed_leader = false;
-    dgraft_client_socket_hang_up(client, &client->servers.items[0].addresses[request->attempt.address]);
-    for (unsigned i = 0; i < client->request_count; i++) {
-        struct client_request *other = client->requests[i];
-        if (other->attempt.server == 0 && other->attempt.state != ATTEMPT_IDLE) {
-            dgraft_client_attempt_abandon(other);
-            dgraft_client_attempt_restart(client, other, now_ns);
-        }
-    }
-}
-
 int dgraft_client_search_end(struct client_engine *client, const struct dgraft_address *source)
 {
     const int index = dgraft_client_server_at(client, source);
     client->search.not_leading = 0;
     client->search.forgiven = 0;
-    client->search.missed_leader = client->search.missed_leader && index != 0;
+    client->relay.is_needed = client_is_relayed(source);
+    dgraft_client_redial_end(client);
     if (client->mode == CLIENT_LASTING) {
         client->search.last_in_order = client->servers.count - 1; /* the given servers come next */
     }

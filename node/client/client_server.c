@@ -83,18 +83,39 @@ void dgraft_client_server_polled(struct client_server *server, unsigned address,
     }
 }
 
+void dgraft_client_server_set_member(struct client_server *server, dgraft_node_id member)
+{
+    if (server->route.member == member) {
+        return;
+    }
+
+    server->route.member = member;
+    server->address_count = server->found_count;
+    if (server->address >= server->found_count) {
+        server->address = 0;
+    }
+}
+
+void dgraft_client_server_put(struct client_server *server, unsigned place, const struct dgraft_address *address)
+{
+    if (place == server->address_count) {
+        server->address_count++;
+    }
+
+    server->addresses[place] = *address;
+    server->nodes[place] = 0;
+    server->own_at_ns[place] = 0;
+    server->unanswered_since_ns[place] = 0;
+    server->route.states[place] = ROUTE_UNTRIED;
+}
+
 void dgraft_client_server_learn(struct client_server *server, const struct dgraft_address *source, dgraft_node_id node,
                                 dgraft_time_ns now_ns)
 {
     server->unanswered_since_ns[server->address] = 0;
-    if (server->address_count < NAME_ADDRESSES_MAX) {
-        server->address_count++;
-    }
-    server->address = server->address_count - 1;
-    server->addresses[server->address] = *source;
+    server->address = server->address_count < NAME_ADDRESSES_MAX ? server->address_count : NAME_ADDRESSES_MAX - 1;
+    dgraft_client_server_put(server, server->address, source);
     server->nodes[server->address] = node;
-    server->own_at_ns[server->address] = 0;
-    server->unanswered_since_ns[server->address] = 0;
     server->heard_at_ns = now_ns;
     server->silent_until_ns = 0;
     server->silent_addresses = 0;
@@ -105,11 +126,18 @@ bool dgraft_client_server_silent(struct client_server *server, unsigned address,
     if (address != server->address) {
         return true; /* another request has moved on to the next address already */
     }
-    server->address = (server->address + 1) % server->address_count;
-    server->silent_addresses++;
-    if (server->silent_addresses < server->address_count) {
-        return true;
+
+    for (unsigned i = 0; i < server->address_count; i++) {
+        server->route.states[i] = ROUTE_SILENT;
     }
+    if (server->route.member == 0) { /* otherwise the next attempt tries all addresses at once */
+        server->address = (server->address + 1) % server->address_count;
+        server->silent_addresses++;
+        if (server->silent_addresses < server->address_count) {
+            return true;
+        }
+    }
+
     server->silent_addresses = 0;
     server->silent_until_ns = now_ns + SILENT_NS;
     return false;

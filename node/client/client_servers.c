@@ -104,9 +104,17 @@ static void replace_addresses(struct client_server *server, const struct name_re
     server->address = 0;
     server->silent_addresses = 0;
     server->silent_until_ns = 0;
-    for (unsigned i = 0; i < found->count; i++) {
-        const int before = dgraft_client_server_address(&known, &found->addresses[i]);
-        server->addresses[i] = found->addresses[i];
+
+    memcpy(server->addresses, found->addresses, found->count * sizeof *found->addresses);
+    for (unsigned i = known.found_count; i < known.address_count && server->address_count < NAME_ADDRESSES_MAX; i++) {
+        if (client_is_relayed(&known.addresses[i])) {
+            server->addresses[server->address_count++] = known.addresses[i];
+        }
+    }
+
+    for (unsigned i = 0; i < server->address_count; i++) {
+        const int before = dgraft_client_server_address(&known, &server->addresses[i]);
+        server->route.states[i] = before >= 0 ? known.route.states[before] : ROUTE_UNTRIED;
         server->nodes[i] = before >= 0 ? known.nodes[before] : 0;
         server->other_clusters[i] = before >= 0 ? known.other_clusters[before] : 0;
         server->own_at_ns[i] = before >= 0 ? known.own_at_ns[before] : 0;
@@ -307,6 +315,32 @@ int dgraft_client_server_add(struct client_engine *client, const char *text)
     return known;
 }
 
+int dgraft_client_server_add_relayed(struct client_engine *client, uint32_t node, const char *text)
+{
+    int index = dgraft_client_server_add(client, text);
+    if (index < 0 && dgraft_client_has_relay(client)) {
+        index = dgraft_client_server_note(client, text);
+    }
+    dgraft_client_relay_assign(client, index, node);
+    return index;
+}
+
+/* Adds no server for a member that answers at a given one, as through a tunnel. */
+static int add_member_by_tcp(struct client_engine *client, uint32_t node, const char *text)
+{
+    const unsigned count = client->servers.count;
+    const int given = dgraft_client_given_server_of(client, node);
+    const int index = dgraft_client_server_add_relayed(client, node, text);
+    if (given < 0 || (index >= 0 && index < (int)count)) {
+        return index;
+    }
+
+    if (index >= 0) {
+        dgraft_client_server_remove(client, (unsigned)index);
+    }
+    return given;
+}
+
 /* Returns whether a server from which a member has answered can replace its name. A silent member may have moved. */
 static bool stands_for_member(const struct client_server *server)
 {
@@ -315,6 +349,10 @@ static bool stands_for_member(const struct client_server *server)
 
 int dgraft_client_member_add(struct client_engine *client, uint32_t node, const char *text)
 {
+    if (client->uses_tcp) {
+        return add_member_by_tcp(client, node, text);
+    }
+
     struct dgraft_address address;
     char why[1];
     const unsigned count = client->servers.count;

@@ -1,5 +1,5 @@
 /* The servers that a client may ask. client_servers.c keeps the list and its addresses, and client_server.c what each
- * server has shown. Other files only read these structs. */
+ * server has shown. Other files only read these structs, except for the parts that name them. */
 #ifndef CLIENT_SERVERS_H
 #define CLIENT_SERVERS_H
 
@@ -12,6 +12,29 @@
 #define CLIENT_NAME_TRUSTED_NS (10 * NS_PER_S)
 #define CLIENT_NAME_DOUBTED_NS NS_PER_S
 
+enum route_state {
+    ROUTE_UNTRIED = 0,
+    ROUTE_SILENT, /* it was asked, and has not answered since */
+    ROUTE_ANSWERS
+};
+
+/* Of client_relay.c. */
+struct client_route {
+    dgraft_node_id member; /* whose address this is; 0: unknown, or the client uses UDP */
+    enum route_state states[NAME_ADDRESSES_MAX];
+    dgraft_time_ns raced_at_ns; /* when the last race began; 0: none has */
+    dgraft_time_ns relay_at_ns; /* when the relayed addresses join it */
+};
+
+/* Of client_redial.c: what a given server has shown since the client last hung up on it. */
+struct client_gateway {
+    dgraft_node_id member; /* that answers there */
+    dgraft_node_id member_before;
+    dgraft_node_id leader;          /* that it has named last; 0: none */
+    dgraft_time_ns missed_since_ns; /* when it first answered without leading to the leader; 0: it leads there */
+    bool has_relayed;               /* an answer of another member */
+};
+
 struct client_server {
     char text[DGRAFT_ADDRESS_TEXT_BYTES];
     struct dgraft_address addresses[NAME_ADDRESSES_MAX];
@@ -20,11 +43,13 @@ struct client_server {
     dgraft_time_ns unanswered_since_ns[NAME_ADDRESSES_MAX]; /* the oldest request since its last datagram; 0: none */
     dgraft_time_ns
         own_at_ns[NAME_ADDRESSES_MAX]; /* when the client's cluster last answered there; 0: never, or not last */
-    unsigned found_count;      /* the first addresses are its own; the others are those that it has answered from */
-    unsigned address_count;    /* 0: its name has not been found */
-    unsigned address;          /* the one in use */
-    unsigned silent_addresses; /* addresses asked since the last answer */
+    unsigned found_count;   /* the first addresses are its own; it has answered from the others, or they are relayed */
+    unsigned address_count; /* 0: its name has not been found */
+    unsigned address;       /* the one in use */
+    unsigned silent_addresses;           /* addresses asked since the last answer */
     struct dgraft_frame_header stranger; /* of its last answer to a status poll for another cluster */
+    struct client_route route;
+    struct client_gateway gateway;
     bool is_name;
     bool doubted;                    /* it was learned, and has not answered since, or since the last status poll */
     bool foreign;                    /* its last answer was for another cluster */
@@ -122,6 +147,12 @@ void dgraft_client_server_trust(struct client_server *server, unsigned address, 
 /* Notes who has answered the present status poll at an address. */
 void dgraft_client_server_polled(struct client_server *server, unsigned address,
                                  const struct dgraft_frame_header *sender, enum client_sender cluster);
+
+/* Notes which member a server is, and drops the relayed addresses of an earlier one. */
+void dgraft_client_server_set_member(struct client_server *server, dgraft_node_id member);
+
+/* Puts an untried address in the place of another, or after the last. */
+void dgraft_client_server_put(struct client_server *server, unsigned place, const struct dgraft_address *address);
 
 /* Makes a server use the address from which it answered. */
 void dgraft_client_server_learn(struct client_server *server, const struct dgraft_address *source, dgraft_node_id node,

@@ -8,6 +8,7 @@
 
 struct client_socket {
     struct dgraft_transport *transport;
+    struct dgraft_transport *bottom; /* the same without seals, as the host has opened it */
     struct dgraft_fragments *fragments;
     dgraft_time_ns fragments_at_ns; /* when dgraft_fragments_wake must be called */
     dgraft_time_ns emptied_at_ns;   /* when the socket was last empty: what it holds has arrived since */

@@ -86,12 +86,17 @@ void dgraft_client_status_poll_void(struct client_engine *client)
     next_round(&client->status_poll);
 }
 
-void dgraft_client_status_poll_one(struct client_engine *client, unsigned index)
+void dgraft_client_status_poll_at(struct client_engine *client, unsigned index, unsigned address)
 {
     if (client->status_poll.round == 0) {
         next_round(&client->status_poll);
     }
-    request_status(client, index, client->servers.items[index].address, 0);
+    request_status(client, index, address, 0);
+}
+
+void dgraft_client_status_poll_one(struct client_engine *client, unsigned index)
+{
+    dgraft_client_status_poll_at(client, index, client->servers.items[index].address);
 }
 
 static dgraft_time_ns answer_due_ns(const struct client_engine *client, dgraft_time_ns now_ns)
@@ -126,7 +131,7 @@ static void poll_all(struct client_engine *client, dgraft_time_ns now_ns)
     for (unsigned i = 0; i < client->servers.count; i++) {
         struct client_server *server = &client->servers.items[i];
         dgraft_client_look_up(client, server, CLIENT_NAME_DOUBTED_NS, now_ns);
-        for (unsigned j = 0; j < server->address_count; j++) {
+        for (unsigned j = 0; j < server->address_count && !client_is_relayed(&server->addresses[j]); j++) {
             request_status(client, i, j, 0);
             if (client->keys.next.kind != 0) {
                 request_status(client, i, j, client->socket.transport->keys[1]);
@@ -440,6 +445,10 @@ static void learn_members(struct client_engine *client, const struct client_repo
         memcpy(text, report->members[i].address, report->members[i].address_bytes);
         const int index = dgraft_client_server_note(client, text);
         listed |= index >= 0 ? UINT64_C(1) << index : 0;
+        dgraft_client_relay_assign(client, index, report->members[i].id);
+        if (index >= 0 && report->members[i].id == report->leader) {
+            dgraft_client_search_pass_decliner(client, (unsigned)index);
+        }
     }
     if (report->leader == sender && report->member_count > 0) {
         forget_servers(client, listed);
@@ -487,7 +496,7 @@ static enum client_sender judge_header(const struct client_engine *client, const
 }
 
 enum client_sender dgraft_client_status_poll_take(struct client_engine *client, const struct dgraft_frame *frame,
-                                                  dgraft_time_ns now_ns)
+                                                  const struct dgraft_address *source, dgraft_time_ns now_ns)
 {
     const struct dgraft_client_answer *answer = &frame->answer;
     struct client_report report;
@@ -530,6 +539,11 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     }
     if (is_own && report.leader != 0) {
         end_search(&client->status_poll);
+    }
+    if (is_own && report.leader == frame->header.from) {
+        dgraft_client_redial_end(client);
+    } else if (is_own && report.leader == 0) {
+        dgraft_client_redial_miss(client, source, 0, now_ns);
     }
     if (is_own && client->mode == CLIENT_LASTING && (client->cluster.number != 0 || client->was_declined)) {
         learn_members(client, &report, frame->header.from);

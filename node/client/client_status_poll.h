@@ -55,8 +55,9 @@ void dgraft_client_status_poll_void(struct client_engine *client);
 /* Notes if most given servers have answered for the client's cluster. */
 void dgraft_client_status_poll_confirm(struct client_engine *client);
 
-/* Asks a server for its status, at the address in use. */
+/* Asks a server for its status, at the address in use or at another. */
 void dgraft_client_status_poll_one(struct client_engine *client, unsigned index);
+void dgraft_client_status_poll_at(struct client_engine *client, unsigned index, unsigned address);
 
 /* Asks an address for its status outside of any round, so that the answer does not end the server's silence. */
 void dgraft_client_status_poll_port(struct client_engine *client, const struct dgraft_address *address);
@@ -70,6 +71,6 @@ struct client_server *dgraft_client_status_poll_server(struct client_engine *cli
 
 /* Returns which cluster an answer comes from, and learns from it if it is a status. */
 enum client_sender dgraft_client_status_poll_take(struct client_engine *client, const struct dgraft_frame *frame,
-                                                  dgraft_time_ns now_ns);
+                                                  const struct dgraft_address *source, dgraft_time_ns now_ns);
 
 #endif

@@ -103,6 +103,7 @@ while read -r part owners; do
         sed 's/$/  <- assigns to another module/')
 done <<'END'
 (client->servers\.|[^.>]server->) servers?
+gateway redial
 client->socket\. socket
 client->keys\. keys
 client->search\. search

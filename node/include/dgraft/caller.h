@@ -46,7 +46,7 @@ enum dgraft_caller_cause {
 /* Strings are needed only until dgraft_caller_open returns. */
 struct dgraft_caller_options {
     /* 1 to 64 members, as "HOST:PORT,HOST:PORT" or as in their option `members`. One that runs is enough to find the
-     * others. After "tcp://", the caller reaches all members by TCP; they need "udp+tcp://" in `listen`. */
+     * others. After "tcp://", the caller uses TCP: one member with "udp+tcp://" in `listen` relays to all. */
     const char *servers;
 
     /* File with the callers' key, made by `raftctl key callers`. The clients' and the cluster's key work, too. NULL: the

@@ -61,8 +61,8 @@ enum dgraft_kv_end {
 
 /* Opens a client. `servers` has 1 to 64 addresses "HOST:PORT", separated by commas, spaces or lines. One running member
  * is enough to find the others. `key_file` has the clients' key or the cluster's; NULL: the cluster has no key. Each
- * later call waits for `timeout_ms` at most; 0: 10,000. If `servers` begins with "tcp://", the client reaches all
- * members by TCP; they need "udp+tcp://" in `listen`.
+ * later call waits for `timeout_ms` at most; 0: 10,000. If `servers` begins with "tcp://", the client uses TCP:
+ * one member with "udp+tcp://" in `listen` relays to all.
  *
  * Returns NULL on failure; errno is then EAGAIN if threads were short. It looks up names, but contacts no server, so
  * the cluster need not run yet. */

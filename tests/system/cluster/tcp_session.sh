@@ -38,10 +38,10 @@ start 2 --listen "udp+tcp://$(at 2)"
 expect 0 "$raftctl" member add "2=$(at 2)" --learner
 healthy
 
-# Without its TCP port, only this client misses it.
+# Without its TCP port, it is reached through the relay.
 stop 2
 start 2
-until_says 'only this client misses node 2' "$raftctl" status --timeout 200ms
+healthy
 reap 4 1
 says n4.err 'by TCP.*udp+tcp://'
 stop 1 2 3

@@ -86,7 +86,7 @@ class Caller(Reopening):
     """Calls a replicated program from a process that is not a member. Close it, or use `with` or `async with`.
 
     servers   "HOST:PORT,HOST:PORT", or a list of addresses. One running member is enough to find the others.
-              After "tcp://", all are reached by TCP, and need "udp+tcp://" in `listen`
+              After "tcp://", the caller uses TCP: one member with "udp+tcp://" in `listen` relays to all
     key_file  the callers' key, made by `raftctl key callers`; the clients' and the cluster's key work, too.
               None: the cluster has no key
     program   the members' option `program`. Members with another name refuse the calls. None: any program

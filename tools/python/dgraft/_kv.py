@@ -96,7 +96,7 @@ class Client(Connected[PooledConnection]):
     """A client for raftd, the replicated key-value store. Close it, or use `with` or `async with`.
 
     servers   "HOST:PORT,HOST:PORT", or a list of addresses. One running member is enough to find the others.
-              After "tcp://", all are reached by TCP, and need "udp+tcp://" in `listen`
+              After "tcp://", the client uses TCP: one member with "udp+tcp://" in `listen` relays to all
     key_file  the clients' key or the cluster's. None: the cluster has no key
     timeout   how many seconds each call may take
 

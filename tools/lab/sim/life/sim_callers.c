@@ -269,7 +269,9 @@ static bool serves_callers(struct sim_life_world *world)
     const bool has_evictions = world->run->options.seed % EVICTIONS_EVERY == 0;
     draw_plan(world, ending < 4 || has_evictions);
     callers->waiters = ending >= 60 && ending < 95 && !has_evictions ? SIM_CALLERS_WAITERS : 0;
-    callers->is_balanced = ending >= 30 && ending < 95 && !has_evictions && world->run->options.seed % 4 == 1;
+    if (ending >= 30 && ending < 95 && !has_evictions && world->run->options.seed % 4 == 1) {
+        callers->balancer = (enum sim_balancer)(1 + world->run->options.seed / 4 % SIM_BALANCER_FIREWALL);
+    }
     bool holds = sim_life_is_founded(world);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT && holds; i++) {
         callers->clients[i] = (struct sim_callers_client){.world = world, .due_ns = UINT64_MAX};

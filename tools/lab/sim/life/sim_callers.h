@@ -94,6 +94,15 @@ struct sim_callers_client {
     dgraft_node_id balanced_to; /* the member that its last link through the balancer has led to */
 };
 
+/* If there is a balancer, the callers know no other address. It draws a member for each link, unless it sticks. */
+enum sim_balancer {
+    SIM_BALANCER_NONE = 0,
+    SIM_BALANCER_STICKY, /* each caller always gets the same member, as through one forwarded port */
+    SIM_BALANCER_RANDOM,
+    SIM_BALANCER_MIXED,   /* only member 1 relays, as during an upgrade */
+    SIM_BALANCER_FIREWALL /* answers to the relay are dropped */
+};
+
 struct sim_callers {
     struct sim_callers_client clients[SIM_CALLERS_COUNT];
     uint32_t ports; /* that their sockets have had */
@@ -103,7 +112,7 @@ struct sim_callers {
     uint32_t waiters;        /* of each caller: 0 or SIM_CALLERS_WAITERS */
     dgraft_term calm_term;   /* after the faults: that of the leader, or 0 */
     uint64_t calm_since_ns;  /* since when it can answer */
-    bool is_balanced;        /* the callers know only the balancer */
+    enum sim_balancer balancer;
     bool may_lack;
     bool may_upgrade;
     bool has_met_crowd;
@@ -129,8 +138,10 @@ const struct sessions *sim_callers_sessions_of(const struct sim_life_member *mem
 /* Sends a burst of requests for sessions that are never used or closed. */
 void sim_callers_send_openings(struct sim_life_world *world, dgraft_node_id leader);
 
-/* sim_callers_balancer.c: the host's `open_tcp` */
+/* sim_callers_balancer.c: the host's `open_tcp`, `relays` and `tag_peer` */
 enum dgraft_status sim_callers_open_balancer(void *client, struct dgraft_transport **out, char *why, size_t why_bytes);
+bool sim_callers_balancer_relays(struct dgraft_transport *transport, const struct dgraft_address *address);
+void sim_callers_balancer_tag_peer(struct dgraft_transport *transport, dgraft_node_id member);
 
 /* sim_callers_clients.c */
 /* Replaces the caller by a new one, which retries the commands that were under way. */

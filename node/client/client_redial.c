@@ -1,0 +1,122 @@
+/* Decides when a client hangs up on a given server, which may be a load balancer: a new link may lead to another member.
+ *
+ * That is the only way to the leader if the member does not relay, if a firewall drops what it relays, or if it is cut
+ * off. In the first two cases the client dials again whenever the search returns to its only given server. */
+#include "client_state.h"
+
+#define CUT_OFF_NS                                                                                                     \
+    (2 * NS_PER_S) /* longer than most elections, during which a new link might lead to the failed leader */
+
+/* Returns the given server whose link carries this address; NULL: none. */
+static struct client_server *find_given(struct client_engine *client, const struct dgraft_address *address)
+{
+    const struct dgraft_address link = dgraft_tcp_tagged(address, 0);
+    const int index = client->uses_tcp ? dgraft_client_server_at(client, &link) : -1;
+    return index >= 0 && (unsigned)index < client->servers.given_count ? &client->servers.items[index] : NULL;
+}
+
+void dgraft_client_redial_miss(struct client_engine *client, const struct dgraft_address *source, dgraft_node_id leader,
+                               dgraft_time_ns now_ns)
+{
+    struct client_server *given = find_given(client, source);
+    if (given == NULL || client_is_relayed(source)) {
+        return;
+    }
+
+    if (given->gateway.missed_since_ns == 0) {
+        given->gateway.missed_since_ns = now_ns;
+    }
+    given->gateway.leader = leader;
+}
+
+void dgraft_client_redial_hear(struct client_engine *client, const struct dgraft_address *source, dgraft_node_id node)
+{
+    struct client_server *given = find_given(client, source);
+    if (given == NULL) {
+        return;
+    }
+
+    struct client_gateway *gateway = &given->gateway;
+    if (!client_is_relayed(source)) {
+        gateway->member = node;
+    } else if (node != gateway->member) {
+        gateway->has_relayed = true;
+    }
+    if (node == gateway->leader) {
+        gateway->missed_since_ns = 0;
+    }
+}
+
+void dgraft_client_redial_end(struct client_engine *client)
+{
+    for (unsigned i = 0; i < client->servers.given_count; i++) {
+        struct client_gateway *gateway = &client->servers.items[i].gateway;
+        gateway->missed_since_ns = 0;
+    }
+}
+
+/* Returns whether only a new link to the only given server is likely to reach the leader. */
+static bool is_dead_end(const struct client_engine *client)
+{
+    const struct client_server *given = &client->servers.items[0];
+    if (client->servers.given_count != 1 || given->gateway.missed_since_ns == 0) {
+        return false;
+    }
+
+    /* A member that declines a call does not name the leader. */
+    const bool may_have_leader = given->gateway.leader != 0 || given->declined_at_ns >= given->gateway.missed_since_ns;
+    return !dgraft_client_has_relay(client) || (may_have_leader && !given->gateway.has_relayed);
+}
+
+bool dgraft_client_redial_draws(const struct client_engine *client)
+{
+    const struct client_gateway *gateway = &client->servers.items[0].gateway;
+    return is_dead_end(client) && gateway->leader != 0 && gateway->member != gateway->member_before;
+}
+
+static void hang_up(struct client_engine *client, struct client_server *given, dgraft_time_ns now_ns)
+{
+    given->gateway = (struct client_gateway){.member_before = given->gateway.member};
+    for (unsigned i = 0; i < given->found_count; i++) {
+        dgraft_client_socket_hang_up(client, &given->addresses[i]);
+        given->route.states[i] = ROUTE_UNTRIED;
+    }
+
+    for (unsigned i = 0; i < client->request_count; i++) {
+        struct client_request *request = client->requests[i];
+        const struct dgraft_address *address = &client_server_of(client, request)->addresses[request->attempt.address];
+        if (request->attempt.state != ATTEMPT_IDLE && find_given(client, address) == given) {
+            dgraft_client_attempt_abandon(request);
+            dgraft_client_attempt_restart(client, request, now_ns);
+        }
+    }
+}
+
+static bool seems_cut_off(const struct client_engine *client, const struct client_server *given, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns since_ns = given->gateway.missed_since_ns;
+    if (since_ns == 0 || now_ns < since_ns + CUT_OFF_NS || given->route.member != 0) {
+        return false; /* a member's own address always leads to that member */
+    }
+
+    struct dgraft_fragments_stats stats;
+    dgraft_fragments_stats(client->socket.fragments, &stats);
+    return stats.incoming_bytes == 0; /* a backup needs no leader */
+}
+
+void dgraft_client_redial(struct client_engine *client, const struct client_request *request, dgraft_time_ns now_ns)
+{
+    const bool is_for_leader = request->server == CLIENT_LEADER;
+    if (!client->uses_tcp || (!is_for_leader && request->kind != DGRAFT_ADMIN_STATUS)) {
+        return;
+    }
+
+    if (is_for_leader && request->attempt.server == 0 && is_dead_end(client)) {
+        hang_up(client, &client->servers.items[0], now_ns);
+    }
+    for (unsigned i = 0; i < client->servers.given_count; i++) {
+        if (seems_cut_off(client, &client->servers.items[i], now_ns)) {
+            hang_up(client, &client->servers.items[i], now_ns);
+        }
+    }
+}
