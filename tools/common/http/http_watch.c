@@ -66,7 +66,7 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
     {
         const char *address = status_string(member, "address", NULL);
         if (address != NULL && watch->node == 0) {
-            (void)dgraft_client_server_add(client, address);
+            (void)dgraft_client_server_add_relayed(client, (uint32_t)status_number(member, "id"), address);
         }
     }
     dgraft_client_close(watch->client);

@@ -41,6 +41,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
         .generation = status_number(json, "generation"),
         .raftd = json_object_get(json, "kv") != NULL,
         .clients_apart = status_flag(json, "clients_apart"),
+        .accepts_tcp = status_flag(json, "accepts_tcp"),
         .runs_ms = json_is_integer(start) ? (uint64_t)json_integer_value(start) : UINT64_MAX,
         .transfers = status_number(json_object_get(json, "requests"), "transfers"),
         .version = status_number(versions, "cluster"),
@@ -126,7 +127,7 @@ static json_t *status_if_from(struct client_engine *client, const struct client_
     json_array_foreach(json_object_get(json, "members"), nth, member)
     {
         if (leader != 0 && status_number(member, "id") == leader) {
-            (void)dgraft_client_server_add(client, status_string(member, "address", ""));
+            (void)dgraft_client_server_add_relayed(client, (uint32_t)leader, status_string(member, "address", ""));
         }
     }
     json_decref(json);
@@ -180,6 +181,13 @@ json_t *member_view_leader_json(struct client_engine *client, dgraft_time_ns dea
     return json;
 }
 
+json_t *member_view_present_leader_json(struct client_engine *client)
+{
+    const bool by_tcp = dgraft_client_scheme(client)[0] != '\0';
+    return member_view_leader_json(client,
+                                   dgraft_client_clock() + (by_tcp ? dgraft_client_timeout_ns(client) : ELECTION_NS));
+}
+
 bool member_view_of_leader(struct client_engine *client, dgraft_time_ns deadline_ns, struct member_view *view)
 {
     return consume_status(member_view_leader_json(client, deadline_ns), view);
@@ -222,7 +230,7 @@ const char *member_view_lost(struct client_engine *client, const char *key_file,
 {
     static const char runs[] = "is running: check with `raftctl status` that the other nodes have its data before you "
                                "stop it and replace its disk";
-    json_t *json = member_view_leader_json(client, dgraft_client_clock() + ELECTION_NS);
+    json_t *json = member_view_present_leader_json(client);
     const json_t *member = status_member_of(json, node);
     const bool known = member != NULL;
     struct member_view view;

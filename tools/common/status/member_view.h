@@ -32,6 +32,7 @@ struct member_view {
     uint64_t stores[DGRAFT_NODE_ID_MAX]; /* the recorded disk of member id at id - 1; 0: unknown */
     uint64_t generation;                 /* how often its disk forgot its promises; not 0 if it is a replacement */
     bool clients_apart;                  /* members reach it at another address than clients, maybe not by UDP */
+    bool accepts_tcp;                    /* version 0.6 does not report it */
     bool is_in_doubt;                    /* its state differs from another one, and may be wrong */
     bool is_wrong;                       /* it knows that its state is wrong */
     bool guards_backups;                 /* and would refuse a backup for that, which version 0.2.0 does not */
@@ -69,6 +70,10 @@ bool member_view_of_leader(struct client_engine *client, dgraft_time_ns deadline
 
 /* As member_view_of_leader, but returns the leader's whole status, which the caller releases; NULL: no leader. */
 json_t *member_view_leader_json(struct client_engine *client, dgraft_time_ns deadline_ns);
+
+/* The same, but waits only for one election. By TCP it waits for the client's timeout, because a balancer's checks and a
+ * slow tunnel take longer. */
+json_t *member_view_present_leader_json(struct client_engine *client);
 
 /* Returns the status of a node, or (0) of the leader, which the caller releases; NULL if it does not answer within
  * wait_ns. All servers are asked at once, so that other silent ones cause no delay. */

@@ -3,6 +3,7 @@
 
 #include "time_units.h"
 
+#include <string.h>
 #include <time.h>
 
 #define SETTLE_NS     (3000 * NS_PER_MS) /* for problems that may end within a moment */
@@ -98,6 +99,34 @@ static void add_members(struct client_engine *client, struct status_view *view)
     }
 }
 
+/* Returns whether a row only repeats another: tunnels and balancers give a member several addresses. */
+static bool is_redundant(const struct status_view *view, const struct status_row *row)
+{
+    for (const struct status_row *other = view->rows; other < view->rows + view->count; other++) {
+        if (other == row || row->node == 0 || other->node != row->node || other->json == NULL) {
+            continue;
+        }
+        if (row->json == NULL) {
+            return !row->refused && !row->foreign;
+        }
+        if (status_row_same_process(row, other) && (row->member_address == NULL || other->member_address != NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void remove_redundant_rows(struct status_view *view)
+{
+    for (unsigned i = view->count; i-- > 0;) {
+        if (is_redundant(view, &view->rows[i])) {
+            json_decref(view->rows[i].json);
+            view->count--;
+            memmove(&view->rows[i], &view->rows[i + 1], (view->count - i) * sizeof *view->rows);
+        }
+    }
+}
+
 /* Asks all given servers, the members that they name, and those that these name: the first ones may know old addresses
  * only. */
 static void poll_cluster(struct client_engine *client, unsigned given, dgraft_node_id node, struct status_polls *polls,
@@ -113,7 +142,11 @@ static void poll_cluster(struct client_engine *client, unsigned given, dgraft_no
         add_members(client, view);
         end = dgraft_client_server_count(client);
     } while (end > view->count);
+
     status_view_order(view);
+    if (view->by_tcp) {
+        remove_redundant_rows(view);
+    }
 }
 
 static void pause_briefly(void)

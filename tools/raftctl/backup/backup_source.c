@@ -135,7 +135,7 @@ static void ask_next(struct source *source)
 static void take_status(struct source *source)
 {
     json_t *json = status_parse(&source->ask, 0);
-    const bool first = source->status.node == 0;
+    const bool first = source->status.node != status_number(json, "node"); /* a balancer may choose another */
     const json_t *member;
     size_t nth;
     member_view_parse(json, &source->status);

@@ -10,6 +10,7 @@
 #include <remedies.h>
 #include <stdlib.h>
 #include <string.h>
+#include <tcp_address.h>
 
 /* A time such as "5m" is another entry in each run, and so are the files of a node that runs. */
 static void print_others(const struct format_arguments *arguments, dgraft_index restored)
@@ -81,11 +82,12 @@ void format_print_hint(const struct format_arguments *arguments, const struct fo
                      arguments->join != NULL ? "serve" : "restore");
         return;
     }
+
+    char listen[sizeof TCP_LISTEN_SCHEME + sizeof address];
+    (void)snprintf(listen, sizeof listen, "%s%s", join->listens_by_tcp ? TCP_LISTEN_SCHEME : "",
+                   arguments->replace ? cli_escape_text(join->address, address, sizeof address) : "HOST:PORT");
     print_others(arguments, restored);
-    print_start(arguments, directory,
-                arguments->replace        ? cli_escape_text(join->address, address, sizeof address)
-                : arguments->join != NULL ? "HOST:PORT"
-                                          : NULL);
+    print_start(arguments, directory, arguments->join != NULL ? listen : NULL);
     if (arguments->replace) {
         (void)fputs("; the leader adds it again by itself: `raftctl member list`\n"
                     "if its address is new, start it with that one, then run `raftctl member move`",

@@ -2,10 +2,25 @@
 
 #include "client_options.h"
 #include "member_view.h"
+#include "time_units.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <tcp_address.h>
+
+#define TCP_TIMEOUT_NS (10 * NS_PER_S) /* a tunnel may be slow to connect */
+
+static bool comes_by_tcp(const struct format_join *join)
+{
+    return strstr(join->servers, TCP_SERVERS_SCHEME) != NULL;
+}
+
+static void note_servers(struct format_join *join, const struct member_view *view)
+{
+    join->raftd = view->raftd;
+    join->listens_by_tcp = (comes_by_tcp(join) || view->accepts_tcp) && !view->clients_apart;
+}
 
 enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
 {
@@ -16,8 +31,8 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
     if (servers == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, CLIENT_NO_MEMBERS_TEXT);
     }
-    enum dgraft_status status =
-        dgraft_client_open(servers, key_file, UINT64_C(3000000000), &client, why->text, sizeof(why->text));
+    enum dgraft_status status = dgraft_client_open(servers, key_file, comes_by_tcp(join) ? TCP_TIMEOUT_NS : ELECTION_NS,
+                                                   &client, why->text, sizeof(why->text));
     if (status != DGRAFT_OK) {
         return DGRAFT_STATUS_CONFIG;
     }
@@ -26,7 +41,7 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
         const char *refusal =
             dgraft_client_status_refused(client) && view.node == 0 ? dgraft_client_silence(client) : NULL;
         dgraft_client_close(client);
-        join->raftd = view.raftd;
+        note_servers(join, &view);
         if (refusal != NULL) {
             return dgraft_why_set(why, DGRAFT_STATUS_TIMEOUT, "cannot ask the leader: %s", refusal);
         }
@@ -40,7 +55,7 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
     const bool found = member_view_of_any(client, &view);
     const char *silence = dgraft_client_silence(client);
     dgraft_client_close(client);
-    join->raftd = view.raftd;
+    note_servers(join, &view);
     join->taken = (view.members >> (join->node - 1) & 1) != 0;
     if (!found) {
         (void)snprintf(why->text, sizeof(why->text), "no answer from %.200s: %s", join->servers, silence);

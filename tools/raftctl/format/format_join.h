@@ -13,6 +13,7 @@ struct format_join {
     bool replace; /* the node is a member whose disk is lost */
     /* Results: */
     bool raftd;                              /* the servers are raftd */
+    bool listens_by_tcp;                     /* they have udp+tcp:// in `listen` */
     bool taken;                              /* the cluster already has a member with this id */
     char address[DGRAFT_ADDRESS_TEXT_BYTES]; /* of the member that is replaced */
 };

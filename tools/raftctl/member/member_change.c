@@ -92,7 +92,8 @@ static void warn_silent_by_tcp(const char *program, const char *shown, uint64_t 
 {
     (void)fprintf(stderr,
                   "%s: no node answers by TCP at %s; start node %" PRIu64 " there with udp+tcp:// in `listen`. "
-                  "Through a tunnel, forward a port to it and add that to --servers\n",
+                  "Members relay only to members, so behind a tunnel or a balancer, forward a port to it and add that "
+                  "to --servers\n",
                   program, shown, node);
 }
 
@@ -112,7 +113,7 @@ bool member_change_check_address(const char *program, struct client_engine *clie
     if (!change->answers && moves) {
         return true; /* it may be down, and its name unknown until it runs */
     }
-    if (why[0] != '\0' && !is_ipc(change->address)) {
+    if (why[0] != '\0' && !is_ipc(change->address) && !by_tcp) { /* behind a tunnel, its name may be unknown here */
         char escaped[2 * CLIENT_WHY_BYTES];
         (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why, escaped, sizeof(escaped)));
         return false;

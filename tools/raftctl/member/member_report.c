@@ -84,7 +84,7 @@ static void print_json(const json_t *json)
 
 int member_report_list(const char *program, struct client_engine *client, enum member_list_form form)
 {
-    json_t *json = member_view_leader_json(client, dgraft_client_clock() + ELECTION_NS);
+    json_t *json = member_view_present_leader_json(client);
     if (json == NULL) {
         return member_view_no_leader(program, client);
     }
@@ -172,7 +172,8 @@ static void add_address(struct wait *wait, const json_t *leader)
     /* Unless the leader reaches it, another cluster's leader may have the address, and be taken for this one's. */
     if (!wait->has_address && status_flag(member, "reachable") && !status_flag(leader, "clients_apart")) {
         wait->has_address = true;
-        (void)dgraft_client_server_add(wait->client, status_string(member, "address", ""));
+        (void)dgraft_client_server_add_relayed(wait->client, (uint32_t)wait->progress.node,
+                                               status_string(member, "address", ""));
     }
 }
 
