@@ -35,6 +35,7 @@ dgraft_add_script(lint/new ci 50 ${gently} tests/checks/lint.sh ${build} NEEDS d
 dgraft_add_script(mutants/apply ci 5 tests/mutants/run --check)
 dgraft_add_script(sim/twice ci 5 tests/protocol/sim/twice $<TARGET_FILE:dgraft_sim>)
 dgraft_add_script(python ci 150 tests/delivery/python/run ${build} NEEDS dgraft_shared raftd raftctl)
+dgraft_add_script(unit/relays ci 15 tests/system/callers/relays.py ${build} OnePort NEEDS dgraft_shared raftd raftctl)
 dgraft_add_script(compat/last ci 200 tests/delivery/compat/run --last --build ${build}
     NEEDS ${installed} PROPERTIES PROCESSORS 2 TIMEOUT ${DGRAFT_LONG_HANG_SECONDS})
 
@@ -106,5 +107,6 @@ endif()
 dgraft_add_extra(callers-long tests/system/callers/scenes.py ${build}/tests/system/callers --long Kills Crowd
     NEEDS callers_programs)
 dgraft_add_extra(tunnels-long tests/system/callers/tunnels.py ${build} --long NEEDS callers_programs raftd raftctl)
+dgraft_add_extra(tunnels-long/relays tests/system/callers/relays.py ${build} NEEDS dgraft_shared raftd raftctl)
 dgraft_add_extra(core-mistakes tests/delivery/core_files/mistakes)
 dgraft_add_extra(sdist tests/delivery/python/sdist)

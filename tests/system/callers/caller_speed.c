@@ -7,9 +7,9 @@
  *
  *     caller_speed waiters SERVICE_SERVERS LEADER_PID
  *
- * The third compares a caller by TCP with one by UDP.
+ * The third compares two ways to one cluster, such as TCP and UDP.
  *
- *     caller_speed tcp SERVICE_SERVERS THREADS KEY_FILE */
+ *     caller_speed ways SERVERS OTHER_SERVERS THREADS KEY_FILE */
 #include "messages.h"
 
 #include <dgraft/caller.h>
@@ -206,12 +206,10 @@ static void measure_waiters(const char *servers, pid_t leader)
     dgraft_caller_close(caller);
 }
 
-static void compare_tcp(const char *servers, unsigned threads)
+static void compare_ways(const char *servers, const char *others, unsigned threads)
 {
-    char by_tcp[200];
-    CHECK(threads >= 1 && threads <= THREADS_MAX, "usage: caller_speed tcp SERVICE_SERVERS THREADS KEY_FILE");
-    (void)snprintf(by_tcp, sizeof by_tcp, "tcp://%s", servers);
-    struct dgraft_caller *callers[2] = {open_caller(by_tcp), open_caller(servers)};
+    CHECK(threads >= 1 && threads <= THREADS_MAX, "usage: caller_speed ways SERVERS OTHER_SERVERS THREADS KEY_FILE");
+    struct dgraft_caller *callers[2] = {open_caller(servers), open_caller(others)};
     for (unsigned round = 0; round < ROUNDS; round++) {
         double rates[2];
         for (unsigned nth = round; nth < round + 2; nth++) {
@@ -232,9 +230,9 @@ int main(int count, char **words)
         free(command);
         return 0;
     }
-    if (count == 5 && strcmp(words[1], "tcp") == 0) {
-        key_file = words[4];
-        compare_tcp(words[2], (unsigned)strtoul(words[3], NULL, 10));
+    if (count == 6 && strcmp(words[1], "ways") == 0) {
+        key_file = words[5];
+        compare_ways(words[2], words[3], (unsigned)strtoul(words[4], NULL, 10));
         free(command);
         return 0;
     }

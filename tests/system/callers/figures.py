@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """figures.py BUILD [MODE]: measures a caller's rate against that of kv.h, and its wait after the leader is killed.
 
-With `waiters` it measures questions that wait instead, and with `tcp` a caller by TCP against one by UDP.
+With `waiters` it measures questions that wait instead, with `tcp` a caller by TCP against one by UDP, and with `relay`
+one that reaches only a follower against one that reaches the leader.
 All clusters have three members on loopback, with their directories under $TMPDIR.
 """
 import sys
@@ -11,6 +12,7 @@ from pathlib import Path
 from statistics import median
 
 from harness import Nodes, run
+from proxies import BEHIND, IDS, hide_members, use_own_network
 from service import Service, call
 
 KILLS = 21
@@ -69,6 +71,30 @@ def measure_waiters(programs):
           f"{figures['failed'][0][0]:.0f} calls failed")
 
 
+def compare_ways(programs, service, **ways):
+    for threads in 1, 256:
+        lines = run(programs / "caller_speed", "ways", *ways.values(), threads, service.directory / "key.callers")
+        sides = [*zip(*(map(float, line.split()) for line in lines.splitlines()))]
+        ratios = [one / other for one, other in zip(*sides)]
+        rates = (f"{name} {rate:.0f}/s, {1000 * threads / rate:.3f} ms a call;"
+                 for name, rate in zip(ways, map(median, sides)))
+        print(f"{threads} threads:", *rates,
+              f"median ratio {median(ratios):.2f}, from {min(ratios):.2f} to {max(ratios):.2f}", flush=True)
+
+
+def compare_relay(programs):
+    use_own_network()
+    hide_members()
+    with Service(programs / "caller_service", programs / "caller_client", election=2000, key="key.cluster",
+                 members=",".join(f"{n}=127.0.0.1:700{n}" for n in IDS)) as service:
+        run(programs / "caller_keys", "make", "key", cwd=service.directory)
+        for n in IDS:
+            service.start(n, listen=f"udp+tcp://0.0.0.0:700{n}")
+        leader = service.leader()
+        compare_ways(programs, service, relayed=f"tcp://{BEHIND}:700{leader % 3 + 1}",
+                     direct=f"tcp://{BEHIND}:700{leader}")
+
+
 def compare_tcp(programs):
     def keyed(election):
         service = Service(programs / "caller_service", programs / "caller_client", election=election,
@@ -78,12 +104,7 @@ def compare_tcp(programs):
 
     with keyed(2000) as service:
         service.start_all()
-        for threads in 1, 256:
-            lines = run(programs / "caller_speed", "tcp", service.servers, threads, service.directory / "key.callers")
-            tcp, udp = zip(*(map(float, line.split()) for line in lines.splitlines()))
-            ratios = [one / other for one, other in zip(tcp, udp)]
-            print(f"{threads} threads: TCP {median(tcp):.0f}/s, UDP {median(udp):.0f}/s; "
-                  f"median ratio {median(ratios):.2f}, from {min(ratios):.2f} to {max(ratios):.2f}", flush=True)
+        compare_ways(programs, service, TCP="tcp://" + service.servers, UDP=service.servers)
     with keyed(None) as service:
         service.start_all()
         waits = {"tcp://": [], "": []}
@@ -104,10 +125,13 @@ def main(folder, mode=None):
         measure_waiters(build / "tests/system/callers")
     elif mode == "tcp":
         compare_tcp(build / "tests/system/callers")
+    elif mode == "relay":
+        compare_relay(build / "tests/system/callers")
     else:
         compare_rates(build, build / "tests/system/callers")
         measure_failover(build / "tests/system/callers")
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 2 or sys.argv[2:] in (["waiters"], ["tcp"]) else __doc__)
+    is_valid = len(sys.argv) == 2 or sys.argv[2:] in (["waiters"], ["tcp"], ["relay"])
+    sys.exit(main(*sys.argv[1:]) if is_valid else __doc__)

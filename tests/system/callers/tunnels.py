@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
 """tunnels.py BUILD [--long] [CLASS...]: tests clients that come by TCP: directly, by tunnels, and by a load balancer.
 
-It runs in a network of its own, whose firewall drops all UDP except that between members. --long adds ssh, leaders that
-hang, junk, and more kills.
+It runs in a network of its own, whose firewall drops all UDP except that between members. So only the class Relayed
+can use the relay; relays.py has more about that. --long adds ssh, leaders that hang, junk, and more kills.
 """
 import argparse
 import contextlib
 import json
 import os
-import pwd
 import socket
 import struct
 import sys
@@ -16,7 +15,9 @@ import time
 import unittest
 from pathlib import Path
 
-from harness import DIALOGUE, Nodes, run, until, use_own_namespace
+from harness import DIALOGUE, Nodes, run, until
+from proxies import (BALANCED, BEHIND, FORWARDED, IDS, ONLY_MEMBERS_UDP, balance, forward_by_socat, forward_by_ssh,
+                     hide_members, set_firewall, use_own_network)
 from service import DONE, NOT_DONE, Service, call, numbers
 
 parser = argparse.ArgumentParser(usage=__doc__)
@@ -26,64 +27,10 @@ given, chosen = parser.parse_known_args()
 BUILD = Path(given.build)
 PROGRAMS = BUILD / "tests/system/callers"
 MIB = 2**20
-IDS = 1, 2, 3
 MEMBERS = ",".join(f"{n}=127.0.0.1:700{n}" for n in IDS)
 DIRECT = "tcp://" + ",".join(f"127.0.0.1:700{n}" for n in IDS)
-BEHIND = "127.0.0.2"  # where proxies reach the members, whose own addresses the firewall may close
-FORWARDED = "tcp://" + ",".join(f"127.0.0.1:800{n}" for n in IDS)
-BALANCED = "tcp://127.0.0.1:8000"
 
 long_only = unittest.skipUnless(given.long, "only with --long")
-
-
-def set_firewall(*rules):
-    lines = ["udp sport != 7001-7003 drop", *rules]
-    run("nft", "-f", "-", input="flush ruleset\ntable inet test { chain input { type filter hook input priority 0\n"
-        + "\n".join(lines) + "\n}\n}\n")
-
-
-def hide_members(verdict="drop"):
-    set_firewall(f"ip daddr 127.0.0.1 tcp dport 7001-7003 {verdict}")
-
-
-def await_port(port):
-    until(f"port {port}", lambda: run("ss", "-Hltn", f"sport = {port}"))
-
-
-def forward_by_socat(room):
-    for n in IDS:
-        room.spawn("socat", "socat", f"TCP-LISTEN:800{n},bind=127.0.0.1,fork,reuseaddr,nodelay",
-                   f"TCP:{BEHIND}:700{n},nodelay")
-        await_port(8000 + n)
-
-
-def forward_by_ssh(room):
-    """sshd believes that it runs as nobody, and so needs no directory or user of its own."""
-    folder, user = room.directory, pwd.getpwnam("nobody")
-    for key in "host", "user":
-        run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / key)
-    (folder / "known").write_text("[127.0.0.1]:8022 " + (folder / "host.pub").read_text())
-    (folder / "sshd.conf").write_text(f"ListenAddress 127.0.0.1:8022\nHostKey {folder}/host\nPidFile none\n"
-                                      f"AuthorizedKeysFile {folder}/user.pub\nStrictModes no\n"
-                                      "AuthenticationMethods publickey\n")
-    room.spawn("sshd", "unshare", f"--map-user={user.pw_uid}", f"--map-group={user.pw_gid}",
-               "/usr/sbin/sshd", "-D", "-e", "-f", folder / "sshd.conf")
-    await_port(8022)
-    ssh = room.spawn("ssh", "ssh", "-F", "none", "-N", "-p", 8022, "-i", "user", "-oUserKnownHostsFile=known",
-                     "-oBatchMode=yes", "-oIdentityAgent=none", *(f"-L127.0.0.1:800{n}:{BEHIND}:700{n}" for n in IDS),
-                     "nobody@127.0.0.1")
-    until("ssh to listen or end", lambda: ssh.poll() is not None or run("ss", "-Hltn", "sport = 8003"))
-    assert ssh.poll() is None, ssh.log()
-
-
-def balance(room):
-    """There are no health checks, so haproxy also chooses members that are dead or hang."""
-    (room.directory / "haproxy.conf").write_text(
-        "global\n maxconn 200\ndefaults\n mode tcp\n retries 0\n timeout connect 1s\n timeout client 1m\n"
-        " timeout server 1m\nlisten members\n bind 127.0.0.1:8000\n balance roundrobin\n"
-        + "".join(f" server n{n} {BEHIND}:700{n}\n" for n in IDS))
-    room.spawn("haproxy", "haproxy", "-db", "-f", "haproxy.conf")
-    await_port(8000)
 
 
 class TcpService(Service):
@@ -93,7 +40,7 @@ class TcpService(Service):
 
 class Scene(unittest.TestCase):
     def setUp(self):
-        set_firewall()
+        set_firewall(ONLY_MEMBERS_UDP)
 
     def started(self, **options):
         service = self.enterContext(TcpService(PROGRAMS / "caller_service", PROGRAMS / "caller_client",
@@ -110,13 +57,15 @@ class Scene(unittest.TestCase):
         self.assertEqual((outcome.end, outcome.lost), (DONE, 0), outcome)
         return outcome
 
-    def survive_kills(self, service, servers, kills=1):
+    def survive_kills(self, service, servers, kills=1, spared=None):
         """Commands, waiters and large messages are under way whenever the leader is killed."""
         caller = self.caller(service, servers)
         self.assertEqual(self.expect_done(caller, "submit", MIB, "echo", MIB).reply_size, MIB)
         caller.ask("many 20 query 0 await 9 1")
         caller.ask("load 0 4 0")
         for _ in range(4 if given.long else kills):
+            if service.leader() == spared:
+                service.transfer(spared % 3 + 1)
             until("the leader to keep all waiters", lambda: service.members[service.leader()].ask("waiting") == "20")
             leader = service.leader()
             caller.ask("begin query", MIB, "echo", MIB)
@@ -172,14 +121,14 @@ class Direct(Scene):
 
 class Forwarded(Scene):
     def test_socat(self):
-        hide_members()
+        hide_members(ONLY_MEMBERS_UDP)
         service = self.started()
         forward_by_socat(service)
         self.survive_kills(service, FORWARDED, kills=0)
 
     @long_only
     def test_ssh(self):
-        hide_members("reject with tcp reset")
+        hide_members(ONLY_MEMBERS_UDP, verdict="reject with tcp reset")
         service = self.started()
         forward_by_ssh(service)
         self.survive_kills(service, FORWARDED)
@@ -187,7 +136,7 @@ class Forwarded(Scene):
 
 class Balanced(Scene):
     def setUp(self):
-        hide_members()
+        hide_members(ONLY_MEMBERS_UDP)
 
     def test_callers_survive_kills(self):
         service = self.started()
@@ -246,6 +195,15 @@ class Balanced(Scene):
                 hanging.resume()
 
 
+class Relayed(Scene):
+    def test_calls_survive_kills_through_one_port(self):
+        hide_members()
+        service = self.started()
+        (forward_by_ssh if given.long else forward_by_socat)(service)
+        near = service.leader() % 3 + 1
+        self.survive_kills(service, f"tcp://127.0.0.1:800{near}", spared=near)
+
+
 @contextlib.contextmanager
 def timed(what):
     begun = time.monotonic()
@@ -254,7 +212,5 @@ def timed(what):
 
 
 if __name__ == "__main__":
-    os.environ["PATH"] += ":/usr/sbin"
-    use_own_namespace("net", "nft", "add", "table", "inet", "test")
-    run("ip", "link", "set", "lo", "up")
+    use_own_network()
     unittest.main(argv=[sys.argv[0], "--verbose", *chosen])
