@@ -182,6 +182,7 @@ static void take_decline(struct client_engine *client, struct client_request *re
     }
     dgraft_client_server_declined(client_server_of(client, request), now_ns);
     client->was_declined = true;
+    dgraft_client_status_poll_decliner(client, request->attempt.server, now_ns);
     if (now_ns - history->declined_since_ns >= DECLINED_NS &&
         all_have_declined(&client->servers, history->declined_since_ns)) {
         dgraft_client_fail(client, request, ENDING_DECLINED, "%s", refusal->why);

@@ -29,6 +29,16 @@ void dgraft_client_redial_miss(struct client_engine *client, const struct dgraft
     given->gateway.leader = leader;
 }
 
+/* A member that declines calls names the leader only in its status. */
+void dgraft_client_redial_take_status(struct client_engine *client, const struct dgraft_address *source,
+                                      dgraft_node_id leader, dgraft_time_ns now_ns)
+{
+    const struct client_server *given = find_given(client, source);
+    if (given != NULL && (leader == 0 || given->gateway.missed_since_ns != 0)) {
+        dgraft_client_redial_miss(client, source, leader, now_ns);
+    }
+}
+
 void dgraft_client_redial_hear(struct client_engine *client, const struct dgraft_address *source, dgraft_node_id node)
 {
     struct client_server *given = find_given(client, source);
@@ -62,10 +72,7 @@ static bool is_dead_end(const struct client_engine *client)
     if (client->servers.given_count != 1 || given->gateway.missed_since_ns == 0) {
         return false;
     }
-
-    /* A member that declines a call does not name the leader. */
-    const bool may_have_leader = given->gateway.leader != 0 || given->declined_at_ns >= given->gateway.missed_since_ns;
-    return !dgraft_client_has_relay(client) || (may_have_leader && !given->gateway.has_relayed);
+    return !dgraft_client_has_relay(client) || (given->gateway.leader != 0 && !given->gateway.has_relayed);
 }
 
 bool dgraft_client_redial_draws(const struct client_engine *client)

@@ -30,8 +30,9 @@ void dgraft_client_search_aim(struct client_engine *client, unsigned index)
 
 void dgraft_client_search_pass_decliner(struct client_engine *client, unsigned leader)
 {
-    const dgraft_time_ns declined_at_ns = client->servers.items[client->search.target].declined_at_ns;
-    if (declined_at_ns != 0 && declined_at_ns == client->servers.items[client->search.target].heard_at_ns) {
+    const struct client_server *target = &client->servers.items[client->search.target];
+    const bool has_declined = target->declined_at_ns != 0 && target->declined_at_ns == target->heard_at_ns;
+    if (has_declined && client->servers.items[leader].silent_until_ns <= client_now(client)) {
         client->search.target = leader;
     }
 }

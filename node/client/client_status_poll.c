@@ -12,15 +12,16 @@
 #include <dgraft/record.h>
 #include <string.h>
 
-#define MEMBERS_EVERY_NS (2000 * NS_PER_MS)
-#define SEARCH_EVERY_NS  NS_PER_S
-#define BUSY_NS          (5 * NS_PER_MS)
-#define DOUBLINGS_MAX    2u                  /* of that pause, while the leader is missing */
-#define MISSING_MIN_NS   (200 * NS_PER_MS)   /* it counts as missing after a tenth of the timeout, but at least this */
-#define ABANDON_NS       (10000 * NS_PER_MS) /* and its cluster may be left after this */
-#define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
-#define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
-#define NAME_STALE_NS    (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
+#define MEMBERS_EVERY_NS  (2000 * NS_PER_MS)
+#define SEARCH_EVERY_NS   NS_PER_S
+#define DECLINER_EVERY_NS (40 * NS_PER_MS)
+#define BUSY_NS           (5 * NS_PER_MS)
+#define DOUBLINGS_MAX     2u                  /* of that pause, while the leader is missing */
+#define MISSING_MIN_NS    (200 * NS_PER_MS)   /* it counts as missing after a tenth of the timeout, but at least this */
+#define ABANDON_NS        (10000 * NS_PER_MS) /* and its cluster may be left after this */
+#define ANSWER_NS         (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
+#define STALE_NS          (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
+#define NAME_STALE_NS     (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
 
 /* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take
  * nothing from a session's window. */
@@ -108,6 +109,14 @@ void dgraft_client_status_poll_follower(struct client_engine *client, unsigned i
 {
     if (dgraft_client_cluster_has_disks(&client->cluster)) {
         client->status_poll.list_until_ns = answer_due_ns(client, now_ns);
+        dgraft_client_status_poll_one(client, index);
+    }
+}
+
+void dgraft_client_status_poll_decliner(struct client_engine *client, unsigned index, dgraft_time_ns now_ns)
+{
+    if (now_ns >= client->status_poll.decliner_at_ns + DECLINER_EVERY_NS) {
+        client->status_poll.decliner_at_ns = now_ns;
         dgraft_client_status_poll_one(client, index);
     }
 }
@@ -542,8 +551,8 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     }
     if (is_own && report.leader == frame->header.from) {
         dgraft_client_redial_end(client);
-    } else if (is_own && report.leader == 0) {
-        dgraft_client_redial_miss(client, source, 0, now_ns);
+    } else if (is_own) {
+        dgraft_client_redial_take_status(client, source, report.leader, now_ns);
     }
     if (is_own && client->mode == CLIENT_LASTING && (client->cluster.number != 0 || client->was_declined)) {
         learn_members(client, &report, frame->header.from);

@@ -19,6 +19,7 @@ struct client_status_poll {
     uint64_t void_round;                /* the sequences of this round and earlier ones name old indexes */
     dgraft_time_ns all_at_ns;           /* when all servers were last asked */
     dgraft_time_ns leader_at_ns;        /* when the leader was */
+    dgraft_time_ns decliner_at_ns;      /* when a server was, because it had declined a request */
     dgraft_time_ns judge_at_ns;         /* when the answers of this round are counted */
     dgraft_time_ns leaderless_since_ns; /* the first request since the cluster last showed a leader, plus idle time */
     dgraft_time_ns asking_at_ns;        /* when the client was last seen with a request under way */
@@ -58,6 +59,9 @@ void dgraft_client_status_poll_confirm(struct client_engine *client);
 /* Asks a server for its status, at the address in use or at another. */
 void dgraft_client_status_poll_one(struct client_engine *client, unsigned index);
 void dgraft_client_status_poll_at(struct client_engine *client, unsigned index, unsigned address);
+
+/* Asks a server that has declined a request, to learn the leader. */
+void dgraft_client_status_poll_decliner(struct client_engine *client, unsigned index, dgraft_time_ns now_ns);
 
 /* Asks an address for its status outside of any round, so that the answer does not end the server's silence. */
 void dgraft_client_status_poll_port(struct client_engine *client, const struct dgraft_address *address);
