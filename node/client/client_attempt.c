@@ -88,7 +88,7 @@ dgraft_time_ns dgraft_client_search_at(const struct client_engine *client, const
     const unsigned count = client_is_waiter(request) ? client->request_count : client->ordinary_count;
     const dgraft_time_ns load_ns = count * (SEARCH_PER_REQUEST_NS + transfer_ns(request));
     dgraft_time_ns pause_ns = age_ns(request, now_ns) / 4;
-    if (dgraft_client_redial_draws(client)) {
+    if (dgraft_client_redial_draws(client, now_ns)) {
         pause_ns = dgraft_min(pause_ns, DRAW_MAX_NS);
     }
     return now_ns + dgraft_min(dgraft_max(pause_ns, SEARCH_MIN_NS + load_ns), SEARCH_MAX_NS);

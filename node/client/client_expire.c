@@ -35,7 +35,8 @@ const char *dgraft_client_silence(const struct client_engine *client)
     }
     if (client->uses_tcp) {
         return "is a member running there with udp+tcp:// in `listen`, are the address and any tunnel right, and has "
-               "this client the cluster's key, if there is one?";
+               "this client the cluster's key, if there is one? A balancer may have no healthy member: ask one "
+               "directly";
     }
     if (client->keys.current.kind == DGRAFT_KEY_CALLERS) {
         return "is a member running there, is the address right, do firewalls let UDP through, and is this callers' "

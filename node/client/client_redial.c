@@ -1,11 +1,11 @@
 /* Decides when a client hangs up on a given server, which may be a load balancer: a new link may lead to another member.
  *
  * That is the only way to the leader if the member does not relay, if a firewall drops what it relays, or if it is cut
- * off. In the first two cases the client dials again whenever the search returns to its only given server. */
+ * off. The client has patience only with a link that has relayed something. */
 #include "client_state.h"
 
-#define CUT_OFF_NS                                                                                                     \
-    (2 * NS_PER_S) /* longer than most elections, during which a new link might lead to the failed leader */
+/* Longer than most elections, during which a new link might lead to the failed leader. */
+#define CUT_OFF_NS (2 * NS_PER_S)
 
 /* Returns the given server whose link carries this address; NULL: none. */
 static struct client_server *find_given(struct client_engine *client, const struct dgraft_address *address)
@@ -66,19 +66,27 @@ void dgraft_client_redial_end(struct client_engine *client)
 }
 
 /* Returns whether only a new link to the only given server is likely to reach the leader. */
-static bool is_dead_end(const struct client_engine *client)
-{
-    const struct client_server *given = &client->servers.items[0];
-    if (client->servers.given_count != 1 || given->gateway.missed_since_ns == 0) {
-        return false;
-    }
-    return !dgraft_client_has_relay(client) || (given->gateway.leader != 0 && !given->gateway.has_relayed);
-}
-
-bool dgraft_client_redial_draws(const struct client_engine *client)
+static bool is_dead_end(const struct client_engine *client, dgraft_time_ns now_ns)
 {
     const struct client_gateway *gateway = &client->servers.items[0].gateway;
-    return is_dead_end(client) && gateway->leader != 0 && gateway->member != gateway->member_before;
+    if (client->servers.given_count != 1 || gateway->missed_since_ns == 0) {
+        return false;
+    }
+    if (!dgraft_client_has_relay(client)) {
+        return true;
+    }
+    if (gateway->has_relayed) {
+        return false;
+    }
+
+    /* If it names a leader, the relay has failed. Otherwise a quick election, or its status, may still show one. */
+    return gateway->leader != 0 || now_ns >= gateway->missed_since_ns + CLIENT_WAIT_FIRST_NS + 2 * client->trip_ns;
+}
+
+bool dgraft_client_redial_draws(const struct client_engine *client, dgraft_time_ns now_ns)
+{
+    const struct client_gateway *gateway = &client->servers.items[0].gateway;
+    return is_dead_end(client, now_ns) && gateway->leader != 0 && gateway->member != gateway->member_before;
 }
 
 static void hang_up(struct client_engine *client, struct client_server *given, dgraft_time_ns now_ns)
@@ -118,7 +126,7 @@ void dgraft_client_redial(struct client_engine *client, const struct client_requ
         return;
     }
 
-    if (is_for_leader && request->attempt.server == 0 && is_dead_end(client)) {
+    if (request->attempt.server == 0 && is_dead_end(client, now_ns)) {
         hang_up(client, &client->servers.items[0], now_ns);
     }
     for (unsigned i = 0; i < client->servers.given_count; i++) {

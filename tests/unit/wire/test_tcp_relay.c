@@ -246,3 +246,15 @@ Test(tcp_relay, its_sockets_count_against_the_limit_of_links)
         cr_assert_leq(count_descriptors() - before - plains, KNOWN_MAX + (has_strangers ? 16 : 0));
     }
 }
+
+Test(tcp_relay, an_idle_socket_is_closed_and_opened_again)
+{
+    get_offer();
+    const unsigned before = count_descriptors();
+    (void)relay_request(); /* the link outlasts the silence of that member */
+
+    clock_advance_ms(CLOCK_MONOTONIC, 5001);
+    expect_nothing(member);
+    cr_assert_eq(count_descriptors(), before);
+    (void)relay_request();
+}

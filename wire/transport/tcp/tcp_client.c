@@ -52,8 +52,10 @@ static void note_refusal(struct tcp_client *client, const struct dgraft_address 
  * shows a closed port. A member also closes links that are idle. */
 static void note_ending(struct tcp_links *links, const struct tcp_link *link)
 {
-    if (link->asked_at_ns != 0 && !link->is_spare) {
-        note_refusal(owner_of(links), &link->address);
+    struct tcp_client *client = owner_of(links);
+    const bool peer_is_relayed = dgraft_tcp_tag(&client->peer) != 0;
+    if ((link->asked_at_ns != 0 || peer_is_relayed) && !link->is_spare) {
+        note_refusal(client, &link->address);
     }
 }
 
@@ -199,7 +201,7 @@ static enum dgraft_status tcp_send(struct dgraft_transport *transport, const str
         return DGRAFT_OK;
     }
 
-    if (link->asked_at_ns == 0) {
+    if (link->asked_at_ns == 0 && member == 0) { /* another member's silence says nothing about the link */
         link->asked_at_ns = now_ns;
     }
     dgraft_tcp_link_send(&client->links, link, member, outgoing);

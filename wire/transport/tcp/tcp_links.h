@@ -17,7 +17,7 @@ struct tcp_link {
     struct dgraft_address address; /* the source of its datagrams */
     dgraft_time_ns opened_at_ns;
     dgraft_time_ns heard_at_ns;   /* when a byte last arrived, or it was opened */
-    dgraft_time_ns asked_at_ns;   /* client: when it first sent something after that; 0: it has not */
+    dgraft_time_ns asked_at_ns;   /* client: when it first asked the server after that; 0: it has not */
     bool is_known;                /* server: the node has sent a datagram on it. Client: it was greeted */
     bool is_spare;                /* client: it still awaits its greeting, and a newer link is used meanwhile */
     bool relays;                  /* the server has offered to */

@@ -18,6 +18,7 @@
 #define ACCEPTS_AT_ONCE 8u
 #define UNKNOWN_NS      (2 * NS_PER_S)
 #define IDLE_NS         (60 * NS_PER_S)
+#define RELAY_IDLE_NS   (5 * NS_PER_S) /* a client that awaits an answer asks again sooner */
 #define SWEEP_NS        (100 * NS_PER_MS)
 #define TAG_NAMED       (UINT32_C(1) << 31) /* in a tag: the client has named this member, so the answer must, too */
 
@@ -196,6 +197,8 @@ static void sweep(struct tcp_server *server, dgraft_time_ns now_ns)
         const dgraft_time_ns end_ns = link->is_known ? link->heard_at_ns + IDLE_NS : link->opened_at_ns + UNKNOWN_NS;
         if (link->descriptor >= 0 && now_ns > end_ns) {
             dgraft_tcp_link_drop(links, link);
+        } else if (now_ns > link->relayed_at_ns + RELAY_IDLE_NS) {
+            dgraft_tcp_link_close_relay(links, link);
         }
     }
 }

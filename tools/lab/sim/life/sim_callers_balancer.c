@@ -134,7 +134,7 @@ static enum dgraft_status send_to_member(struct dgraft_transport *transport, con
 
     const dgraft_node_id end = balancer->client->balanced_to;
     const dgraft_node_id receiver = named != 0 ? named : end;
-    if (balancer->asked_at_ns == 0) {
+    if (balancer->asked_at_ns == 0 && named == 0) {
         balancer->asked_at_ns = world->now_ns;
     }
     struct dgraft_transport **socket = named != 0 ? &balancer->relay : &balancer->link;
