@@ -331,7 +331,7 @@ bool dgraft_peers_any_log_ends(const struct peers *peers);
 dgraft_time_ns dgraft_peers_silence_ns(const struct peers *peers);
 /* Notes which members were heard since the last call, and logs those that fall silent or are back. */
 void dgraft_peers_watch_silence(struct peers *peers, dgraft_time_ns passed_ns);
-/* Fills in `silent`, `unresolved` and `heard_at_ns` of a status that has its core, members and transport. */
+/* Fills in `silent`, `unresolved`, `diverted` and `heard_at_ns` of a status with its core, members and transport. */
 void dgraft_peers_report_silence(const struct peers *peers, struct dgraft_driver_status *status);
 
 /* peers_notices.c */

@@ -114,5 +114,8 @@ void dgraft_peers_report_silence(const struct peers *peers, struct dgraft_driver
         status->silent |=
             !just_heard && contact->quiet_ns >= dgraft_peers_silence_ns(peers) ? dgraft_node_set_of(id) : 0;
         status->unresolved |= status->transport.unresolved & dgraft_node_set_of(id);
+        if (peers->of[id].route.uses_other) {
+            status->diverted |= dgraft_node_set_of(id);
+        }
     }
 }

@@ -634,6 +634,7 @@ struct dgraft_driver_status {
     dgraft_time_ns snapshot_wait_ns;
     /* During that wait: what hinders the snapshot, and what to do, as a static text. NULL: it only takes its time. */
     const char *snapshot_hindrance;
+    dgraft_node_set diverted; /* members to which this node sends at another address than the listed one */
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 import unittest
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -97,6 +98,21 @@ class Slow(Scene):
         forward_slowly(self.room, self.near, round_trip=0, connecting=5)
         self.raftctl(self.port, "put", "color", "blue", timeout=10)
         self.raftctl(self.port, "member", "list", timeout=10)
+        self.room.raftctl("status", "--servers", self.port, "--key", "key")
+
+        self.room.spawn("serve", self.room.raftctl_path, "serve", "-s", self.port, "--key", "key", "--http", 9000)
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        until("a healthy watch", lambda: opener.open("http://127.0.0.1:9000/health").read(), despite=OSError)
+
+    def test_mistakes_in_addresses_are_reported(self):
+        self.start_cluster()
+        forward_by_socat(self.room)
+        self.assertIn("not an address", self.raftctl(self.port, "member", "add", "4=bad", code=1))
+        self.assertNotIn("listed address", self.raftctl(self.port, "status"))
+
+        self.raftctl(self.port, "member", "move", f"{self.far}=127.0.0.1:7009")
+        warning = f"node {self.far} at its listed address"
+        until("a warning", lambda: warning in self.raftctl(self.port, "status", timeout=2, code=None))
 
     def test_a_megabyte_fits_the_timeout_at_a_round_trip_of_250_ms(self):
         self.start_cluster()
@@ -174,8 +190,10 @@ class Balanced(Scene):
         balance(self.room)
         hide_members(f"udp sport 700{self.near} drop", f"udp dport 700{self.near} drop", ONLY_MEMBERS_UDP)
         time.sleep(3)
-        for command in [("backup", "copy")] * 3 + [("put", "color", "blue")] * 3:
-            self.raftctl(BALANCED, *command, timeout=10)
+        for _ in self.ids:
+            self.raftctl(BALANCED, "backup", "copy", timeout=10)
+        for _ in self.ids:
+            self.raftctl(BALANCED, "put", "color", "blue", timeout=2)
 
 
 def time_call(function, *arguments):

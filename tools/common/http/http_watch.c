@@ -20,6 +20,8 @@
 #define COMMIT  "dgraft_commit_index"
 #define LATENCY "dgraft_commit_duration_seconds"
 
+#define CONNECTING_NS (30 * NS_PER_S) /* a new client would drop the connection that a slow tunnel is still making */
+
 struct http_watch {
     const char *servers;
     const char *key_file;
@@ -29,6 +31,7 @@ struct http_watch {
 
     /* Only the thread uses these. */
     struct client_engine *client;
+    dgraft_time_ns renewed_at_ns;
     json_t *cluster;  /* its name; this and `members` are as last reported */
     json_t *members;  /* as in state.json */
     json_t *families; /* the metrics of the last round */
@@ -71,6 +74,7 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
     }
     dgraft_client_close(watch->client);
     watch->client = client;
+    watch->renewed_at_ns = dgraft_client_clock();
 }
 
 static bool has_same_addresses(const json_t *members, const json_t *others)
@@ -235,7 +239,8 @@ static bool note_members(struct http_watch *watch, const struct status_view *vie
 {
     if (watch->judged.best == NULL) {
         http_members_mark_down(watch->members);
-        return true;
+        const bool by_tcp = watch->client != NULL && dgraft_client_scheme(watch->client)[0] != '\0';
+        return !by_tcp || dgraft_client_clock() > watch->renewed_at_ns + CONNECTING_NS;
     }
     json_t *members = http_members_json(view, &watch->judged, watch->node);
     const bool changed = json_array_size(watch->members) > 0 && !has_same_addresses(members, watch->members);

@@ -6,7 +6,8 @@
 #include "status_round.h"
 #include "time_units.h"
 
-#define ELECTION_NS   (3 * NS_PER_S) /* for an election */
+#define ELECTION_NS   (3 * NS_PER_S)  /* for an election */
+#define CONNECT_NS    (10 * NS_PER_S) /* by TCP: for a slow tunnel, or a balancer that first chooses a failed member */
 #define POLL_EVERY_NS (200 * NS_PER_MS)
 
 /* The status of one server. */

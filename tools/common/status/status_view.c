@@ -282,6 +282,28 @@ static void print_leaders(const struct status_view *view, FILE *stream)
     }
 }
 
+/* The relay follows a member that has moved, so an answer says nothing about the listed address. */
+static void print_diverted(const struct status_view *view, FILE *stream)
+{
+    dgraft_node_set named = 0;
+    for (const struct status_row *row = view->rows; row < view->rows + view->count && view->by_tcp; row++) {
+        size_t index;
+        const json_t *member;
+        json_array_foreach(json_object_get(row->json, "members"), index, member)
+        {
+            const uint64_t id = status_number(member, "id");
+            if (status_flag(member, "diverted") && id >= 1 && id <= DGRAFT_NODE_ID_MAX &&
+                !dgraft_node_set_has(named, (dgraft_node_id)id)) {
+                named |= dgraft_node_set_of((dgraft_node_id)id);
+                (void)fprintf(stream,
+                              "warning: node %" PRIu64 " does not reach node %" PRIu64
+                              " at its listed address, and uses another: check `raftctl member list`\n",
+                              row->node, id);
+            }
+        }
+    }
+}
+
 void status_view_print(const struct status_view *view, FILE *stream)
 {
     int width = (int)strlen("server");
@@ -302,6 +324,7 @@ void status_view_print(const struct status_view *view, FILE *stream)
     status_history_print(view, stream);
     print_versions(view, stream);
     print_leaders(view, stream);
+    print_diverted(view, stream);
     print_unsealed(view, stream);
 }
 

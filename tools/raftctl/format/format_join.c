@@ -9,8 +9,6 @@
 #include <stdlib.h>
 #include <tcp_address.h>
 
-#define TCP_TIMEOUT_NS (10 * NS_PER_S) /* a tunnel may be slow to connect */
-
 static bool comes_by_tcp(const struct format_join *join)
 {
     return strstr(join->servers, TCP_SERVERS_SCHEME) != NULL;
@@ -31,7 +29,7 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
     if (servers == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, CLIENT_NO_MEMBERS_TEXT);
     }
-    enum dgraft_status status = dgraft_client_open(servers, key_file, comes_by_tcp(join) ? TCP_TIMEOUT_NS : ELECTION_NS,
+    enum dgraft_status status = dgraft_client_open(servers, key_file, comes_by_tcp(join) ? CONNECT_NS : ELECTION_NS,
                                                    &client, why->text, sizeof(why->text));
     if (status != DGRAFT_OK) {
         return DGRAFT_STATUS_CONFIG;

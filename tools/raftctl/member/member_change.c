@@ -97,6 +97,24 @@ static void warn_silent_by_tcp(const char *program, const char *shown, uint64_t 
                   program, shown, node);
 }
 
+/* Prints why this client cannot use an address. Returns whether the members may, as with a name behind a tunnel. */
+static bool excuse_address(const char *program, const struct client_engine *client, const char *address,
+                           const char *why)
+{
+    char text[2 * CLIENT_WHY_BYTES];
+    struct dgraft_address unused;
+    const bool is_name = dgraft_client_address_read(address, &unused, text, sizeof text) == DGRAFT_STATUS_NOT_FOUND;
+    const bool is_excused = is_name && dgraft_client_scheme(client)[0] != '\0';
+
+    (void)cli_escape_text(why, text, sizeof text);
+    if (is_excused) {
+        (void)fprintf(stderr, "%s: warning: %s; the members must know that name\n", program, text);
+    } else {
+        (void)fprintf(stderr, "%s: %s\n", program, text);
+    }
+    return is_excused;
+}
+
 bool member_change_check_address(const char *program, struct client_engine *client, const char *key_file,
                                  double timeout_seconds, struct member_change *change)
 {
@@ -111,11 +129,10 @@ bool member_change_check_address(const char *program, struct client_engine *clie
     change->answers = member_view_ask_at(client, change->address, key_file, &there, why, sizeof(why));
     change->apart = !change->answers && member_view_of_node(client, node, &there) && (there.clients_apart || by_tcp);
     if (!change->answers && moves) {
-        return true; /* it may be down, and its name unknown until it runs */
+        change->apart = change->apart || by_tcp; /* this client may have no way there */
+        return true;                             /* it may be down, and its name unknown until it runs */
     }
-    if (why[0] != '\0' && !is_ipc(change->address) && !by_tcp) { /* behind a tunnel, its name may be unknown here */
-        char escaped[2 * CLIENT_WHY_BYTES];
-        (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why, escaped, sizeof(escaped)));
+    if (why[0] != '\0' && !is_ipc(change->address) && !excuse_address(program, client, change->address, why)) {
         return false;
     }
     if (!change->answers && !change->apart && by_tcp) {

@@ -2,8 +2,10 @@
 #include "client_options.h"
 #include "commands.h"
 #include "json_output.h"
+#include "member_view.h"
 #include "status_ask.h"
 #include "status_verdict.h"
+#include "time_units.h"
 
 #include <cli_parse.h>
 #include <cli_value.h>
@@ -111,6 +113,16 @@ const struct argp command_status_argp = {
     NULL,
     NULL};
 
+/* The default timeout is meant for an answer, and is too short for some connections. */
+static void await_connection(struct client_engine *client)
+{
+    const dgraft_time_ns end_ns = dgraft_client_clock() + CONNECT_NS;
+    struct member_view view;
+    while (dgraft_client_scheme(client)[0] != '\0' && !dgraft_client_heard(client) && dgraft_client_clock() < end_ns) {
+        (void)member_view_of_any(client, &view);
+    }
+}
+
 int command_status(int argc, char **argv)
 {
     struct arguments arguments = {.json = false};
@@ -119,7 +131,8 @@ int command_status(int argc, char **argv)
     char verdict[VERDICT_BYTES];
     int exit_code = EXIT_SUCCESS;
     cli_parse(&command_status_argp, argc, argv, &arguments);
-    if (arguments.client.timeout_seconds <= 0) {
+    const bool has_timeout = arguments.client.timeout_seconds > 0;
+    if (!has_timeout) {
         arguments.client.timeout_seconds = arguments.waits ? WAIT_SECONDS : 1;
     }
     const dgraft_time_ns end_ns = dgraft_client_clock() + (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
@@ -127,6 +140,10 @@ int command_status(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
+    if (!has_timeout && !arguments.waits && arguments.node == 0) {
+        await_connection(client);
+    }
+
     const struct status_view *view = arguments.waits ? status_await(client, arguments.node, end_ns, &polls, &judged)
                                                      : status_ask(client, arguments.node, &polls, &judged);
     status_verdict(&judged, dgraft_client_silence(client), verdict, sizeof(verdict));
