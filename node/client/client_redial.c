@@ -1,4 +1,4 @@
-/* Decides when a client hangs up on a given server, which may be a load balancer: a new link may lead to another member.
+/* Decides when a client hangs up on a given server, which may be a balancer: a new link may lead to another member.
  *
  * That is the only way to the leader if the member does not relay, if a firewall drops what it relays, or if it is cut
  * off. The client has patience only with a link that has relayed something. */

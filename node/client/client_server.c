@@ -127,7 +127,7 @@ bool dgraft_client_server_silent(struct client_server *server, unsigned address,
         return true; /* another request has moved on to the next address already */
     }
 
-    for (unsigned i = 0; i < server->address_count; i++) {
+    for (unsigned i = 0; i < NAME_ADDRESSES_MAX; i++) {
         server->route.states[i] = ROUTE_SILENT;
     }
     if (server->route.member == 0) { /* otherwise the next attempt tries all addresses at once */

@@ -12,16 +12,17 @@
 #include <dgraft/record.h>
 #include <string.h>
 
-#define MEMBERS_EVERY_NS  (2000 * NS_PER_MS)
-#define SEARCH_EVERY_NS   NS_PER_S
+#define MEMBERS_EVERY_NS (2000 * NS_PER_MS)
+#define SEARCH_EVERY_NS  NS_PER_S
+#define BUSY_NS          (5 * NS_PER_MS)
+#define DOUBLINGS_MAX    2u                  /* of that pause, while the leader is missing */
+#define MISSING_MIN_NS   (200 * NS_PER_MS)   /* it counts as missing after a tenth of the timeout, but at least this */
+#define ABANDON_NS       (10000 * NS_PER_MS) /* and its cluster may be left after this */
+#define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
+#define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
+#define NAME_STALE_NS    (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
+
 #define DECLINER_EVERY_NS (40 * NS_PER_MS)
-#define BUSY_NS           (5 * NS_PER_MS)
-#define DOUBLINGS_MAX     2u                  /* of that pause, while the leader is missing */
-#define MISSING_MIN_NS    (200 * NS_PER_MS)   /* it counts as missing after a tenth of the timeout, but at least this */
-#define ABANDON_NS        (10000 * NS_PER_MS) /* and its cluster may be left after this */
-#define ANSWER_NS         (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
-#define STALE_NS          (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
-#define NAME_STALE_NS     (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
 
 /* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take
  * nothing from a session's window. */

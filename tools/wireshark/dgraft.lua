@@ -470,7 +470,7 @@ end)
 -- The ports of the examples are AFS's, which would be asked first.
 DissectorTable.get("udp.port"):add("7001-7009", dgraft)
 
--- Clients over TCP: each datagram is an item of "dgst", its length, a member, its bytes, and zeros up to a multiple of 8.
+-- Clients over TCP: an item has "dgst", a length, a member, a datagram, and zeros up to a multiple of 8.
 local items = Proto("dgraft_tcp", "dgraft over TCP")
 local f_item_length = ProtoField.uint32("dgraft_tcp.length", "length of the datagram")
 local f_item_member = ProtoField.uint16("dgraft_tcp.member", "member to or from which it is relayed")

@@ -72,8 +72,8 @@ bool member_view_of_leader(struct client_engine *client, dgraft_time_ns deadline
 /* As member_view_of_leader, but returns the leader's whole status, which the caller releases; NULL: no leader. */
 json_t *member_view_leader_json(struct client_engine *client, dgraft_time_ns deadline_ns);
 
-/* The same, but waits only for one election. By TCP it waits for the client's timeout, because a balancer's checks and a
- * slow tunnel take longer. */
+/* The same, but waits only for one election. By TCP it waits for the client's timeout, because a balancer's checks and
+ * a slow tunnel take longer. */
 json_t *member_view_present_leader_json(struct client_engine *client);
 
 /* Returns the status of a node, or (0) of the leader, which the caller releases; NULL if it does not answer within

@@ -32,10 +32,10 @@ static json_t *answer_object(const struct client_request *ask)
 
 static void clear_view(struct status_view *view)
 {
-    for (unsigned i = 0; i < view->count; i++) {
+    for (unsigned i = 0; i < view->count + view->hidden_count; i++) {
         json_decref(view->rows[i].json);
     }
-    view->count = 0;
+    view->count = view->hidden_count = 0;
 }
 
 /* Returns until when the servers may answer; 0: the client's timeout decides. */
@@ -116,13 +116,15 @@ static bool is_redundant(const struct status_view *view, const struct status_row
     return false;
 }
 
-static void remove_redundant_rows(struct status_view *view)
+static void hide_redundant_rows(struct status_view *view)
 {
     for (unsigned i = view->count; i-- > 0;) {
         if (is_redundant(view, &view->rows[i])) {
-            json_decref(view->rows[i].json);
+            const struct status_row hidden = view->rows[i];
             view->count--;
+            view->hidden_count++;
             memmove(&view->rows[i], &view->rows[i + 1], (view->count - i) * sizeof *view->rows);
+            view->rows[view->count] = hidden;
         }
     }
 }
@@ -133,7 +135,7 @@ static void poll_cluster(struct client_engine *client, unsigned given, dgraft_no
                          struct status_view *view)
 {
     unsigned end = given;
-    view->count = 0;
+    view->count = view->hidden_count = 0;
     view->by_tcp = dgraft_client_scheme(client)[0] != '\0';
     do {
         if (ask_servers(client, end, node, polls, view)) {
@@ -145,7 +147,7 @@ static void poll_cluster(struct client_engine *client, unsigned given, dgraft_no
 
     status_view_order(view);
     if (view->by_tcp) {
-        remove_redundant_rows(view);
+        hide_redundant_rows(view);
     }
 }
 

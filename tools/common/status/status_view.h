@@ -39,6 +39,7 @@ struct status_row {
 struct status_view {
     struct status_row rows[STATUS_ROWS_MAX];
     unsigned count;
+    unsigned hidden_count; /* redundant rows after those. A `member_address` may point into their JSON */
     bool by_tcp; /* then a row's `server` may be a tunnel's or a balancer's address, which only this client has */
 };
 

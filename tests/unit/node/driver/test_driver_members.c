@@ -210,6 +210,28 @@ Test(driver_members, warn_a_node_once_that_they_have_removed)
     lone_close(&lone);
 }
 
+static dgraft_node_set relayed_to;
+
+static void note_members(struct dgraft_transport *transport, dgraft_node_set members)
+{
+    (void)transport;
+    relayed_to = members;
+}
+
+Test(driver_members, that_were_removed_stay_peers_but_leave_the_relay)
+{
+    static struct dgraft_transport_ops ops;
+    begin();
+    ops = *lone.transport->ops;
+    ops.members_set = note_members;
+    lone.transport->ops = &ops;
+
+    append(2, 5, first, "1=[::1]:7001,2=[::1]:7002");
+    cr_assert_str_eq(route_to(3), "[::1]:7003");
+    cr_assert_eq(relayed_to, dgraft_node_set_of(1) | dgraft_node_set_of(2));
+    lone_close(&lone);
+}
+
 /* Has node 2 lead in term 5 and show a sign of life, after `silence` election timeouts. */
 static void hear_leader_from(unsigned base, unsigned silence)
 {
