@@ -149,7 +149,7 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
     attempt->wait_ns = dgraft_min(dgraft_max(attempt->wait_ns, age_ns(request, now_ns) / 2), CLIENT_WAIT_MAX_NS);
     dgraft_client_attempt_plan(client, request, now_ns + attempt->wait_ns + transfer_ns(request));
     attempt->wait_ns = dgraft_min(2 * attempt->wait_ns, CLIENT_WAIT_MAX_NS);
-    if (request->server == CLIENT_LEADER) {
+    if (request->server == CLIENT_LEADER || dgraft_client_is_connecting(client)) {
         dgraft_client_socket_watch(client, &server->addresses[attempt->address]);
     }
     if (dgraft_client_check_is_due(client, request, now_ns)) {

@@ -17,6 +17,7 @@ struct client_socket {
         abandoned_at_ns;           /* when a request first timed out whose answer may still be sent here; 0: none has */
     struct dgraft_address watched; /* the leader's presumed address; the transport reports if its port is closed */
     dgraft_time_ns port_tested_at_ns; /* when a datagram was last sent there only to cause such a report */
+    bool was_refused;                 /* there has been one */
 };
 
 struct client_keys {

@@ -107,6 +107,7 @@ class Slow(Scene):
     def test_mistakes_in_addresses_are_reported(self):
         self.start_cluster()
         forward_by_socat(self.room)
+        self.assertLess(time_call(lambda: self.room.raftctl("status", "--servers", BALANCED, code=1)), 9)
         self.assertIn("not an address", self.raftctl(self.port, "member", "add", "4=bad", code=1))
         self.assertNotIn("listed address", self.raftctl(self.port, "status"))
 

@@ -118,7 +118,7 @@ static void await_connection(struct client_engine *client)
 {
     const dgraft_time_ns end_ns = dgraft_client_clock() + CONNECT_NS;
     struct member_view view;
-    while (dgraft_client_scheme(client)[0] != '\0' && !dgraft_client_heard(client) && dgraft_client_clock() < end_ns) {
+    while (dgraft_client_is_connecting(client) && dgraft_client_clock() < end_ns) {
         (void)member_view_of_any(client, &view);
     }
 }
