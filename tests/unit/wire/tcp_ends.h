@@ -44,7 +44,9 @@ static inline void open_member(rlim_t files)
     const rlim_t before = limit_files(files);
     const struct dgraft_udp_options options = {.listen = "udp+tcp://127.0.0.1:0", .self = 1};
     char why[200];
-    cr_assert_eq(dgraft_udp_open(&options, &member, why, sizeof why), DGRAFT_OK, "%s", why);
+    for (unsigned tries = 0; dgraft_udp_open(&options, &member, why, sizeof why) != DGRAFT_OK; tries++) {
+        cr_assert_lt(tries, 20, "%s", why); /* the port that was free for UDP may be taken for TCP */
+    }
     (void)limit_files(before);
 }
 
