@@ -60,11 +60,10 @@ class Waits(ServiceCase):
     def test_a_wait_outlasts_the_callers_timeout_and_the_leader(self) -> None:
         states = Service(), Service()
         replicas = self.cluster(*states)
-        make_leader(replicas[0], 1)
         with ThreadPoolExecutor() as pool, self.caller(0.1) as caller:
             answer = pool.submit(caller.query, b'await x', timeout=PATIENCE)
-            until('the question', lambda: states[0].postponed)
-            make_leader(replicas[0], 2)
+            for id, state in enumerate(states, 1):  # an election may undo a transfer before the question arrives
+                until(f'the question at member {id}', lambda: make_leader(replicas[0], id) or state.postponed)
             self.assertRaises(TimeoutError, answer.result, 0.15)
             replicas[0].submit(b'x', timeout=PATIENCE)
             self.assertEqual(answer.result(), b'await x')
