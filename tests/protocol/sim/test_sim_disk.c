@@ -9,7 +9,7 @@ static struct sim_counts counts;
 
 static struct sim_disk *open_disk(uint64_t seed)
 {
-    struct sim_disk *disk = sim_disk_open(seed, &counts);
+    struct sim_disk *disk = dgraft_sim_disk_open(seed, &counts);
     cr_assert_not_null(disk);
     cr_assert_eq(disk->fs.ops->make_directory(&disk->fs, "d"), 0);
     cr_assert_eq(disk->fs.ops->sync_directory(&disk->fs, "."), 0);
@@ -43,16 +43,16 @@ Test(disk, what_was_synced_survives_every_crash)
     for (uint64_t seed = 1; seed <= 200; seed++) {
         struct sim_disk *disk = open_disk(seed);
         durable_file(disk, 'a', 5000);
-        sim_disk_power_off(disk);
-        sim_disk_power_on(disk);
+        dgraft_sim_disk_power_off(disk);
+        dgraft_sim_disk_power_on(disk);
         uint64_t size = 0;
-        const uint8_t *bytes = sim_disk_peek(disk, "d/f", &size);
+        const uint8_t *bytes = dgraft_sim_disk_peek(disk, "d/f", &size);
         cr_assert_not_null(bytes);
         cr_assert_eq(size, 5000u);
         for (size_t i = 0; i < 5000; i++) {
             cr_assert_eq(bytes[i], 'a');
         }
-        sim_disk_close(disk);
+        dgraft_sim_disk_close(disk);
     }
 }
 
@@ -68,10 +68,10 @@ static unsigned sectors_left(uint64_t seed, uint32_t block_bytes)
     const int file = durable_file(disk, 'a', sizeof bytes);
     memset(bytes, 'b', sizeof bytes);
     cr_assert_eq(write_at(disk, file, bytes, sizeof bytes, 0), (ssize_t)sizeof bytes);
-    sim_disk_power_off(disk);
+    dgraft_sim_disk_power_off(disk);
     cr_assert_eq(write_at(disk, file, bytes, 1, 0), -EIO);
-    sim_disk_power_on(disk);
-    const uint8_t *now = sim_disk_peek(disk, "d/f", &size);
+    dgraft_sim_disk_power_on(disk);
+    const uint8_t *now = dgraft_sim_disk_peek(disk, "d/f", &size);
     cr_assert_eq(size, sizeof bytes);
     for (size_t sector = 0; sector < 10; sector++) {
         const uint8_t first = now[sector * 512];
@@ -81,7 +81,7 @@ static unsigned sectors_left(uint64_t seed, uint32_t block_bytes)
         }
         kept += first == 'b' ? 1u << sector : 0;
     }
-    sim_disk_close(disk);
+    dgraft_sim_disk_close(disk);
     return kept;
 }
 
@@ -116,10 +116,10 @@ Test(disk, names_that_were_not_synced_may_be_lost)
         const int file = disk->fs.ops->open(&disk->fs, "d/f", DGRAFT_FS_CREATE);
         cr_assert_eq(write_at(disk, file, "x", 1, 0), 1);
         cr_assert_eq(disk->fs.ops->sync(&disk->fs, file), 0);
-        sim_disk_power_off(disk);
-        sim_disk_power_on(disk);
-        there += sim_disk_peek(disk, "d/f", &size) != NULL;
-        sim_disk_close(disk);
+        dgraft_sim_disk_power_off(disk);
+        dgraft_sim_disk_power_on(disk);
+        there += dgraft_sim_disk_peek(disk, "d/f", &size) != NULL;
+        dgraft_sim_disk_close(disk);
     }
     cr_assert_gt(there, 10u);
     cr_assert_lt(there, 90u);
@@ -133,13 +133,13 @@ Test(disk, a_rename_happens_whole_or_not_at_all)
         uint64_t size = 0;
         durable_file(disk, 'a', 10);
         cr_assert_eq(disk->fs.ops->rename(&disk->fs, "d/f", "d/g"), 0);
-        sim_disk_power_off(disk);
-        sim_disk_power_on(disk);
-        const bool f = sim_disk_peek(disk, "d/f", &size) != NULL;
-        const bool g = sim_disk_peek(disk, "d/g", &size) != NULL;
+        dgraft_sim_disk_power_off(disk);
+        dgraft_sim_disk_power_on(disk);
+        const bool f = dgraft_sim_disk_peek(disk, "d/f", &size) != NULL;
+        const bool g = dgraft_sim_disk_peek(disk, "d/g", &size) != NULL;
         cr_assert_neq(f, g);
         renamed += g;
-        sim_disk_close(disk);
+        dgraft_sim_disk_close(disk);
     }
     cr_assert_gt(renamed, 10u);
     cr_assert_lt(renamed, 90u);
@@ -154,11 +154,11 @@ Test(disk, a_killed_process_leaves_the_page_cache_and_no_lock)
     cr_assert_eq(write_at(disk, file, "xyz", 3, 0), 3);
     const int other = disk->fs.ops->open(&disk->fs, "d/f", DGRAFT_FS_WRITE);
     cr_assert_eq(disk->fs.ops->lock(&disk->fs, other), -EWOULDBLOCK);
-    sim_disk_kill(disk);
-    cr_assert_eq(memcmp(sim_disk_peek(disk, "d/f", &size), "xyz", 3), 0);
+    dgraft_sim_disk_kill(disk);
+    cr_assert_eq(memcmp(dgraft_sim_disk_peek(disk, "d/f", &size), "xyz", 3), 0);
     const int again = disk->fs.ops->open(&disk->fs, "d/f", DGRAFT_FS_WRITE);
     cr_assert_eq(disk->fs.ops->lock(&disk->fs, again), 0);
-    sim_disk_close(disk);
+    dgraft_sim_disk_close(disk);
 }
 
 Test(disk, a_failed_sync_drops_what_the_next_one_does_not_write)
@@ -170,11 +170,11 @@ Test(disk, a_failed_sync_drops_what_the_next_one_does_not_write)
     disk->failing_syncs = 1;
     cr_assert_eq(disk->fs.ops->sync(&disk->fs, file), -EIO);
     cr_assert_eq(disk->fs.ops->sync(&disk->fs, file), 0);
-    cr_assert_eq(memcmp(sim_disk_peek(disk, "d/f", &size), "bbbb", 4), 0, "readers still see it");
-    sim_disk_power_off(disk);
-    sim_disk_power_on(disk);
-    cr_assert_eq(memcmp(sim_disk_peek(disk, "d/f", &size), "aaaa", 4), 0, "the disk never had it");
-    sim_disk_close(disk);
+    cr_assert_eq(memcmp(dgraft_sim_disk_peek(disk, "d/f", &size), "bbbb", 4), 0, "readers still see it");
+    dgraft_sim_disk_power_off(disk);
+    dgraft_sim_disk_power_on(disk);
+    cr_assert_eq(memcmp(dgraft_sim_disk_peek(disk, "d/f", &size), "aaaa", 4), 0, "the disk never had it");
+    dgraft_sim_disk_close(disk);
 }
 
 Test(disk, is_full_at_any_byte)
@@ -186,7 +186,7 @@ Test(disk, is_full_at_any_byte)
         const ssize_t written = write_at(disk, file, "0123456789", 10, 0);
         cr_assert_eq(written, free_bytes == 0 ? -ENOSPC : (ssize_t)free_bytes);
         cr_assert_eq(write_at(disk, file, "x", 1, free_bytes), -ENOSPC);
-        sim_disk_close(disk);
+        dgraft_sim_disk_close(disk);
     }
 }
 
@@ -207,7 +207,7 @@ Test(disk, short_and_interrupted_calls_come_at_their_rate)
     }
     cr_assert(interrupted > 100 && interrupted < 300);
     cr_assert(shortened > 150 && shortened < 350);
-    sim_disk_close(disk);
+    dgraft_sim_disk_close(disk);
 }
 
 Test(disk, power_fails_within_the_operation_named)
@@ -219,5 +219,5 @@ Test(disk, power_fails_within_the_operation_named)
     cr_assert_not(disk->crashed);
     cr_assert_eq(disk->fs.ops->sync(&disk->fs, file), -EIO);
     cr_assert(disk->crashed);
-    sim_disk_close(disk);
+    dgraft_sim_disk_close(disk);
 }

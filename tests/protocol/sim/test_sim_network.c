@@ -44,7 +44,7 @@ static struct sim_network network_for(struct heard *heard)
 static void send_many(struct sim_network *network)
 {
     for (uint64_t i = 0; i < 10000; i++) {
-        sim_network_send(network, i, 1, 2, sent, sizeof sent);
+        dgraft_sim_network_send(network, i, 1, 2, sent, sizeof sent);
     }
 }
 
@@ -98,7 +98,7 @@ Test(network, a_partition_stops_what_it_should_and_heals)
         unsigned blocked = 0;
         unsigned mirrored = 0;
         network.random.state = seed;
-        sim_network_part(&network, 5);
+        dgraft_sim_network_part(&network, 5);
         for (uint32_t a = 1; a <= 5; a++) {
             cr_assert_not(network.blocked[a][a]);
             for (uint32_t b = 1; b <= 5; b++) {
@@ -109,7 +109,7 @@ Test(network, a_partition_stops_what_it_should_and_heals)
         one_way = one_way || (blocked > 0 && mirrored == 0);
         both = both || counts.of[SIM_COUNT_PARTITION_BOTH] > 0;
         bridge = bridge || counts.of[SIM_COUNT_PARTITION_BRIDGE] > 0;
-        sim_network_heal(&network);
+        dgraft_sim_network_heal(&network);
         send_many(&network);
         cr_assert_eq(heard.arrived, 10000u);
     }
@@ -124,11 +124,11 @@ Test(sim_network, queues_at_a_slow_link_and_drops_what_does_not_fit)
     network.rates.delay_max_ns = network.rates.delay_min_ns;
     network.link = (struct sim_link){.bytes_per_s = 1000 * size, .queue_bytes = 5 * size, .burst_bytes = 2 * size};
     for (uint32_t i = 0; i < 20; i++) {
-        sim_network_send(&network, 0, 1, 2 + i % 2, sent, sizeof sent);
+        dgraft_sim_network_send(&network, 0, 1, 2 + i % 2, sent, sizeof sent);
     }
     cr_assert_eq(heard.arrived, 7, "the receivers share the sender's link");
     cr_assert_eq(heard.shortest_ns, 1000);
     cr_assert_eq(heard.longest_ns, 5001000);
-    sim_network_send(&network, 0, 2, 1, sent, sizeof sent);
+    dgraft_sim_network_send(&network, 0, 2, 1, sent, sizeof sent);
     cr_assert_eq(heard.arrived, 8, "another sender has its own");
 }

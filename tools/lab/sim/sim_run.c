@@ -20,7 +20,7 @@ bool sim_later(struct sim_run *run, uint64_t delay_ns, uint32_t kind, dgraft_nod
     const struct sim_planned planned = {
         .at_ns = run->now_ns + delay_ns, .kind = kind, .node = node, .number = number, .data = data};
 
-    if (!sim_queue_push(&run->queue, &planned)) {
+    if (!dgraft_sim_queue_push(&run->queue, &planned)) {
         return sim_check_fail(&run->check, "out of memory");
     }
     return true;
@@ -59,7 +59,8 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
         sim_ports_sent(&run->nodes[sender], receiver);
         run->nat.port = sim_nat_port(run, sender, receiver, to);
         const uint64_t busy_ns = run->nodes[sender].busy_until_ns;
-        sim_network_send(&run->network, busy_ns > run->now_ns ? busy_ns : run->now_ns, sender, receiver, bytes, size);
+        dgraft_sim_network_send(&run->network, busy_ns > run->now_ns ? busy_ns : run->now_ns, sender, receiver, bytes,
+                                size);
     }
 }
 
@@ -99,7 +100,7 @@ static void arrive(struct sim_run *run, struct sim_packet *packet, uint32_t port
 
 static void heal_network(struct sim_run *run)
 {
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     run->parted_ns = run->now_ns;
 }
 
@@ -181,10 +182,10 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns)
     if (sim_is_at_last_step(run)) {
         return false;
     }
-    while (!sim_check_broken(&run->check) && sim_queue_pop(&run->queue, &planned)) {
+    while (!sim_check_broken(&run->check) && dgraft_sim_queue_pop(&run->queue, &planned)) {
         if (planned.at_ns > until_ns) {
             run->now_ns = until_ns;
-            return sim_queue_push(&run->queue, &planned);
+            return dgraft_sim_queue_push(&run->queue, &planned);
         }
         if (run->options.steps_now != NULL) {
             *run->options.steps_now = run->steps;
@@ -207,7 +208,7 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns)
 bool sim_next_event(struct sim_run *run, struct sim_queue *queue, uint64_t until_ns, struct sim_planned *planned)
 {
     if (sim_is_at_last_step(run) || sim_check_broken(&run->check) || queue->count == 0 ||
-        queue->items[0].at_ns > until_ns || !sim_queue_pop(queue, planned)) {
+        queue->items[0].at_ns > until_ns || !dgraft_sim_queue_pop(queue, planned)) {
         return false;
     }
     if (run->options.steps_now != NULL) {
@@ -458,10 +459,10 @@ static void tear_down(struct sim_run *run)
     if (run->hub != NULL) {
         dgraft_memory_hub_close(run->hub);
     }
-    while (sim_queue_pop(&run->queue, &planned)) {
+    while (dgraft_sim_queue_pop(&run->queue, &planned)) {
         free(planned.data);
     }
-    sim_queue_close(&run->queue);
+    dgraft_sim_queue_close(&run->queue);
     sim_calls_free(run);
     sim_causes_free(run);
     sim_clients_free(run);

@@ -115,7 +115,7 @@ static void end_process(struct sqlsim_member *member)
     sqlsim_history_end_process(member->process);
     sqlsim_replica_drop(member);
     member->process = NULL;
-    sim_disk_kill(member->disk);
+    dgraft_sim_disk_kill(member->disk);
 }
 
 static void crash(struct sqlsim_member *member)
@@ -267,10 +267,11 @@ static void fill_all_disks(struct sqlsim_member *first)
 static void damage_file(struct sqlsim_member *member)
 {
     uint64_t size = 0;
-    if (sqlsim_replica_applied(member) > 0 && sim_disk_peek(member->disk, SQLSIM_DATA, &size) != NULL && size > 0) {
+    if (sqlsim_replica_applied(member) > 0 && dgraft_sim_disk_peek(member->disk, SQLSIM_DATA, &size) != NULL &&
+        size > 0) {
         sqlsim_trace("the file of member %u is damaged", member->id);
         world.outcome->damages++;
-        sim_disk_rot(member->disk, SQLSIM_DATA, draw(0, size - 1), (uint32_t)draw(0, 7));
+        dgraft_sim_disk_rot(member->disk, SQLSIM_DATA, draw(0, size - 1), (uint32_t)draw(0, 7));
         member->damaged = true;
     }
 }

@@ -116,7 +116,7 @@ static void release_beyond(struct space *space, uint64_t size)
 
 void sqlsim_cut_power(struct sqlsim_member *member)
 {
-    sim_disk_power_on(member->disk);
+    dgraft_sim_disk_power_on(member->disk);
     for (int i = 0; i < INODES_MAX; i++) {
         release_beyond(&spaces[member->id - 1][i], member->disk->inodes[i].now_size);
     }

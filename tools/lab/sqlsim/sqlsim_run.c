@@ -145,7 +145,7 @@ static void compare_files(void)
     uint64_t first_size = 0;
     EACH_MEMBER (member) {
         uint64_t size = 0;
-        const uint8_t *bytes = sim_disk_peek(member->disk, SQLSIM_DATA, &size);
+        const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, SQLSIM_DATA, &size);
         if (member->damaged) {
             continue;
         }
@@ -204,7 +204,7 @@ void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *outcome)
     sqlsim_trace("%u members, wait_ms=%u", world.member_count, world.wait_ms);
     EACH_MEMBER (member) {
         *member = (struct sqlsim_member){.id = (unsigned)(member - world.members) + 1, .limit_bytes = SQLSIM_NEVER};
-        if ((member->disk = sim_disk_open(draw(0, UINT32_MAX), &unread)) == NULL) {
+        if ((member->disk = dgraft_sim_disk_open(draw(0, UINT32_MAX), &unread)) == NULL) {
             sqlsim_fail("out of memory");
         }
         member->disk->rates = (struct sim_disk_rates){.block_bytes = chance(50) ? 512 : 4096, .names_in_order = 500000};

@@ -38,7 +38,7 @@ static bool resume_tasks(void)
     bool has_run = false;
     for (struct task *task = tasks; task < tasks + TASKS_MAX; task++) {
         if (task->thread.is_under_way && ends_now(&task->wait)) {
-            sim_task_resume(&task->thread);
+            dgraft_sim_task_resume(&task->thread);
             has_run = true;
         }
     }
@@ -51,7 +51,7 @@ static bool wait_for(dgraft_time_ns duration_ns, sem_t *woken)
                         .woken = woken};
     if (current != NULL) {
         current->wait = wait;
-        sim_task_yield(&current->thread);
+        dgraft_sim_task_yield(&current->thread);
         return current->wait.is_woken;
     }
 
@@ -85,7 +85,7 @@ void *start_task(void *(*run)(void *argument), void *argument)
     }
     task->run = run;
     task->argument = argument;
-    sim_task_start(&task->thread, run_task, task);
+    dgraft_sim_task_start(&task->thread, run_task, task);
     return task;
 }
 

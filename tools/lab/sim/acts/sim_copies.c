@@ -22,7 +22,7 @@ struct sim_copy {
 void sim_copy_free(struct sim_run *run)
 {
     if (run->copy != NULL) {
-        sim_disk_close(run->copy->disk);
+        dgraft_sim_disk_close(run->copy->disk);
         sim_ghost_free(&run->copy->ghost);
         free(run->copy);
         run->copy = NULL;
@@ -37,7 +37,7 @@ static void take_copy(struct sim_run *run)
     }
     sim_node_crash(node, SIM_CRASH_PROCESS);
     struct sim_copy *copy = calloc(1, sizeof *copy);
-    if (copy == NULL || (copy->disk = sim_disk_copy(node->disk)) == NULL ||
+    if (copy == NULL || (copy->disk = dgraft_sim_disk_copy(node->disk)) == NULL ||
         !sim_ghost_copy(node->check, node->id, &copy->ghost)) {
         free(copy);
         sim_check_fail(&run->check, "out of memory");
@@ -132,7 +132,7 @@ void sim_set_back(struct sim_run *run)
     if (sim_check_broken(&run->check)) {
         return;
     }
-    sim_disk_close(node->disk);
+    dgraft_sim_disk_close(node->disk);
     run->set_back = node->id;
     run->held = sim_ghost_last(&run->check.ghosts[node->id]);
     node->disk = run->copy->disk;

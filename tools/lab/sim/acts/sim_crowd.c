@@ -153,21 +153,21 @@ static bool save_without_majority(struct sim_crowd *crowd, dgraft_node_set voter
     while (dgraft_node_set_count(savers) > dgraft_node_set_count(voters) / 2) {
         savers &= savers - 1;
     }
-    sim_network_split(&run->network, run->plan.nodes, savers);
-    sim_network_isolate(&run->network, run->plan.nodes, away->id);
+    dgraft_sim_network_split(&run->network, run->plan.nodes, savers);
+    dgraft_sim_network_isolate(&run->network, run->plan.nodes, away->id);
     for (dgraft_node_set left = savers; left != 0; left &= left - 1) {
         if (!save(crowd, &run->nodes[dgraft_node_set_first(left)], 0)) {
             return false;
         }
     }
-    sim_network_split(&run->network, run->plan.nodes, savers | dgraft_node_set_of(away->id));
+    dgraft_sim_network_split(&run->network, run->plan.nodes, savers | dgraft_node_set_of(away->id));
     return true;
 }
 
 static bool save_at_leader(struct sim_crowd *crowd)
 {
     const bool saved = save(crowd, crowd->leader, 0);
-    sim_network_heal(&crowd->run->network);
+    dgraft_sim_network_heal(&crowd->run->network);
     return saved;
 }
 
@@ -175,7 +175,7 @@ static bool try_sending(struct sim_crowd *crowd, dgraft_node_set voters, enum va
 {
     struct sim_run *run = crowd->run;
     struct sim_node *away = sim_stage_pick(run, SIM_ACT_CROWD, voters & ~dgraft_node_set_of(crowd->leader->id));
-    sim_network_isolate(&run->network, run->plan.nodes, away->id);
+    dgraft_sim_network_isolate(&run->network, run->plan.nodes, away->id);
     crowd->members &= ~dgraft_node_set_of(away->id);
     if (!fill_table(crowd) ||
         !(variant == SAVE_AND_SEND ? save_at_leader(crowd) : save_without_majority(crowd, voters, away))) {
@@ -194,7 +194,7 @@ static bool try_restarting(struct sim_crowd *crowd, enum variant variant)
         return false;
     }
     if (variant == SAVE_CUT_OFF) {
-        sim_network_isolate(&run->network, run->plan.nodes, node->id);
+        dgraft_sim_network_isolate(&run->network, run->plan.nodes, node->id);
     }
     if (!save(crowd, node, variant == SAVE_AMID_OPENINGS ? 8 : 0)) {
         return false;

@@ -74,11 +74,11 @@ static void part(struct sim_run *run)
     if (run->plan.nodes < 2) {
         return;
     }
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     if (sim_random_chance(&run->random, 300000)) {
-        sim_network_isolate(&run->network, run->plan.nodes, leading_node(run)->id);
+        dgraft_sim_network_isolate(&run->network, run->plan.nodes, leading_node(run)->id);
     } else {
-        sim_network_part(&run->network, run->plan.nodes);
+        dgraft_sim_network_part(&run->network, run->plan.nodes);
     }
     run->parted_ns = run->now_ns + 3000 * NS_PER_MS;
     sim_trace_line(&run->trace, 0, "partition");
@@ -175,7 +175,7 @@ void sim_heal(struct sim_run *run)
     sim_trace_line(&run->trace, 0, "everything heals");
     run->damage_found_healed = sim_damage_found(run);
     sim_versions_heal(run);
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     run->parted_ns = run->now_ns;
     sim_addresses_restore(run);
     *rates = (struct sim_network_rates){.delay_min_ns = 20000, .delay_max_ns = 2 * NS_PER_MS};

@@ -109,11 +109,11 @@ static bool try_absence(const struct trial *trial)
     if (dgraft_node_set_count(trial->membership.voters) < 3) {
         return true;
     }
-    sim_network_isolate(&run->network, run->plan.nodes, trial->best);
+    dgraft_sim_network_isolate(&run->network, run->plan.nodes, trial->best);
     const dgraft_node_set others = dgraft_membership_all(&trial->membership) & ~dgraft_node_set_of(trial->best);
     const bool replaced = sim_stage_settle(run, others) != NULL && await_leader(run, trial->second, 0) &&
                           sim_go_on(run, run->now_ns + NS_PER_S);
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     return replaced && await_leader(run, trial->best, 0);
 }
 

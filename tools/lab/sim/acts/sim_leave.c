@@ -73,7 +73,7 @@ static void try_sessions(struct sim_run *run, dgraft_node_set members)
     }
     const bool cut_off = sim_random_chance(random, 300000);
     if (cut_off) {
-        sim_network_isolate(&run->network, run->plan.nodes, node->id);
+        dgraft_sim_network_isolate(&run->network, run->plan.nodes, node->id);
     }
     /* Its clock may be slow. A leader that is cut off steps down meanwhile, or with leases half a timeout later. */
     const bool hands_over = sim_stage_status(node).core.role == DGRAFT_ROLE_LEADER && run->plan.leases;
@@ -83,7 +83,7 @@ static void try_sessions(struct sim_run *run, dgraft_node_set members)
         (void)sim_check_fail(&run->check, "L-CLOSE: node %u has not left after an election timeout", node->id);
     }
     const bool sees_all = !cut_off && sim_stage_status(node).snapshots.installed == before.snapshots.installed;
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     sim_stage_restart(node);
     struct sim_node *leader = sees_all ? sim_stage_settle(run, members) : NULL; /* a snapshot hides what it opened */
     if (leader != NULL && sim_stage_status(leader).sessions.open > before.sessions.open) {
@@ -121,7 +121,7 @@ static dgraft_node_set stop_voters(struct sim_run *run, dgraft_node_set follower
             break;
         }
     }
-    sim_network_split(&run->network, run->plan.nodes, cut_off);
+    dgraft_sim_network_split(&run->network, run->plan.nodes, cut_off);
     return leaving;
 }
 
@@ -149,7 +149,7 @@ static void try_handover(struct sim_run *run, struct sim_node *leader, dgraft_no
         }
         run->counts.of[SIM_COUNT_ACT_LEAVE]++;
     }
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     for (leaving |= dgraft_node_set_of(leader->id); leaving != 0; leaving &= leaving - 1) {
         sim_stage_restart(&run->nodes[dgraft_node_set_first(leaving)]);
     }

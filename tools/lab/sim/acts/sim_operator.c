@@ -68,8 +68,9 @@ void sim_part_joiner(struct sim_run *run, struct sim_node *joiner)
     if (last == NULL || run->plan.nodes < 3) {
         return;
     }
-    sim_network_heal(&run->network);
-    sim_network_split(&run->network, run->plan.nodes, dgraft_node_set_of(joiner->id) | dgraft_node_set_of(last->id));
+    dgraft_sim_network_heal(&run->network);
+    dgraft_sim_network_split(&run->network, run->plan.nodes,
+                             dgraft_node_set_of(joiner->id) | dgraft_node_set_of(last->id));
     run->parted_ns = run->now_ns + 3000 * NS_PER_MS;
     sim_trace_line(&run->trace, joiner->id, "is parted from all but node %u", last->id);
     sim_node_open(last);

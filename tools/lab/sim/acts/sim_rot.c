@@ -43,7 +43,7 @@ static uint64_t sequence_of(const char *path)
 static uint64_t written_segment(const struct sim_disk *disk, int name)
 {
     uint64_t size = 0;
-    const uint8_t *bytes = disk->names[name].now < 0 ? NULL : sim_disk_peek(disk, disk->names[name].path, &size);
+    const uint8_t *bytes = disk->names[name].now < 0 ? NULL : dgraft_sim_disk_peek(disk, disk->names[name].path, &size);
     return bytes != NULL && size > HEADER_BYTES + 4 && memcmp(bytes + HEADER_BYTES, "dgbt", 4) == 0
                ? sequence_of(disk->names[name].path)
                : 0;
@@ -73,21 +73,21 @@ static bool lose_end(struct sim_node *node, struct dgraft_position *last)
     if (!find_end(node->disk, path)) {
         return false;
     }
-    sim_disk_rot(node->disk, path, 20, 3);
+    dgraft_sim_disk_rot(node->disk, path, 20, 3);
     const enum dgraft_status status = dgraft_inspect(&node->disk->fs, "data", &silent, &summary, &why);
     *last = summary.last;
     if (status == DGRAFT_OK && summary.recovering && summary.missing_count == 0 &&
         last->index > summary.snapshot.index && last->index <= ghost->last && ghost->terms[last->index] == last->term) {
         return true;
     }
-    sim_disk_rot(node->disk, path, 20, 3); /* flips the same bit again */
+    dgraft_sim_disk_rot(node->disk, path, 20, 3); /* flips the same bit again */
     return false;
 }
 
 static void lose_state(struct sim_node *node)
 {
     for (uint32_t slot = 0; slot < 4; slot++) {
-        sim_disk_rot(node->disk, "data/" DGRAFT_STATE_FILE, slot * HEADER_BYTES + 24, slot);
+        dgraft_sim_disk_rot(node->disk, "data/" DGRAFT_STATE_FILE, slot * HEADER_BYTES + 24, slot);
     }
 }
 
@@ -211,7 +211,7 @@ void sim_rot(struct sim_node *node)
         return;
     }
     segment_path(sequence, path);
-    const uint64_t end = sim_disk_synced_end(node->disk, path);
+    const uint64_t end = dgraft_sim_disk_synced_end(node->disk, path);
     if (end <= HEADER_BYTES) {
         return;
     }
@@ -219,7 +219,7 @@ void sim_rot(struct sim_node *node)
     const uint64_t begin = run->plan.rots_by_block ? at / 512 * 512 : at;
     const uint64_t bytes = run->plan.rots_by_block ? 512 : 1;
     for (uint64_t i = begin; i < begin + bytes && i < end; i++) {
-        sim_disk_rot(node->disk, path, i, (uint32_t)sim_random_below(&run->rot_random, 8));
+        dgraft_sim_disk_rot(node->disk, path, i, (uint32_t)sim_random_below(&run->rot_random, 8));
     }
     node->rotted = true;
     run->counts.of[SIM_COUNT_LOG_ROTTED]++;

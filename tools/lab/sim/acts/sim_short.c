@@ -84,11 +84,11 @@ bool sim_low_on_space(struct sim_run *run)
     run->counts.of[SIM_COUNT_ACT_SHORT]++;
     sim_trace_line(&run->trace, 0, "no disk has space for another segment");
     if (leader != NULL && run->plan.nodes > 1) {
-        sim_network_isolate(&run->network, run->plan.nodes, leader->id);
+        dgraft_sim_network_isolate(&run->network, run->plan.nodes, leader->id);
     }
     if (!sim_go_on(run, run->now_ns + APART_TIMEOUTS * run->election_timeout_ns)) {
         return false;
     }
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     return commits(run);
 }

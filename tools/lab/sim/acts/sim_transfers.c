@@ -105,7 +105,7 @@ static void begin(struct transfer *transfer, const char *name, uint64_t bytes)
     struct sim_run *run = transfer->run;
     const uint64_t rate = transfer->link.bytes_per_s < 1250000 ? transfer->link.bytes_per_s : 1250000;
     sim_trace_line(&run->trace, 0, "%s begins", name);
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     run->network.link = transfer->link;
     transfer->name = name;
     transfer->bytes = bytes;
@@ -139,7 +139,7 @@ static bool leave_behind(struct transfer *transfer, uint32_t command_bytes)
 {
     struct sim_run *run = transfer->run;
     run->network.link = (struct sim_link){.bytes_per_s = 0};
-    sim_network_isolate(&run->network, run->plan.nodes, transfer->follower->id);
+    dgraft_sim_network_isolate(&run->network, run->plan.nodes, transfer->follower->id);
     transfer->name = "a follower's absence";
     transfer->until_ns = run->now_ns + 10 * SETTLE_NS;
     bool good = propose(transfer, command_bytes);
@@ -276,7 +276,7 @@ bool sim_transfers(struct sim_run *run)
         transfer.proposer = sim_forwards_proposals(run) ? transfer.follower : transfer.leader;
         send_reordered(&transfer, sizes[sim_random_below(random, 4)]);
     }
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     run->network.link = (struct sim_link){.bytes_per_s = 0};
     return !sim_check_broken(&run->check);
 }

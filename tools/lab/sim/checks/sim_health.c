@@ -148,7 +148,7 @@ bool sim_health(struct sim_run *run)
         return false;
     }
     run->counts.of[SIM_COUNT_ACT_HEALTH]++;
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     trial = (struct trial){.run = run, .membership = trial.membership};
     const bool healed = go_on(&trial, SILENCE_NS) && sim_stage_settle(run, members) != NULL && check_members(&trial);
     run->stages_health = false;

@@ -61,7 +61,7 @@ void sim_kv_node_format(struct sim_kv_node *node, uint64_t number, enum sim_disk
     struct dgraft_why why = {.text = ""};
 
     sim_kv_node_discard(node);
-    node->disk = sim_disk_open(sim_random_next(world->random), &world->counts);
+    node->disk = dgraft_sim_disk_open(sim_random_next(world->random), &world->counts);
     if (node->disk == NULL) {
         sim_check_fail(&world->run->check, "out of memory");
         return;
@@ -192,9 +192,9 @@ void sim_kv_node_kill(struct sim_kv_node *node)
 {
     if (node->driver != NULL) {
         sim_trace_line(&node->world->run->trace, node->slot, "kv: is killed");
-        sim_disk_power_off(node->disk);
+        dgraft_sim_disk_power_off(node->disk);
         dgraft_driver_abandon(node->driver);
-        sim_disk_kill(node->disk);
+        dgraft_sim_disk_kill(node->disk);
     }
     dgraft_admin_free(node->admin);
     kv_service_free(node->service);
@@ -211,7 +211,7 @@ void sim_kv_node_discard(struct sim_kv_node *node)
 {
     sim_kv_node_kill(node);
     if (node->disk != NULL) {
-        sim_disk_close(node->disk);
+        dgraft_sim_disk_close(node->disk);
         node->disk = NULL;
     }
 }

@@ -98,7 +98,7 @@ static void send_request(struct sim_kv *world, const uint8_t *bytes, size_t size
     const uint64_t twice = world->counts.of[SIM_COUNT_DATAGRAM_TWICE];
     if (slot != 0 && !is_stuck) {
         socket_name('n', slot, &world->to);
-        sim_network_send(&world->network, world->now_ns, CLIENTS, slot, bytes, size);
+        dgraft_sim_network_send(&world->network, world->now_ns, CLIENTS, slot, bytes, size);
         world->doubled += world->counts.of[SIM_COUNT_DATAGRAM_TWICE] - twice;
     }
 }
@@ -112,9 +112,9 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
     if (from->bytes[0] == 'c') {
         send_request(world, bytes, size);
     } else if (from->bytes[0] != 'n') {
-        sim_network_send(&world->network, world->now_ns, member_slot(from), member_slot(to), bytes, size);
+        dgraft_sim_network_send(&world->network, world->now_ns, member_slot(from), member_slot(to), bytes, size);
     } else if (public_address(world, socket_number(from), &world->from)) {
-        sim_network_send(&world->network, world->now_ns, socket_number(from), CLIENTS, bytes, size);
+        dgraft_sim_network_send(&world->network, world->now_ns, socket_number(from), CLIENTS, bytes, size);
     }
 }
 
@@ -128,7 +128,7 @@ static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *pa
         *datagram = (struct datagram){world->from, world->to, world->generation, packet->size};
         memcpy(datagram->bytes, packet->bytes, packet->size);
     }
-    if (datagram != NULL && !sim_queue_push(&world->queue, &planned)) {
+    if (datagram != NULL && !dgraft_sim_queue_push(&world->queue, &planned)) {
         free(datagram);
     }
     free(packet);
@@ -154,7 +154,7 @@ static void arrive(struct sim_kv *world, uint32_t slot, struct datagram *datagra
 
 void sim_kv_plan(struct sim_kv *world, uint64_t at_ns, enum sim_kv_event event, uint32_t subject)
 {
-    if (!sim_queue_push(&world->queue, &(struct sim_planned){.at_ns = at_ns, .kind = event, .node = subject})) {
+    if (!dgraft_sim_queue_push(&world->queue, &(struct sim_planned){.at_ns = at_ns, .kind = event, .node = subject})) {
         sim_check_fail(&world->run->check, "out of memory");
     }
 }
@@ -167,9 +167,9 @@ static void cause_fault(struct sim_kv *world)
     if (world->now_ns >= world->faulty_until_ns) {
         return;
     }
-    sim_network_heal(&world->network);
+    dgraft_sim_network_heal(&world->network);
     if (kind == 0) {
-        sim_network_part(&world->network, SIM_KV_STRANGER - 1);
+        dgraft_sim_network_part(&world->network, SIM_KV_STRANGER - 1);
     } else if (kind == 1) {
         sim_kv_node_kill(&world->nodes[slot]);
         sim_kv_plan(world, world->now_ns + sim_random_between(world->random, 1, 3000) * NS_PER_MS, SIM_KV_RESTART,
@@ -182,7 +182,7 @@ static void end_faults(struct sim_kv *world)
 {
     struct sim_network_rates *rates = &world->network.rates;
     *rates = (struct sim_network_rates){.delay_min_ns = rates->delay_min_ns, .delay_max_ns = rates->delay_max_ns};
-    sim_network_heal(&world->network);
+    dgraft_sim_network_heal(&world->network);
     for (uint32_t slot = 1; slot < SIM_NODES_MAX; slot++) {
         sim_kv_node_start(&world->nodes[slot]);
     }
@@ -229,7 +229,7 @@ bool sim_kv_wait(struct sim_kv *world, uint64_t duration_ns)
         return false;
     }
     while (!sim_check_broken(&run->check) && world->queue.count > 0 && world->queue.items[0].at_ns <= until_ns &&
-           sim_queue_pop(&world->queue, &planned)) {
+           dgraft_sim_queue_pop(&world->queue, &planned)) {
         if (run->options.steps_now != NULL) {
             *run->options.steps_now = run->steps;
         }
@@ -270,8 +270,8 @@ void sim_kv_world_close(struct sim_kv *world)
         sim_kv_node_discard(&world->nodes[slot]);
     }
     dgraft_memory_hub_close(world->hub);
-    while (sim_queue_pop(&world->queue, &planned)) {
+    while (dgraft_sim_queue_pop(&world->queue, &planned)) {
         free(planned.data);
     }
-    sim_queue_close(&world->queue);
+    dgraft_sim_queue_close(&world->queue);
 }

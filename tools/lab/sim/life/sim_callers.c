@@ -46,9 +46,9 @@ void sim_callers_operate(struct sim_life_world *world)
     if (kind < 4) {
         sim_callers_reopen(&callers->clients[sim_random_below(world->random, SIM_CALLERS_COUNT)]);
     } else if (kind < 6 && callers->may_upgrade) {
-        sim_task_start(&member->process.task, upgrade_cluster, member);
+        dgraft_sim_task_start(&member->process.task, upgrade_cluster, member);
     } else if (kind >= 6 && kind < 9) {
-        sim_task_start(&member->process.task, take_leadership, member);
+        dgraft_sim_task_start(&member->process.task, take_leadership, member);
     } else if (kind >= 9 && kind < 12 && callers->may_lack) {
         restart_with_other_callbacks(member);
     }

@@ -53,7 +53,7 @@ static bool operate(struct sim_life_world *world, uint64_t duration_ns)
         } else if (world->adding == 0) {
             sim_life_back_up(world);
         } else if (member != NULL && member->id != world->adding) {
-            sim_task_start(&member->process.task, add_member, member);
+            dgraft_sim_task_start(&member->process.task, add_member, member);
             sim_life_wake(member);
         }
         if (!sim_life_wait(world, POLL_NS)) {
@@ -157,7 +157,7 @@ static bool gets_new_disk(struct sim_life_member *member)
 {
     struct sim_life_world *world = member->world;
     sim_life_empty_state(member);
-    return sim_life_mount(member, sim_disk_open(sim_random_next(world->random), &world->counts));
+    return sim_life_mount(member, dgraft_sim_disk_open(sim_random_next(world->random), &world->counts));
 }
 
 /* The operator adds a member by a call, or by restarting the others with a longer list. */

@@ -42,8 +42,8 @@ static void write_backup(void *context)
         sim_trace_line(&world->run->trace, member->id, "life: makes no backup: %s", result.why);
         return;
     }
-    const uint8_t *bytes = sim_disk_peek(member->disk, BACKUP_PATH, &size);
-    if (sim_disk_synced_end(member->disk, BACKUP_PATH) < size) {
+    const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, BACKUP_PATH, &size);
+    if (dgraft_sim_disk_synced_end(member->disk, BACKUP_PATH) < size) {
         sim_life_fail(member, "I-BACKUP", "has not synced its backup");
     }
     backup.size = size;
@@ -155,7 +155,7 @@ void sim_life_back_up(struct sim_life_world *world)
         return;
     } else if (sim_random_chance(world->random, 400000)) {
         sim_life_strike(member, 30);
-        sim_task_start(&member->process.task, write_backup, member);
+        dgraft_sim_task_start(&member->process.task, write_backup, member);
         sim_life_wake(member);
     } else {
         *fetch = (struct sim_life_fetch){.transport = fetch->transport,

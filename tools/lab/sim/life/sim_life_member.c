@@ -65,7 +65,7 @@ void sim_life_spawn(struct sim_life_member *member, void (*run)(void *member))
     member->state = member->committed;
     member->disk->full_seen = 0;
     sim_life_measure(member);
-    sim_task_start(&member->process.task, run, member);
+    dgraft_sim_task_start(&member->process.task, run, member);
 }
 
 static void plan_turn(struct sim_life_member *member, uint64_t at_ns)
@@ -120,21 +120,21 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
         return;
     }
     sim_trace_line(&world->run->trace, member->id, how == SIM_CRASH_POWER ? "life: loses power" : "life: ends");
-    sim_disk_power_off(member->disk);
+    dgraft_sim_disk_power_off(member->disk);
     if (process->task.is_under_way) {
-        sim_task_resume(&process->task); /* it does not wait again */
+        dgraft_sim_task_resume(&process->task); /* it does not wait again */
     }
     if (process->replica != NULL) {
         dgraft_abandon_replica(process->replica);
     }
     *process = (struct sim_life_process){.runs = false};
     if (how == SIM_CRASH_POWER) {
-        sim_disk_power_on(member->disk);
-        sim_disk_drop_orphans(member->disk);
+        dgraft_sim_disk_power_on(member->disk);
+        dgraft_sim_disk_drop_orphans(member->disk);
         member->committed = sim_random_chance(world->random, 500000) ? member->synced : member->committed;
         member->synced = member->committed;
     } else {
-        sim_disk_kill(member->disk);
+        dgraft_sim_disk_kill(member->disk);
     }
     member->disk->crash_in = 0;
     sim_life_later(world, sim_life_draw_ms(world, 1, world->is_faulty ? 800 : 100), SIM_LIFE_START, member->id);
@@ -143,7 +143,7 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
 static void resume_task(struct sim_life_member *member)
 {
     if (member->process.task.is_under_way) {
-        sim_task_resume(&member->process.task);
+        dgraft_sim_task_resume(&member->process.task);
     }
 }
 

@@ -36,7 +36,7 @@ static void note_record(void *context, const char *path, uint64_t offset, const 
     if (refusal != DGRAFT_ACCEPT || entry->index <= restoring->snapshot || entry->index > restoring->last) {
         return;
     }
-    const uint8_t *payload = sim_disk_peek(restoring->disk, path, &size) + offset + DGRAFT_RECORD_HEADER_BYTES;
+    const uint8_t *payload = dgraft_sim_disk_peek(restoring->disk, path, &size) + offset + DGRAFT_RECORD_HEADER_BYTES;
     restoring->tail[entry->index - restoring->snapshot - 1] = (struct sim_life_entry){
         entry->kind == DGRAFT_ENTRY_COMMAND ? sim_life_number_of(payload + entry->payload_bytes) : 0, entry->index,
         record->log_time_ns};
@@ -152,7 +152,7 @@ static bool put_backup(struct sim_disk *disk, const struct sim_life_backup *back
 /* Gives the member a copy of what is left, and the state that the restore begins with. */
 static bool prepare_member(struct restoring *restoring, struct sim_life_member *member)
 {
-    if (!sim_life_mount(member, sim_disk_copy(restoring->disk))) {
+    if (!sim_life_mount(member, dgraft_sim_disk_copy(restoring->disk))) {
         return false;
     }
     member->disk->random.state = sim_random_next(restoring->world->random);
@@ -273,7 +273,7 @@ static bool restore_cluster(struct restoring *restoring, uint32_t size)
 {
     struct sim_life_world *world = restoring->world;
     struct sim_life_member *first = &world->members[1];
-    if (!sim_life_mount(first, sim_disk_copy(restoring->disk)) ||
+    if (!sim_life_mount(first, dgraft_sim_disk_copy(restoring->disk)) ||
         !choose_source(restoring, first, sim_random_below(world->random, 10))) {
         return false;
     }
@@ -291,7 +291,7 @@ bool sim_life_restore(struct sim_life_world *world, uint32_t size)
 {
     const struct sim_life_member *survivor = &world->members[sim_random_between(world->random, 1, world->size)];
     struct restoring *restoring = calloc(1, sizeof *restoring);
-    struct sim_disk *disk = sim_disk_copy(survivor->disk);
+    struct sim_disk *disk = dgraft_sim_disk_copy(survivor->disk);
     bool is_restored = false;
     if (restoring == NULL || disk == NULL) {
         sim_check_fail(&world->run->check, "out of memory");
@@ -308,7 +308,7 @@ bool sim_life_restore(struct sim_life_world *world, uint32_t size)
         begin_history(world, &restoring->expected);
         world->size = size;
     }
-    sim_disk_close(disk);
+    dgraft_sim_disk_close(disk);
     free(restoring);
     return is_restored;
 }

@@ -52,7 +52,7 @@ static void await_event(void *context, dgraft_time_ns until_ns)
         process->resume_ns = until_ns;
         sim_life_later(member->world, until_ns - member->world->now_ns, SIM_LIFE_RESUME, member->id);
     }
-    sim_task_yield(&process->task);
+    dgraft_sim_task_yield(&process->task);
 }
 
 static void await_datagram(void *context, const struct dgraft_transport *one, const struct dgraft_transport *other,
@@ -121,7 +121,7 @@ void sim_life_measure(struct sim_life_member *member)
         member->disk->free_bytes = UINT64_MAX;
         return;
     }
-    const uint64_t used = sim_disk_used_bytes(member->disk);
+    const uint64_t used = dgraft_sim_disk_used_bytes(member->disk);
     member->disk->free_bytes = member->disk_bytes > used ? member->disk_bytes - used : 0;
 }
 
@@ -157,7 +157,7 @@ bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk)
     if (member->disk == NULL) {
         member->plain_ops = disk->fs.ops;
     } else {
-        sim_disk_close(member->disk);
+        dgraft_sim_disk_close(member->disk);
     }
     member->disk = disk;
     member->disk_bytes = UINT64_MAX;

@@ -40,7 +40,7 @@ bool sim_life_fail(const struct sim_life_member *member, const char *rule, const
 static void plan_event(struct sim_life_world *world, uint64_t delay_ns, struct sim_planned planned)
 {
     planned.at_ns = world->now_ns + delay_ns;
-    if (!sim_queue_push(&world->queue, &planned)) {
+    if (!dgraft_sim_queue_push(&world->queue, &planned)) {
         free(planned.data);
         sim_check_fail(&world->run->check, "out of memory");
     }
@@ -78,7 +78,7 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
     if (sender > SIM_LIFE_MEMBERS_MAX || !sim_life_is_dead(&world->members[sender])) {
         memcpy(packet, &envelope, sizeof envelope);
         memcpy(packet + sizeof envelope, bytes, size);
-        sim_network_send(&world->network, world->now_ns, sender, receiver, packet, sizeof envelope + size);
+        dgraft_sim_network_send(&world->network, world->now_ns, sender, receiver, packet, sizeof envelope + size);
     }
 }
 
@@ -136,7 +136,7 @@ static void fill_disk(struct sim_life_member *member)
 {
     struct sim_random *random = member->world->random;
     const uint64_t most = sim_random_chance(random, 500000) ? 5000 : 100000;
-    member->disk_bytes = sim_disk_used_bytes(member->disk) + sim_random_below(random, most);
+    member->disk_bytes = dgraft_sim_disk_used_bytes(member->disk) + sim_random_below(random, most);
     sim_life_measure(member);
     sim_trace_line(&member->world->run->trace, member->id, "life: has %llu free bytes",
                    (unsigned long long)member->disk->free_bytes);
@@ -180,9 +180,9 @@ static void cause_fault(struct sim_life_world *world)
     } else if (kind < 6) {
         free_disk(member);
     } else if (kind == 6 && world->size > 1) {
-        sim_network_part(&world->network, world->size);
+        dgraft_sim_network_part(&world->network, world->size);
     } else {
-        sim_network_heal(&world->network);
+        dgraft_sim_network_heal(&world->network);
     }
 }
 
@@ -197,7 +197,7 @@ void sim_life_end_faults(struct sim_life_world *world)
     sim_trace_line(&world->run->trace, 0, "life: the faults end");
     world->is_faulty = false;
     world->network.rates = (struct sim_network_rates){.delay_min_ns = 100 * NS_PER_US, .delay_max_ns = 2 * NS_PER_MS};
-    sim_network_heal(&world->network);
+    dgraft_sim_network_heal(&world->network);
     for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
         world->members[id].disk->crash_in = 0;
         free_disk(&world->members[id]);
@@ -296,7 +296,7 @@ bool sim_life_world_open(struct sim_life_world *world)
         struct sim_life_member *member = &world->members[id];
         member->world = world;
         member->id = id;
-        if (!sim_life_mount(member, sim_disk_open(sim_random_next(world->random), &world->counts))) {
+        if (!sim_life_mount(member, dgraft_sim_disk_open(sim_random_next(world->random), &world->counts))) {
             return false;
         }
     }
@@ -310,7 +310,7 @@ void sim_life_world_close(struct sim_life_world *world)
     struct sim_planned planned;
     for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
         sim_life_crash(&world->members[id], SIM_CRASH_PROCESS);
-        sim_disk_close(world->members[id].disk);
+        dgraft_sim_disk_close(world->members[id].disk);
     }
     if (world->fetch.transport != NULL) {
         world->fetch.transport->ops->close(world->fetch.transport);
@@ -318,8 +318,8 @@ void sim_life_world_close(struct sim_life_world *world)
     if (world->hub != NULL) {
         dgraft_memory_hub_close(world->hub);
     }
-    while (sim_queue_pop(&world->queue, &planned)) {
+    while (dgraft_sim_queue_pop(&world->queue, &planned)) {
         free(planned.data);
     }
-    sim_queue_close(&world->queue);
+    dgraft_sim_queue_close(&world->queue);
 }

@@ -271,7 +271,7 @@ static bool keeps_restored_state(struct sim_stored_world *world)
     if (!syncs_marks_away(member)) {
         return sim_stored_recovers(world);
     }
-    const uint8_t *bytes = sim_disk_peek(member->disk, sim_stored_snapshot_before(member, NULL), &size);
+    const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, sim_stored_snapshot_before(member, NULL), &size);
     memcpy(&restored.data, bytes + size - sizeof restored.data, sizeof restored.data);
     member->versions[0] = restored;
     member->newest = 0;

@@ -50,7 +50,7 @@ bool sim_stored_damage_log(struct sim_stored_member *member)
         return false;
     }
     sim_stored_note(member, SIM_COUNT_STORED_LOG_DAMAGED);
-    sim_disk_rot(member->disk, victim.path, victim.offset, 0);
+    dgraft_sim_disk_rot(member->disk, victim.path, victim.offset, 0);
     member->damaged = victim.index;
     return true;
 }
@@ -62,11 +62,11 @@ static void damage_marks(struct sim_stored_member *member)
     const char *path =
         is_rebuilt ? SIM_STORED_DIRECTORY "/" DGRAFT_REBUILT_FILE : SIM_STORED_DIRECTORY "/" DGRAFT_SUSPECT_FILE;
     uint64_t size = 0;
-    if (sim_disk_peek(member->disk, path, &size) == NULL || size == 0) {
+    if (dgraft_sim_disk_peek(member->disk, path, &size) == NULL || size == 0) {
         return;
     }
     sim_stored_note(member, SIM_COUNT_STORED_MARK_DAMAGED);
-    sim_disk_rot(member->disk, path, sim_random_below(member->world->random, size), 1);
+    dgraft_sim_disk_rot(member->disk, path, sim_random_below(member->world->random, size), 1);
     member->unloaded[0] = '\0'; /* the mark may have named any snapshot */
     for (struct sim_stored_state *state = member->versions; is_rebuilt && state <= &member->versions[member->newest];
          state++) {
@@ -168,9 +168,9 @@ void sim_stored_cause_fault(struct sim_stored_world *world)
         (void)status;
         sim_stored_wake(member, world->now_ns);
     } else if (kind == 17 && world->plan.members > 1) {
-        sim_network_part(&world->network, world->plan.members);
+        dgraft_sim_network_part(&world->network, world->plan.members);
     } else {
-        sim_network_heal(&world->network);
+        dgraft_sim_network_heal(&world->network);
     }
     sim_stored_later(world, sim_random_between(world->random, 1, 2 * world->plan.fault_every_ns), SIM_STORED_FAULT, 0);
 }
@@ -179,7 +179,7 @@ void sim_stored_end_faults(struct sim_stored_world *world)
 {
     struct sim_network_rates *rates = &world->network.rates;
     *rates = (struct sim_network_rates){.delay_min_ns = rates->delay_min_ns, .delay_max_ns = rates->delay_max_ns};
-    sim_network_heal(&world->network);
+    dgraft_sim_network_heal(&world->network);
     world->faulty = false;
     sim_trace_line(&world->run->trace, 0, "stored: the faults end");
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {

@@ -32,7 +32,7 @@ static struct dgraft_snapshot_header header_of(const struct sim_stored_member *m
 {
     struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_EMPTY};
     uint64_t size = 0;
-    const uint8_t *bytes = sim_disk_peek(member->disk, path, &size);
+    const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, path, &size);
     if (bytes != NULL) {
         dgraft_snapshot_decode(bytes, size, &header);
     }
@@ -57,7 +57,7 @@ static bool is_whole(const struct sim_stored_member *member, const char *path)
 {
     const struct dgraft_snapshot_header header = header_of(member, path);
     uint64_t size = 0;
-    const uint8_t *bytes = sim_disk_peek(member->disk, path, &size);
+    const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, path, &size);
     return header.refusal == DGRAFT_ACCEPT && size == DGRAFT_BLOCK_BYTES + header.snapshot.size &&
            dgraft_snapshot_digest(bytes + DGRAFT_BLOCK_BYTES, header.snapshot.size) == header.snapshot.digest;
 }
@@ -75,7 +75,8 @@ static bool can_be_loaded(const struct sim_stored_member *member, const char *pa
     struct snapshot_loader loader;
     uint64_t size = 0;
     const bool has_begun = dgraft_loader_begin(&loader, NULL, &header.snapshot);
-    loader.source = (struct loader_source){read_contents, (void *)(uintptr_t)sim_disk_peek(member->disk, path, &size)};
+    loader.source =
+        (struct loader_source){read_contents, (void *)(uintptr_t)dgraft_sim_disk_peek(member->disk, path, &size)};
     const bool is_loaded = has_begun && dgraft_loader_take_all(&loader) == LOADER_DONE;
     dgraft_loader_end(&loader);
     return is_loaded;
@@ -195,11 +196,11 @@ void sim_stored_damage_snapshot(struct sim_stored_member *member)
     char path[SIM_DISK_PATH_BYTES];
     (void)snprintf(path, sizeof path, SIM_STORED_DIRECTORY "/" DGRAFT_SNAPSHOT_FORMAT, newest.index, newest.term);
     uint64_t size = 0;
-    const bool receives = sim_disk_peek(member->disk, RECEIVED_DRAFT, &size) != NULL;
+    const bool receives = dgraft_sim_disk_peek(member->disk, RECEIVED_DRAFT, &size) != NULL;
     if (member->process != NULL && member->status.keeps_snapshot && !receives &&
         member->status.core.durable > newest.index && is_whole(member, path)) {
         sim_stored_note(member, SIM_COUNT_STORED_SNAPSHOT_DAMAGED);
-        sim_disk_rot(member->disk, path, DGRAFT_BLOCK_BYTES, 0);
+        dgraft_sim_disk_rot(member->disk, path, DGRAFT_BLOCK_BYTES, 0);
     }
 }
 

@@ -21,8 +21,9 @@ bool sim_stored_is_lost(const struct sim_stored_member *member)
 uint64_t sim_stored_measure(struct sim_stored_member *member)
 {
     const bool frees_at_once = member->world->plan.volume_bytes != 0;
-    const uint64_t used = sim_stored_state_bytes(member->world, &member->versions[member->newest]) +
-                          (frees_at_once ? sim_disk_taken_bytes(member->disk) : sim_disk_used_bytes(member->disk));
+    const uint64_t used =
+        sim_stored_state_bytes(member->world, &member->versions[member->newest]) +
+        (frees_at_once ? dgraft_sim_disk_taken_bytes(member->disk) : dgraft_sim_disk_used_bytes(member->disk));
     const uint64_t left = member->disk_bytes > used ? member->disk_bytes - used : 0;
     member->disk->free_bytes = member->disk_bytes == UINT64_MAX ? UINT64_MAX : left;
     return used;
@@ -51,7 +52,7 @@ bool sim_stored_format(struct sim_stored_member *member)
     struct dgraft_members members = {.count = world->plan.members};
     struct dgraft_why why;
 
-    member->disk = sim_disk_open(sim_random_next(world->random), &world->counts);
+    member->disk = dgraft_sim_disk_open(sim_random_next(world->random), &world->counts);
     if (member->disk == NULL) {
         return false;
     }
@@ -345,7 +346,7 @@ void sim_stored_crash(struct sim_stored_member *member, enum sim_crash how)
     if (process == NULL) {
         return;
     }
-    sim_disk_power_off(member->disk);
+    dgraft_sim_disk_power_off(member->disk);
     if (member == world->busy) { /* it ends when its turn has returned */
         return;
     }
@@ -360,10 +361,10 @@ void sim_stored_crash(struct sim_stored_member *member, enum sim_crash how)
     free(process);
     member->process = NULL;
     if (how == SIM_CRASH_POWER) {
-        sim_disk_power_on(member->disk);
+        dgraft_sim_disk_power_on(member->disk);
         lose_commits(member);
     } else {
-        sim_disk_kill(member->disk);
+        dgraft_sim_disk_kill(member->disk);
     }
     if (world->faulty) {
         const uint64_t most_ms = sim_random_chance(world->random, 200000) ? 6000 : 400;

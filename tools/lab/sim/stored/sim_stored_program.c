@@ -21,7 +21,7 @@ static bool happens(const struct sim_stored_member *member, uint32_t rate)
 static void crash_perhaps(struct sim_stored_member *member)
 {
     if (happens(member, member->world->plan.crashes)) {
-        sim_disk_power_off(member->disk);
+        dgraft_sim_disk_power_off(member->disk);
     }
 }
 

@@ -187,7 +187,7 @@ static void cause_fault(struct sim_stored_world *world)
 {
     struct sim_stored_member *member = draw_member(world);
     const uint64_t kind = sim_random_below(world->random, 8);
-    sim_network_heal(&world->network);
+    dgraft_sim_network_heal(&world->network);
 
     if (kind == 0) {
         crash_all(world);
@@ -196,7 +196,7 @@ static void cause_fault(struct sim_stored_world *world)
     } else if (kind == 2 && is_running(member)) {
         member->disk->crash_in = sim_random_between(world->random, 1, 30);
     } else if (kind == 3 && world->plan.members > 1) {
-        sim_network_part(&world->network, world->plan.members);
+        dgraft_sim_network_part(&world->network, world->plan.members);
     }
 }
 

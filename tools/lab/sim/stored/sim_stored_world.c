@@ -30,7 +30,7 @@ bool sim_stored_fail(const struct sim_stored_member *member, const char *rule, c
 
 static void push(struct sim_stored_world *world, const struct sim_planned *planned)
 {
-    if (!sim_queue_push(&world->queue, planned)) {
+    if (!dgraft_sim_queue_push(&world->queue, planned)) {
         free(planned->data);
         sim_check_fail(&world->run->check, "out of memory");
     }
@@ -48,7 +48,7 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
     struct sim_stored_world *world = context;
     const uint32_t sender = (uint32_t)(from->bytes[0] - '0');
     if (!sim_stored_is_dead(&world->members[sender])) {
-        sim_network_send(&world->network, world->now_ns, sender, (uint32_t)(to->bytes[0] - '0'), bytes, size);
+        dgraft_sim_network_send(&world->network, world->now_ns, sender, (uint32_t)(to->bytes[0] - '0'), bytes, size);
     }
 }
 
@@ -137,7 +137,7 @@ bool sim_stored_wait(struct sim_stored_world *world, uint64_t duration_ns)
         return false;
     }
     while (!sim_check_broken(&run->check) && world->queue.count > 0 && world->queue.items[0].at_ns <= until_ns &&
-           sim_queue_pop(&world->queue, &planned)) {
+           dgraft_sim_queue_pop(&world->queue, &planned)) {
         if (run->options.steps_now != NULL) {
             *run->options.steps_now = run->steps;
         }
@@ -180,15 +180,15 @@ void sim_stored_world_close(struct sim_stored_world *world)
     struct sim_planned planned;
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         sim_stored_crash(member, SIM_CRASH_PROCESS);
-        sim_disk_close(member->disk);
+        dgraft_sim_disk_close(member->disk);
     }
     if (world->hub != NULL) {
         dgraft_memory_hub_close(world->hub);
     }
-    while (sim_queue_pop(&world->queue, &planned)) {
+    while (dgraft_sim_queue_pop(&world->queue, &planned)) {
         free(planned.data);
     }
-    sim_queue_close(&world->queue);
+    dgraft_sim_queue_close(&world->queue);
     for (uint32_t i = 0; i < world->call_count; i++) {
         free(world->calls[i].unknown);
     }

@@ -40,7 +40,7 @@ static void add_foreign_files(struct sim_volume_trial *trial)
 {
     for (dgraft_node_set left = draw_members(trial); left != 0; left &= left - 1) {
         struct sim_node *node = sim_volume_first(trial, left);
-        const uint64_t unused_bytes = dgraft_sub_or_zero(trial->volume_bytes, sim_disk_taken_bytes(node->disk));
+        const uint64_t unused_bytes = dgraft_sub_or_zero(trial->volume_bytes, dgraft_sim_disk_taken_bytes(node->disk));
         set_foreign_bytes(node, unused_bytes * sim_random_between(trial->random, 5, 10) / 10);
         trial->crowded |= dgraft_node_set_of(node->id);
     }
@@ -81,8 +81,8 @@ static bool has_draft(const struct sim_node *node)
 {
     const uint64_t half_bytes = node->run->plan.snapshots.filler_least_bytes / 2;
     uint64_t size = 0;
-    return (sim_disk_peek(node->disk, "data/" DGRAFT_SNAPSHOT_DRAFT, &size) != NULL && size > half_bytes) ||
-           (sim_disk_peek(node->disk, "data/" DGRAFT_SNAPSHOT_PART_FILE, &size) != NULL && size > half_bytes);
+    return (dgraft_sim_disk_peek(node->disk, "data/" DGRAFT_SNAPSHOT_DRAFT, &size) != NULL && size > half_bytes) ||
+           (dgraft_sim_disk_peek(node->disk, "data/" DGRAFT_SNAPSHOT_PART_FILE, &size) != NULL && size > half_bytes);
 }
 
 /* If the node begins no draft soon, it crashes without one. */
@@ -107,14 +107,14 @@ static bool prevent_commits(struct sim_volume_trial *trial)
     }
 
     sim_trace_line(&run->trace, leader->id, "is cut off");
-    sim_network_isolate(&run->network, run->plan.nodes, leader->id);
+    dgraft_sim_network_isolate(&run->network, run->plan.nodes, leader->id);
     const uint32_t bytes = 3 * trial->command_bytes;
     for (uint64_t offered = 0; offered < trial->volume_bytes / 2; offered += bytes) {
         (void)sim_propose(run, leader, bytes);
     }
 
     const bool is_good = sim_volume_load_for(trial, sim_random_between(trial->random, 1, 3) * run->election_timeout_ns);
-    sim_network_heal(&run->network);
+    dgraft_sim_network_heal(&run->network);
     return is_good;
 }
 

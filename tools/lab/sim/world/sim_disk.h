@@ -91,7 +91,7 @@ struct sim_disk {
     uint32_t sync_failures_seen; /* how many did, since its owner set it to 0 */
     uint32_t refused_opens;      /* of a million, for lack of descriptors; only while `free_bytes` has a bound */
     uint32_t full_seen;          /* writes and new files refused for lack of space, likewise */
-    bool crashed;                /* every operation fails until sim_disk_power_on */
+    bool crashed;                /* every operation fails until dgraft_sim_disk_power_on */
     uint64_t operations;
     uint8_t recent[2 * DGRAFT_FS_DIRECT_BYTES]; /* the last bytes of the newest direct write */
     uint64_t recent_begin;                      /* their place in the file; begin == end: none */
@@ -104,45 +104,45 @@ struct sim_disk {
 };
 
 /* Returns an empty disk without faults; NULL when there is no memory. counts is borrowed until close. */
-struct sim_disk *sim_disk_open(uint64_t seed, struct sim_counts *counts);
-void sim_disk_close(struct sim_disk *disk);
+struct sim_disk *dgraft_sim_disk_open(uint64_t seed, struct sim_counts *counts);
+void dgraft_sim_disk_close(struct sim_disk *disk);
 
 /* Returns a disk with the same contents, of which no file may be open; NULL when there is no memory. */
-struct sim_disk *sim_disk_copy(const struct sim_disk *disk);
+struct sim_disk *dgraft_sim_disk_copy(const struct sim_disk *disk);
 
 /* Switches the power off: from now on every operation fails and changes nothing. */
-void sim_disk_power_off(struct sim_disk *disk);
+void dgraft_sim_disk_power_off(struct sim_disk *disk);
 
 /* Decides which unsynced data survived, closes all files and continues. */
-void sim_disk_power_on(struct sim_disk *disk);
+void dgraft_sim_disk_power_on(struct sim_disk *disk);
 
 /* Follows that: removes the files of directories whose own names have not survived. */
-void sim_disk_drop_orphans(struct sim_disk *disk);
+void dgraft_sim_disk_drop_orphans(struct sim_disk *disk);
 
 /* Returns the size of all files. */
-uint64_t sim_disk_used_bytes(const struct sim_disk *disk);
+uint64_t dgraft_sim_disk_used_bytes(const struct sim_disk *disk);
 /* The same without those that are removed and closed, although a crash could bring them back. */
-uint64_t sim_disk_taken_bytes(const struct sim_disk *disk);
+uint64_t dgraft_sim_disk_taken_bytes(const struct sim_disk *disk);
 
 /* Visits each file that was written since its last good sync, with the range written. */
 typedef void sim_disk_unsynced(void *context, const char *path, const uint8_t *bytes, uint64_t size, uint64_t begin,
                                uint64_t end);
-void sim_disk_each_unsynced(struct sim_disk *disk, sim_disk_unsynced *visit, void *context);
+void dgraft_sim_disk_each_unsynced(struct sim_disk *disk, sim_disk_unsynced *visit, void *context);
 
 /* Visits each name that a crash leaves, with what the disk holds of its file. */
-void sim_disk_each_named(const struct sim_disk *disk, sim_disk_named *visit, void *context);
+void dgraft_sim_disk_each_named(const struct sim_disk *disk, sim_disk_named *visit, void *context);
 
 /* Flips a bit of a file, for readers and on the disk. Does nothing if there is no such file or offset. */
-void sim_disk_rot(struct sim_disk *disk, const char *path, uint64_t offset, uint32_t bit);
+void dgraft_sim_disk_rot(struct sim_disk *disk, const char *path, uint64_t offset, uint32_t bit);
 
 /* Returns the bytes that a reader of this file sees and their size; NULL when there is no such file. */
-const uint8_t *sim_disk_peek(const struct sim_disk *disk, const char *path, uint64_t *size);
+const uint8_t *dgraft_sim_disk_peek(const struct sim_disk *disk, const char *path, uint64_t *size);
 
 /* Returns the offset up to which such a file was ever synced: later bytes may be the result of a crash. 0: no such
  * file. */
-uint64_t sim_disk_synced_end(const struct sim_disk *disk, const char *path);
+uint64_t dgraft_sim_disk_synced_end(const struct sim_disk *disk, const char *path);
 
 /* Ends the process, but not the machine: closes all open files, and keeps the page cache. */
-void sim_disk_kill(struct sim_disk *disk);
+void dgraft_sim_disk_kill(struct sim_disk *disk);
 
 #endif

@@ -86,12 +86,12 @@ static void close_all(struct sim_disk *disk)
     }
 }
 
-void sim_disk_power_off(struct sim_disk *disk)
+void dgraft_sim_disk_power_off(struct sim_disk *disk)
 {
     disk->crashed = true;
 }
 
-void sim_disk_power_on(struct sim_disk *disk)
+void dgraft_sim_disk_power_on(struct sim_disk *disk)
 {
     close_all(disk);
     choose_surviving_names(disk);
@@ -113,21 +113,21 @@ void sim_disk_power_on(struct sim_disk *disk)
         inode->unsure_end = 0;
         inode->sync_failed = false;
     }
-    sim_disk_forget_unnamed(disk);
+    dgraft_sim_disk_forget_unnamed(disk);
     disk->crashed = false;
     disk->crash_in = 0;
     disk->failing_syncs = 0;
 }
 
-void sim_disk_kill(struct sim_disk *disk)
+void dgraft_sim_disk_kill(struct sim_disk *disk)
 {
     close_all(disk);
-    sim_disk_forget_unnamed(disk);
+    dgraft_sim_disk_forget_unnamed(disk);
     disk->crashed = false;
     disk->crash_in = 0;
 }
 
-void sim_disk_each_unsynced(struct sim_disk *disk, sim_disk_unsynced *visit, void *context)
+void dgraft_sim_disk_each_unsynced(struct sim_disk *disk, sim_disk_unsynced *visit, void *context)
 {
     for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
         const struct sim_name *name = &disk->names[i];
@@ -142,7 +142,7 @@ void sim_disk_each_unsynced(struct sim_disk *disk, sim_disk_unsynced *visit, voi
     }
 }
 
-void sim_disk_each_named(const struct sim_disk *disk, sim_disk_named *visit, void *context)
+void dgraft_sim_disk_each_named(const struct sim_disk *disk, sim_disk_named *visit, void *context)
 {
     for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
         const struct sim_name *name = &disk->names[i];
@@ -153,7 +153,7 @@ void sim_disk_each_named(const struct sim_disk *disk, sim_disk_named *visit, voi
     }
 }
 
-void sim_disk_rot(struct sim_disk *disk, const char *path, uint64_t offset, uint32_t bit)
+void dgraft_sim_disk_rot(struct sim_disk *disk, const char *path, uint64_t offset, uint32_t bit)
 {
     for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
         const struct sim_name *name = &disk->names[i];
@@ -175,7 +175,7 @@ static const struct sim_inode *find(const struct sim_disk *disk, const char *pat
     return NULL;
 }
 
-const uint8_t *sim_disk_peek(const struct sim_disk *disk, const char *path, uint64_t *size)
+const uint8_t *dgraft_sim_disk_peek(const struct sim_disk *disk, const char *path, uint64_t *size)
 {
     const struct sim_inode *inode = find(disk, path);
     if (inode == NULL) {
@@ -185,7 +185,7 @@ const uint8_t *sim_disk_peek(const struct sim_disk *disk, const char *path, uint
     return inode->now;
 }
 
-uint64_t sim_disk_synced_end(const struct sim_disk *disk, const char *path)
+uint64_t dgraft_sim_disk_synced_end(const struct sim_disk *disk, const char *path)
 {
     const struct sim_inode *inode = find(disk, path);
     return inode == NULL ? 0 : inode->synced_end;

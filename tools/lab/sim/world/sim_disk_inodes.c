@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool sim_inode_reserve(struct sim_inode *inode, uint64_t size)
+bool dgraft_sim_inode_reserve(struct sim_inode *inode, uint64_t size)
 {
     if (size <= inode->capacity) {
         return true;
@@ -45,7 +45,7 @@ static void inode_free(struct sim_inode *inode)
     memset(inode, 0, sizeof *inode);
 }
 
-void sim_disk_forget_unnamed(struct sim_disk *disk)
+void dgraft_sim_disk_forget_unnamed(struct sim_disk *disk)
 {
     bool wanted[SIM_DISK_FILES_MAX] = {false};
     bool changing[SIM_DISK_FILES_MAX] = {false};
@@ -83,7 +83,7 @@ void sim_disk_forget_unnamed(struct sim_disk *disk)
     }
 }
 
-void sim_disk_close(struct sim_disk *disk)
+void dgraft_sim_disk_close(struct sim_disk *disk)
 {
     if (disk == NULL) {
         return;
@@ -104,7 +104,7 @@ static bool copy_bytes(uint8_t **bytes, size_t size)
     return copy != NULL;
 }
 
-struct sim_disk *sim_disk_copy(const struct sim_disk *disk)
+struct sim_disk *dgraft_sim_disk_copy(const struct sim_disk *disk)
 {
     struct sim_disk *copy = malloc(sizeof *copy);
     bool whole = true;
@@ -122,7 +122,7 @@ struct sim_disk *sim_disk_copy(const struct sim_disk *disk)
         }
     }
     if (!whole) {
-        sim_disk_close(copy);
+        dgraft_sim_disk_close(copy);
         return NULL;
     }
     return copy;

@@ -7,9 +7,9 @@
 #define SIM_SECTOR_BYTES 512u
 
 /* Makes room for `size` bytes in a file's contents. Returns false if there is no memory. */
-bool sim_inode_reserve(struct sim_inode *inode, uint64_t size);
+bool dgraft_sim_inode_reserve(struct sim_inode *inode, uint64_t size);
 
 /* Frees an inode if it has neither a name nor a handle. */
-void sim_disk_forget_unnamed(struct sim_disk *disk);
+void dgraft_sim_disk_forget_unnamed(struct sim_disk *disk);
 
 #endif

@@ -95,8 +95,8 @@ static void carry(struct sim_network *network, uint64_t now_ns, uint32_t from, u
     network->plan(network->context, delay, packet);
 }
 
-void sim_network_send(struct sim_network *network, uint64_t now_ns, uint32_t from, uint32_t to, const uint8_t *bytes,
-                      size_t size)
+void dgraft_sim_network_send(struct sim_network *network, uint64_t now_ns, uint32_t from, uint32_t to,
+                             const uint8_t *bytes, size_t size)
 {
     if (from >= SIM_NODES_MAX || to >= SIM_NODES_MAX) {
         return;
@@ -116,7 +116,7 @@ void sim_network_send(struct sim_network *network, uint64_t now_ns, uint32_t fro
     }
 }
 
-void sim_network_part(struct sim_network *network, uint32_t node_count)
+void dgraft_sim_network_part(struct sim_network *network, uint32_t node_count)
 {
     static const enum sim_count names[3] = {SIM_COUNT_PARTITION_BOTH, SIM_COUNT_PARTITION_ONE_WAY,
                                             SIM_COUNT_PARTITION_BRIDGE};
@@ -142,7 +142,7 @@ void sim_network_part(struct sim_network *network, uint32_t node_count)
     }
 }
 
-void sim_network_split(struct sim_network *network, uint32_t node_count, uint64_t side)
+void dgraft_sim_network_split(struct sim_network *network, uint32_t node_count, uint64_t side)
 {
     network->counts->of[SIM_COUNT_PARTITION_BOTH]++;
     for (uint32_t from = 1; from <= node_count; from++) {
@@ -152,7 +152,7 @@ void sim_network_split(struct sim_network *network, uint32_t node_count, uint64_
     }
 }
 
-void sim_network_isolate(struct sim_network *network, uint32_t node_count, uint32_t node)
+void dgraft_sim_network_isolate(struct sim_network *network, uint32_t node_count, uint32_t node)
 {
     network->counts->of[SIM_COUNT_PARTITION_LEADER]++;
     for (uint32_t other = 1; other <= node_count; other++) {
@@ -161,7 +161,7 @@ void sim_network_isolate(struct sim_network *network, uint32_t node_count, uint3
     }
 }
 
-void sim_network_heal(struct sim_network *network)
+void dgraft_sim_network_heal(struct sim_network *network)
 {
     memset(network->blocked, 0, sizeof network->blocked);
 }

@@ -62,20 +62,20 @@ struct sim_network {
 };
 
 /* Takes a datagram at time now_ns; bytes are copied. */
-void sim_network_send(struct sim_network *network, uint64_t now_ns, uint32_t from, uint32_t to, const uint8_t *bytes,
-                      size_t size);
+void dgraft_sim_network_send(struct sim_network *network, uint64_t now_ns, uint32_t from, uint32_t to,
+                             const uint8_t *bytes, size_t size);
 
 /* Draws a partition of nodes 1 to node_count: in both directions, in one direction, or with one node that both sides
  * reach. */
-void sim_network_part(struct sim_network *network, uint32_t node_count);
+void dgraft_sim_network_part(struct sim_network *network, uint32_t node_count);
 
 /* Separates the nodes of `side` (bit 0: node 1) from the others, in both directions. */
-void sim_network_split(struct sim_network *network, uint32_t node_count, uint64_t side);
+void dgraft_sim_network_split(struct sim_network *network, uint32_t node_count, uint64_t side);
 
 /* Isolates one node, in both directions. */
-void sim_network_isolate(struct sim_network *network, uint32_t node_count, uint32_t node);
+void dgraft_sim_network_isolate(struct sim_network *network, uint32_t node_count, uint32_t node);
 
 /* Removes every partition. */
-void sim_network_heal(struct sim_network *network);
+void dgraft_sim_network_heal(struct sim_network *network);
 
 #endif

@@ -140,7 +140,7 @@ static bool format_disk(struct sim_node *node, enum sim_disk_use use)
     struct dgraft_record record = {.entry = {.index = 1, .term = 1, .kind = DGRAFT_ENTRY_MEMBERSHIP}};
     struct dgraft_why why = {.text = ""};
 
-    node->disk = sim_disk_open(sim_random_next(&run->random), &run->counts);
+    node->disk = dgraft_sim_disk_open(sim_random_next(&run->random), &run->counts);
     if (node->disk == NULL) {
         return sim_check_fail(node->check, "out of memory");
     }
@@ -195,7 +195,7 @@ bool sim_node_format(struct sim_run *run, dgraft_node_id id)
 
 bool sim_node_replace_disk(struct sim_node *node, enum sim_disk_use use)
 {
-    sim_disk_close(node->disk);
+    dgraft_sim_disk_close(node->disk);
     node->stored_elsewhere = true;
     node->rotted = false;
     node->successor = 0;
@@ -327,13 +327,13 @@ static void open_failed(struct sim_node *node, enum dgraft_status status, const 
 
     sim_trace_line(&run->trace, node->id, "does not open: %s", why->text);
     sim_check_down(node->check, node->id);
-    sim_disk_each_unsynced(node->disk, disk_unsynced, node);
+    dgraft_sim_disk_each_unsynced(node->disk, disk_unsynced, node);
     if (node->disk->crashed) {
         run->counts.of[SIM_COUNT_CRASH_IN_OPEN]++;
-        sim_disk_power_on(node->disk);
-        sim_disk_each_named(node->disk, disk_named, node);
+        dgraft_sim_disk_power_on(node->disk);
+        dgraft_sim_disk_each_named(node->disk, disk_named, node);
     } else {
-        sim_disk_kill(node->disk);
+        dgraft_sim_disk_kill(node->disk);
     }
     node->disk->free_bytes = UINT64_MAX;
     node->dying = false;
@@ -713,20 +713,20 @@ void sim_node_crash(struct sim_node *node, enum sim_crash how)
     sim_trace_event(&run->trace, node->id, SIM_EVENT_CRASH, NULL, 0);
     sim_trace_line(&run->trace, node->id, how == SIM_CRASH_POWER ? "loses power" : "is killed");
     sim_check_down(node->check, node->id);
-    sim_disk_each_unsynced(node->disk, disk_unsynced, node);
-    sim_disk_power_off(node->disk);
+    dgraft_sim_disk_each_unsynced(node->disk, disk_unsynced, node);
+    dgraft_sim_disk_power_off(node->disk);
     dgraft_driver_abandon(node->driver);
     node->driver = NULL;
     sim_ports_close(node, how);
     if (how == SIM_CRASH_POWER) {
-        sim_disk_power_on(node->disk);
-        const uint8_t *state = sim_disk_peek(node->disk, DIRECTORY "/" DGRAFT_STATE_FILE, &size);
+        dgraft_sim_disk_power_on(node->disk);
+        const uint8_t *state = dgraft_sim_disk_peek(node->disk, DIRECTORY "/" DGRAFT_STATE_FILE, &size);
         if (state != NULL) {
             sim_check_synced(node->check, node->id, DIRECTORY "/" DGRAFT_STATE_FILE, state, size, 0, size);
         }
-        sim_disk_each_named(node->disk, disk_named, node);
+        dgraft_sim_disk_each_named(node->disk, disk_named, node);
     } else {
-        sim_disk_kill(node->disk);
+        dgraft_sim_disk_kill(node->disk);
     }
     node->disk->free_bytes = UINT64_MAX;
     node->slow_until_ns = 0;
@@ -777,7 +777,7 @@ void sim_node_close(struct sim_node *node)
     sim_check_turned(node->check, node->id, &status.core);
     check_heard(node);
     sim_check_down(node->check, node->id);
-    sim_disk_kill(node->disk);
+    dgraft_sim_disk_kill(node->disk);
     sim_ports_close(node, SIM_CRASH_PROCESS);
     sim_later(run, sim_random_between(&run->random, 1, 300) * NS_PER_MS, SIM_PLAN_RESTART, node->id, node->incarnation,
               NULL);
@@ -786,12 +786,12 @@ void sim_node_close(struct sim_node *node)
 void sim_node_free(struct sim_node *node)
 {
     if (node->driver != NULL) {
-        sim_disk_power_off(node->disk);
+        dgraft_sim_disk_power_off(node->disk);
         dgraft_driver_abandon(node->driver);
     }
     if (node->transport != NULL) {
         node->transport->ops->close(node->transport);
     }
-    sim_disk_close(node->disk);
+    dgraft_sim_disk_close(node->disk);
     free(node->heard);
 }

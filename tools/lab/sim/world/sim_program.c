@@ -43,6 +43,6 @@ bool sim_program_survives(struct sim_node *node, uint64_t operation)
     run->counts.of[SIM_COUNT_ACT_LOOP]++;
     sim_trace_line(&run->trace, node->id, "dies of operation %llu", (unsigned long long)operation);
     node->dying = true;
-    sim_disk_power_off(node->disk);
+    dgraft_sim_disk_power_off(node->disk);
     return false;
 }

@@ -8,7 +8,7 @@ static bool before(const struct sim_planned *a, const struct sim_planned *b)
     return a->at_ns != b->at_ns ? a->at_ns < b->at_ns : a->order < b->order;
 }
 
-bool sim_queue_push(struct sim_queue *queue, const struct sim_planned *planned)
+bool dgraft_sim_queue_push(struct sim_queue *queue, const struct sim_planned *planned)
 {
     if (queue->count == queue->capacity) {
         const size_t capacity = queue->capacity == 0 ? 256 : queue->capacity * 2;
@@ -30,7 +30,7 @@ bool sim_queue_push(struct sim_queue *queue, const struct sim_planned *planned)
     return true;
 }
 
-bool sim_queue_pop(struct sim_queue *queue, struct sim_planned *out)
+bool dgraft_sim_queue_pop(struct sim_queue *queue, struct sim_planned *out)
 {
     if (queue->count == 0) {
         return false;
@@ -58,7 +58,7 @@ bool sim_queue_pop(struct sim_queue *queue, struct sim_planned *out)
     return true;
 }
 
-void sim_queue_close(struct sim_queue *queue)
+void dgraft_sim_queue_close(struct sim_queue *queue)
 {
     free(queue->items);
     *queue = (struct sim_queue){0};

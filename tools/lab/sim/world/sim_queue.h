@@ -23,12 +23,12 @@ struct sim_queue {
 };
 
 /* Plans an event. Returns false if there is no memory. */
-bool sim_queue_push(struct sim_queue *queue, const struct sim_planned *planned);
+bool dgraft_sim_queue_push(struct sim_queue *queue, const struct sim_planned *planned);
 
 /* Removes the next event. Returns false if there is none. */
-bool sim_queue_pop(struct sim_queue *queue, struct sim_planned *out);
+bool dgraft_sim_queue_pop(struct sim_queue *queue, struct sim_planned *out);
 
 /* Frees the queue, but not what `data` points to. */
-void sim_queue_close(struct sim_queue *queue);
+void dgraft_sim_queue_close(struct sim_queue *queue);
 
 #endif

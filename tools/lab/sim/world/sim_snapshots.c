@@ -137,9 +137,10 @@ void sim_snapshots_opened(struct sim_node *node, const struct dgraft_driver_stat
     node->segments_reused_seen = 0;
     counts[SIM_COUNT_SNAPSHOT_OPENED] += status->core.snapshot.position.index != 0;
     counts[SIM_COUNT_SNAPSHOT_BEHIND] += status->core.compacted.index != 0;
-    const uint8_t *part = sim_disk_peek(node->disk, PART_PATH, &size);
+    const uint8_t *part = dgraft_sim_disk_peek(node->disk, PART_PATH, &size);
     if (part != NULL) {
-        sim_check_part(node->check, node->id, part, size, sim_disk_synced_end(node->disk, PART_PATH), &status->core);
+        sim_check_part(node->check, node->id, part, size, dgraft_sim_disk_synced_end(node->disk, PART_PATH),
+                       &status->core);
     }
     check_state(node, status);
     if (!sim_check_broken(node->check) && !sim_loss_hides_sessions(node)) {
@@ -220,9 +221,9 @@ static void rot(struct sim_node *node)
     dgraft_driver_status(node->driver, &status);
     if (status.core.received_bytes > 0 && status.core.received_bytes < status.core.receiving.size) {
         run->counts.of[SIM_COUNT_SNAPSHOT_ROTTED]++;
-        sim_disk_rot(node->disk, PART_PATH,
-                     BLOCK_BYTES + sim_random_below(&run->snapshots_random, status.core.received_bytes),
-                     (uint32_t)sim_random_below(&run->snapshots_random, 8));
+        dgraft_sim_disk_rot(node->disk, PART_PATH,
+                            BLOCK_BYTES + sim_random_below(&run->snapshots_random, status.core.received_bytes),
+                            (uint32_t)sim_random_below(&run->snapshots_random, 8));
         sim_trace_line(&run->trace, node->id, "the snapshot being received rots");
     }
 }

@@ -20,7 +20,7 @@ static void *task_main(void *context)
     return NULL;
 }
 
-void sim_task_start(struct sim_task *task, void (*run)(void *argument), void *argument)
+void dgraft_sim_task_start(struct sim_task *task, void (*run)(void *argument), void *argument)
 {
     *task = (struct sim_task){.run = run, .argument = argument, .is_under_way = true};
     if (sem_init(&task->resumed, 0, 0) != 0 || sem_init(&task->yielded, 0, 0) != 0 ||
@@ -28,10 +28,10 @@ void sim_task_start(struct sim_task *task, void (*run)(void *argument), void *ar
         (void)fputs("the simulator cannot start a thread\n", stderr);
         abort();
     }
-    sim_task_resume(task);
+    dgraft_sim_task_resume(task);
 }
 
-void sim_task_resume(struct sim_task *task)
+void dgraft_sim_task_resume(struct sim_task *task)
 {
     (void)sem_post(&task->resumed);
     await_post(&task->yielded);
@@ -42,7 +42,7 @@ void sim_task_resume(struct sim_task *task)
     }
 }
 
-void sim_task_yield(struct sim_task *task)
+void dgraft_sim_task_yield(struct sim_task *task)
 {
     (void)sem_post(&task->yielded);
     await_post(&task->resumed);

@@ -17,10 +17,10 @@ struct sim_task {
 };
 
 /* Both return when the function has yielded or ended. */
-void sim_task_start(struct sim_task *task, void (*run)(void *argument), void *argument);
-void sim_task_resume(struct sim_task *task);
+void dgraft_sim_task_start(struct sim_task *task, void (*run)(void *argument), void *argument);
+void dgraft_sim_task_resume(struct sim_task *task);
 
 /* For the function: returns when the task is resumed. */
-void sim_task_yield(struct sim_task *task);
+void dgraft_sim_task_yield(struct sim_task *task);
 
 #endif
