@@ -4,7 +4,8 @@
 #   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
 #   - No file assigns to a field of another of the driver's modules, or of the client's.
-#   - Tools include exactly the private headers that private_headers.txt lists. Everybody may use wire/posix.
+#   - Tools include exactly the private headers that private_headers.txt lists. Everybody may use wire/posix, and
+#     tools/lab may use node/testing/sim.
 # The options add a fault, for the test of this check.
 set -euo pipefail
 shopt -s nullglob
@@ -13,7 +14,7 @@ export LC_ALL=C
 build=$1
 FOLDERS=(system metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
     driver/{compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client client/{threads,kv,caller}
-    runtime replica/{base,callers,calls,bootstrap,operate} replica replica/{check,abi}) # from the bottom up
+    runtime replica/{base,callers,calls,bootstrap,operate} replica replica/{check,abi} testing/sim testing) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")
 PRIVATE=tests/checks/private_headers.txt
 status=0
@@ -62,16 +63,18 @@ includes=$(private_includes "$@")
 # shellcheck disable=SC2016 # for awk
 complain < <(in_order '$1 in level && $2 in level && (!sees($1, $2) || $1 ~ /replica/ && $3 == "node_loop.h") {
     print $4 " includes " $2 "/" $3 ", which " $1 " must not see" }' <<<"$includes")
-complain < <(comm -3 <(awk '/^tools/ { print $1, $3 }' <<<"$includes" | sort -u) \
+complain < <(comm -3 <(awk '/^tools/ && !/^tools.lab.* node.testing.sim / { print $1, $3 }' <<<"$includes" | sort -u) \
     <(awk '/^tools/ { for (i = 2; i <= NF; i++) print $1, $i }' $PRIVATE | sort -u) |
     sed -E "s|^\t(.*) (.*)|\1 no longer includes \2: delete it from $PRIVATE|; t; s| (.*)| includes \1, which is private|")
 
 # Prints "FOLDER TYPE SYMBOL" for all external symbols.
 symbols() {
-    local folder objects
+    local folder component objects
     for folder in "${FOLDERS[@]}"; do
         objects=("$folder"/*.c)
-        objects=("${objects[@]/#node/$build/node/CMakeFiles/dgraft_node_objects.dir}")
+        component=node
+        [[ $folder != node/testing* ]] || component=node/testing
+        objects=("${objects[@]/#$component/$build/$component/CMakeFiles/dgraft_${component#*/}_objects.dir}")
         objects=("${objects[@]/%/.o}")
         [ "${2:-} node/${3:-}" != "--object $folder" ] || objects+=("$4")
         [ ${#objects[@]} -eq 0 ] || nm -gP "${objects[@]}" | awk -v "folder=$folder" '!/:$/ { print folder, $2, $1 }' || return 1

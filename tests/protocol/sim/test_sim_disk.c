@@ -5,11 +5,11 @@
 #include <errno.h>
 #include <string.h>
 
-static struct sim_counts counts;
+static uint64_t counts[SIM_FAULT_TOTAL];
 
 static struct sim_disk *open_disk(uint64_t seed)
 {
-    struct sim_disk *disk = dgraft_sim_disk_open(seed, &counts);
+    struct sim_disk *disk = dgraft_sim_disk_open(seed, counts);
     cr_assert_not_null(disk);
     cr_assert_eq(disk->fs.ops->make_directory(&disk->fs, "d"), 0);
     cr_assert_eq(disk->fs.ops->sync_directory(&disk->fs, "."), 0);

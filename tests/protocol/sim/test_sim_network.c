@@ -27,7 +27,7 @@ static void hear(void *context, uint64_t delay_ns, struct sim_packet *packet)
     free(packet);
 }
 
-static struct sim_counts counts;
+static uint64_t counts[SIM_FAULT_TOTAL];
 
 static struct sim_network network_for(struct heard *heard)
 {
@@ -35,7 +35,7 @@ static struct sim_network network_for(struct heard *heard)
     memset(&counts, 0, sizeof counts);
     return (struct sim_network){.random = {.state = 7},
                                 .rates = {.delay_min_ns = 1000, .delay_max_ns = 2000, .late_max_ns = 9000},
-                                .counts = &counts,
+                                .counts = counts,
                                 .plan = hear,
                                 .context = heard,
                                 .election_timeout_ns = 5000};
@@ -57,7 +57,7 @@ Test(network, a_good_one_delivers_everything_once_and_in_time)
     cr_assert_eq(heard.damaged, 0u);
     cr_assert_geq(heard.shortest_ns, 1000u);
     cr_assert_leq(heard.longest_ns, 2000u);
-    cr_assert_gt(counts.of[SIM_COUNT_DATAGRAM_OVERTOOK], 1000u);
+    cr_assert_gt(counts[SIM_FAULT_DATAGRAM_OVERTOOK], 1000u);
 }
 
 Test(network, loses_and_repeats_at_its_rates)
@@ -67,7 +67,7 @@ Test(network, loses_and_repeats_at_its_rates)
     network.rates.lost = 100000;
     send_many(&network);
     cr_assert(heard.arrived > 8700 && heard.arrived < 9300);
-    cr_assert_eq(heard.arrived + counts.of[SIM_COUNT_DATAGRAM_LOST], 10000u);
+    cr_assert_eq(heard.arrived + counts[SIM_FAULT_DATAGRAM_LOST], 10000u);
     network = network_for(&heard);
     network.rates.twice = 100000;
     send_many(&network);
@@ -84,7 +84,7 @@ Test(network, damages_and_delays_at_its_rates)
     send_many(&network);
     cr_assert(heard.damaged > 700 && heard.damaged < 1300);
     cr_assert_gt(heard.longest_ns, 20000u, "some from another age");
-    cr_assert_gt(counts.of[SIM_COUNT_DATAGRAM_LATE], 100u);
+    cr_assert_gt(counts[SIM_FAULT_DATAGRAM_LATE], 100u);
 }
 
 Test(network, a_partition_stops_what_it_should_and_heals)
@@ -107,8 +107,8 @@ Test(network, a_partition_stops_what_it_should_and_heals)
             }
         }
         one_way = one_way || (blocked > 0 && mirrored == 0);
-        both = both || counts.of[SIM_COUNT_PARTITION_BOTH] > 0;
-        bridge = bridge || counts.of[SIM_COUNT_PARTITION_BRIDGE] > 0;
+        both = both || counts[SIM_FAULT_PARTITION_BOTH] > 0;
+        bridge = bridge || counts[SIM_FAULT_PARTITION_BRIDGE] > 0;
         dgraft_sim_network_heal(&network);
         send_many(&network);
         cr_assert_eq(heard.arrived, 10000u);

@@ -26,8 +26,7 @@ dgraft_test_program(driver FOLDER driver CASES placements LINKS driver_rig INCLU
 dgraft_test_program(restore FOLDER restore SEARCHES stored_model LINKS dgraft::node)
 dgraft_test_program(admin FOLDER admin LINKS dgraft::node PkgConfig::JANSSON)
 dgraft_test_program(client FOLDER client SOURCES client/client_tasks.c client/client_world.c client/fake_servers.c
-    ${PROJECT_SOURCE_DIR}/tools/lab/sim/world/sim_task.c INCLUDES ${PROJECT_SOURCE_DIR}/tools/lab/sim/world
-    LINKS dgraft::node)
+    LINKS dgraft::testing)
 dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)
 # It closes nodes on a bus, where nng can lose a message: see ../wire/CMakeLists.txt.
 set_tests_properties(unit/node PROPERTIES

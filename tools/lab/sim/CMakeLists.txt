@@ -22,9 +22,7 @@ add_library(simulator STATIC
     stored/sim_stored_world.c
     volume/sim_volume.c volume/sim_volume_faults.c volume/sim_volume_files.c volume/sim_volume_load.c
     volume/sim_volume_scenes.c
-    world/sim_disk.c world/sim_disk_crash.c world/sim_disk_inodes.c
-    world/sim_machine.c world/sim_network.c world/sim_node.c world/sim_program.c
-    world/sim_queue.c world/sim_random.c world/sim_snapshots.c world/sim_task.c)
+    world/sim_machine.c world/sim_node.c world/sim_program.c world/sim_snapshots.c)
 dgraft_compile_options(simulator)
 target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.
@@ -32,7 +30,7 @@ target_include_directories(simulator PUBLIC . acts campaign checks kv life store
 # The acts "calls", "stored", "life" and "callers" host a replica in place of a node.
 dgraft_uses_private(simulator PRIVATE admin client/caller driver/private metrics state system
                     replica replica/base replica/bootstrap replica/callers replica/calls replica/operate)
-target_link_libraries(simulator PUBLIC dgraft::node PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_cli dgraft_kv)
+target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_cli dgraft_kv)
 add_library(dgraft::sim ALIAS simulator)
 
 add_executable(dgraft_sim main.c)

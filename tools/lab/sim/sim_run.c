@@ -246,7 +246,7 @@ static bool make_world(struct sim_run *run)
 {
     run->network = (struct sim_network){.random = sim_random_fork(&run->random),
                                         .rates = run->plan.network,
-                                        .counts = &run->counts,
+                                        .counts = run->counts.of,
                                         .plan = plan_arrival,
                                         .context = run,
                                         .election_timeout_ns = run->election_timeout_ns};

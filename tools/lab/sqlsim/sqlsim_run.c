@@ -188,7 +188,7 @@ static void *run_world(void *unused)
 
 void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *outcome)
 {
-    static struct sim_counts unread;
+    static uint64_t unread[SIM_FAULT_TOTAL];
     world = (struct sqlsim_world){
         .seed = seed, .traces = traces, .random = {seed}, .now_ns = 10 * NS_PER_S, .outcome = outcome};
     world.member_count = chance(70) ? 3 : (unsigned)draw(1, 2);
@@ -204,7 +204,7 @@ void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *outcome)
     sqlsim_trace("%u members, wait_ms=%u", world.member_count, world.wait_ms);
     EACH_MEMBER (member) {
         *member = (struct sqlsim_member){.id = (unsigned)(member - world.members) + 1, .limit_bytes = SQLSIM_NEVER};
-        if ((member->disk = dgraft_sim_disk_open(draw(0, UINT32_MAX), &unread)) == NULL) {
+        if ((member->disk = dgraft_sim_disk_open(draw(0, UINT32_MAX), unread)) == NULL) {
             sqlsim_fail("out of memory");
         }
         member->disk->rates = (struct sim_disk_rates){.block_bytes = chance(50) ? 512 : 4096, .names_in_order = 500000};

@@ -3,24 +3,15 @@
 #ifndef SIM_COUNTS_H
 #define SIM_COUNTS_H
 
+#include "sim_fault_counts.h"
+
 #include <stdint.h>
 
-/* X(NAME, what) */
+/* X(NAME, what). The disk and the network count into the beginning of the same array. */
 #define SIM_COUNT_TABLE(X)                                                                                             \
-    X(DATAGRAM_LOST, "datagrams lost")                                                                                 \
-    X(DATAGRAM_TWICE, "datagrams delivered twice")                                                                     \
-    X(DATAGRAM_OVERTOOK, "datagrams that overtook an earlier one")                                                     \
-    X(DATAGRAM_LATE, "datagrams later than an election timeout")                                                       \
-    X(DATAGRAM_ANCIENT, "datagrams from another age")                                                                  \
-    X(DATAGRAM_FLIPPED, "datagrams with a bit flipped")                                                                \
-    X(DATAGRAM_CUT, "datagrams cut short")                                                                             \
-    X(DATAGRAM_PARTED, "datagrams stopped by a partition")                                                             \
+    SIM_FAULT_TABLE(X)                                                                                                 \
     X(DATAGRAM_OVERFLOW, "datagrams lost by a receive buffer that was full")                                           \
     X(DATAGRAM_REFUSED, "datagrams refused by a node")                                                                 \
-    X(PARTITION_BOTH, "partitions both ways")                                                                          \
-    X(PARTITION_ONE_WAY, "partitions one way")                                                                         \
-    X(PARTITION_BRIDGE, "partitions with one node that sees both sides")                                               \
-    X(PARTITION_LEADER, "leaders cut off")                                                                             \
     X(CRASH_POWER, "power failures between operations")                                                                \
     X(CRASH_PROCESS, "processes killed, page cache kept")                                                              \
     X(CRASH_IN_WRITE, "power failures within a write")                                                                 \
@@ -29,14 +20,6 @@
     X(CLOSE, "clean shutdowns")                                                                                        \
     X(RESTART, "restarts")                                                                                             \
     X(PAUSE, "nodes paused")                                                                                           \
-    X(DISK_TORN, "files torn by a crash")                                                                              \
-    X(DISK_NAME_LOST, "names, renames or unlinks lost by a crash")                                                     \
-    X(DISK_SHORT_READ, "short reads")                                                                                  \
-    X(DISK_SHORT_WRITE, "short writes")                                                                                \
-    X(DISK_DIRECT, "writes past the page cache")                                                                       \
-    X(DISK_EINTR, "reads and writes interrupted")                                                                      \
-    X(DISK_SYNC_FAILED, "syncs failed")                                                                                \
-    X(DISK_FULL, "writes refused for lack of space")                                                                   \
     X(DISK_STALL, "writes longer than an election timeout")                                                            \
     X(POISONED, "nodes that stopped because their disk failed")                                                        \
     X(ELECTION, "leaders")                                                                                             \

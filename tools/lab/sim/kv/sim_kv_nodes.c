@@ -61,7 +61,7 @@ void sim_kv_node_format(struct sim_kv_node *node, uint64_t number, enum sim_disk
     struct dgraft_why why = {.text = ""};
 
     sim_kv_node_discard(node);
-    node->disk = dgraft_sim_disk_open(sim_random_next(world->random), &world->counts);
+    node->disk = dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of);
     if (node->disk == NULL) {
         sim_check_fail(&world->run->check, "out of memory");
         return;

@@ -248,7 +248,7 @@ bool sim_kv_world_open(struct sim_kv *world)
 {
     world->network = (struct sim_network){.random = sim_random_fork(world->random),
                                           .rates = world->run->plan.network,
-                                          .counts = &world->counts,
+                                          .counts = world->counts.of,
                                           .plan = plan_arrival,
                                           .context = world};
     if (world->store_bytes_max != 0) { /* a refusal is at risk only if a copy of its request comes late */

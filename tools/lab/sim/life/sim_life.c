@@ -157,7 +157,7 @@ static bool gets_new_disk(struct sim_life_member *member)
 {
     struct sim_life_world *world = member->world;
     sim_life_empty_state(member);
-    return sim_life_mount(member, dgraft_sim_disk_open(sim_random_next(world->random), &world->counts));
+    return sim_life_mount(member, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of));
 }
 
 /* The operator adds a member by a call, or by restarting the others with a longer list. */

@@ -279,7 +279,7 @@ bool sim_life_world_open(struct sim_life_world *world)
 {
     char address[SIM_LIFE_TEXT_BYTES];
     world->network = (struct sim_network){
-        .random = sim_random_fork(world->random), .counts = &world->counts, .plan = plan_arrival, .context = world};
+        .random = sim_random_fork(world->random), .counts = world->counts.of, .plan = plan_arrival, .context = world};
     world->faulty_rates = (struct sim_network_rates){.delay_min_ns = 100 * NS_PER_US, .delay_max_ns = 2 * NS_PER_MS};
     if (sim_random_chance(world->random, 700000)) {
         world->faulty_rates.lost = (uint32_t)sim_random_between(world->random, 1, 200000);
@@ -296,7 +296,7 @@ bool sim_life_world_open(struct sim_life_world *world)
         struct sim_life_member *member = &world->members[id];
         member->world = world;
         member->id = id;
-        if (!sim_life_mount(member, dgraft_sim_disk_open(sim_random_next(world->random), &world->counts))) {
+        if (!sim_life_mount(member, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of))) {
             return false;
         }
     }

@@ -52,7 +52,7 @@ bool sim_stored_format(struct sim_stored_member *member)
     struct dgraft_members members = {.count = world->plan.members};
     struct dgraft_why why;
 
-    member->disk = dgraft_sim_disk_open(sim_random_next(world->random), &world->counts);
+    member->disk = dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of);
     if (member->disk == NULL) {
         return false;
     }

@@ -157,7 +157,7 @@ bool sim_stored_world_open(struct sim_stored_world *world)
 {
     world->network = (struct sim_network){.random = sim_random_fork(world->random),
                                           .rates = {.delay_min_ns = 100 * NS_PER_US, .delay_max_ns = 2 * NS_PER_MS},
-                                          .counts = &world->counts,
+                                          .counts = world->counts.of,
                                           .plan = plan_arrival,
                                           .context = world};
     if (sim_random_chance(world->random, 500000)) {

@@ -140,7 +140,7 @@ static bool format_disk(struct sim_node *node, enum sim_disk_use use)
     struct dgraft_record record = {.entry = {.index = 1, .term = 1, .kind = DGRAFT_ENTRY_MEMBERSHIP}};
     struct dgraft_why why = {.text = ""};
 
-    node->disk = dgraft_sim_disk_open(sim_random_next(&run->random), &run->counts);
+    node->disk = dgraft_sim_disk_open(sim_random_next(&run->random), run->counts.of);
     if (node->disk == NULL) {
         return sim_check_fail(node->check, "out of memory");
     }

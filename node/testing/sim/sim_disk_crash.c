@@ -40,7 +40,7 @@ static void tear_file(struct sim_disk *disk, struct sim_inode *inode)
         inode->disk_size = inode->now_size;
     }
     if (kept > 0 && lost > 0) {
-        disk->counts->of[SIM_COUNT_DISK_TORN]++;
+        disk->counts[SIM_FAULT_DISK_TORN]++;
     }
 }
 
@@ -65,7 +65,7 @@ static void choose_surviving_names(struct sim_disk *disk)
         if (keep) {
             change_on_disk(disk, &disk->changes[i]);
         } else {
-            disk->counts->of[SIM_COUNT_DISK_NAME_LOST]++;
+            disk->counts[SIM_FAULT_DISK_NAME_LOST]++;
         }
     }
     disk->change_count = 0;

@@ -14,10 +14,10 @@ static uint64_t draw_delay(struct sim_network *network)
         if (sim_random_chance(random, 150000)) {
             /* Some datagrams arrive very late, after several changes of leaders and terms. */
             delay *= sim_random_between(random, 2, 10);
-            network->counts->of[SIM_COUNT_DATAGRAM_ANCIENT]++;
+            network->counts[SIM_FAULT_DATAGRAM_ANCIENT]++;
         }
         if (delay > network->election_timeout_ns) {
-            network->counts->of[SIM_COUNT_DATAGRAM_LATE]++;
+            network->counts[SIM_FAULT_DATAGRAM_LATE]++;
         }
         return delay;
     }
@@ -32,12 +32,12 @@ static void damage(struct sim_network *network, struct sim_packet *packet)
     if (sim_random_chance(random, network->rates.flipped) && packet->size > 0) {
         packet->bytes[sim_random_below(random, packet->size)] ^= (uint8_t)(1u << sim_random_below(random, 8));
         packet->damaged = true;
-        network->counts->of[SIM_COUNT_DATAGRAM_FLIPPED]++;
+        network->counts[SIM_FAULT_DATAGRAM_FLIPPED]++;
     }
     if (sim_random_chance(random, network->rates.cut) && packet->size > 0) {
         packet->size = (size_t)sim_random_below(random, packet->size);
         packet->damaged = true;
-        network->counts->of[SIM_COUNT_DATAGRAM_CUT]++;
+        network->counts[SIM_FAULT_DATAGRAM_CUT]++;
     }
 }
 
@@ -69,7 +69,7 @@ static void carry(struct sim_network *network, uint64_t now_ns, uint32_t from, u
 {
     const uint64_t queued_ns = enqueue(network, now_ns, from, to, size);
     if (queued_ns == UINT64_MAX) {
-        network->counts->of[SIM_COUNT_DATAGRAM_LOST]++;
+        network->counts[SIM_FAULT_DATAGRAM_LOST]++;
         return;
     }
     struct sim_packet *packet = malloc(sizeof *packet + size);
@@ -88,7 +88,7 @@ static void carry(struct sim_network *network, uint64_t now_ns, uint32_t from, u
     damage(network, packet);
     const uint64_t delay = queued_ns + draw_delay(network);
     if (now_ns + delay < network->newest_ns[from][to]) {
-        network->counts->of[SIM_COUNT_DATAGRAM_OVERTOOK]++;
+        network->counts[SIM_FAULT_DATAGRAM_OVERTOOK]++;
     } else {
         network->newest_ns[from][to] = now_ns + delay;
     }
@@ -102,24 +102,24 @@ void dgraft_sim_network_send(struct sim_network *network, uint64_t now_ns, uint3
         return;
     }
     if (network->blocked[from][to]) {
-        network->counts->of[SIM_COUNT_DATAGRAM_PARTED]++;
+        network->counts[SIM_FAULT_DATAGRAM_PARTED]++;
         return;
     }
     if (sim_random_chance(&network->random, network->rates.lost)) {
-        network->counts->of[SIM_COUNT_DATAGRAM_LOST]++;
+        network->counts[SIM_FAULT_DATAGRAM_LOST]++;
         return;
     }
     carry(network, now_ns, from, to, bytes, size);
     if (sim_random_chance(&network->random, network->rates.twice)) {
-        network->counts->of[SIM_COUNT_DATAGRAM_TWICE]++;
+        network->counts[SIM_FAULT_DATAGRAM_TWICE]++;
         carry(network, now_ns, from, to, bytes, size);
     }
 }
 
 void dgraft_sim_network_part(struct sim_network *network, uint32_t node_count)
 {
-    static const enum sim_count names[3] = {SIM_COUNT_PARTITION_BOTH, SIM_COUNT_PARTITION_ONE_WAY,
-                                            SIM_COUNT_PARTITION_BRIDGE};
+    static const enum sim_fault_count names[3] = {SIM_FAULT_PARTITION_BOTH, SIM_FAULT_PARTITION_ONE_WAY,
+                                                  SIM_FAULT_PARTITION_BRIDGE};
     const uint64_t kind = sim_random_below(&network->random, node_count > 2 ? 3 : 2);
     const uint32_t bridge = kind == 2 ? (uint32_t)sim_random_between(&network->random, 1, node_count) : 0;
     uint64_t side = 0;
@@ -130,7 +130,7 @@ void dgraft_sim_network_part(struct sim_network *network, uint32_t node_count)
     while (side == 0 || side == (UINT64_C(1) << node_count) - 1) {
         side = sim_random_below(&network->random, UINT64_C(1) << node_count);
     }
-    network->counts->of[names[kind]]++;
+    network->counts[names[kind]]++;
     for (uint32_t from = 1; from <= node_count; from++) {
         for (uint32_t to = 1; to <= node_count; to++) {
             const bool a = (side >> (from - 1) & 1u) != 0;
@@ -144,7 +144,7 @@ void dgraft_sim_network_part(struct sim_network *network, uint32_t node_count)
 
 void dgraft_sim_network_split(struct sim_network *network, uint32_t node_count, uint64_t side)
 {
-    network->counts->of[SIM_COUNT_PARTITION_BOTH]++;
+    network->counts[SIM_FAULT_PARTITION_BOTH]++;
     for (uint32_t from = 1; from <= node_count; from++) {
         for (uint32_t to = 1; to <= node_count; to++) {
             network->blocked[from][to] = ((side >> (from - 1) ^ side >> (to - 1)) & 1u) != 0;
@@ -154,7 +154,7 @@ void dgraft_sim_network_split(struct sim_network *network, uint32_t node_count, 
 
 void dgraft_sim_network_isolate(struct sim_network *network, uint32_t node_count, uint32_t node)
 {
-    network->counts->of[SIM_COUNT_PARTITION_LEADER]++;
+    network->counts[SIM_FAULT_PARTITION_LEADER]++;
     for (uint32_t other = 1; other <= node_count; other++) {
         network->blocked[node][other] = other != node;
         network->blocked[other][node] = other != node;

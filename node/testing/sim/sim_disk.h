@@ -7,7 +7,7 @@
 #ifndef SIM_DISK_H
 #define SIM_DISK_H
 
-#include "sim_counts.h"
+#include "sim_fault_counts.h"
 #include "sim_random.h"
 
 #include <dgraft/fs.h>
@@ -78,7 +78,7 @@ struct sim_disk {
     struct dgraft_fs fs; /* what storage is given */
     struct sim_random random;
     struct sim_disk_rates rates;
-    struct sim_counts *counts;
+    uint64_t *counts;               /* SIM_FAULT_TOTAL of them */
     sim_disk_synced *synced;        /* optional */
     sim_disk_named *named;          /* optional: by a sync of the directory */
     void (*changed)(void *context); /* optional: after each write, truncation and rename */
@@ -104,7 +104,7 @@ struct sim_disk {
 };
 
 /* Returns an empty disk without faults; NULL when there is no memory. counts is borrowed until close. */
-struct sim_disk *dgraft_sim_disk_open(uint64_t seed, struct sim_counts *counts);
+struct sim_disk *dgraft_sim_disk_open(uint64_t seed, uint64_t *counts);
 void dgraft_sim_disk_close(struct sim_disk *disk);
 
 /* Returns a disk with the same contents, of which no file may be open; NULL when there is no memory. */

@@ -4,7 +4,7 @@
 #ifndef SIM_NETWORK_H
 #define SIM_NETWORK_H
 
-#include "sim_counts.h"
+#include "sim_fault_counts.h"
 #include "sim_random.h"
 
 #include <stdbool.h>
@@ -53,7 +53,7 @@ struct sim_network {
     struct sim_network_rates rates;
     struct sim_link link;
     uint64_t link_free_ns[SIM_NODES_MAX]; /* when a node's link has sent all, and its bucket is full again */
-    struct sim_counts *counts;
+    uint64_t *counts;                     /* SIM_FAULT_TOTAL of them */
     sim_network_plan *plan;
     void *context;
     uint64_t election_timeout_ns;               /* what counts as late */

@@ -201,7 +201,7 @@ static int fs_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open m
         update_free_bytes(disk);
         if (disk->free_bytes == 0) {
             disk->full_seen++;
-            disk->counts->of[SIM_COUNT_DISK_FULL]++;
+            disk->counts[SIM_FAULT_DISK_FULL]++;
             return -ENOSPC;
         }
         const int inode = new_inode(disk, false);
@@ -249,10 +249,10 @@ static int fs_close(struct dgraft_fs *fs, int file)
 }
 
 /* Returns how many of `size` bytes an operation transfers this time: at least one. */
-static size_t shortened(struct sim_disk *disk, uint32_t per_million, enum sim_count which, size_t size)
+static size_t shortened(struct sim_disk *disk, uint32_t per_million, enum sim_fault_count which, size_t size)
 {
     if (size > 1 && sim_random_chance(&disk->random, per_million)) {
-        disk->counts->of[which]++;
+        disk->counts[which]++;
         return (size_t)sim_random_between(&disk->random, 1, size - 1);
     }
     return size;
@@ -263,7 +263,7 @@ static bool interrupted(struct sim_disk *disk)
     if (!sim_random_chance(&disk->random, disk->rates.eintr)) {
         return false;
     }
-    disk->counts->of[SIM_COUNT_DISK_EINTR]++;
+    disk->counts[SIM_FAULT_DISK_EINTR]++;
     return true;
 }
 
@@ -286,7 +286,7 @@ static ssize_t fs_pread(struct dgraft_fs *fs, int file, void *bytes, size_t size
         return 0;
     }
     size_t there = inode->now_size - offset < size ? (size_t)(inode->now_size - offset) : size;
-    there = shortened(disk, disk->rates.short_read, SIM_COUNT_DISK_SHORT_READ, there);
+    there = shortened(disk, disk->rates.short_read, SIM_FAULT_DISK_SHORT_READ, there);
     memcpy(bytes, inode->now + offset, there);
     return (ssize_t)there;
 }
@@ -320,7 +320,7 @@ static size_t bytes_that_fit(struct sim_disk *disk, const struct sim_inode *inod
         return size;
     }
     disk->full_seen++;
-    disk->counts->of[SIM_COUNT_DISK_FULL]++;
+    disk->counts[SIM_FAULT_DISK_FULL]++;
     const uint64_t cut = end - inode->now_size - disk->free_bytes;
     return cut >= size ? 0 : size - (size_t)cut;
 }
@@ -373,7 +373,7 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
     if (fits == 0 && size > 0) {
         return -ENOSPC;
     }
-    size = shortened(disk, disk->rates.short_write, SIM_COUNT_DISK_SHORT_WRITE, fits);
+    size = shortened(disk, disk->rates.short_write, SIM_FAULT_DISK_SHORT_WRITE, fits);
     if (!dgraft_sim_inode_reserve(inode, offset + size)) {
         return -ENOMEM;
     }
@@ -389,7 +389,7 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
         }
         done += part;
     }
-    disk->counts->of[SIM_COUNT_DISK_DIRECT] += handle->direct;
+    disk->counts[SIM_FAULT_DISK_DIRECT] += handle->direct;
     mark_dirty(inode, offset + same, offset + size);
     if (offset + size > inode->now_size) {
         if (disk->free_bytes != UINT64_MAX) {
@@ -456,7 +456,7 @@ static int fs_sync(struct dgraft_fs *fs, int file)
     if (disk->failing_syncs > 0 && !last) {
         /* As on Linux: the pages count as clean from now on, and the next sync succeeds without writing them. */
         disk->failing_syncs--;
-        disk->counts->of[SIM_COUNT_DISK_SYNC_FAILED]++;
+        disk->counts[SIM_FAULT_DISK_SYNC_FAILED]++;
         clean(inode);
         inode->sync_failed = true;
         disk->sync_failures_seen++;
@@ -728,7 +728,7 @@ static const struct dgraft_fs_ops operations = {
     .volume_bytes = fs_volume_bytes,
 };
 
-struct sim_disk *dgraft_sim_disk_open(uint64_t seed, struct sim_counts *counts)
+struct sim_disk *dgraft_sim_disk_open(uint64_t seed, uint64_t *counts)
 {
     struct sim_disk *disk = calloc(1, sizeof *disk);
     if (disk != NULL) {
