@@ -19,12 +19,15 @@ static int name_of(struct sim_disk *disk, const char *path)
     if (strlen(path) >= SIM_DISK_PATH_BYTES) {
         return -1;
     }
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         if (disk->names[i].path[0] == '\0') {
             free_name = free_name < 0 ? i : free_name;
         } else if (strcmp(disk->names[i].path, path) == 0) {
             return i;
         }
+    }
+    if (free_name < 0) {
+        free_name = dgraft_sim_disk_add_slot(disk);
     }
     if (free_name >= 0) {
         struct sim_name *name = &disk->names[free_name];
@@ -45,7 +48,8 @@ static size_t parent_length(const char *path)
 static bool in_directory(const char *path, const char *directory)
 {
     const size_t length = strlen(directory);
-    if (strcmp(directory, ".") == 0 || strcmp(directory, "/") == 0) {
+    const bool is_above_top = strcmp(directory + strcspn(directory, "/"), "/..") == 0;
+    if (strcmp(directory, ".") == 0 || strcmp(directory, "/") == 0 || is_above_top) {
         return parent_length(path) == 0;
     }
     return parent_length(path) == length && strncmp(path, directory, length) == 0 && path[length] == '/';
@@ -57,7 +61,7 @@ static bool parent_exists(const struct sim_disk *disk, const char *path)
     if (length == 0) {
         return true;
     }
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         const struct sim_name *name = &disk->names[i];
         if (strlen(name->path) == length && strncmp(name->path, path, length) == 0 && name->now >= 0) {
             return disk->inodes[name->now].directory;
@@ -70,7 +74,7 @@ void dgraft_sim_disk_drop_orphans(struct sim_disk *disk)
 {
     for (bool has_dropped = true; has_dropped;) {
         has_dropped = false;
-        for (struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+        for (struct sim_name *name = disk->names; name < disk->names + disk->slots; name++) {
             if (name->path[0] != '\0' && name->now >= 0 && !parent_exists(disk, name->path)) {
                 name->now = name->disk = -1;
                 has_dropped = true;
@@ -78,33 +82,6 @@ void dgraft_sim_disk_drop_orphans(struct sim_disk *disk)
         }
     }
     dgraft_sim_disk_forget_unnamed(disk);
-}
-
-uint64_t dgraft_sim_disk_used_bytes(const struct sim_disk *disk)
-{
-    uint64_t used = 0;
-    for (const struct sim_inode *inode = disk->inodes; inode < disk->inodes + SIM_DISK_FILES_MAX; inode++) {
-        used += inode->used ? inode->now_size : 0;
-    }
-    return used;
-}
-
-uint64_t dgraft_sim_disk_taken_bytes(const struct sim_disk *disk)
-{
-    bool is_named[SIM_DISK_FILES_MAX] = {false};
-    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
-        if (name->path[0] != '\0' && name->now >= 0) {
-            is_named[name->now] = true;
-        }
-    }
-
-    uint64_t taken = 0;
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
-        if (is_named[i] || disk->inodes[i].handles > 0) {
-            taken += disk->inodes[i].now_size;
-        }
-    }
-    return taken;
 }
 
 static void update_free_bytes(struct sim_disk *disk)
@@ -124,13 +101,15 @@ static void report_change(const struct sim_disk *disk)
 
 static int new_inode(struct sim_disk *disk, bool directory)
 {
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
-        if (!disk->inodes[i].used) {
-            disk->inodes[i] = (struct sim_inode){.used = true, .directory = directory};
-            return i;
-        }
+    int inode = 0;
+    while (inode < disk->slots && disk->inodes[inode].used) {
+        inode++;
     }
-    return -1;
+    if (inode == disk->slots && dgraft_sim_disk_add_slot(disk) < 0) {
+        return -1;
+    }
+    disk->inodes[inode] = (struct sim_inode){.used = true, .directory = directory};
+    return inode;
 }
 
 /* Counts an operation that changes something. Returns false if the power has failed; *last: it fails during this
@@ -432,7 +411,7 @@ static const char *path_of(const struct sim_disk *disk, const struct sim_handle 
     if (disk->names[handle->name].now == handle->inode) {
         return disk->names[handle->name].path;
     }
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         if (disk->names[i].path[0] != '\0' && disk->names[i].now == handle->inode) {
             return disk->names[i].path;
         }
@@ -643,7 +622,7 @@ static int fs_list(struct dgraft_fs *fs, const char *path, int (*found)(void *co
     if (lacks_descriptor(disk)) {
         return -EMFILE;
     }
-    for (int i = 0; i < SIM_DISK_FILES_MAX && inode < 0; i++) {
+    for (int i = 0; i < disk->slots && inode < 0; i++) {
         inode = strcmp(disk->names[i].path, path) == 0 ? disk->names[i].now : -1;
     }
     if (inode < 0) {
@@ -652,10 +631,10 @@ static int fs_list(struct dgraft_fs *fs, const char *path, int (*found)(void *co
     if (!disk->inodes[inode].directory) {
         return -ENOTDIR;
     }
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
-        const struct sim_name *name = &disk->names[i];
-        if (name->path[0] != '\0' && name->now >= 0 && in_directory(name->path, path)) {
-            const int stop = found(context, name->path + strlen(path) + 1);
+    for (int i = 0; i < disk->slots; i++) {
+        const struct sim_name name = disk->names[i]; /* `found` may add names, which moves them */
+        if (name.path[0] != '\0' && name.now >= 0 && in_directory(name.path, path)) {
+            const int stop = found(context, name.path + strlen(path) + 1);
             if (stop != 0) {
                 return stop;
             }
@@ -707,6 +686,28 @@ static int64_t fs_volume_bytes(struct dgraft_fs *fs, int file)
     return disk->volume_bytes != 0 ? (int64_t)disk->volume_bytes : -ENOSYS;
 }
 
+int dgraft_sim_disk_describe(struct dgraft_fs *fs, const char *path, struct dgraft_fs_stat *facts)
+{
+    const int file = fs_open(fs, path, DGRAFT_FS_READ);
+    if (file < 0) {
+        return file;
+    }
+    *facts = (struct dgraft_fs_stat){.allocated_bytes = (uint64_t)fs_size(fs, file)};
+    return fs_close(fs, file);
+}
+
+static int note_any_name(void *context, const char *name)
+{
+    (void)context, (void)name;
+    return -ENOTEMPTY;
+}
+
+int dgraft_sim_disk_remove_directory(struct dgraft_fs *fs, const char *path)
+{
+    const int result = fs_list(fs, path, note_any_name, NULL);
+    return result != 0 ? result : fs_unlink(fs, path);
+}
+
 static const struct dgraft_fs_ops operations = {
     .open = fs_open,
     .close = fs_close,
@@ -731,12 +732,15 @@ static const struct dgraft_fs_ops operations = {
 struct sim_disk *dgraft_sim_disk_open(uint64_t seed, uint64_t *counts)
 {
     struct sim_disk *disk = calloc(1, sizeof *disk);
-    if (disk != NULL) {
-        disk->fs.ops = &operations;
-        disk->random.state = seed;
-        disk->rates.block_bytes = SIM_SECTOR_BYTES;
-        disk->counts = counts;
-        disk->free_bytes = UINT64_MAX;
+    if (disk == NULL || dgraft_sim_disk_add_slot(disk) < 0) {
+        dgraft_sim_disk_close(disk);
+        return NULL;
     }
+
+    disk->fs.ops = &operations;
+    disk->random.state = seed;
+    disk->rates.block_bytes = SIM_SECTOR_BYTES;
+    disk->counts = counts;
+    disk->free_bytes = UINT64_MAX;
     return disk;
 }

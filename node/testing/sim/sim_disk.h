@@ -12,10 +12,10 @@
 
 #include <dgraft/fs.h>
 
-#define SIM_DISK_FILES_MAX  1024 /* inodes alive or forgotten, and names, at once */
-#define SIM_DISK_OPEN_MAX   64
-#define SIM_DISK_PATH_BYTES 96
-#define SIM_DISK_NAMES_MAX  512 /* changes of names not yet synced */
+#define SIM_DISK_FIRST_SLOTS 1024 /* beyond so many, `inodes` and `names` move */
+#define SIM_DISK_OPEN_MAX    64
+#define SIM_DISK_PATH_BYTES  96
+#define SIM_DISK_NAMES_MAX   512 /* changes of names not yet synced */
 
 /* How often an operation misbehaves, per million. */
 struct sim_disk_rates {
@@ -50,12 +50,14 @@ struct sim_inode {
     uint64_t unsure_end;
     uint64_t synced_end; /* up to here it was written and synced at some time */
     bool sync_failed;
+    bool is_marked; /* only during a walk over the names */
 };
 
 struct sim_name {
     char path[SIM_DISK_PATH_BYTES]; /* empty: free */
     int now;                        /* inode; -1 none */
     int disk;
+    bool is_marked;
 };
 
 /* A change of names that is not durable, because its directory was not synced yet. */
@@ -96,8 +98,10 @@ struct sim_disk {
     uint8_t recent[2 * DGRAFT_FS_DIRECT_BYTES]; /* the last bytes of the newest direct write */
     uint64_t recent_begin;                      /* their place in the file; begin == end: none */
     uint64_t recent_end;
-    struct sim_inode inodes[SIM_DISK_FILES_MAX];
-    struct sim_name names[SIM_DISK_FILES_MAX];
+    struct sim_inode *inodes;
+    struct sim_name *names;
+    int slots; /* of both arrays, so many have ever been used; the others are zero */
+    int capacity;
     struct sim_name_change changes[SIM_DISK_NAMES_MAX];
     uint32_t change_count;
     struct sim_handle handles[SIM_DISK_OPEN_MAX];
@@ -118,6 +122,10 @@ void dgraft_sim_disk_power_on(struct sim_disk *disk);
 
 /* Follows that: removes the files of directories whose own names have not survived. */
 void dgraft_sim_disk_drop_orphans(struct sim_disk *disk);
+
+/* For a replica's system: the `describe` of dgraft/fs.h, which a new disk lacks, and rmdir. */
+int dgraft_sim_disk_describe(struct dgraft_fs *fs, const char *path, struct dgraft_fs_stat *facts);
+int dgraft_sim_disk_remove_directory(struct dgraft_fs *fs, const char *path);
 
 /* Returns the size of all files. */
 uint64_t dgraft_sim_disk_used_bytes(const struct sim_disk *disk);

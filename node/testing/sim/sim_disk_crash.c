@@ -69,7 +69,7 @@ static void choose_surviving_names(struct sim_disk *disk)
         }
     }
     disk->change_count = 0;
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         struct sim_name *name = &disk->names[i];
         if (name->path[0] != '\0') {
             name->now = name->disk;
@@ -80,7 +80,7 @@ static void choose_surviving_names(struct sim_disk *disk)
 static void close_all(struct sim_disk *disk)
 {
     memset(disk->handles, 0, sizeof disk->handles);
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         disk->inodes[i].handles = 0;
         disk->inodes[i].locked = false;
     }
@@ -95,7 +95,7 @@ void dgraft_sim_disk_power_on(struct sim_disk *disk)
 {
     close_all(disk);
     choose_surviving_names(disk);
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         struct sim_inode *inode = &disk->inodes[i];
         if (!inode->used || inode->capacity == 0) {
             continue;
@@ -129,7 +129,7 @@ void dgraft_sim_disk_kill(struct sim_disk *disk)
 
 void dgraft_sim_disk_each_unsynced(struct sim_disk *disk, sim_disk_unsynced *visit, void *context)
 {
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         const struct sim_name *name = &disk->names[i];
         if (name->path[0] == '\0' || name->now < 0) {
             continue;
@@ -144,7 +144,7 @@ void dgraft_sim_disk_each_unsynced(struct sim_disk *disk, sim_disk_unsynced *vis
 
 void dgraft_sim_disk_each_named(const struct sim_disk *disk, sim_disk_named *visit, void *context)
 {
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         const struct sim_name *name = &disk->names[i];
         if (name->path[0] != '\0' && name->disk >= 0) {
             const struct sim_inode *inode = &disk->inodes[name->disk];
@@ -155,7 +155,7 @@ void dgraft_sim_disk_each_named(const struct sim_disk *disk, sim_disk_named *vis
 
 void dgraft_sim_disk_rot(struct sim_disk *disk, const char *path, uint64_t offset, uint32_t bit)
 {
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         const struct sim_name *name = &disk->names[i];
         if (name->now >= 0 && strcmp(name->path, path) == 0 && offset < disk->inodes[name->now].now_size) {
             disk->inodes[name->now].now[offset] ^= (uint8_t)(1u << bit);
@@ -166,7 +166,7 @@ void dgraft_sim_disk_rot(struct sim_disk *disk, const char *path, uint64_t offse
 
 static const struct sim_inode *find(const struct sim_disk *disk, const char *path)
 {
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         const struct sim_name *name = &disk->names[i];
         if (name->now >= 0 && name->path[0] != '\0' && strcmp(name->path, path) == 0) {
             return &disk->inodes[name->now];

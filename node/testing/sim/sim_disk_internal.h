@@ -9,6 +9,9 @@
 /* Makes room for `size` bytes in a file's contents. Returns false if there is no memory. */
 bool dgraft_sim_inode_reserve(struct sim_inode *inode, uint64_t size);
 
+/* Returns the index of a new free name and inode; -1 if there is no memory. */
+int dgraft_sim_disk_add_slot(struct sim_disk *disk);
+
 /* Frees an inode if it has neither a name nor a handle. */
 void dgraft_sim_disk_forget_unnamed(struct sim_disk *disk);
 

@@ -61,7 +61,7 @@ static struct space *space_of(int file)
 uint64_t sqlsim_used_bytes(const struct sqlsim_member *member)
 {
     const struct sim_disk *disk = member->disk;
-    bool named[SIM_DISK_FILES_MAX] = {false};
+    bool named[SIM_DISK_FIRST_SLOTS] = {false};
     uint64_t used = member->segments_end - member->log_begin / SQLSIM_SEGMENT_BYTES * SQLSIM_SEGMENT_BYTES +
                     member->snapshot.size + member->draft_bytes;
     for (int i = 0; i < 2 * INODES_MAX; i++) {

@@ -52,7 +52,7 @@ static uint64_t written_segment(const struct sim_disk *disk, int name)
 static bool find_end(const struct sim_disk *disk, char path[SIM_DISK_PATH_BYTES])
 {
     uint64_t newest = 0;
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         const uint64_t sequence = written_segment(disk, i);
         newest = sequence > newest ? sequence : newest;
     }
@@ -140,7 +140,7 @@ static uint64_t choose_segment(struct sim_run *run, const struct sim_disk *disk)
 {
     uint64_t first = 0;
     uint64_t newest = 0;
-    for (int i = 0; i < SIM_DISK_FILES_MAX; i++) {
+    for (int i = 0; i < disk->slots; i++) {
         const uint64_t sequence = written_segment(disk, i);
         if (sequence != 0 && disk->inodes[disk->names[i].now].synced_end > HEADER_BYTES + 128) {
             first = first == 0 || sequence < first ? sequence : first;

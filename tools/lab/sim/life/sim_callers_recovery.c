@@ -27,7 +27,7 @@ struct sim_recovery {
         struct dgraft_address from;
         struct dgraft_address to;
         size_t size;
-        uint8_t bytes[SIM_LIFE_DATAGRAM_BYTES];
+        uint8_t bytes[SIM_SOCKET_DATAGRAM_BYTES];
     } command; /* the newest that was sent */
 };
 

@@ -56,7 +56,7 @@ static uint64_t allowed_ns(const struct sim_callers *callers, const struct sim_c
 {
     const bool is_kept = call->ask.attempt.state == ATTEMPT_POSTPONED && !call->ask.may_be_done &&
                          call->begun_ns > callers->calm_since_ns && call->size <= CALLER_WAITER_BYTES_MAX &&
-                         call->reply_bytes < SIM_LIFE_DATAGRAM_BYTES / 2;
+                         call->reply_bytes < SIM_SOCKET_DATAGRAM_BYTES / 2;
     return is_kept ? PROMPT_NS : LATE_NS;
 }
 

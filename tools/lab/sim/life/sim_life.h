@@ -24,15 +24,14 @@
 
 #include "replica_state.h"
 #include "sim_run.h"
+#include "sim_sockets.h"
 #include "sim_task.h"
 
 #define SIM_LIFE_MEMBERS_MAX    4u
 #define SIM_LIFE_OPERATOR       7u /* its host */
-#define SIM_LIFE_PORT           7000u
 #define SIM_LIFE_COMMANDS_MAX   4000u
 #define SIM_LIFE_PADDING_MAX    6000u
 #define SIM_LIFE_FIRST_START_MS 3000u
-#define SIM_LIFE_DATAGRAM_BYTES 4400u  /* a backup's header fits */
 #define SIM_LIFE_BACKUP_BYTES   65536u /* at most */
 #define SIM_LIFE_TEXT_BYTES     128u   /* for an address, a directory or a list of members */
 
@@ -101,7 +100,6 @@ struct sim_life_member {
     dgraft_node_id id;
     struct node_system system;
     struct sim_disk *disk;
-    const struct dgraft_fs_ops *plain_ops;
     struct dgraft_fs_ops disk_ops;
     uint64_t disk_bytes; /* UINT64_MAX: no limit */
     uint32_t listed;     /* its list has the members up to this one; 0: it is not to run */

@@ -1,8 +1,6 @@
 /* The system on which a member of the act "life" runs (sim_life.h). Member N has the address 10.0.0.N. */
 #include "sim_life.h"
 
-#include <errno.h>
-#include <string.h>
 #include <tcp_address.h>
 
 #define INBOX_MAX     512u
@@ -10,7 +8,7 @@
 
 void sim_life_address(dgraft_node_id id, char text[SIM_LIFE_TEXT_BYTES])
 {
-    (void)snprintf(text, SIM_LIFE_TEXT_BYTES, "10.0.0.%u:%u", id, SIM_LIFE_PORT);
+    (void)snprintf(text, SIM_LIFE_TEXT_BYTES, "10.0.0.%u:%u", id, SIM_MEMBER_PORT);
 }
 
 static dgraft_time_ns read_clock(void *context)
@@ -33,7 +31,7 @@ static enum dgraft_status open_socket(void *context, const struct dgraft_udp_opt
     (void)snprintf(assigned, sizeof assigned, "10.0.0.%u:%u", member->id, 40000 + member->process.ports++);
     const char *address = options->listen != NULL ? dgraft_after_scheme(options->listen, TCP_LISTEN_SCHEME) : assigned;
     const enum dgraft_status status =
-        dgraft_memory_open(member->world->hub, address, SIM_LIFE_DATAGRAM_BYTES, INBOX_MAX, out);
+        dgraft_memory_open(member->world->hub, address, SIM_SOCKET_DATAGRAM_BYTES, INBOX_MAX, out);
     return dgraft_why_set(why, status, "%s", status == DGRAFT_OK ? "" : "the simulator cannot open a socket");
 }
 
@@ -62,17 +60,9 @@ static void await_datagram(void *context, const struct dgraft_transport *one, co
     await_event(context, read_clock(context) + (dgraft_time_ns)timeout_ms * NS_PER_MS);
 }
 
-static int note_any_name(void *context, const char *name)
-{
-    (void)context, (void)name;
-    return -ENOTEMPTY;
-}
-
 static int remove_directory(void *context, const char *path)
 {
-    struct dgraft_fs *fs = &((struct sim_life_member *)context)->disk->fs;
-    const int result = fs->ops->list(fs, path, note_any_name, NULL);
-    return result != 0 ? result : fs->ops->unlink(fs, path);
+    return dgraft_sim_disk_remove_directory(&((struct sim_life_member *)context)->disk->fs, path);
 }
 
 /* One process runs at a time. */
@@ -133,38 +123,17 @@ static int64_t read_free_bytes(struct dgraft_fs *fs, int file)
     return member->disk_bytes == UINT64_MAX ? INT64_C(1) << 40 : (int64_t)member->disk->free_bytes;
 }
 
-static int describe_file(struct dgraft_fs *fs, const char *path, struct dgraft_fs_stat *facts)
-{
-    const int file = fs->ops->open(fs, path, DGRAFT_FS_READ);
-    if (file < 0) {
-        return file;
-    }
-    *facts = (struct dgraft_fs_stat){.allocated_bytes = (uint64_t)fs->ops->size(fs, file)};
-    return fs->ops->close(fs, file);
-}
-
-/* A member's directory is in the disk's root. */
-static int sync_directory(struct dgraft_fs *fs, const char *path)
-{
-    return owner_of(fs)->plain_ops->sync_directory(fs, strstr(path, "/..") != NULL ? "." : path);
-}
-
 bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk)
 {
     if (disk == NULL) {
         return sim_check_fail(&member->world->run->check, "out of memory");
     }
-    if (member->disk == NULL) {
-        member->plain_ops = disk->fs.ops;
-    } else {
-        dgraft_sim_disk_close(member->disk);
-    }
+    dgraft_sim_disk_close(member->disk);
     member->disk = disk;
     member->disk_bytes = UINT64_MAX;
-    member->disk_ops = *member->plain_ops;
+    member->disk_ops = *disk->fs.ops;
     member->disk_ops.free_bytes = read_free_bytes;
-    member->disk_ops.describe = describe_file;
-    member->disk_ops.sync_directory = sync_directory;
+    member->disk_ops.describe = dgraft_sim_disk_describe;
     disk->fs.ops = &member->disk_ops;
     disk->context = member;
     disk->crash_in = 0;

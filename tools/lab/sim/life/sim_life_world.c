@@ -5,14 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* What a datagram begins with in this network, which knows only hosts. */
-struct envelope {
-    struct dgraft_address from;
-    struct dgraft_address to;
-};
-
-enum { HOST_DIGIT = sizeof "10.0.0." - 1 };
-
 uint64_t sim_life_draw_ms(struct sim_life_world *world, uint64_t least, uint64_t most)
 {
     return sim_random_between(world->random, least * NS_PER_MS, most * NS_PER_MS);
@@ -51,34 +43,19 @@ void sim_life_later(struct sim_life_world *world, uint64_t delay_ns, enum sim_li
     plan_event(world, delay_ns, (struct sim_planned){.kind = event, .node = id, .number = world->members[id].starts});
 }
 
-/* A first start sends to the addresses that a lookup gives, and a node to those of its transport. */
-static struct dgraft_address address_in_hub(const struct dgraft_address *address)
-{
-    struct dgraft_address in_hub = *address;
-    char text[DGRAFT_ADDRESS_TEXT_BYTES];
-    if (memcmp(address->bytes, "10.0.0.", HOST_DIGIT) != 0) {
-        dgraft_address_text(address, text, sizeof text);
-        dgraft_memory_address(text, &in_hub);
-    }
-    return in_hub;
-}
-
 static void deliver(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
                     const uint8_t *bytes, size_t size)
 {
     struct sim_life_world *world = context;
-    const struct envelope envelope = {*from, address_in_hub(to)};
-    const uint32_t sender = (uint32_t)(from->bytes[HOST_DIGIT] - '0');
-    uint8_t packet[sizeof envelope + SIM_LIFE_DATAGRAM_BYTES];
-    const uint32_t receiver = (uint32_t)(envelope.to.bytes[HOST_DIGIT] - '0');
+    const struct sim_envelope envelope = {*from, dgraft_sim_name_in_hub(to)};
+    const uint32_t sender = dgraft_sim_host_of(from);
+    const uint32_t receiver = dgraft_sim_host_of(&envelope.to);
     if ((sender == SIM_CALLERS_HOST || receiver == SIM_CALLERS_HOST) &&
         sim_callers_intercept(world, from, &envelope.to, bytes, size)) {
         return;
     }
     if (sender > SIM_LIFE_MEMBERS_MAX || !sim_life_is_dead(&world->members[sender])) {
-        memcpy(packet, &envelope, sizeof envelope);
-        memcpy(packet + sizeof envelope, bytes, size);
-        dgraft_sim_network_send(&world->network, world->now_ns, sender, receiver, packet, sizeof envelope + size);
+        dgraft_sim_send_enveloped(&world->network, world->now_ns, &envelope, bytes, size);
     }
 }
 
@@ -111,7 +88,7 @@ static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *pa
 
 static void arrive(struct sim_life_world *world, struct sim_packet *packet)
 {
-    struct envelope envelope;
+    struct sim_envelope envelope;
     const uint8_t *bytes = packet->bytes + sizeof envelope;
     memcpy(&envelope, packet->bytes, sizeof envelope);
     sim_trace_event(&world->run->trace, packet->to, SIM_EVENT_DELIVER, bytes, packet->size - sizeof envelope);
@@ -289,7 +266,7 @@ bool sim_life_world_open(struct sim_life_world *world)
     sim_life_address(SIM_LIFE_OPERATOR, address);
     world->hub = dgraft_memory_hub_open(deliver, world);
     if (world->hub == NULL ||
-        dgraft_memory_open(world->hub, address, SIM_LIFE_DATAGRAM_BYTES, 64, &world->fetch.transport) != DGRAFT_OK) {
+        dgraft_memory_open(world->hub, address, SIM_SOCKET_DATAGRAM_BYTES, 64, &world->fetch.transport) != DGRAFT_OK) {
         return sim_check_fail(&world->run->check, "out of memory");
     }
     for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {

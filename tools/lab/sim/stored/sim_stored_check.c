@@ -62,7 +62,7 @@ bool sim_stored_has_copy(const struct sim_stored_member *member)
 {
     const struct sim_disk *disk = member->disk;
     const size_t size = sizeof SIM_STORED_FOREIGN_BYTES;
-    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+    for (const struct sim_name *name = disk->names; name < disk->names + disk->slots; name++) {
         if (name->now < 0 || strncmp(name->path, REPLACED_PREFIX, sizeof REPLACED_PREFIX - 1) != 0) {
             continue;
         }
@@ -120,7 +120,7 @@ void sim_stored_check_snapshots(struct sim_stored_member *member)
 {
     const struct sim_disk *disk = member->disk;
     watch_saved_error(member);
-    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+    for (const struct sim_name *name = disk->names; name < disk->names + disk->slots; name++) {
         struct dgraft_snapshot_header header;
         struct sim_stored_data data;
         if (name->path[0] == '\0' || name->now < 0 ||

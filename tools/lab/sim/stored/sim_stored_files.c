@@ -84,7 +84,7 @@ static bool can_be_loaded(const struct sim_stored_member *member, const char *pa
 
 bool sim_stored_has_lost_mark(const struct sim_stored_member *member)
 {
-    for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
+    for (const struct sim_name *name = member->disk->names; name < member->disk->names + member->disk->slots; name++) {
         if (name->now >= 0 && strcmp(name->path, SIM_STORED_DIRECTORY "/" DGRAFT_LOST_FILE) == 0) {
             return true;
         }
@@ -96,7 +96,7 @@ bool sim_stored_has_lost_mark(const struct sim_stored_member *member)
 const char *sim_stored_snapshot_before(const struct sim_stored_member *member, const char *path)
 {
     const char *newest = "";
-    for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
+    for (const struct sim_name *name = member->disk->names; name < member->disk->names + member->disk->slots; name++) {
         if (name->now >= 0 && has_prefix(name->path, SNAPSHOT_PREFIX) &&
             (path == NULL || strcmp(name->path, path) < 0) && strcmp(name->path, newest) > 0) {
             newest = name->path;
@@ -159,7 +159,7 @@ static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
 static dgraft_index trusted_to(const struct sim_stored_member *member)
 {
     dgraft_index newest = 0;
-    for (const struct sim_name *name = member->disk->names; name < member->disk->names + SIM_DISK_FILES_MAX; name++) {
+    for (const struct sim_name *name = member->disk->names; name < member->disk->names + member->disk->slots; name++) {
         if (name->now >= 0 && (has_prefix(name->path, SNAPSHOT_PREFIX) || has_prefix(name->path, ASIDE_PREFIX)) &&
             kind_of(member, name->path) == TRUSTED_SNAPSHOT && is_whole(member, name->path) &&
             index_of(member, name->path) > newest) {

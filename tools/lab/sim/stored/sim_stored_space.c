@@ -98,7 +98,7 @@ static bool offer_commits(struct sim_stored_world *world, uint64_t bytes)
 static void trace_files(const struct sim_stored_member *member)
 {
     const struct sim_disk *disk = member->disk;
-    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+    for (const struct sim_name *name = disk->names; name < disk->names + disk->slots; name++) {
         if (name->path[0] != '\0' && name->now >= 0) {
             sim_trace_line(&member->world->run->trace, member->id, "has %s with %llu bytes", name->path,
                            (unsigned long long)disk->inodes[name->now].now_size);

@@ -2,6 +2,7 @@
 #include "min_max.h"
 #include "sim_volume.h"
 
+#include <assert.h>
 #include <disk_format.h>
 #include <string.h>
 
@@ -17,7 +18,7 @@ struct node_files {
     dgraft_index snapshot; /* the newest one */
     uint64_t snapshot_bytes;
     uint32_t segment_count;
-    struct segment_file segments[SIM_DISK_FILES_MAX];
+    struct segment_file segments[SIM_DISK_FIRST_SLOTS];
 };
 
 /* A segment without a batch is a spare, which a snapshot may take. */
@@ -35,8 +36,9 @@ static void list_files(const struct sim_node *node, struct node_files *files)
     const struct sim_disk *disk = node->disk;
     files->snapshot = files->snapshot_bytes = 0;
     files->segment_count = 0;
+    assert(disk->slots <= SIM_DISK_FIRST_SLOTS);
 
-    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+    for (const struct sim_name *name = disk->names; name < disk->names + disk->slots; name++) {
         if (name->path[0] == '\0' || name->now < 0 || strncmp(name->path, FOLDER, strlen(FOLDER)) != 0) {
             continue;
         }
@@ -110,7 +112,7 @@ void sim_volume_limit(struct sim_node *node, uint64_t volume_bytes)
 void sim_volume_trace_files(struct sim_node *node)
 {
     const struct sim_disk *disk = node->disk;
-    for (const struct sim_name *name = disk->names; name < disk->names + SIM_DISK_FILES_MAX; name++) {
+    for (const struct sim_name *name = disk->names; name < disk->names + disk->slots; name++) {
         if (name->path[0] != '\0' && name->now >= 0) {
             sim_trace_line(&node->run->trace, node->id, "has %s with %llu bytes", name->path,
                            (unsigned long long)disk->inodes[name->now].now_size);
