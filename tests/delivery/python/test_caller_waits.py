@@ -1,6 +1,7 @@
 """A Caller's waiting questions, timeouts and causes, and its use after a fork."""
 
 import asyncio
+import itertools
 import os
 import pickle
 import subprocess
@@ -8,6 +9,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest import mock
 
 import dgraft
 from harness import PATIENCE, until
@@ -39,6 +41,11 @@ class Waits(ServiceCase):
         self.assertGreaterEqual(time.monotonic() - begun, 0.05)
         caller.close()
         self.assertEqual(self.failure(caller.query, b'x').cause, dgraft.Cause.OTHER)
+
+    def test_a_call_that_starts_at_once_has_its_whole_timeout_on_a_busy_machine(self) -> None:
+        caller = self.caller()
+        with mock.patch('time.monotonic', itertools.count().__next__):
+            self.assertIn('0.05 s', str(self.failure(caller.query, b'x', timeout=0.05)))
 
     def test_refusals_and_timeouts_of_a_wait_have_classes(self) -> None:
         self.serve()

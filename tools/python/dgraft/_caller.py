@@ -181,6 +181,7 @@ class Caller(Reopening):
     def _wait(self, call: CallerCall) -> tuple[Outcome, bytes]:
         check_may_wait()
         try:
+            call.has_waited = self._current().is_inherited()
             connection = self._own(call.deadline)  # this variable keeps the handle open
             call.handle = connection.handle
             end, outcome, reply = call.wait()
@@ -195,6 +196,7 @@ class Caller(Reopening):
 
     async def _await(self, call: CallerCall) -> tuple[Outcome, bytes]:
         try:
+            call.has_waited = self._current().is_inherited()
             connection = await self._own_async(call.deadline)
             call.handle = connection.handle
             end, outcome, reply = await self._lanes.current().wait(call)

@@ -46,6 +46,8 @@ class CallerCall(Call):
         self.earlier = earlier
 
     def milliseconds_left(self) -> int:
+        if not self.has_waited:
+            return self.timeout_ms  # messages name it, and a busy machine must not use it up
         left = self.deadline - time.monotonic()
         if left <= 0:
             raise self.refusal(_replica_h.BUSY)
@@ -78,6 +80,7 @@ class CallerCall(Call):
             return True
         if start == _replica_h.CLOSED:
             raise self.refusal(start)
+        self.has_waited = True
         return False
 
     def cancel(self) -> None:

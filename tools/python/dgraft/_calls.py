@@ -35,10 +35,11 @@ class Call:
     value: Any = None
     error: BaseException | None = None
     local = False  # a read that needs no other member; these have places of their own in the library
+    has_waited = False  # for room or for a connection, which counts against its timeout
     wake: Callable[[], object]
 
     def __init__(self, handle: int, timeout: float) -> None:
-        milliseconds(timeout)
+        self.timeout_ms = milliseconds(timeout)
         self.handle = handle
         self.deadline = time.monotonic() + timeout
 
@@ -198,6 +199,7 @@ class Lane:
         return call.outcome()
 
     async def start_in_order(self, call: Call) -> None:
+        call.has_waited = True
         self.waiting += 1
         try:
             async with asyncio.timeout(call.deadline - time.monotonic()), self.start_lock:
