@@ -5,6 +5,7 @@ a transaction does not see its last confirmed row, or fails in a way that docs/s
 import signal
 import sqlite3
 import sys
+import time
 
 ROW_BYTES = 6000  # more than a page
 
@@ -26,7 +27,8 @@ def add_row(row, confirmed):
 
 
 number, confirmed = 0, None
-while signal.sigtimedwait([signal.SIGTERM], 0.05) is None:
+while signal.SIGTERM not in signal.sigpending():  # Python's sigtimedwait reports a signal after a pause of the process
+    time.sleep(0.05)
     number += 1
     row = f'{name}-{number}'
     try:
