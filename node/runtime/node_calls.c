@@ -3,6 +3,7 @@
 #include "metrics_text.h"
 #include "node_loop.h"
 #include "node_private.h"
+#include "node_system.h"
 
 #include <dgraft/metrics.h>
 
@@ -73,9 +74,14 @@ size_t dgraft_node_metrics(struct dgraft_node *node, char *text, size_t text_byt
 {
     struct dgraft_driver_status status;
     dgraft_loop_status(&node->loop, &status);
+    const struct node_system *system = node->system;
     struct metrics_source source = {
-        .status = &status, .now_ns = dgraft_loop_now_ns(), .wall_ns = dgraft_loop_wall_clock_ns()};
-    dgraft_background_measure(&node->loop.background, &source.usage);
+        .status = &status, .now_ns = system->driver_ns(system->context), .wall_ns = system->wall_ns(system->context)};
+    if (system->run_driver == NULL) {
+        dgraft_background_measure(&node->loop.background, &source.usage);
+    } else {
+        dgraft_driver_measure(node->loop.driver, &source.usage);
+    }
     return dgraft_driver_write_metrics(node->loop.driver, &source, text, text_bytes);
 }
 

@@ -5,6 +5,7 @@
 
 #include <dgraft/driver.h>
 #include <dgraft/transport.h>
+#include <stdatomic.h>
 
 struct node_system {
     void *context;
@@ -28,8 +29,15 @@ struct node_system {
     /* The rest is NULL, unless the system runs each driver itself, in place of a node's threads. */
     void (*adjust_storage)(void *context, struct dgraft_storage_options *options);
     void (*adjust_driver)(void *context, struct dgraft_driver_options *options);
-    void (*run_driver)(void *context, struct dgraft_driver *driver); /* until its node is closed */
-    void (*await_turn)(void *context, dgraft_time_ns until_ns);      /* of that driver, or this time at the latest */
+    /* Other threads set *turn_wanted when they have work for the driver. Both are NULL when the node has closed. */
+    void (*run_driver)(void *context, struct dgraft_driver *driver, atomic_bool *turn_wanted);
+    void (*await_turn)(void *context, dgraft_time_ns until_ns); /* of that driver, or this time at the latest */
+
+    /* These are for a system that also runs the program's threads, one at a time. The first two stand in for the thread
+     * that saves a view, of which there is one at most. A call that is refused at once tells the third, which may wait. */
+    void (*start_saver)(void *context, void *(*run)(void *argument), void *argument);
+    void (*join_saver)(void *context);
+    void (*note_refusal)(void *context);
 };
 
 const struct node_system *dgraft_system_posix(void);

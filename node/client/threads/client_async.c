@@ -157,6 +157,7 @@ enum dgraft_replica_start dgraft_client_start(struct shared_client *shared, stru
     const enum dgraft_replica_start start = admit_call(shared, call);
     if (start != DGRAFT_REPLICA_STARTED) {
         (void)pthread_mutex_unlock(&shared->lock);
+        shared_note_refusal(shared);
     } else if (shared->has_runner) {
         dgraft_client_unlock_and_interrupt(shared);
     } else {

@@ -63,6 +63,14 @@ static inline void shared_wake(const struct shared_client *shared, sem_t *woken)
     shared->settings.host->scheduler->wake(shared->settings.host->context, woken);
 }
 
+static inline void shared_note_refusal(const struct shared_client *shared)
+{
+    const struct client_host *host = shared->settings.host;
+    if (host->scheduler->note_refusal != NULL) {
+        host->scheduler->note_refusal(host->context);
+    }
+}
+
 /* client_threads.c */
 
 /* Starts the timeout of a new call, before it is added to `arrived`. */

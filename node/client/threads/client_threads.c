@@ -138,6 +138,10 @@ void dgraft_client_close_shared(struct shared_client *shared)
         return;
     }
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
+    const struct client_host *host = shared->settings.host;
+    if (host->scheduler->note_close != NULL) {
+        host->scheduler->note_close(host->context);
+    }
     stop_calls(shared);
     dgraft_client_join_thread(shared);
     dgraft_client_leave(shared); /* for the program */
@@ -303,4 +307,7 @@ void dgraft_client_perform(struct shared_client *shared, struct client_call *cal
         has_ended = call->ended || be_runner(shared, call);
     }
     (void)sem_destroy(&call->woken);
+    if (call->was_stopped) {
+        shared_note_refusal(shared);
+    }
 }

@@ -136,9 +136,21 @@ static inline void dgraft_replica_wake(const struct dgraft_replica *replica)
     replica->host.wake(replica->host.context);
 }
 
-/* Makes a condition for dgraft_replica_wait, which waits for it with the lock held, until a time at most. */
+/* Returns the replica's system if that runs its driver in virtual time, otherwise NULL. */
+static inline const struct node_system *dgraft_replica_simulation(const struct dgraft_replica *replica)
+{
+    const struct node_system *system = replica->private_options.system;
+    return system != NULL && system->await_turn != NULL ? system : NULL;
+}
+
+/* Makes a condition for dgraft_replica_wait, which waits for it with a lock held, until a time at most; UINT64_MAX: none.
+ * It may return early. */
 void dgraft_replica_condition(pthread_cond_t *condition);
-void dgraft_replica_wait(struct dgraft_replica *replica, pthread_cond_t *condition, dgraft_time_ns until_ns);
+void dgraft_replica_wait(const struct dgraft_replica *replica, pthread_cond_t *condition, pthread_mutex_t *lock,
+                         dgraft_time_ns until_ns);
+
+/* Lets virtual time pass after a call was refused at once, or a loop that repeats it would never end. */
+void dgraft_replica_note_refusal(const struct dgraft_replica *replica);
 
 /* Notes that one of the program's functions runs on this thread until dgraft_replica_return, so that a call which would
  * wait for itself is refused. */

@@ -93,7 +93,7 @@ struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_slot sl
     while (call == NULL && deadline_ns != 0 && !atomic_load(&replica->closing) &&
            dgraft_replica_clock_ns(replica) < deadline_ns) {
         pool->waiting[slot]++;
-        dgraft_replica_wait(replica, &pool->room[slot], deadline_ns);
+        dgraft_replica_wait(replica, &pool->room[slot], &replica->lock, deadline_ns);
         pool->waiting[slot]--;
         call = take_free(pool, slot, size);
     }

@@ -48,9 +48,9 @@ enum command_state dgraft_calls_withdraw(struct call *call)
 
 static void sleep_for_call(const struct call *call, uint32_t wakes, dgraft_time_ns until_ns)
 {
-    const struct node_system *system = call->replica->private_options.system;
-    if (system != NULL && system->await_turn != NULL) {
-        system->await_turn(system->context, until_ns);
+    const struct node_system *simulation = dgraft_replica_simulation(call->replica);
+    if (simulation != NULL) {
+        simulation->await_turn(simulation->context, until_ns);
         return;
     }
     const struct timespec until = timespec_of_ns(until_ns);

@@ -91,6 +91,7 @@ static enum dgraft_replica_start start_async(struct dgraft_replica *replica, con
     if (call == NULL) {
         dgraft_calls_count_failure(replica->pool, arguments->kind, DGRAFT_REPLICA_NOT_DONE);
         dgraft_replica_leave(replica);
+        dgraft_replica_note_refusal(replica);
         return DGRAFT_REPLICA_BUSY;
     }
     fill_call(call, arguments);

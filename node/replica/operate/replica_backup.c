@@ -217,6 +217,10 @@ static enum dgraft_replica_end back_up(struct dgraft_replica *replica, const cha
     if (file == NULL || file[0] == 0) {
         return dgraft_calls_explain(result, end, "the backup has no name: give the path of a file");
     }
+    if (dgraft_replica_simulation(replica) != NULL) {
+        return dgraft_calls_explain(
+            result, end, "a test cluster has no real files, so it makes no backup: test that with a real member");
+    }
     struct backup_writer *backup = new_backup(replica, deadline_ns, result);
     if (backup != NULL && open_part(backup, file)) {
         end = fill_part(backup) ? publish_copy(backup) : DGRAFT_REPLICA_NOT_DONE;

@@ -154,8 +154,9 @@ static void detach_thread(void *context, void *thread)
 
 struct dgraft_caller *open_simulated_caller(unsigned timeout_ms)
 {
-    static const struct client_scheduler scheduler = {await_datagram, interrupt_wait, await_post,   post_semaphore,
-                                                      start_thread,   join_thread,    detach_thread};
+    static const struct client_scheduler scheduler = {await_datagram, interrupt_wait, await_post,
+                                                      post_semaphore, start_thread,   join_thread,
+                                                      detach_thread,  NULL,           NULL};
     static struct client_host host;
     host = world_host;
     host.scheduler = &scheduler;

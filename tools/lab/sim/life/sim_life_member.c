@@ -50,7 +50,6 @@ static void open_replica(void *context)
         check_cluster(member);
         return;
     }
-    process->driver = NULL;
     if (sim_life_is_dead(member)) {
         sim_life_note(member, SIM_COUNT_LIFE_START_CRASHED);
     } else {

@@ -95,8 +95,9 @@ static void adjust_storage(void *context, struct dgraft_storage_options *options
     options->spares = 1;
 }
 
-static void run_driver(void *context, struct dgraft_driver *driver)
+static void run_driver(void *context, struct dgraft_driver *driver, atomic_bool *turn_wanted)
 {
+    (void)turn_wanted; /* the act plans a turn after each call */
     ((struct sim_life_member *)context)->process.driver = driver;
 }
 
