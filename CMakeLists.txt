@@ -90,6 +90,12 @@ target_link_libraries(dgraft PUBLIC Threads::Threads dgraft::dependencies)
 target_link_options(dgraft INTERFACE ${DGRAFT_LIBCRYPTO_OPTIONS})
 add_library(dgraft::dgraft ALIAS dgraft)
 
+# dgraft/test_cluster.h. A parent project builds it only if it links it.
+add_library(dgraft_test STATIC EXCLUDE_FROM_ALL $<TARGET_OBJECTS:dgraft_testing_objects>)
+set_target_properties(dgraft_test PROPERTIES LINKER_LANGUAGE C EXPORT_NAME test)
+target_link_libraries(dgraft_test INTERFACE dgraft)
+add_library(dgraft::test ALIAS dgraft_test)
+
 if(DGRAFT_SHARED)
     include(DgraftShared)
 endif()

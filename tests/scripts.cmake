@@ -48,7 +48,8 @@ dgraft_add_script(compat/older deliver 600 tests/delivery/compat/run --older --d
 dgraft_add_script(install deliver 100 tests/delivery/install/run.sh ${build} NEEDS ${installed})
 dgraft_add_script(embed deliver 200 ${gently} tests/delivery/embed/run)
 dgraft_add_script(symbols/prefix deliver 1 tests/checks/symbols.sh $<TARGET_FILE:dgraft> $<TARGET_FILE:dgraft_core>
-    $<TARGET_FILE:dgraft_record> $<TARGET_FILE:dgraft_wire> $<TARGET_FILE:dgraft_storage> $<TARGET_FILE:dgraft_node>)
+    $<TARGET_FILE:dgraft_record> $<TARGET_FILE:dgraft_wire> $<TARGET_FILE:dgraft_storage> $<TARGET_FILE:dgraft_node>
+    $<TARGET_FILE:dgraft_test>)
 dgraft_add_script(symbols/shared deliver 20 tests/delivery/shared_library/run ${build} NEEDS ${installed})
 dgraft_add_script(symbols/declared deliver 10 tests/delivery/symbols/run.sh ${build} NEEDS ${installed})
 dgraft_add_script(purity deliver 1 tests/checks/purity.sh $<TARGET_FILE:dgraft_core>)

@@ -1,6 +1,7 @@
 #!/bin/bash
 # layout.sh [--write]: DGRAFT_LAYOUT in version.h is the checksum of how the public structs lie in memory: their sizes, and
 # each field's place, type and name. --write puts it there. The structs of replica.h are left out: see tests/delivery/shared_library/run.
+# So is that of test_cluster.h, which libdgraft.a does not use.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source tests/checks/folders.sh
@@ -12,7 +13,7 @@ for folder in "${FOLDERS[@]}"; do options+=("-I$(folder_include "$folder")"); do
 layouts=$(for folder in "${FOLDERS[@]}"; do
     for file in "$(folder_include "$folder")"/dgraft/*.h; do echo "#include <dgraft/${file##*/}>"; done
 done | clang "${options[@]}" -fsyntax-only -Xclang -fdump-record-layouts-complete -x c - |
-    awk '/^\*\*\*/ { ours = 0 } / 0 \| (struct|union) dgraft_/ { ours = !/ dgraft_replica_/ } ours && NF' |
+    awk '/^\*\*\*/ { ours = 0 } / 0 \| (struct|union) dgraft_/ { ours = !/ dgraft_(replica|test)_/ } ours && NF' |
     sed -E 's/ ?\((unnamed|anonymous)[^)]*\)//; s/_Bool/bool/')
 
 header=core/include/dgraft/version.h

@@ -11,7 +11,7 @@ set(pcs libdgraft_core)
 if(NOT DGRAFT_CORE_ONLY)
     list(APPEND components wire/record wire storage node)
     list(APPEND sets dgraftTargets)
-    list(APPEND pcs libdgraft)
+    list(APPEND pcs libdgraft libdgraft_test)
 endif()
 if(TARGET dgraft_shared)
     list(APPEND sets dgraftSharedTargets)
@@ -30,7 +30,8 @@ install(FILES "${PROJECT_BINARY_DIR}/core/dgraft_core.c" "${PROJECT_BINARY_DIR}/
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/examples/core/" DESTINATION "${CMAKE_INSTALL_DATADIR}/dgraft/core"
         COMPONENT dev)
 if(TARGET dgraft)
-    install(TARGETS dgraft EXPORT dgraftTargets ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT dev
+    add_dependencies(dgraft dgraft_test) # for scripts that build some targets by name, and then install
+    install(TARGETS dgraft dgraft_test EXPORT dgraftTargets ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT dev
             INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
 endif()
 if(TARGET dgraft_shared)

@@ -1,7 +1,7 @@
 #!/bin/bash
 # run.sh BUILD: libdgraft.a defines every function that the public headers declare, and libdgraft_core.a those of the core,
 # under names that carry the layout of the structs: an object that was compiled with other headers does not link. C and C++
-# programs ask for these names, however they find the headers.
+# programs ask for these names, however they find the headers. libdgraft_test.a has those of test_cluster.h.
 # That none of them disappears is for tests/delivery/compat.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
@@ -31,16 +31,17 @@ layout=$(sed -n 's/^#define DGRAFT_LAYOUT //p' core/include/dgraft/version.h)
 defines() {
     nm -g --defined-only "$1" 2>/dev/null | awk 'NF == 3 { print $3 }' | sort -u >"$work/defined"
     while IFS= read -r name; do
-        [[ $name == dgraft_replica_* || $name == dgraft_caller_* || $name == dgraft_kv_* ]] && stamp='' || stamp=_layout_$layout
+        [[ $name =~ ^dgraft_(replica|caller|kv|test)_ ]] && stamp='' || stamp=_layout_$layout
         grep -qx "$name$stamp" "$work/defined" ||
             { echo "$1 does not define $name, which a header declares, or link_names.h does not list it" && status=1; }
     done
 }
-defines "$build/libdgraft.a" < <(cut -d ' ' -f 1 "$work/public")
+defines "$build/libdgraft.a" < <(sed '/test_cluster/d; s/ .*//' "$work/public")
+defines "$build/libdgraft_test.a" < <(sed -n 's| .*/test_cluster.h||p' "$work/public")
 defines "$build/core/libdgraft_core.a" < <(sed -n 's| core/include/.*||p' "$work/public")
 
 # Compilers treat headers of an installed library as system headers: g++ ignores some pragmas there.
-nm -g --defined-only "$build/libdgraft.a" 2>/dev/null | awk 'NF == 3 { print $3 }' | sort -u >"$work/defined"
+nm -g --defined-only "$build"/libdgraft{,_test}.a 2>/dev/null | awk 'NF == 3 { print $3 }' | sort -u >"$work/defined"
 
 # asks HEADER COMPILER...: a program that uses all functions of a header asks for names that libdgraft.a defines.
 asks() {
