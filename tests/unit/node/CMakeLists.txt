@@ -32,5 +32,14 @@ dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)
 set_tests_properties(unit/node PROPERTIES
     ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/unit/wire/nng.supp:print_suppressions=0")
 dgraft_test_program(replica FOLDER replica SOURCES replica/stored_rig.c LINKS driver_rig)
+dgraft_test_program(testing FOLDER testing LINKS dgraft::testing)
+dgraft_add_test(unit/cluster_500_seeds TIER extra KIND test-cluster
+    COMMAND $<TARGET_FILE:test_testing> --filter "cluster_seeds/*" PROPERTIES ENVIRONMENT DGRAFT_CLUSTER_SEEDS=500)
+foreach(name job_queue_test periodic_job_test)
+    add_executable(example_${name} ${PROJECT_SOURCE_DIR}/docs/examples/${name}.c)
+    dgraft_compile_options(example_${name})
+    target_link_libraries(example_${name} PRIVATE dgraft::testing)
+    dgraft_add_test(unit/${name} TIER ci COMMAND $<TARGET_FILE:example_${name}>)
+endforeach()
 
 dgraft_long_tests(15 unit/driver_spans unit/driver_disk_full unit/snapshot_pieces)
