@@ -73,7 +73,7 @@ node_folder(replica replica.c replica_directory.c replica_freeze.c replica_hand_
     replica_status.c)
 node_folder(replica/check replica_check.c replica_check_folder.c replica_check_input.c replica_check_kill.c
     replica_check_plan.c replica_check_process.c replica_check_report.c replica_check_run.c replica_check_save.c
-    replica_check_store.c replica_check_vary.c)
+    replica_check_omission.c replica_check_store.c replica_check_vary.c)
 node_folder(replica/abi replica_plain.c replica_sized.c)
 
 dgraft_component(node INCLUDE include LAYERS ${folders} SOURCES ${sources}

@@ -68,7 +68,7 @@ enum dgraft_replica_finding {
     DGRAFT_REPLICA_FOUND_VERSION = 3,   /* the older program disagrees before the cluster's version has risen */
     DGRAFT_REPLICA_FOUND_RESULTS = 4,   /* only results differ, probably in unset padding */
     DGRAFT_REPLICA_FOUND_CRASH = 5,     /* one of your functions crashed, exited, hung, or returned too many bytes */
-    DGRAFT_REPLICA_NOT_CHECKED = 6,     /* wrong options or files, or a failure or difference that may not be a bug */
+    DGRAFT_REPLICA_NOT_CHECKED = 6,     /* wrong options or files, a missed comparison, or a fault that may be no bug */
     DGRAFT_REPLICA_FOUND_DISK = 7       /* only with `open`: a batch, the bookmark, `roll_back` or a view is wrong */
 };
 
@@ -85,6 +85,10 @@ struct dgraft_replica_check_report {
  * it returns FOUND_NOTHING. Of `options` it uses `state`, which must be as before the first command, `apply`, `save`,
  * `freeze`, `load` or `load_from`, `digest`, `version` and `program`. With `commit` it needs `open`. It needs no port,
  * and without `open` it writes no file. The report says what it could not see. `report` may be NULL.
+ *
+ * It returns NOT_CHECKED if a comparison never took place although you gave the functions for it: if `save` or `digest`
+ * always fails, or if no command has the version of `older`. A check without commands passes, and so does a `path` that
+ * has none of that version.
  *
  * States are compared by `digest`. Without one, the check compares how often each byte value occurs in what `save`
  * writes. Equal states can be saved differently, so a difference is NOT_CHECKED, and a `digest` settles it. If two

@@ -13,6 +13,7 @@
  *   replica_check_folder.c   makes and removes the folder of a store
  *   replica_check_input.c    collects the commands
  *   replica_check_kill.c     ends a run in the middle of `commit`
+ *   replica_check_omission.c finds comparisons that never took place
  *   replica_check_plan.c     chooses the runs, and narrows a difference down to one command
  *   replica_check_process.c  makes and watches processes
  *   replica_check_run.c      calls the program's functions
@@ -178,10 +179,14 @@ struct check_outcome {
 
 /* What the runs could see. */
 struct check_coverage {
-    bool has_digest;       /* `digest`, or a tally, has succeeded */
-    bool saves_vary;       /* two saves of one state differ */
-    bool saves_no_pickle;  /* some tallied save was not made by Python's pickle */
-    bool has_saved_digest; /* it was compared with the one in the files */
+    bool has_digest;                                 /* `digest`, or a tally, has succeeded */
+    bool saves_vary;                                 /* two saves of one state differ */
+    bool saves_no_pickle;                            /* some tallied save was not made by Python's pickle */
+    bool has_saved_digest;                           /* it was compared with the one in the files */
+    bool has_loaded[CHECK_PROGRAMS][CHECK_PROGRAMS]; /* [saved by][loaded by] */
+    bool has_loaded_view;
+    bool has_compared[CHECK_PROGRAMS]; /* a digest with the first run's */
+    bool has_compared_after_load;
     bool lacks_heap_fill;
     bool lacks_locale; /* with a decimal comma */
     bool lacks_rounding;
@@ -276,6 +281,11 @@ bool dgraft_check_read_input(struct check *check, struct dgraft_why *why);
 
 void dgraft_check_watch_commit(const struct check *check, struct check_progress kill_at);
 struct check_progress dgraft_check_commit_progress(void);
+
+/* replica_check_omission.c: names a comparison that replica_testing.h promises for the given functions, and that no run
+ * has made; NULL: none. */
+const char *dgraft_check_find_omission(const struct check *check);
+#define CHECK_OLDER_NOT_RUN_TEXT "The older program was not run: begin with commands of its `version`"
 
 /* replica_check_plan.c: makes all runs, until one finds a bug. */
 void dgraft_check_make_runs(struct check *check, struct check_verdict *verdict);

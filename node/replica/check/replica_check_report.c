@@ -447,6 +447,14 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
     }
     *verdict = (struct check_verdict){.finding = DGRAFT_REPLICA_FOUND_NOTHING};
     add_text(verdict, "no difference in %zu commands and %zu saved states", check->input.count, saves);
+
+    const char *omission = dgraft_check_find_omission(check);
+    if (omission != NULL) {
+        verdict->finding = DGRAFT_REPLICA_NOT_CHECKED;
+        add_text(verdict, ". %s", omission);
+        return;
+    }
+
     add_how_states_were_compared(verdict, check);
     if (saves == 0) {
         add_text(verdict, ". Loading was not checked: %s",
@@ -457,7 +465,7 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
     } else if (older == NULL && dgraft_check_version(program) > 1) {
         add_text(verdict, ". Versions were not compared: set `older`");
     } else if (older != NULL && check->older_end == 0) {
-        add_text(verdict, ". The older program was not run: begin with commands of its `version`");
+        add_text(verdict, ". " CHECK_OLDER_NOT_RUN_TEXT);
     } else if (older != NULL && older->digest == NULL && program->digest != NULL) {
         add_text(verdict, ". The older program's states were not compared: it has no `digest`");
     }

@@ -32,6 +32,8 @@ enum bug {
     LONG_RESULT,
     SAVE_CHANGES,
     SAVE_FAILS,
+    DIGEST_FAILS,
+    LOAD_BREAKS_DIGEST,
     LOAD_FAILS,
     LOAD_CRASHES,
     HIDDEN_FIELD,
@@ -203,6 +205,9 @@ static bool load(void *state, const void *bytes, size_t size)
     self->hidden = self->bug == HIDDEN_FIELD ? 0 : hidden;
     memcpy(self->cell, (const char *)bytes + sizeof hidden, self->cells * sizeof *self->cell);
     self->cell[0] += self->bug == LOAD_IN_ZONE ? local_minute() : 0;
+    if (self->bug == LOAD_BREAKS_DIGEST) {
+        self->bug = DIGEST_FAILS;
+    }
     return true;
 }
 
@@ -213,7 +218,7 @@ static uint64_t digest(void *state, unsigned version)
     for (size_t i = 0; i < self->cells; i++) {
         hash = (hash ^ self->cell[i]) * UINT64_C(0x100000001b3);
     }
-    return hash;
+    return self->bug == DIGEST_FAILS ? DGRAFT_REPLICA_NO_DIGEST : hash;
 }
 
 static const struct dgraft_replica_options whole = {
@@ -256,7 +261,9 @@ static void finds_each_bug(void)
         {LONG_RESULT, DGRAFT_REPLICA_FOUND_CRASH, BAD, "more than 64 bytes"},
         {LOSES_STATE, DGRAFT_REPLICA_NOT_CHECKED, BAD, "state is lost"},
         {SAVE_CHANGES, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "`save` changes the state"},
-        {SAVE_FAILS, DGRAFT_REPLICA_FOUND_NOTHING, 0, "`save` always returned false"},
+        {SAVE_FAILS, DGRAFT_REPLICA_NOT_CHECKED, 0, "`save` always returned false"},
+        {DIGEST_FAILS, DGRAFT_REPLICA_NOT_CHECKED, 0, "States were not compared"},
+        {LOAD_BREAKS_DIGEST, DGRAFT_REPLICA_NOT_CHECKED, 0, "Loaded states were not compared"},
         {LOAD_FAILS, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "`load` returned false"},
         {HIDDEN_FIELD, DGRAFT_REPLICA_FOUND_SAVE_LOAD, BAD, "leaves out a part"},
         {LOAD_KEEPS_NEWER, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "does not reset"},
@@ -424,10 +431,22 @@ static void compares_versions(void)
     prepare(EARLY_USE);
     program.version = 2;
     with.older = &older;
-    expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "The older program was not run");
+    expect(DGRAFT_REPLICA_NOT_CHECKED, 0, "The older program was not run");
+    with.count = 0;
+    expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "in 0 commands");
+    with.count = FEW;
     commands[0].version = 1;
     commands[BAD - 1].version = 2;
     expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "saved states. A clock");
+    old_table.bug = SAVE_FAILS;
+    expect(DGRAFT_REPLICA_NOT_CHECKED, 0, "No state of the older program");
+    old_table.bug = DIGEST_FAILS;
+    expect(DGRAFT_REPLICA_NOT_CHECKED, 0, "states were not compared");
+    older = (struct dgraft_replica_options){.state = &old_table, .apply = apply};
+    expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "it has no `digest`");
+    older = whole;
+    older.state = &old_table;
+    old_table.bug = NO_BUG;
     commands[BAD - 1].version = 0;
     commands[BAD].version = 2;
     expect(DGRAFT_REPLICA_FOUND_VERSION, BAD, "in the older program");
@@ -510,6 +529,30 @@ static void reads_a_directory(void)
     temp_directory_remove(base);
 }
 
+static void passes_a_directory_without_older_commands(void)
+{
+    static struct table live = {.cells = 16};
+    char directory[] = "replica_check-XXXXXX";
+    temp_directory_make(directory);
+    prepare(NO_BUG);
+    table.own_context = false;
+    program.version = 2;
+
+    struct dgraft_replica_result result;
+    struct dgraft_replica_options options = program;
+    options.directory = directory;
+    options.state = &live;
+    struct dgraft_replica *replica = dgraft_replica_open(&options, result.why, sizeof result.why);
+    CHECK(replica != NULL && dgraft_replica_upgrade(replica, 2, &result, 60000) == DGRAFT_REPLICA_DONE, "%s",
+          result.why);
+    CHECK(dgraft_replica_submit(replica, numbers, 4, &result, 60000) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    dgraft_replica_close(replica);
+
+    with = (struct dgraft_replica_check_options){.path = directory, .older = &whole, .timeout_ms = 60000};
+    expect(DGRAFT_REPLICA_FOUND_NOTHING, 0, "The older program was not run");
+    temp_directory_remove(directory);
+}
+
 static size_t apply_and_flush(void *state, const void *command, size_t size, void *result)
 {
     (void)fflush(stdout);
@@ -564,6 +607,7 @@ int main(void)
     takes_views_and_readers_but_no_commit();
     names_the_command_despite_a_slow_digest();
     reads_a_directory();
+    passes_a_directory_without_older_commands();
     leaves_buffered_output_alone();
     atomic_store(&finished, true);
     CHECK(pthread_join(thread, NULL) == 0 && atomic_load(&shared->exit_handlers_run) == 0,

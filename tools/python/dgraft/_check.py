@@ -30,7 +30,7 @@ class Finding(enum.Enum):
     VERSION = 3  # the older program disagrees before the cluster's version has risen
     RESULTS = 4  # only results differ
     CRASH = 5  # `apply` raised an exception, or a method crashed or hung
-    NOT_CHECKED = 6  # wrong options or files, or a failure or difference that may not be a bug
+    NOT_CHECKED = 6  # wrong options or files, a missed comparison, or a fault that may be no bug
     DISK = 7  # only with `on_disk`: a batch, the bookmark, `roll_back` or a view is wrong
 
 
@@ -92,7 +92,7 @@ def check(make_state: Callable[[], State] | Callable[[str], State], commands: It
                     top level of a module. If that is the main script, guard its work by `if __name__ == '__main__':`
     commands        the first has index 1
     path            instead of commands: a backup, or the directory of a member, which may be running
-    older           as make_state, for the program before an upgrade
+    older           as make_state, for the program before an upgrade. Begin with a Command of its version
     seed            chooses the hash seeds, and where the state is saved and loaded
     pause_ms        between the first two runs. Set 1000 to find a clock of whole seconds
     timeout         how many seconds one call of a method may take

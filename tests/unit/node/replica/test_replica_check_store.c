@@ -25,6 +25,7 @@ enum trait {
     SUM_NOT_READ,
     ROLL_BACK_EMPTY,
     VIEW_NOT_FROZEN,
+    VIEW_EXPIRES,
     BATCH_UNSEEN,
     REPEATABLE, /* stores its bookmark after the data, and may: its commands can be applied twice */
     FOLDER_IGNORED,
@@ -100,7 +101,7 @@ static void *freeze(void *state)
 static bool save(void *view, struct dgraft_replica_writer *writer)
 {
     dgraft_replica_write(writer, view, sizeof sum);
-    return true;
+    return trait != VIEW_EXPIRES || *(uint64_t *)view == sum;
 }
 
 static bool load(void *state, const void *bytes, size_t size)
@@ -205,6 +206,7 @@ Test(check_store, finds_wrong_batches_and_views)
     expect(BATCH_UNSEEN, DGRAFT_REPLICA_FOUND_DISK, "earlier changes of its batch");
     expect(ROLL_BACK_EMPTY, DGRAFT_REPLICA_FOUND_DISK, "`roll_back`");
     expect(VIEW_NOT_FROZEN, DGRAFT_REPLICA_FOUND_DISK, "`freeze`");
+    expect(VIEW_EXPIRES, DGRAFT_REPLICA_NOT_CHECKED, "Views were not checked");
 }
 
 Test(check_store, says_why_it_cannot_check)
