@@ -1,7 +1,6 @@
-/* Three nodes in one thread, without sockets and without waiting: for tests of a state machine, and for programs with a
- * loop of their own. The driver (dgraft/driver.h) is everything of a node but its threads, clock and sockets. Here
- * messages go from memory to memory, and time is a number that this program counts up: a test takes as long as its
- * computing.
+/* Three nodes in one thread, without sockets and without waiting: for programs with a loop of their own. The driver
+ * (dgraft/driver.h) is everything of a node but its threads, clock and sockets. Here messages go from memory to memory,
+ * and time is a number that this program counts up.
  *
  *     ./one_thread [DIRECTORY]
  *
