@@ -76,6 +76,7 @@ static void adjust_driver(void *context, struct dgraft_driver_options *options)
 {
     const struct test_member *member = context;
     options->fragment_seed = sim_random_next(&member->test->random) | 1;
+    options->proposals_max = 2 * DGRAFT_REPLICA_CALLS_MAX; /* clearing a larger table would take most of a start */
     if (member->options.save != NULL) {
         options->snapshot_every = member->test->options.save_every;
     }

@@ -49,7 +49,7 @@ works() {
         directory=$(mktemp -d)
         echo "\$ $(basename "$program")"
         case $program in
-        *_core) "$program" ;;
+        *_core | *_test) "$program" ;;
         */counter) tests/delivery/install/three_count.sh "$program" ;;
         */sqlite) tests/delivery/install/three_notes.py "$program" ;;
         */uv_server) tests/delivery/install/three_servers.py "$program" ;;
@@ -81,7 +81,7 @@ say 'found by CMake'
 cmake -S tests/delivery/install -B "$work/build" -DCMAKE_PREFIX_PATH="$prefix" -DDGRAFT_EXAMPLES="$work/examples"
 cmake --build "$work/build" -j "$(nproc)"
 works "$work/build"/{c_core,cxx_core,c_node,cxx_node,readme_example,shared_counter,counter,locks,one_thread,sqlite,uv_server}
-works "$work/build"/{console,client,node_counter,tickets,job_queue}
+works "$work/build"/{console,client,node_counter,tickets,job_queue,periodic_job_test}
 
 say 'found by pkg-config'
 [ "$(pkg-config --modversion libdgraft)" = "$(pkg-config --modversion libdgraft_core)" ]
@@ -151,13 +151,14 @@ PATH=$prefix/bin:$PATH timeout 300 tests/delivery/install/tutorial
 
 say 'by the commands in the manual'
 # shellcheck disable=SC2016 # $work is for eval
-mapfile -t typed < <(sed -n 's,^    \(cc .* -o \)\([a-z_]*\)$,\1"$work/typed_\2",p' docs/{embedding,callers,state-on-disk,client,node}.md)
+mapfile -t typed < <(sed -n 's,^    \(cc .* -o \)\([a-z_]*\)$,\1"$work/typed_\2",p' docs/{embedding,callers,state-on-disk,client,node,test-your-service}.md)
 [ ${#typed[@]} -ge 3 ]
 for command in "${typed[@]}"; do eval "$command"; done
+works "$work/typed_job_queue_test"
 
-say 'replica.h, caller.h and kv.h, with all warnings'
+say 'replica.h, caller.h, kv.h and test_cluster.h, with all warnings'
 for compiler in 'gcc -std=c11 -x c' 'clang -std=c11 -x c' 'g++ -std=c++17 -x c++' 'g++ -std=c++20 -x c++' 'clang++ -std=c++17 -x c++' \
     'clang++ -std=c++20 -x c++'; do
     # shellcheck disable=SC2086 # a compiler and its options
-    $compiler -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -fsyntax-only "$prefix/include/dgraft/"{replica,caller,kv}.h
+    $compiler -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -fsyntax-only "$prefix/include/dgraft/"{replica,caller,kv,test_cluster}.h
 done
