@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define TASKS_PATIENCE_NS (600 * NS_PER_S)
-#define CLOSE_PATIENCE_NS (30 * NS_PER_S)
+#define CLOSE_PATIENCE_NS (90 * NS_PER_S)
 
 static void enter_as_opener(struct dgraft_test *test, const char *function)
 {
@@ -23,6 +23,7 @@ static bool await_tasks(struct dgraft_test *test, dgraft_time_ns patience_ns)
 {
     const dgraft_time_ns until_ns = test->now_ns + patience_ns;
     test->tasks_should_end = true;
+    dgraft_testing_wake(test, &test->tasks_should_end);
     while (dgraft_testing_find_task(test, NULL) != NULL && test->now_ns < until_ns) {
         test_pass_ms(test, 10);
     }
@@ -32,10 +33,10 @@ static bool await_tasks(struct dgraft_test *test, dgraft_time_ns patience_ns)
 
 static void end_tasks(struct dgraft_test *test)
 {
-    if (!await_tasks(test, TASKS_PATIENCE_NS + test->longest_sleep_ns)) {
-        dgraft_testing_abort(test,
-                             "a task has not ended within ten minutes: it waits for something that never happens, "
-                             "or goes on after dgraft_test_sleep has returned false");
+    if (!await_tasks(test, TASKS_PATIENCE_NS)) {
+        dgraft_testing_give_up(test,
+                               "a task has not ended within ten minutes: it waits for something that never happens, "
+                               "or goes on after dgraft_test_sleep has returned false");
     }
 }
 
@@ -139,6 +140,8 @@ static void await_catching_up(struct dgraft_test *test, unsigned leader)
 
     for (unsigned i = 0; i < status.members && status.member[i].id <= test->options.members; i++) {
         const struct test_member *member = &test->members[status.member[i].id];
+        dgraft_test_start(test, member->id); /* it may just have been added again */
+
         struct dgraft_replica_result result;
         if (dgraft_replica_read(member->replica, NULL, NULL, &result, dgraft_testing_patience_ms(test)) !=
             DGRAFT_REPLICA_DONE) {
@@ -160,9 +163,7 @@ const char *dgraft_test_settle(struct dgraft_test *test)
         test_pass_ms(test,
                      dgraft_testing_patience_ms(test) / 15); /* members compare their states about once a second */
     }
-    for (unsigned id = 1; id <= test->options.members; id++) {
-        dgraft_testing_check_member(&test->members[id]);
-    }
+    dgraft_testing_check_members(test);
     return report_finding(test);
 }
 

@@ -8,8 +8,10 @@
 #include <string.h>
 #include <xxhash.h>
 
-#define LEAST_WAIT_NS  (10 * NS_PER_US)
-#define CHECK_EVERY_NS (50 * NS_PER_MS)
+#define LEAST_WAIT_NS     (10 * NS_PER_US)
+#define CHECK_EVERY_NS    (50 * NS_PER_MS)
+#define LAST_SLEEP_NS     (60 * NS_PER_S) /* of a task that should end */
+#define EXTRA_TIME_MAX_NS (86400 * NS_PER_S)
 
 static _Thread_local struct test_task *spawned; /* this thread's task, unless it has opened the cluster */
 
@@ -205,8 +207,9 @@ static void deliver_packet(struct dgraft_test *test, struct sim_packet *packet)
 
 static void advance_clock(struct dgraft_test *test, dgraft_time_ns to_ns)
 {
-    if (to_ns > TEST_BEGIN_NS + test->options.time_limit_s * NS_PER_S + test->longest_sleep_ns) {
-        dgraft_testing_abort(
+    const dgraft_time_ns extra_ns = dgraft_min(test->longest_sleep_ns, EXTRA_TIME_MAX_NS);
+    if (to_ns > TEST_BEGIN_NS + test->options.time_limit_s * NS_PER_S + extra_ns) {
+        dgraft_testing_give_up(
             test, "the test has passed its time limit: a loop probably waits for something that never happens. "
                   "If the test is meant to take so long, raise `time_limit_s`");
     }
@@ -293,9 +296,17 @@ void dgraft_test_spawn(struct dgraft_test *test, void (*task)(void *argument), v
 
 bool dgraft_test_sleep(struct dgraft_test *test, unsigned ms)
 {
-    (void)dgraft_testing_enter(test, __func__);
-    test->longest_sleep_ns = dgraft_max(test->longest_sleep_ns, ms * NS_PER_MS);
-    test_pass_ms(test, dgraft_max(ms, 1));
+    if (dgraft_testing_enter(test, __func__) == &test->opener) {
+        test->longest_sleep_ns = dgraft_max(test->longest_sleep_ns, ms * NS_PER_MS);
+    }
+
+    dgraft_time_ns until_ns = test->now_ns + dgraft_max(ms, 1) * NS_PER_MS;
+    while (test->now_ns < until_ns) {
+        if (test->tasks_should_end) {
+            until_ns = dgraft_min(until_ns, test->now_ns + LAST_SLEEP_NS);
+        }
+        dgraft_testing_await(test, &test->tasks_should_end, until_ns);
+    }
     return !test->tasks_should_end;
 }
 

@@ -22,8 +22,11 @@ static void send_datagram(void *context, const struct dgraft_address *from, cons
 static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *packet)
 {
     struct dgraft_test *test = context;
-    if (!dgraft_sim_queue_push(&test->packets,
-                               &(struct sim_planned){.at_ns = test->now_ns + delay_ns, .data = packet})) {
+    dgraft_time_ns sent_ns = test->now_ns;
+    if (packet->from == TEST_CALLERS_HOST) {
+        sent_ns = dgraft_max(sent_ns, test->requests_held_until_ns);
+    }
+    if (!dgraft_sim_queue_push(&test->packets, &(struct sim_planned){.at_ns = sent_ns + delay_ns, .data = packet})) {
         dgraft_testing_abort(test, "out of memory");
     }
 }
@@ -90,9 +93,12 @@ static void end_outages(struct dgraft_test *test)
     dgraft_testing_trace(test, "the outages end");
     dgraft_sim_network_heal(&test->network);
     test->network.rates = calm;
+    test->requests_held_until_ns = 0;
+
+    dgraft_testing_check_members(test);
     for (unsigned id = 1; id <= test->options.members; id++) {
         test->members[id].paused_until_ns = 0;
-        if (!test->members[id].is_removed) {
+        if (!dgraft_node_set_has(test->removed, id)) {
             dgraft_test_start(test, id);
         }
     }
@@ -184,7 +190,8 @@ static void cause_fault(struct dgraft_test *test)
 
 static void pass_drawn_time(struct dgraft_test *test, unsigned most_ms, dgraft_time_ns until_ns)
 {
-    dgraft_testing_await(test, NULL, dgraft_min(until_ns, test->now_ns + draw_between(test, 0, most_ms) * NS_PER_MS));
+    const unsigned ms = dgraft_testing_stretch_ms(test, draw_between(test, 0, most_ms));
+    dgraft_testing_await(test, NULL, dgraft_min(until_ns, test->now_ns + ms * NS_PER_MS));
 }
 
 /* Most outages end soon after a failover. Some are long enough for a lease to expire. */
@@ -216,19 +223,32 @@ static unsigned timeout_to_outlast_ms(const struct dgraft_test *test, unsigned s
     return timeout_ms != 0 ? timeout_ms : dgraft_min32(shake_ms / 4, REPLICA_TIMEOUT_MS);
 }
 
-/* Commands are applied meanwhile, and their calls end as UNKNOWN. Their senders must first have found the leader. */
-static void lose_answers(struct dgraft_test *test, unsigned left_ms)
+/* Lets calls end as UNKNOWN. Their commands are applied meanwhile, or only after later calls have been answered. */
+static void outlast_calls(struct dgraft_test *test, unsigned left_ms)
 {
+    /* The senders must first find the leader. */
     const unsigned margin_ms = dgraft_min32(left_ms, 1000);
     test_pass_ms(test, margin_ms);
 
-    const unsigned timeout_ms = timeout_to_outlast_ms(test, left_ms);
-    deafen_host(test, TEST_CALLERS_HOST);
+    const uint64_t ms = (uint64_t)timeout_to_outlast_ms(test, left_ms) + draw_between(test, margin_ms / 2, margin_ms);
+    unsigned late_ms = 0;
+
+    /* The two kinds mostly take turns. Lost answers find more bugs, so they come first. */
+    test->has_lost_answers = !test->has_lost_answers && draw_chance(test, 85);
+    if (!test->has_lost_answers) {
+        late_ms = draw_between(test, margin_ms / 2, margin_ms);
+        dgraft_testing_trace(test, "requests of callers are held until %u ms after the outage", late_ms);
+        test->requests_held_until_ns = test->now_ns + (ms + late_ms) * NS_PER_MS;
+    } else {
+        deafen_host(test, TEST_CALLERS_HOST);
+    }
     if (test->last_called != 0) {
         deafen_host(test, test->last_called);
     }
-    test_pass_ms(test, (uint64_t)timeout_ms + draw_between(test, margin_ms / 2, 3 * margin_ms / 2));
+
+    test_pass_ms(test, ms);
     end_outages(test);
+    test_pass_ms(test, late_ms);
 }
 
 void dgraft_test_shake(struct dgraft_test *test, unsigned ms)
@@ -237,17 +257,20 @@ void dgraft_test_shake(struct dgraft_test *test, unsigned ms)
     const dgraft_time_ns until_ns = test->now_ns + ms * NS_PER_MS;
     test->longest_sleep_ns = dgraft_max(test->longest_sleep_ns, ms * NS_PER_MS);
 
-    /* Answers are lost once in each period, which leaves most of the time to the other faults. */
-    do {
+    while (test->now_ns < until_ns && test->finding[0] == '\0') {
         const dgraft_time_ns timeout_ns = timeout_to_outlast_ms(test, ms) * NS_PER_MS;
-        const dgraft_time_ns period_ns = dgraft_min(3 * timeout_ns + 10 * NS_PER_S, until_ns - test->now_ns);
-        const dgraft_time_ns end_ns = test->now_ns + period_ns;
-        if (period_ns >= timeout_ns) {
-            const dgraft_time_ns loss_ns = sim_random_between(&test->fault_random, test->now_ns, end_ns - timeout_ns);
-            cause_outages(test, loss_ns);
-            lose_answers(test, (unsigned)((until_ns - loss_ns) / NS_PER_MS));
+        if (until_ns - test->now_ns < timeout_ns) {
+            break;
         }
-        cause_outages(test, end_ns);
-    } while (test->now_ns < until_ns && test->finding[0] == '\0');
+        const dgraft_time_ns latest_ns = test->now_ns + dgraft_testing_stretch_ms(test, 8000) * NS_PER_MS;
+        const dgraft_time_ns begin_ns =
+            sim_random_between(&test->fault_random, test->now_ns, dgraft_min(latest_ns, until_ns - timeout_ns));
+        cause_outages(test, begin_ns);
+        outlast_calls(test, (unsigned)((until_ns - begin_ns) / NS_PER_MS));
+
+        /* Most of the time is left to the other faults. */
+        cause_outages(test, dgraft_min(until_ns, test->now_ns + 3 * (test->now_ns - begin_ns) / 2));
+    }
+    cause_outages(test, until_ns);
     dgraft_testing_end_faults(test);
 }

@@ -5,8 +5,9 @@
 
 #include <stdio.h>
 
-#define PATIENCE_MS        60000u
-#define PATIENCE_ELECTIONS 20u
+#define ELECTION_TIMEOUT_MS 300u /* the default */
+#define PATIENCE_MS         60000u
+#define PATIENCE_ELECTIONS  20u
 
 static struct test_member *find_member(struct dgraft_test *test, unsigned id)
 {
@@ -78,7 +79,10 @@ static bool open_replica(struct test_member *member)
     struct dgraft_replica *replica =
         dgraft_open_replica(&options, &(struct replica_private_options){.system = &member->system}, &why);
     if (replica == NULL) {
-        dgraft_testing_note_finding(member->test, "member %u does not start: %s", member->id, why.text);
+        dgraft_testing_check_members(member->test);
+        if (!dgraft_node_set_has(member->test->removed, member->id)) {
+            dgraft_testing_note_finding(member->test, "member %u does not start: %s", member->id, why.text);
+        }
         return false;
     }
     replica->next_closed = member->replica;
@@ -204,13 +208,18 @@ unsigned dgraft_testing_find_leader(struct dgraft_test *test)
     return 0;
 }
 
+unsigned dgraft_testing_stretch_ms(const struct dgraft_test *test, unsigned ms)
+{
+    uint64_t timeout_ms = ELECTION_TIMEOUT_MS;
+    for (unsigned id = 1; id <= test->options.members; id++) {
+        timeout_ms = dgraft_max(timeout_ms, test->members[id].options.election_timeout_ms);
+    }
+    return (unsigned)(ms * timeout_ms / ELECTION_TIMEOUT_MS);
+}
+
 unsigned dgraft_testing_patience_ms(const struct dgraft_test *test)
 {
-    unsigned patience_ms = PATIENCE_MS;
-    for (unsigned id = 1; id <= test->options.members; id++) {
-        patience_ms = dgraft_max32(patience_ms, PATIENCE_ELECTIONS * test->members[id].options.election_timeout_ms);
-    }
-    return patience_ms;
+    return dgraft_max32(PATIENCE_MS, dgraft_testing_stretch_ms(test, PATIENCE_ELECTIONS * ELECTION_TIMEOUT_MS));
 }
 
 unsigned dgraft_test_leader(struct dgraft_test *test)

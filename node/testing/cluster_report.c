@@ -1,6 +1,7 @@
 /* Tells the user what happens in a test cluster, and what has gone wrong (cluster_state.h). */
 #include "clock.h"
 #include "cluster_state.h"
+#include "driver_private.h"
 #include "library_thread.h"
 
 #include <inttypes.h>
@@ -83,7 +84,10 @@ void dgraft_testing_check_member(struct test_member *member)
 
     struct dgraft_driver_status status;
     dgraft_driver_status(member->driver, &status);
-    member->is_removed = status.removed;
+    if (status.core.commit >= status.core.membership.index && status.core.commit > test->commit) {
+        test->commit = status.core.commit;
+        test->removed = dgraft_driver_removed(member->driver);
+    }
     if (status.comparison.states.members != 0 || status.comparison.results.members != 0 || status.wrong_from != 0) {
         dgraft_testing_note_finding(test, "%s", status.comparison.why);
     }
@@ -91,6 +95,27 @@ void dgraft_testing_check_member(struct test_member *member)
         test->traced_term = status.core.term;
         dgraft_testing_trace(test, "member %u leads in term %" PRIu64, status.core.leader, status.core.term);
     }
+}
+
+void dgraft_testing_check_members(struct dgraft_test *test)
+{
+    for (unsigned id = 1; id <= test->options.members; id++) {
+        dgraft_testing_check_member(&test->members[id]);
+    }
+}
+
+void dgraft_testing_give_up(struct dgraft_test *test, const char *why)
+{
+    for (unsigned id = 1; id <= test->options.members; id++) {
+        struct dgraft_replica_status status = {.why = "it is stopped"};
+        if (test_member_is_open(&test->members[id])) {
+            dgraft_replica_describe(test->members[id].replica, &status);
+        }
+        if (!status.healthy) {
+            (void)dprintf(STDERR_FILENO, "dgraft test: member %u is not healthy: %s\n", id, status.why);
+        }
+    }
+    dgraft_testing_abort(test, "%s", why);
 }
 
 void dgraft_testing_feed_watchdog(void)

@@ -62,7 +62,6 @@ struct test_member {
     struct dgraft_replica *replica; /* of the latest start; the earlier ones follow by `next_closed` */
     bool has_state;
     bool is_changing; /* a thread is starting or stopping it */
-    bool is_removed;  /* from the cluster, as far as it knows */
 
     struct dgraft_driver *driver; /* NULL: it takes no turns */
     atomic_bool *turn_wanted;
@@ -97,6 +96,8 @@ struct dgraft_test {
     struct test_member members[DGRAFT_TEST_MEMBERS_MAX + 1]; /* by id */
     struct test_caller *callers;                             /* the newest first */
     unsigned last_called;                                    /* the member that got the latest call; 0: none */
+    dgraft_node_set removed;                                 /* from the cluster, as of this committed entry */
+    dgraft_index commit;
 
     struct sim_random random; /* for the library, and for delays */
     struct sim_random fault_random;
@@ -106,6 +107,8 @@ struct dgraft_test {
     struct sim_network network;
     struct sim_queue packets;
     uint64_t fault_counts[SIM_FAULT_TOTAL];
+    dgraft_time_ns requests_held_until_ns; /* what callers send now arrives after this time; 0: as usual */
+    bool has_lost_answers;                 /* in the last fault that outlasted calls */
     uint64_t hash;
 
     struct test_task opener; /* the first in the list of tasks */
@@ -113,7 +116,7 @@ struct dgraft_test {
     unsigned forks;
     bool tasks_should_end;
     dgraft_time_ns now_ns;
-    dgraft_time_ns longest_sleep_ns;
+    dgraft_time_ns longest_sleep_ns; /* of the opener, or shake */
 
     struct test_watchdog watchdog;
     bool traces;
@@ -143,8 +146,12 @@ TEST_PRINTS _Noreturn void dgraft_testing_abort(const struct dgraft_test *test, 
 /* Returns what was allocated, or aborts if that is NULL. */
 void *dgraft_testing_need(const struct dgraft_test *test, void *allocated);
 
-/* Notes a difference that the member knows of. A restart or a snapshot makes it forget that. */
+/* Notes who was removed, and a difference that the member knows of. A restart or a snapshot makes it forget that. */
 void dgraft_testing_check_member(struct test_member *member);
+void dgraft_testing_check_members(struct dgraft_test *test);
+
+/* Aborts because something has taken too long. A member that is not healthy may be the cause, and is named. */
+_Noreturn void dgraft_testing_give_up(struct dgraft_test *test, const char *why);
 
 void dgraft_testing_start_watchdog(struct dgraft_test *test);
 void dgraft_testing_stop_watchdog(struct dgraft_test *test);
@@ -183,6 +190,9 @@ void dgraft_testing_prepare_member(struct dgraft_test *test, unsigned id);
 
 /* As dgraft_test_leader, but without waiting. */
 unsigned dgraft_testing_find_leader(struct dgraft_test *test);
+
+/* Returns a time that suits the default election timeout, or more if the members have a longer one. */
+unsigned dgraft_testing_stretch_ms(const struct dgraft_test *test, unsigned ms);
 
 /* Returns how long the members may take to elect a leader, or to catch up. */
 unsigned dgraft_testing_patience_ms(const struct dgraft_test *test);

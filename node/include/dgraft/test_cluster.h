@@ -42,8 +42,8 @@ struct dgraft_test_options {
 
     unsigned clock_error_ms; /* how far dgraft_test_shake sets a member's time of day ahead or back, at most; 0: 250 */
 
-    /* A test aborts after so many virtual seconds, besides its longest sleep or shake. That ends a loop which waits in
-     * vain. 0: 3,600. */
+    /* A test aborts after so many virtual seconds, which ends a loop that waits in vain. Its longest shake, or sleep
+     * outside of a task, is added to that, up to a day. 0: 3,600. */
     unsigned time_limit_s;
 
     /* It also aborts if no virtual time passes for so many real milliseconds, as when a task waits for a real lock. For
@@ -56,7 +56,7 @@ struct dgraft_test_options {
 struct dgraft_test *dgraft_test_open(const struct dgraft_test_options *options, char *why, size_t why_bytes);
 
 /* Ends all faults, waits for the tasks to end and for the members to catch up, and compares the members as they compare
- * themselves: by the results of `apply`, and by `digest`. Tasks have ten minutes, besides the longest sleep or shake.
+ * themselves: by the results of `apply`, and by `digest`. Tasks have ten minutes.
  *
  * Returns NULL, or a sentence with the first thing that went wrong since the cluster was opened, such as a difference
  * or a start that failed. It is valid until the cluster is closed. The test may go on. Tasks must not call this. */
@@ -81,7 +81,8 @@ unsigned dgraft_test_leader(struct dgraft_test *test);
 /* Starts a task, in place of a thread. Returns when the task waits for the first time, or has ended. */
 void dgraft_test_spawn(struct dgraft_test *test, void (*task)(void *argument), void *argument);
 
-/* Lets `ms` milliseconds pass, and at least one. Returns false if the task should end: the cluster settles or closes. */
+/* Lets `ms` milliseconds pass, and at least one. Returns false if the task should end, because the cluster settles or
+ * closes. From then on a sleep takes a minute at most. */
 bool dgraft_test_sleep(struct dgraft_test *test, unsigned ms);
 
 /* Returns the time of day since 1970; a test begins on 1 January 2020. A member's callbacks read that member's clock. */
@@ -103,7 +104,7 @@ enum dgraft_test_stop {
  * belong to the state. */
 void dgraft_test_stop(struct dgraft_test *test, unsigned id, enum dgraft_test_stop how);
 
-/* Starts a member, unless it runs. If that fails, dgraft_test_settle says why. */
+/* Starts a member, unless it runs. If that fails, dgraft_test_settle says why, unless the member was removed. */
 void dgraft_test_start(struct dgraft_test *test, unsigned id);
 
 /* Suspends a member for so long, as SIGSTOP would, and returns at once. Tasks go on. */
@@ -120,9 +121,9 @@ void dgraft_test_partition(struct dgraft_test *test, unsigned side);
  * clocks, and datagrams that are lost, late or doubled. Then it ends all faults, also those that you have caused. It
  * returns early if something has gone wrong.
  *
- * Calls end as UNKNOWN only if a fault outlasts them. So answers are also lost for longer than each caller's timeout,
- * and than the default timeout of a member's calls, if these fit into `ms`. That may take 3 s more. Shake for three
- * times the timeout. */
+ * Calls end as UNKNOWN only if a fault outlasts them. So answers are also lost, or requests held up, for longer than each
+ * caller's timeout and the default timeout of a member's calls, if these fit into `ms`. That may take 3 s more. Shake
+ * for three times the timeout, and for a hundred election timeouts. */
 void dgraft_test_shake(struct dgraft_test *test, unsigned ms);
 
 #ifdef __cplusplus

@@ -228,6 +228,66 @@ Test(cluster_rules, a_leader_needs_a_majority_of_the_present_voters)
     settle_and_close();
 }
 
+Test(cluster_rules, a_removed_member_is_started_only_when_it_was_added_again)
+{
+    for (settings.seed = 1; settings.seed <= 4; settings.seed++) {
+        const unsigned leader = open_cluster(3);
+        const unsigned other = leader % 3 + 1;
+        struct dgraft_replica_status status;
+        dgraft_replica_get_status(dgraft_test_replica(test, leader), &status);
+        cr_assert_eq(dgraft_replica_remove_member(dgraft_test_replica(test, leader), other, NULL, 0),
+                     DGRAFT_REPLICA_DONE);
+        dgraft_test_stop(test, other, DGRAFT_TEST_CLOSE);
+        dgraft_test_shake(test, 5000);
+        cr_assert_eq(dgraft_replica_submit_async(dgraft_test_replica(test, other), "", 0, &async),
+                     DGRAFT_REPLICA_CLOSED);
+
+        dgraft_replica_add_member(dgraft_test_replica(test, dgraft_test_leader(test)), other,
+                                  status.member[other - 1].address, NULL, 0);
+        cr_assert_null(dgraft_test_settle(test));
+        cr_assert_eq(submit_at(other), DGRAFT_REPLICA_DONE);
+        dgraft_test_close(test);
+    }
+}
+
+static void await_late_command(void *is_found)
+{
+    struct dgraft_caller *caller = dgraft_test_caller(test, 2000);
+    while (dgraft_test_sleep(test, 100)) {
+        if (dgraft_caller_submit(caller, "", 0, NULL) == DGRAFT_REPLICA_UNKNOWN &&
+            submit_at(1) == DGRAFT_REPLICA_DONE) {
+            const unsigned before = counted;
+            dgraft_test_sleep(test, 2000);
+            *(bool *)is_found |= counted > before;
+        }
+    }
+}
+
+Test(cluster_rules, a_shake_lets_a_command_arrive_after_its_call_has_ended)
+{
+    bool is_found = false;
+    open_cluster(1);
+    dgraft_test_spawn(test, await_late_command, &is_found);
+    for (int i = 0; i < 10 && !is_found; i++) {
+        dgraft_test_shake(test, 2000);
+    }
+    settle_and_close();
+    cr_assert(is_found);
+}
+
+static void sleep_until_the_end(void *unused)
+{
+    (void)unused;
+    cr_assert_not(dgraft_test_sleep(test, ~0u));
+}
+
+Test(cluster_rules, settling_ends_a_long_sleep)
+{
+    open_cluster(1);
+    dgraft_test_spawn(test, sleep_until_the_end, NULL);
+    settle_and_close();
+}
+
 Test(cluster_rules, metrics_work_and_a_backup_is_refused)
 {
     const unsigned leader = open_cluster(1);
