@@ -189,8 +189,9 @@ stop TERM 1 2 3
 read -r file offset < <(raftctl inspect --json n1 | jq -r 'select(.type == "record" and .kind == "COMMAND") | "\(.path) \(.offset)"' | tail -n 1)
 printf '\xff' | dd of="$file" bs=1 seek=$((offset + 41)) conv=notrunc status=none
 start_version 1 "$servers"
-reports_damage() { # and is not healthy
-    ! raftctl status --json >damaged && jq -ne 'input | .servers[0].status.repair.damage != null' damaged
+reports_damage() { # and is not healthy. It finds the gap in its history a moment later
+    ! raftctl status --json >damaged &&
+        jq -ne 'input | .servers[0].status | .repair.damage != null and .snapshots.earlier_history != []' damaged
 }
 patiently reports_damage
 cat damaged >>status
