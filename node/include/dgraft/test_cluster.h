@@ -123,7 +123,7 @@ void dgraft_test_partition(struct dgraft_test *test, unsigned side);
  *
  * Calls end as UNKNOWN only if a fault outlasts them. So answers are also lost, or requests held up, for longer than each
  * caller's timeout and the default timeout of a member's calls, if these fit into `ms`. That may take 3 s more. Shake
- * for three times the timeout, and for a hundred election timeouts. */
+ * for at least six times the longest of these timeouts, and at least a hundred election timeouts. */
 void dgraft_test_shake(struct dgraft_test *test, unsigned ms);
 
 #ifdef __cplusplus
