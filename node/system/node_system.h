@@ -34,7 +34,8 @@ struct node_system {
     void (*await_turn)(void *context, dgraft_time_ns until_ns); /* of that driver, or this time at the latest */
 
     /* These are for a system that also runs the program's threads, one at a time. The first two stand in for the thread
-     * that saves a view, of which there is one at most. A call that is refused at once tells the third, which may wait. */
+     * that saves a view, of which there is one at most. A call that is refused at once tells the third, which may
+     * wait. */
     void (*start_saver)(void *context, void *(*run)(void *argument), void *argument);
     void (*join_saver)(void *context);
     void (*note_refusal)(void *context);

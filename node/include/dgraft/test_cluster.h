@@ -34,8 +34,9 @@ struct dgraft_test_options {
      * missed one gets a snapshot. */
     unsigned save_every;
 
-    /* Fills in your options at each start of a member, with a NEW state. The cluster replaces `directory`, `members`, `id`,
-     * `listen`, `key_file`, `first_start_ms` and `flight_path`. Strings and the bookmark must outlive this function. */
+    /* Fills in your options at each start of a member, with a NEW state. The cluster replaces `directory`, `members`,
+     * `id`, `listen`, `key_file`, `first_start_ms` and `flight_path`. Strings and the bookmark must outlive this
+     * function. */
     void (*start)(struct dgraft_test *test, unsigned id, struct dgraft_replica_options *options);
     void (*free_state)(void *state); /* after each stop, and after a start that has failed; may be NULL */
     void *context;                   /* for dgraft_test_context */
@@ -75,7 +76,7 @@ struct dgraft_replica *dgraft_test_replica(struct dgraft_test *test, unsigned id
 struct dgraft_caller *dgraft_test_caller(struct dgraft_test *test, unsigned timeout_ms);
 
 /* Returns the id of a leader that has a majority. Waits for one, for a minute or 20 election timeouts, whichever is
- * longer; 0: there is none. */
+ * longer, and then returns 0. */
 unsigned dgraft_test_leader(struct dgraft_test *test);
 
 /* Starts a task, in place of a thread. Returns when the task waits for the first time, or has ended. */
@@ -85,7 +86,8 @@ void dgraft_test_spawn(struct dgraft_test *test, void (*task)(void *argument), v
  * closes. From then on a sleep takes a minute at most. */
 bool dgraft_test_sleep(struct dgraft_test *test, unsigned ms);
 
-/* Returns the time of day since 1970; a test begins on 1 January 2020. A member's callbacks read that member's clock. */
+/* Returns the time of day since 1970; a test begins on 1 January 2020. A member's callbacks read that member's
+ * clock. */
 uint64_t dgraft_test_now_ns(struct dgraft_test *test);
 
 /* Returns a number from 0 to below - 1, which follows from the seed. */
@@ -99,9 +101,9 @@ enum dgraft_test_stop {
     DGRAFT_TEST_POWER_OFF = 2 /* and its disk loses or tears what was not synced */
 };
 
-/* Stops a member, if it runs. Calls that wait on it end as UNKNOWN or NOT_DONE. Unless it is closed, no callback follows,
- * except that `save` still gets a view from `freeze`, to free it. So a pending `done` never comes: let its argument
- * belong to the state. */
+/* Stops a member, if it runs. Calls that wait on it end as UNKNOWN or NOT_DONE. Unless it is closed, no callback
+ * follows, except that `save` still gets a view from `freeze`, to free it. So a pending `done` never comes: let its
+ * argument belong to the state. */
 void dgraft_test_stop(struct dgraft_test *test, unsigned id, enum dgraft_test_stop how);
 
 /* Starts a member, unless it runs. If that fails, dgraft_test_settle says why, unless the member was removed. */
@@ -112,18 +114,18 @@ void dgraft_test_pause(struct dgraft_test *test, unsigned id, unsigned ms);
 
 #define DGRAFT_TEST_NO_ANSWERS 1u
 
-/* Cuts the members in `side`, a set of 1u << id, off from the others. It replaces the last partition, so 0 heals. Callers
- * still reach all members. With DGRAFT_TEST_NO_ANSWERS in the set, the answers to callers are lost: a command is then
- * applied and ends as UNKNOWN, if its caller has had a command done before, and knows the leader. */
+/* Cuts the members in `side`, a set of 1u << id, off from the others. It replaces the last partition, so 0 heals.
+ * Callers still reach all members. With DGRAFT_TEST_NO_ANSWERS in the set, the answers to callers are lost: a command
+ * is then applied and ends as UNKNOWN, if its caller has had a command done before, and knows the leader. */
 void dgraft_test_partition(struct dgraft_test *test, unsigned side);
 
 /* Draws faults for `ms` milliseconds: stops of all kinds, power failures of all members, partitions, pauses, wrong
  * clocks, and datagrams that are lost, late or doubled. Then it ends all faults, also those that you have caused. It
  * returns early if something has gone wrong.
  *
- * Calls end as UNKNOWN only if a fault outlasts them. So answers are also lost, or requests held up, for longer than each
- * caller's timeout and the default timeout of a member's calls, if these fit into `ms`. That may take 3 s more. Shake
- * for at least six times the longest of these timeouts, and at least a hundred election timeouts. */
+ * Calls end as UNKNOWN only if a fault outlasts them. So answers are also lost, or requests held up, for longer than
+ * each caller's timeout and the default timeout of a member's calls, if these fit into `ms`. That may take 3 s more.
+ * Shake for at least six times the longest of these timeouts, and at least a hundred election timeouts. */
 void dgraft_test_shake(struct dgraft_test *test, unsigned ms);
 
 #ifdef __cplusplus

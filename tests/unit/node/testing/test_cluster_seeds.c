@@ -153,7 +153,7 @@ static void start(struct dgraft_test *test, unsigned id, struct dgraft_replica_o
     }
 }
 
-/* Returns the answer; 0 if there is none. */
+/* Returns the answer; 0 if the call has brought no result. */
 static uint64_t count_end(uint64_t verb, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
 {
     uint64_t answer = 0;
