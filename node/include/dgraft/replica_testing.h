@@ -87,8 +87,8 @@ struct dgraft_replica_check_report {
  * and without `open` it writes no file. The report says what it could not see. `report` may be NULL.
  *
  * It returns NOT_CHECKED if a comparison never took place although you gave the functions for it: if `save` or `digest`
- * always fails, or if no command has the version of `older`. A check without commands passes, and so does a `path` that
- * has none of that version.
+ * fails for every state after a command, or if no command has the version of `older`. A check without commands passes,
+ * and so does a `path` that has none of that version.
  *
  * States are compared by `digest`. Without one, the check compares how often each byte value occurs in what `save`
  * writes. Equal states can be saved differently, so a difference is NOT_CHECKED, and a `digest` settles it. If two

@@ -183,9 +183,9 @@ struct check_coverage {
     bool saves_vary;                                 /* two saves of one state differ */
     bool saves_no_pickle;                            /* some tallied save was not made by Python's pickle */
     bool has_saved_digest;                           /* it was compared with the one in the files */
-    bool has_loaded[CHECK_PROGRAMS][CHECK_PROGRAMS]; /* [saved by][loaded by] */
+    bool has_loaded[CHECK_PROGRAMS][CHECK_PROGRAMS]; /* [saved by][loaded by], a state after some command */
     bool has_loaded_view;
-    bool has_compared[CHECK_PROGRAMS]; /* a digest with the first run's */
+    bool has_compared[CHECK_PROGRAMS]; /* a digest with the first run's, likewise */
     bool has_compared_after_load;
     bool lacks_heap_fill;
     bool lacks_locale; /* with a decimal comma */

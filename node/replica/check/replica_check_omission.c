@@ -8,8 +8,8 @@ static const char *find_own_omission(const struct check *check)
     const bool saves = program->save != NULL;
 
     if (saves && !coverage->has_loaded[CHECK_CURRENT][CHECK_CURRENT]) {
-        return program->freeze == NULL ? "Loading was not checked: `save` always returned false"
-                                       : "Loading was not checked: `freeze` always returned NULL, or `save` false";
+        return program->freeze == NULL ? "Loading was not checked: after a command, `save` always returned false"
+                                       : "Loading was not checked: after a command, `freeze` or `save` always failed";
     }
     if (saves && program->freeze != NULL && dgraft_check_is_on_disk(check) && !coverage->has_loaded_view) {
         return "Views were not checked: `save` always failed for a view after further commands";
@@ -18,7 +18,7 @@ static const char *find_own_omission(const struct check *check)
         return NULL;
     }
     if (!coverage->has_compared[CHECK_CURRENT]) {
-        return "States were not compared: `digest` always failed";
+        return "States were not compared: `digest` always failed after a command";
     }
     if (saves && !coverage->has_compared_after_load) {
         return "Loaded states were not compared: `digest` always failed after `load`";

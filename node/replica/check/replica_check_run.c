@@ -222,9 +222,10 @@ static void compare_digest(size_t point)
     } else if (digest != DGRAFT_NO_DIGEST && record->digest != digest) {
         self.outcome->state_at = point;
         dgraft_check_end_run(self.check, CHECK_COMPLETE);
-    } else if (digest != DGRAFT_NO_DIGEST) {
+    } else if (digest != DGRAFT_NO_DIGEST && point > 0) {
         self.check->shared->coverage.has_compared[self.run->program] = true;
-        self.check->shared->coverage.has_compared_after_load |= self.run->role == CHECK_LOADER;
+        self.check->shared->coverage.has_compared_after_load |=
+            self.run->role == CHECK_LOADER && self.run->saved.point > 0;
     }
     self.outcome->equal_at = point;
 }
@@ -295,7 +296,7 @@ static size_t prepare_state(void)
         reach_point(run->history);
     }
     dgraft_check_load_saved(self.check, &run->saved);
-    self.check->shared->coverage.has_loaded[run->saved_by][run->program] = true;
+    self.check->shared->coverage.has_loaded[run->saved_by][run->program] |= run->saved.point > 0;
     self.check->shared->coverage.has_loaded_view |= run->of_view;
     return run->saved.point;
 }

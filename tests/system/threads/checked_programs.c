@@ -32,7 +32,9 @@ enum bug {
     LONG_RESULT,
     SAVE_CHANGES,
     SAVE_FAILS,
+    SAVES_ONLY_EMPTY,
     DIGEST_FAILS,
+    DIGESTS_ONLY_EMPTY,
     LOAD_BREAKS_DIGEST,
     LOAD_FAILS,
     LOAD_CRASHES,
@@ -183,7 +185,7 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
     dgraft_replica_write(writer, self->cell, self->cells * sizeof *self->cell);
     dgraft_replica_write(writer, "x", self->bug == OTHER_FORMAT);
     self->cell[0] += self->bug == SAVE_CHANGES;
-    return self->bug != SAVE_FAILS;
+    return self->bug != SAVE_FAILS && (self->bug != SAVES_ONLY_EMPTY || self->hidden == 0);
 }
 
 static bool load(void *state, const void *bytes, size_t size)
@@ -218,7 +220,8 @@ static uint64_t digest(void *state, unsigned version)
     for (size_t i = 0; i < self->cells; i++) {
         hash = (hash ^ self->cell[i]) * UINT64_C(0x100000001b3);
     }
-    return self->bug == DIGEST_FAILS ? DGRAFT_REPLICA_NO_DIGEST : hash;
+    const bool fails = self->bug == DIGEST_FAILS || (self->bug == DIGESTS_ONLY_EMPTY && self->hidden > 0);
+    return fails ? DGRAFT_REPLICA_NO_DIGEST : hash;
 }
 
 static const struct dgraft_replica_options whole = {
@@ -262,6 +265,8 @@ static void finds_each_bug(void)
         {LOSES_STATE, DGRAFT_REPLICA_NOT_CHECKED, BAD, "state is lost"},
         {SAVE_CHANGES, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "`save` changes the state"},
         {SAVE_FAILS, DGRAFT_REPLICA_NOT_CHECKED, 0, "`save` always returned false"},
+        {SAVES_ONLY_EMPTY, DGRAFT_REPLICA_NOT_CHECKED, 0, "Loading was not checked"},
+        {DIGESTS_ONLY_EMPTY, DGRAFT_REPLICA_NOT_CHECKED, 0, "States were not compared"},
         {DIGEST_FAILS, DGRAFT_REPLICA_NOT_CHECKED, 0, "States were not compared"},
         {LOAD_BREAKS_DIGEST, DGRAFT_REPLICA_NOT_CHECKED, 0, "Loaded states were not compared"},
         {LOAD_FAILS, DGRAFT_REPLICA_FOUND_SAVE_LOAD, 0, "`load` returned false"},
