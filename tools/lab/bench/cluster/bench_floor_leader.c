@@ -10,7 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FLOOR_LAG_BYTES     (1024u * 1024) /* wait for a follower that lags more: its socket would overflow */
+#define FLOOR_LAG_BYTES     (1024u * 1024)     /* wait for a follower that lags more: its socket would overflow */
+#define FLOOR_BATCH_BYTES   (3u * 1024 * 1024) /* together with the lag, this fits into that socket */
 #define FLOOR_SENDS_MAX     128u
 #define FLOOR_SEGMENTS_MAX  64u          /* the kernel's limit per message */
 #define FLOOR_MESSAGE_BYTES 65000u       /* size of a message with several segments */
@@ -191,6 +192,14 @@ static uint64_t lead_lag(const struct floor_leader *leader)
     return (leader->last - slowest) * leader->record_bytes;
 }
 
+/* Returns the last command of the next batch. */
+static uint64_t lead_batch_end(const struct floor_leader *leader)
+{
+    const uint64_t proposed = leader->committed + leader->order.point.outstanding;
+    const uint64_t fitting = leader->last + FLOOR_BATCH_BYTES / leader->record_bytes;
+    return proposed < fitting ? proposed : fitting;
+}
+
 /* Returns a description of an error, or NULL. */
 static const char *lead(struct floor_leader *leader)
 {
@@ -202,7 +211,7 @@ static const char *lead(struct floor_leader *leader)
         leader->begun_ns[i] = now;
     }
     for (;;) {
-        uint64_t up_to = leader->committed + leader->order.point.outstanding;
+        const uint64_t up_to = lead_batch_end(leader);
         if (now < end_ns && leader->last < up_to && lead_lag(leader) <= FLOOR_LAG_BYTES) {
             struct iovec all = {.iov_base = leader->batch, .iov_len = lead_pack(leader, leader->last + 1, up_to)};
             leader->counts.turns++;
