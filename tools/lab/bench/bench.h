@@ -2,6 +2,7 @@
 #ifndef BENCH_H
 #define BENCH_H
 
+#include "bench_sizes.h"
 #include "time_units.h"
 
 #include <dgraft/storage.h>
@@ -31,8 +32,9 @@ enum bench_calls {
 
 /* One row of the table. */
 struct bench_point {
-    uint32_t outstanding; /* commands under way at once; each is proposed again when it is answered */
-    uint32_t bytes;       /* size of a command */
+    uint32_t outstanding;    /* commands under way at once; each is proposed again when it is answered */
+    uint32_t bytes;          /* mean size of a command */
+    uint32_t spread_percent; /* sizes vary evenly by this much around `bytes` */
 };
 
 /* What the leader's process did during the measurement. */

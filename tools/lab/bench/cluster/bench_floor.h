@@ -19,8 +19,8 @@
 
 /* The beginning of a datagram; the rest of its head only has the right size. */
 struct floor_head {
-    uint64_t first; /* index of the first record */
-    uint32_t count;
+    uint64_t first; /* index of the first record that ends in this datagram */
+    uint32_t count; /* of such records */
     uint32_t bytes; /* size of head and records */
 };
 

@@ -25,8 +25,10 @@ struct floor_leader {
     uint32_t follower_count;
     struct bench_order order;
     uint32_t datagram_bytes;
-    uint32_t record_bytes;
-    uint32_t per_datagram; /* records per datagram */
+    struct bench_sizes sizes;
+    uint32_t record_bytes; /* of a command of the mean size */
+    uint32_t per_datagram; /* records of the largest size per datagram */
+    uint32_t width;        /* size of each datagram of a batch but the last */
     uint8_t *payloads;     /* of each command under way */
     uint64_t *begun_ns;    /* of each command under way, at its index modulo `outstanding` */
     uint8_t *batch;        /* consecutive datagrams */
@@ -39,8 +41,8 @@ struct floor_leader {
     bool in_window;
 };
 
-/* Frames commands first to last as records in datagrams. Returns the total size. */
-static size_t lead_pack(struct floor_leader *leader, uint64_t first, uint64_t last)
+/* Frames commands first to last, which have one size, as records in datagrams. Returns the total size. */
+static size_t lead_pack_equal(struct floor_leader *leader, uint64_t first, uint64_t last)
 {
     uint8_t *at = leader->batch;
     uint32_t bytes = leader->order.point.bytes;
@@ -63,6 +65,67 @@ static size_t lead_pack(struct floor_leader *leader, uint64_t first, uint64_t la
     return (size_t)(at - leader->batch);
 }
 
+/* The datagram of a batch that is being filled. */
+struct floor_packing {
+    uint8_t *datagram;
+    struct floor_head head;
+    uint32_t width;
+};
+
+/* Appends a part of a record, and continues in a new datagram if this one is full. */
+static void pack_bytes(struct floor_packing *packing, const uint8_t *bytes, uint32_t size)
+{
+    struct floor_head *head = &packing->head;
+    const uint32_t room = packing->width - head->bytes;
+
+    if (size > room) {
+        memcpy(packing->datagram + head->bytes, bytes, room);
+        bytes += room;
+        size -= room;
+        head->bytes = packing->width;
+        memcpy(packing->datagram, head, sizeof *head);
+
+        assert(head->count > 0); /* otherwise a follower would not notice the loss of this datagram */
+        packing->datagram += packing->width;
+        *head = (struct floor_head){.first = head->first + head->count, .bytes = FLOOR_HEAD_BYTES};
+    }
+
+    memcpy(packing->datagram + head->bytes, bytes, size);
+    head->bytes += size;
+}
+
+/* Like lead_pack_equal, for mixed sizes. A record may span two datagrams, because the kernel batches only datagrams of
+ * equal size. */
+static size_t lead_pack_mixed(struct floor_leader *leader, uint64_t first, uint64_t last)
+{
+    struct floor_packing packing = {
+        .datagram = leader->batch, .head = {.first = first, .bytes = FLOOR_HEAD_BYTES}, .width = leader->width};
+    assert(leader->order.point.outstanding > 0);
+
+    for (uint64_t index = first; index <= last; index++) {
+        const uint32_t bytes = bench_sizes_next(&leader->sizes);
+        const uint8_t *payload = leader->payloads + (index % leader->order.point.outstanding) * leader->sizes.most;
+        uint8_t header[DGRAFT_RECORD_HEADER_BYTES] = {0};
+        memcpy(header, &bytes, sizeof bytes);
+        memcpy(header + 8, &index, sizeof index);
+
+        pack_bytes(&packing, header, sizeof header);
+        pack_bytes(&packing, payload, bytes + (uint32_t)dgraft_record_padding(bytes));
+        packing.head.count++;
+    }
+
+    memcpy(packing.datagram, &packing.head, sizeof packing.head);
+    return (size_t)(packing.datagram - leader->batch) + packing.head.bytes;
+}
+
+static size_t lead_pack(struct floor_leader *leader, uint64_t first, uint64_t last)
+{
+    if (leader->order.point.spread_percent == 0) {
+        return lead_pack_equal(leader, first, last);
+    }
+    return lead_pack_mixed(leader, first, last);
+}
+
 union floor_control {
     struct cmsghdr header;
     uint8_t bytes[CMSG_SPACE(sizeof(uint16_t))];
@@ -73,7 +136,7 @@ static bool lead_send(struct floor_leader *leader, size_t bytes)
 {
     struct mmsghdr messages[FLOOR_SENDS_MAX];
     struct iovec parts[FLOOR_SENDS_MAX];
-    size_t width = FLOOR_HEAD_BYTES + (size_t)leader->per_datagram * leader->record_bytes;
+    const size_t width = leader->width;
     size_t segments = width <= FLOOR_GSO_BYTES ? FLOOR_MESSAGE_BYTES / width : 1;
     union floor_control control = {.bytes = {0}};
     uint16_t segment = (uint16_t)width;
@@ -239,16 +302,24 @@ static void lead_order(struct floor_leader *leader)
 {
     struct bench_sample sample;
     uint32_t outstanding = leader->order.point.outstanding;
-    uint32_t bytes = leader->order.point.bytes;
-    leader->record_bytes = (uint32_t)dgraft_record_bytes(bytes);
-    leader->per_datagram = (leader->datagram_bytes - FLOOR_HEAD_BYTES) / leader->record_bytes;
+    leader->sizes = bench_sizes_around(leader->order.point.bytes, leader->order.point.spread_percent, 0);
+    const uint32_t bytes = leader->sizes.most;
+    const uint32_t record_bytes_max = (uint32_t)dgraft_record_bytes(bytes);
+
+    leader->record_bytes = (uint32_t)dgraft_record_bytes(leader->order.point.bytes);
+    leader->per_datagram = (leader->datagram_bytes - FLOOR_HEAD_BYTES) / record_bytes_max;
     if (leader->datagram_bytes < FLOOR_HEAD_BYTES || leader->per_datagram == 0) {
         bench_child_notify_failed("a command of %u bytes does not fit a datagram of %u", bytes, leader->datagram_bytes);
         return;
     }
-    leader->payloads = malloc((size_t)outstanding * bytes);
+    leader->width = leader->datagram_bytes;
+    if (leader->order.point.spread_percent == 0) {
+        leader->width = FLOOR_HEAD_BYTES + leader->per_datagram * leader->record_bytes;
+    }
+
+    leader->payloads = calloc((size_t)outstanding * bytes + dgraft_record_padding(bytes), 1);
     leader->begun_ns = calloc(outstanding, sizeof *leader->begun_ns);
-    leader->batch = calloc(outstanding, FLOOR_HEAD_BYTES + leader->record_bytes);
+    leader->batch = calloc(outstanding, FLOOR_HEAD_BYTES + record_bytes_max);
     if (leader->payloads == NULL || leader->begun_ns == NULL || leader->batch == NULL) {
         bench_child_notify_failed("out of memory");
         return;

@@ -36,6 +36,7 @@ struct load;
 struct bench_slot {
     struct dgraft_proposal proposal;
     struct iovec piece;
+    struct bench_sizes sizes;
     struct load *load;
     uint64_t begun_ns;
     unsigned callbacks; /* how many of the two were called */
@@ -66,6 +67,7 @@ static void propose(struct bench_slot *slot, uint64_t now_ns)
 {
     slot->begun_ns = now_ns;
     slot->callbacks = 0;
+    slot->piece.iov_len = bench_sizes_next(&slot->sizes);
     if (dgraft_node_propose(slot->load->node, &slot->proposal) != DGRAFT_OK) {
         slot->load->failed++;
         rest(slot->load);
@@ -144,7 +146,7 @@ static bool wait_for_rest(struct load *load)
 
 static bool load_open(struct load *load, struct dgraft_node *node, const struct bench_order *order)
 {
-    uint32_t bytes = order->point.bytes;
+    const uint32_t bytes = bench_sizes_most(order->point.bytes, order->point.spread_percent);
     *load = (struct load){.node = node, .count = order->point.outstanding};
     load->slots = calloc(load->count, sizeof *load->slots);
     load->payloads = malloc((size_t)load->count * bytes);
@@ -155,7 +157,8 @@ static bool load_open(struct load *load, struct dgraft_node *node, const struct 
     for (uint32_t i = 0; i < load->count; i++) {
         struct bench_slot *slot = &load->slots[i];
         slot->load = load;
-        slot->piece = (struct iovec){.iov_base = load->payloads + (size_t)i * bytes, .iov_len = bytes};
+        slot->piece = (struct iovec){.iov_base = load->payloads + (size_t)i * bytes};
+        slot->sizes = bench_sizes_around(order->point.bytes, order->point.spread_percent, i);
         slot->proposal = (struct dgraft_proposal){
             .pieces = &slot->piece, .piece_count = 1, .context = slot, .answered = answered, .released = released};
     }
