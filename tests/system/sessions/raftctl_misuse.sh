@@ -172,6 +172,13 @@ expect 2 'seconds or a duration.*unit is unknown' "$raftctl" status --timeout 5x
 expect 2 'GiB or a size.*whole number of MiB' "$raftctl" explore --memory 100k
 expect 2 'minutes or a duration.*too little' "$raftctl" bench --minutes 30ms
 expect 2 'up to 64000 bytes' "$raftctl" bench --carriers --bytes 1k,64k
+expect 2 'spread wants .*0 to 99' "$raftctl" bench --spread 100
+expect 2 'up to 1059061, but the limit is 1048576' "$raftctl" bench --bytes 128,1M --spread 1
+expect 2 'up to 75000, but the limit is 64000' "$raftctl" bench --carriers --bytes 50000 --spread 50
+expect 2 'together at their largest' "$raftctl" bench --replica --bytes 256k --spread 50
+for mode in --core --storage --failover; do
+    expect 2 'leave out --spread' "$raftctl" bench "$mode" --spread 50
+done
 expect 2 '--crashes wants a number' "$raftctl" explore --crashes 1s
 expect 2 'that is a size' "$raftctl" sim --seconds 1G
 expect 2 'did you mean .--json' "$raftctl" inspect -json .

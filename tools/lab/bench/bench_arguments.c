@@ -34,6 +34,7 @@ enum option_key {
     OPTION_OUTSTANDING = 'n',
     OPTION_BYTES = 'b',
     OPTION_DATAGRAM = 256,
+    OPTION_SPREAD,
     OPTION_DIR,
     OPTION_NO_SYNC,
     OPTION_FLOOR,
@@ -66,6 +67,10 @@ static const struct argp_option options[] = {
     {"seconds", OPTION_SECONDS, "SECONDS", 0, "Length of one measurement (100ms to 1d; 2s)", 0},
     {"outstanding", OPTION_OUTSTANDING, "LIST", 0, "Commands under way at once (1,16,64,256,1024)", 0},
     {"bytes", OPTION_BYTES, "LIST", 0, "Sizes of a command in bytes (128,1k)", 0},
+    {"spread", OPTION_SPREAD, "PERCENT", 0,
+     "Vary each size evenly by up to this much in both directions (0 to 99; 0). The largest command may have 1M. "
+     "Not with --core, --storage or --failover",
+     0},
     {"nodes", OPTION_NODES, "N", 0, "Nodes in the cluster (3 to 7; 3)", 0},
     {"datagram-bytes", OPTION_DATAGRAM, "BYTES", 0, "Largest datagram to send (512 to 65000; 60000)", 0},
     {"dir", OPTION_DIR, "DIR", 0, "Directory for the files (the current one; /dev/shm with --no-sync)", 0},
@@ -124,6 +129,14 @@ static int load_or_misuse(const char *text, const struct argp_state *state)
     return (int)cli_value_choice(state, "--load", text, names);
 }
 
+static const char *plot_or_misuse(const char *path, const struct argp_state *state)
+{
+    if (strcmp(path, "-") == 0) {
+        argp_error(state, "--plot wants the name of a file: the figures go to standard output");
+    }
+    return path;
+}
+
 /* Fills in the defaults of --replica and --failover. Ends the process if the options do not fit together. */
 static void complete_replica(struct bench_arguments *arguments, const struct argp_state *state)
 {
@@ -146,9 +159,11 @@ static void complete_replica(struct bench_arguments *arguments, const struct arg
     }
     const uint32_t calls = arguments->outstanding.count == 1 ? arguments->outstanding.items[0] : 256;
     const uint32_t bytes = arguments->bytes.count == 1 ? arguments->bytes.items[0] : 128;
-    if (calls > DGRAFT_REPLICA_CALLS_MAX || (uint64_t)calls * bytes > DGRAFT_REPLICA_CALL_BYTES_MAX) {
+    const uint64_t largest = bench_sizes_most(bytes, arguments->spreads[0]);
+    if (calls > DGRAFT_REPLICA_CALLS_MAX || calls * largest > DGRAFT_REPLICA_CALL_BYTES_MAX) {
         argp_error(state,
-                   "replica.h takes up to %u calls at once, with %u bytes together: lower --outstanding or --bytes",
+                   "replica.h takes up to %u calls at once, with %u bytes together at their largest: "
+                   "lower --outstanding, --bytes or --spread",
                    DGRAFT_REPLICA_CALLS_MAX, DGRAFT_REPLICA_CALL_BYTES_MAX);
     }
     arguments->outstanding = (struct bench_list){.items = {calls}, .count = 1};
@@ -159,17 +174,34 @@ static void complete_replica(struct bench_arguments *arguments, const struct arg
     }
 }
 
+/* Fills in the default of --bytes. */
+static void choose_sizes(struct bench_arguments *arguments)
+{
+    if (arguments->quick) {
+        arguments->bytes = (struct bench_list){.items = {128}, .count = 1};
+        return;
+    }
+    if (arguments->transports) {
+        arguments->bytes = (struct bench_list){.items = {64, 1024, 8192, DATAGRAM_CARRIED}, .count = 4};
+        if (arguments->spreads[0] != 0) {
+            arguments->bytes.count--; /* the last size has no room to vary */
+        }
+        return;
+    }
+
+    arguments->bytes = (struct bench_list){.items = {128, 1024}, .count = 2};
+}
+
 /* Fills in the defaults. Ends the process if the options do not fit together. */
 static void complete(struct bench_arguments *arguments, const struct argp_state *state)
 {
     static const struct bench_list all = {.items = {1, 16, 64, 256, 1024}, .count = 5};
     static const struct bench_list few = {.items = {1, 256}, .count = 2};
     static const struct bench_list many = {.items = {256}, .count = 1};
-    static const struct bench_list sizes = {.items = {128, 1024}, .count = 2};
-    static const struct bench_list size = {.items = {128}, .count = 1};
-    static const struct bench_list datagrams = {.items = {64, 1024, 8192, DATAGRAM_CARRIED}, .count = 4};
     static const struct bench_list batches = {.items = {1, 16, 256}, .count = 3};
     bool quick = arguments->quick;
+
+    complete_replica(arguments, state);
     if (arguments->datagram_bytes == 0) {
         arguments->datagram_bytes = DATAGRAM_DEFAULT;
     }
@@ -183,7 +215,7 @@ static void complete(struct bench_arguments *arguments, const struct argp_state 
         arguments->outstanding = arguments->sustained ? many : quick ? few : all;
     }
     if (arguments->bytes.count == 0) {
-        arguments->bytes = quick ? size : arguments->transports ? datagrams : sizes;
+        choose_sizes(arguments);
     }
     if (!arguments->storage && (arguments->batches.count != 0 || arguments->entries != UINT64_MAX)) {
         (void)fputs("raftctl bench: note: --batch and --entries mean nothing without --storage\n", stderr);
@@ -224,6 +256,31 @@ static void complete(struct bench_arguments *arguments, const struct argp_state 
     }
     if (arguments->scrub && (arguments->core || arguments->storage || arguments->record || arguments->sealed)) {
         argp_error(state, "--scrub is for plain nodes: leave out --core, --storage, --record and --sealed");
+    }
+}
+
+/* Ends the process if the measurement cannot vary its sizes, or if they would become too large. */
+static void check_spread(const struct bench_arguments *arguments, const struct argp_state *state)
+{
+    if (arguments->spreads[0] != 0 && (arguments->core || arguments->storage || arguments->failover)) {
+        argp_error(state, "--core, --storage and --failover use commands of one size: leave out --spread");
+    }
+
+    const uint32_t limit = arguments->transports ? DATAGRAM_CARRIED : COMMAND_BYTES_MAX;
+    for (uint32_t i = 0; i < arguments->bytes.count; i++) {
+        const uint32_t largest = bench_sizes_most(arguments->bytes.items[i], arguments->spreads[i]);
+        if (largest > limit) {
+            argp_error(state, "--spread %u varies %u bytes up to %u, but the limit is %u: lower --bytes or --spread",
+                       arguments->spreads[i], arguments->bytes.items[i], largest, limit);
+        }
+    }
+}
+
+static void set_spread(struct bench_arguments *arguments, uint32_t percent)
+{
+    arguments->has_spread = true;
+    for (uint32_t i = 0; i < BENCH_LIST_MAX; i++) {
+        arguments->spreads[i] = percent;
     }
 }
 
@@ -291,6 +348,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case OPTION_BYTES:
         list_or_misuse("--bytes", argument, CLI_BYTES, COMMAND_BYTES_MAX, &arguments->bytes, state);
         return 0;
+    case OPTION_SPREAD:
+        set_spread(arguments, (uint32_t)cli_value_number(state, "--spread", argument, 0, BENCH_SPREAD_MAX));
+        return 0;
     case OPTION_DATAGRAM:
         arguments->datagram_bytes =
             cli_value_amount(state, "--datagram-bytes", argument, CLI_BYTES, DATAGRAM_LEAST, DATAGRAM_MOST);
@@ -321,10 +381,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->state_mib = cli_value_amount(state, "--state-mib", argument, CLI_MIB, 0, BENCH_STATE_MIB_MAX);
         return 0;
     case OPTION_PLOT:
-        if (strcmp(argument, "-") == 0) {
-            argp_error(state, "--plot wants the name of a file: the figures go to standard output");
-        }
-        arguments->plot = argument;
+        arguments->plot = plot_or_misuse(argument, state);
         return 0;
     case OPTION_BATCH:
         list_or_misuse("--batch", argument, CLI_COUNT, BATCH_MOST, &arguments->batches, state);
@@ -336,8 +393,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         argp_error(state, "it takes no arguments, only options");
         return 0;
     case ARGP_KEY_END:
-        complete_replica(arguments, state);
         complete(arguments, state);
+        check_spread(arguments, state);
         return 0;
     default:
         return flag_set(arguments, key) ? 0 : ARGP_ERR_UNKNOWN;
@@ -355,6 +412,7 @@ const struct argp command_bench_argp = {
     "Examples:\n"
     "  raftctl bench --quick --floor\n"
     "  raftctl bench --bytes 128,4k --outstanding 256 --seconds 500ms\n"
+    "  raftctl bench --replica --sealed --bytes 1k --spread 50\n"
     "  raftctl bench --sustained --minutes 5m --state-mib 1G",
     NULL,
     NULL,

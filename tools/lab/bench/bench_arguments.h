@@ -14,6 +14,8 @@ struct bench_list {
 struct bench_arguments {
     struct bench_list outstanding;
     struct bench_list bytes;
+    uint32_t spreads[BENCH_LIST_MAX]; /* in percent, for each of `bytes` */
+    bool has_spread;                  /* --spread was given */
     struct bench_list batches;
     uint64_t entries;
     uint64_t nodes;

@@ -112,13 +112,19 @@ static bool show(const struct bench_arguments *arguments, const struct bench_rep
     return bench_report_json(report) || refused("out of memory", "");
 }
 
+/* Returns the point of a row. Each size has a row for each value of --outstanding. */
+static struct bench_point point_of_row(const struct bench_arguments *arguments, uint32_t row)
+{
+    const uint32_t size = row / arguments->outstanding.count;
+    return (struct bench_point){.outstanding = arguments->outstanding.items[row % arguments->outstanding.count],
+                                .bytes = arguments->bytes.items[size],
+                                .spread_percent = arguments->spreads[size]};
+}
+
 static void make_rows(const struct bench_arguments *arguments, struct bench_report *report, struct bench_row *rows)
 {
-    for (uint32_t b = 0; b < arguments->bytes.count; b++) {
-        for (uint32_t n = 0; n < arguments->outstanding.count; n++) {
-            rows[report->row_count++].point = (struct bench_point){.outstanding = arguments->outstanding.items[n],
-                                                                   .bytes = arguments->bytes.items[b]};
-        }
+    for (uint32_t i = 0; i < arguments->bytes.count * arguments->outstanding.count; i++) {
+        rows[report->row_count++].point = point_of_row(arguments, i);
     }
     report->rows = rows;
 }
@@ -183,9 +189,7 @@ static bool bench_sustained(const struct bench_arguments *arguments, const struc
     sustained.settings.state_mib = (uint32_t)arguments->state_mib;
     sustained.settings.warm_ns = NS_PER_S / 10;
     for (uint32_t i = 0; sustained.rows != NULL && i < arguments->bytes.count * arguments->outstanding.count; i++) {
-        sustained.rows[sustained.row_count++].point =
-            (struct bench_point){.bytes = arguments->bytes.items[i / arguments->outstanding.count],
-                                 .outstanding = arguments->outstanding.items[i % arguments->outstanding.count]};
+        sustained.rows[sustained.row_count++].point = point_of_row(arguments, i);
     }
     bool done = (sustained.rows != NULL || refused("out of memory", "")) &&
                 (bench_sustained_measure(&sustained, &stop, &why) || refused("", why.text));
@@ -211,15 +215,14 @@ static bool bench_replicas(const struct bench_arguments *arguments, const struct
     if (!make_directory(arguments, directory, &memory)) {
         return false;
     }
-    bench = (struct bench_replica){
-        .settings = *settings,
-        .point = {.outstanding = arguments->outstanding.items[0], .bytes = arguments->bytes.items[0]},
-        .rounds = (uint32_t)arguments->rounds,
-        .only = arguments->load,
-        .failover = arguments->failover,
-        .durable = !memory,
-        .directory = directory,
-        .stop = &stop};
+    bench = (struct bench_replica){.settings = *settings,
+                                   .point = point_of_row(arguments, 0),
+                                   .rounds = (uint32_t)arguments->rounds,
+                                   .only = arguments->load,
+                                   .failover = arguments->failover,
+                                   .durable = !memory,
+                                   .directory = directory,
+                                   .stop = &stop};
     bench.settings.sustained = true;
     /* From one second on, this is the warm-up of cowsql/raft in tools/compare. */
     bench.settings.warm_ns = (bench.settings.measure_ns < NS_PER_S ? bench.settings.measure_ns : NS_PER_S) / 2 * 3;
@@ -352,7 +355,8 @@ static bool bench_transports(const struct bench_arguments *arguments)
     if (rows == NULL) {
         return refused("out of memory", "");
     }
-    const uint32_t count = bench_transport_rows(arguments->bytes.items, arguments->bytes.count, rows);
+    const uint32_t count =
+        bench_transport_rows(arguments->bytes.items, arguments->bytes.count, arguments->spreads[0], rows);
     bool done = measure_transports(arguments, rows, count);
     if (done && !arguments->json) {
         bench_transport_report_text(rows, count, (uint32_t)arguments->rounds);

@@ -108,7 +108,7 @@ static void text_side(const struct bench_sample *samples, uint32_t count)
 
 static void text_rows(const struct bench_report *report)
 {
-    (void)printf("  bytes outstanding");
+    (void)printf("  bytes spread outstanding");
     if (report->node) {
         (void)printf(" |     node/s    p50 us    p99 us");
     }
@@ -118,7 +118,7 @@ static void text_rows(const struct bench_report *report)
     (void)puts(report->node && report->floor ? " | node/floor      p50" : "");
     for (uint32_t i = 0; i < report->row_count; i++) {
         const struct bench_row *row = &report->rows[i];
-        (void)printf("%7u %11u", row->point.bytes, row->point.outstanding);
+        (void)printf("%7u %5u%% %11u", row->point.bytes, row->point.spread_percent, row->point.outstanding);
         if (report->node) {
             text_side(row->node, row->rounds);
         }
@@ -140,14 +140,14 @@ static void text_counts(const struct bench_report *report)
     } columns[] = {{VALUE_CPU, "CPU us"},      {VALUE_SLEEPS, "sleeps"},       {VALUE_SYNCS, "syncs"},
                    {VALUE_FILE_CALLS, "file"}, {VALUE_SOCKET_CALLS, "socket"}, {VALUE_DATAGRAMS, "datagrams"},
                    {VALUE_TURNS, "turns"},     {VALUE_STEPS, "core steps"}};
-    (void)printf("\nper command, in the node's leader (system calls on files and sockets)\n  bytes outstanding");
+    (void)printf("\nper command, in the node's leader (system calls on files and sockets)\n  bytes spread outstanding");
     for (size_t i = 0; i < sizeof columns / sizeof columns[0]; i++) {
         (void)printf(" %10s", columns[i].name);
     }
     (void)putchar('\n');
     for (uint32_t i = 0; i < report->row_count; i++) {
         const struct bench_row *row = &report->rows[i];
-        (void)printf("%7u %11u", row->point.bytes, row->point.outstanding);
+        (void)printf("%7u %5u%% %11u", row->point.bytes, row->point.spread_percent, row->point.outstanding);
         for (size_t k = 0; k < sizeof columns / sizeof columns[0]; k++) {
             (void)printf(" %10.4f", median_of(row->node, row->rounds, columns[k].value));
         }
@@ -266,6 +266,7 @@ static json_t *json_rows(const struct bench_report *report)
                                       json_pack("{s:f,s:f}", "throughput", median_ratio(row, VALUE_RATE), "p50",
                                                 median_ratio(row, VALUE_P50)));
         }
+        (void)json_object_set_new(point, "spread_percent", json_integer(row->point.spread_percent));
         (void)json_array_append_new(points, point);
     }
     return points;

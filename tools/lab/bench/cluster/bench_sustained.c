@@ -94,8 +94,8 @@ static bool measure_node(struct bench_sustained *sustained, struct bench_sustain
     settings.second = take_second;
     settings.second_context = &watch;
     if (sustained->print) {
-        (void)printf("%u bytes, %u outstanding\n second     node/s    p50 us    p99 us    max us\n", row->point.bytes,
-                     row->point.outstanding);
+        (void)printf("%u bytes, spread %u%%, %u outstanding\n second     node/s    p50 us    p99 us    max us\n",
+                     row->point.bytes, row->point.spread_percent, row->point.outstanding);
         (void)fflush(stdout); /* the nodes' processes have copies of the buffer */
     }
     for (unsigned tries = 0; tries < TRIES_MAX && !done && !*stop && row->seconds.count == 0; tries++) {

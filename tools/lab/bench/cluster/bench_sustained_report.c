@@ -64,14 +64,13 @@ void bench_sustained_text(const struct bench_sustained *sustained)
     (void)printf("\n%.0f s with snapshots, in %u round%s; state of %u MiB\n",
                  (double)sustained->settings.measure_ns / (double)NS_PER_S, rounds, rounds == 1 ? "" : "s",
                  sustained->settings.state_mib);
-    (void)puts(
-        "  bytes outstanding |     node/s    p50 us    p99 us    max us  slowest second |    floor/s    p99 us | "
-        "node/floor      p99  median round");
+    (void)puts("  bytes spread outstanding |     node/s    p50 us    p99 us    max us  slowest second | "
+               "   floor/s    p99 us | node/floor      p99  median round");
     for (uint32_t i = 0; i < sustained->row_count; i++) {
         const struct bench_sustained_row *row = &sustained->rows[i];
-        (void)printf("%7u %11u | %10.0f %9.1f %9.1f %9.1f %15.0f", row->point.bytes, row->point.outstanding,
-                     row->node.commits_per_s, (double)row->node.p50_ns / 1e3, (double)row->node.p99_ns / 1e3,
-                     (double)row->node.max_ns / 1e3, slowest_second(&row->seconds));
+        (void)printf("%7u %5u%% %11u | %10.0f %9.1f %9.1f %9.1f %15.0f", row->point.bytes, row->point.spread_percent,
+                     row->point.outstanding, row->node.commits_per_s, (double)row->node.p50_ns / 1e3,
+                     (double)row->node.p99_ns / 1e3, (double)row->node.max_ns / 1e3, slowest_second(&row->seconds));
         (void)printf(" | %10.0f %9.1f | %10.2f %8.2f %13.2f\n", floor_rate(row, rounds),
                      floor_p99_ns(row, rounds) / 1e3, bench_ratio(row->node.commits_per_s, floor_rate(row, rounds)),
                      bench_ratio((double)row->node.p99_ns, floor_p99_ns(row, rounds)), median_ratio(row, rounds));
@@ -100,9 +99,10 @@ static json_t *json_row(const struct bench_sustained_row *row, uint32_t round_co
     }
     json_t *object =
         !whole ? NULL
-               : json_pack("{s:i, s:i, s:o, s:O, s:[o, o], s:O}", "bytes", (int)row->point.bytes, "outstanding",
+               : json_pack("{s:i, s:i, s:o, s:O, s:[o, o], s:O, s:i}", "bytes", (int)row->point.bytes, "outstanding",
                            (int)row->point.outstanding, "node", json_sample(&row->node), "seconds", seconds, "floor",
-                           json_sample(&row->floor[0]), json_sample(&row->floor[round_count]), "rounds", rounds);
+                           json_sample(&row->floor[0]), json_sample(&row->floor[round_count]), "rounds", rounds,
+                           "spread_percent", (int)row->point.spread_percent);
     json_decref(seconds);
     json_decref(rounds);
     return object;
@@ -143,8 +143,8 @@ static void draw_curve(FILE *file, const struct bench_sustained_row *row, uint32
     }
     most = most > 0.0 ? most : 1.0;
     const double bottom = top + PLOT_HEIGHT;
-    (void)fprintf(file, "<text x=\"%.0f\" y=\"%.0f\">%u bytes, %u outstanding: %s</text>\n", PLOT_LEFT, top - 8.0,
-                  row->point.bytes, row->point.outstanding, names[curve]);
+    (void)fprintf(file, "<text x=\"%.0f\" y=\"%.0f\">%u bytes, spread %u%%, %u outstanding: %s</text>\n", PLOT_LEFT,
+                  top - 8.0, row->point.bytes, row->point.spread_percent, row->point.outstanding, names[curve]);
     (void)fprintf(file, "<text x=\"%.0f\" y=\"%.0f\" text-anchor=\"end\">%.*f</text>\n", PLOT_LEFT - 6.0, top + 5.0,
                   curve == CURVE_RATE ? 0 : 1, most);
     (void)fprintf(file, "<path d=\"M%.1f,%.1fV%.1fH%.1f\" stroke=\"#888\" fill=\"none\"/>\n", PLOT_LEFT, top, bottom,

@@ -113,9 +113,10 @@ static void text_faults(const struct bench_replica *bench)
 
 void bench_replica_text(const struct bench_replica *bench)
 {
-    (void)printf("%u processes on 127.0.0.1, %s, %s, commands of %u bytes\n", bench->settings.nodes,
+    (void)printf("%u processes on 127.0.0.1, %s, %s, commands of %u bytes, spread %u%%\n", bench->settings.nodes,
                  bench->durable ? "synced to a disk" : "nothing is durable",
-                 bench->settings.sealed ? "with a key" : "without a key", bench->point.bytes);
+                 bench->settings.sealed ? "with a key" : "without a key", bench->point.bytes,
+                 bench->point.spread_percent);
     (bench->failover ? text_faults : text_loads)(bench);
     if (bench->retries > 0) {
         (void)printf("\n%u measurements had to be made again\n", bench->retries);
@@ -160,10 +161,11 @@ bool bench_replica_json(const struct bench_replica *bench)
         }
     }
     json_t *root =
-        json_pack("{s:s,s:i,s:f,s:i,s:i,s:b,s:b,s:i,s:o}", "version", dgraft_version(), "rounds", (int)bench->rounds,
-                  "seconds", (double)bench->settings.measure_ns / 1e9, "bytes", (int)bench->point.bytes, "outstanding",
-                  (int)bench->point.outstanding, "durable", bench->durable, "sealed", bench->settings.sealed, "retries",
-                  (int)bench->retries, bench->failover ? "faults" : "loads", rows);
+        json_pack("{s:s,s:i,s:f,s:i,s:i,s:b,s:b,s:i,s:o,s:i}", "version", dgraft_version(), "rounds",
+                  (int)bench->rounds, "seconds", (double)bench->settings.measure_ns / 1e9, "bytes",
+                  (int)bench->point.bytes, "outstanding", (int)bench->point.outstanding, "durable", bench->durable,
+                  "sealed", bench->settings.sealed, "retries", (int)bench->retries,
+                  bench->failover ? "faults" : "loads", rows, "spread_percent", (int)bench->point.spread_percent);
     const bool done = root != NULL && json_dumpf(root, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(8)) == 0;
     (void)putchar('\n');
     json_decref(root);

@@ -1,6 +1,6 @@
 /* Measures transports, with two processes: one sends and counts, the other answers. For round trips, each message is
- * answered by one of the same size. One way, a number of messages is under way at once, and each quarter of them is
- * answered by 8 bytes. */
+ * answered by one of the same mean size. One way, a number of messages is under way at once, and each quarter of them
+ * is answered by 8 bytes. */
 #include "bench_transports.h"
 
 #include "time_units.h"
@@ -31,14 +31,13 @@ static unsigned ack_every(unsigned outstanding)
 }
 
 /* Answers until the process is killed. */
-static void answer(struct bench_end *end, unsigned outstanding)
+static void answer(struct bench_end *end, struct bench_sizes *sizes, unsigned outstanding)
 {
     const unsigned every = ack_every(outstanding);
-    const size_t bytes = outstanding == 1 ? end->setup.bytes : ACK_BYTES;
     unsigned owed = 0;
     for (;;) {
         for (owed += end->ops->receive(end); owed >= every; owed -= every) {
-            end->ops->send(end, bytes);
+            end->ops->send(end, outstanding == 1 ? bench_sizes_next(sizes) : ACK_BYTES);
         }
         end->ops->flush(end);
     }
@@ -46,14 +45,14 @@ static void answer(struct bench_end *end, unsigned outstanding)
 
 /* Sends, with `outstanding` messages under way at once. Returns how many were answered in that time, which lasts
  * until the first answer at least. If nothing arrives for a while, the others count as lost. */
-static uint64_t send_until(struct bench_end *end, unsigned outstanding, uint64_t until_ns)
+static uint64_t send_until(struct bench_end *end, struct bench_sizes *sizes, unsigned outstanding, uint64_t until_ns)
 {
     const unsigned every = ack_every(outstanding);
     unsigned under_way = 0;
     uint64_t answered = 0;
     while (answered == 0 || bench_now_ns() < until_ns) {
         for (; under_way < outstanding; under_way++) {
-            end->ops->send(end, end->setup.bytes);
+            end->ops->send(end, bench_sizes_next(sizes));
         }
         end->ops->flush(end);
         const unsigned came = end->ops->receive(end) * every;
@@ -94,7 +93,8 @@ struct result {
 static void measure(const struct bench_transport_row *row, enum bench_dress dress, uint64_t measure_ns,
                     struct result *result)
 {
-    struct bench_end_setup setup = {.kind = row->kind, .dress = dress, .self = 1, .bytes = row->bytes};
+    struct bench_sizes sizes = bench_sizes_around((uint32_t)row->bytes, row->spread_percent, 0);
+    struct bench_end_setup setup = {.kind = row->kind, .dress = dress, .self = 1, .bytes = sizes.most};
     struct bench_end end;
     const int number = (int)getpid();
     if (row->kind != BENCH_TRANSPORT_UDP) {
@@ -109,7 +109,7 @@ static void measure(const struct bench_transport_row *row, enum bench_dress dres
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
         setup.self = 2;
         if (bench_end_open(&setup, &end, &result->why)) {
-            answer(&end, row->outstanding);
+            answer(&end, &sizes, row->outstanding);
         }
         _exit(EXIT_FAILURE);
     }
@@ -120,9 +120,9 @@ static void measure(const struct bench_transport_row *row, enum bench_dress dres
         (void)snprintf(result->why.text, sizeof result->why.text, "the other process does not answer");
         return;
     }
-    (void)send_until(&end, row->outstanding, bench_now_ns() + measure_ns / 4);
+    (void)send_until(&end, &sizes, row->outstanding, bench_now_ns() + measure_ns / 4);
     const uint64_t begin_ns = bench_now_ns();
-    const uint64_t answered = send_until(&end, row->outstanding, begin_ns + measure_ns);
+    const uint64_t answered = send_until(&end, &sizes, row->outstanding, begin_ns + measure_ns);
     result->per_s = (double)answered * 1e9 / (double)(bench_now_ns() - begin_ns);
     result->done = true;
 }
@@ -168,15 +168,19 @@ static unsigned window_of(enum bench_transport kind, uint32_t bytes)
     return bytes > WINDOW_BYTES / WINDOW ? WINDOW_BYTES / bytes : WINDOW;
 }
 
-uint32_t bench_transport_rows(const uint32_t *sizes, uint32_t size_count, struct bench_transport_row *rows)
+uint32_t bench_transport_rows(const uint32_t *sizes, uint32_t size_count, uint32_t spread_percent,
+                              struct bench_transport_row *rows)
 {
     uint32_t count = 0;
     for (enum bench_transport kind = BENCH_TRANSPORT_UDP; kind < BENCH_TRANSPORT_COUNT; kind++) {
         const unsigned patterns = kind == BENCH_TRANSPORT_SURVEY ? 1 : 2; /* a survey uses its bus */
         for (unsigned pattern = 0; pattern < patterns; pattern++) {
             for (uint32_t i = 0; i < size_count && count < BENCH_TRANSPORT_ROWS; i++) {
-                rows[count++] = (struct bench_transport_row){
-                    .kind = kind, .bytes = sizes[i], .outstanding = pattern == 0 ? 1 : window_of(kind, sizes[i])};
+                rows[count++] =
+                    (struct bench_transport_row){.kind = kind,
+                                                 .bytes = sizes[i],
+                                                 .spread_percent = spread_percent,
+                                                 .outstanding = pattern == 0 ? 1 : window_of(kind, sizes[i])};
             }
         }
     }

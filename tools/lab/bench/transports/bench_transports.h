@@ -9,6 +9,7 @@
 struct bench_transport_row {
     enum bench_transport kind;
     size_t bytes;
+    uint32_t spread_percent;
     unsigned outstanding; /* 1: round trips; otherwise messages one way */
     double per_s[BENCH_DRESS_COUNT][BENCH_ROUNDS_MAX];
 };
@@ -19,7 +20,8 @@ bool bench_transport_measure(const struct bench_transport_row *row, enum bench_d
 
 /* Fills in the default rows, at most BENCH_TRANSPORT_ROWS. Returns how many. */
 #define BENCH_TRANSPORT_ROWS 64u
-uint32_t bench_transport_rows(const uint32_t *sizes, uint32_t size_count, struct bench_transport_row *rows);
+uint32_t bench_transport_rows(const uint32_t *sizes, uint32_t size_count, uint32_t spread_percent,
+                              struct bench_transport_row *rows);
 
 void bench_transport_report_text(const struct bench_transport_row *rows, uint32_t count, uint32_t rounds);
 

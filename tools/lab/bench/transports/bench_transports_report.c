@@ -26,13 +26,14 @@ static double median(const struct bench_transport_row *row, enum bench_dress dre
 
 void bench_transport_report_text(const struct bench_transport_row *rows, uint32_t count, uint32_t rounds)
 {
-    (void)printf("%-9s %-10s %9s %7s %11s %11s %11s %14s %11s %16s\n", "transport", "messages", "under way", "bytes",
-                 "bare/s", "transport/s", "sealed/s", "transport/bare", "sealed/bare", "sealed/transport");
+    (void)printf("%-9s %-10s %9s %7s %6s %11s %11s %11s %14s %11s %16s\n", "transport", "messages", "under way",
+                 "bytes", "spread", "bare/s", "transport/s", "sealed/s", "transport/bare", "sealed/bare",
+                 "sealed/transport");
     for (uint32_t i = 0; i < count; i++) {
         const struct bench_transport_row *row = &rows[i];
-        (void)printf("%-9s %-10s %9u %7zu %11.0f %11.0f %11.0f %14.2f %11.2f %16.2f\n", transports[row->kind],
+        (void)printf("%-9s %-10s %9u %7zu %5u%% %11.0f %11.0f %11.0f %14.2f %11.2f %16.2f\n", transports[row->kind],
                      row->outstanding == 1 ? "there+back" : "one way", row->outstanding, row->bytes,
-                     median(row, BENCH_BARE, BENCH_DRESS_COUNT, rounds),
+                     row->spread_percent, median(row, BENCH_BARE, BENCH_DRESS_COUNT, rounds),
                      median(row, BENCH_PLAIN, BENCH_DRESS_COUNT, rounds),
                      median(row, BENCH_SEALED, BENCH_DRESS_COUNT, rounds), median(row, BENCH_PLAIN, BENCH_BARE, rounds),
                      median(row, BENCH_SEALED, BENCH_BARE, rounds), median(row, BENCH_SEALED, BENCH_PLAIN, rounds));
@@ -52,6 +53,7 @@ bool bench_transport_report_json(const struct bench_transport_row *rows, uint32_
             }
             (void)json_object_set_new(row, dresses[dress], values);
         }
+        (void)json_object_set_new(row, "spread_percent", json_integer(rows[i].spread_percent));
         (void)json_array_append_new(list, row);
     }
     json_t *all = json_pack("{s:o}", "carriers", list);
