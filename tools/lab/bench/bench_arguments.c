@@ -2,6 +2,7 @@
 #include "bench_arguments.h"
 
 #include "bench_command.h"
+#include "bench_floor.h"
 #include "bench_replica.h"
 #include "bench_report.h"
 #include "time_units.h"
@@ -26,7 +27,8 @@
 #define ENTRIES_QUICK     100000u
 #define DATAGRAM_CARRIED  64000u /* fits into a datagram, even if that is sealed */
 
-#define RATE_MOST 100000u
+#define RATE_MOST    100000u
+#define SPREAD_MIXED 50u /* percent, in the default rows with mixed sizes */
 
 enum option_key {
     OPTION_ROUNDS = 'r',
@@ -66,7 +68,10 @@ static const struct argp_option options[] = {
      0},
     {"seconds", OPTION_SECONDS, "SECONDS", 0, "Length of one measurement (100ms to 1d; 2s)", 0},
     {"outstanding", OPTION_OUTSTANDING, "LIST", 0, "Commands under way at once (1,16,64,256,1024)", 0},
-    {"bytes", OPTION_BYTES, "LIST", 0, "Sizes of a command in bytes (128,1k)", 0},
+    {"bytes", OPTION_BYTES, "LIST", 0,
+     "Sizes of a command in bytes (128,1k,4k; without --spread also 128,1k with a spread of 50. "
+     "With --sustained or --storage: 128,1k)",
+     0},
     {"spread", OPTION_SPREAD, "PERCENT", 0,
      "Vary each size evenly by up to this much in both directions (0 to 99; 0). The largest command may have 1M. "
      "Not with --core, --storage or --failover",
@@ -174,6 +179,18 @@ static void complete_replica(struct bench_arguments *arguments, const struct arg
     }
 }
 
+/* Adds a default size, unless the floor is measured and its datagrams are too small for that size. */
+static void add_size(struct bench_arguments *arguments, uint32_t bytes, uint32_t spread_percent)
+{
+    const uint64_t needed = FLOOR_HEAD_BYTES + dgraft_record_bytes(bench_sizes_most(bytes, spread_percent));
+    if (arguments->floor && needed > arguments->datagram_bytes) {
+        return;
+    }
+
+    arguments->spreads[arguments->bytes.count] = spread_percent;
+    arguments->bytes.items[arguments->bytes.count++] = bytes;
+}
+
 /* Fills in the default of --bytes. */
 static void choose_sizes(struct bench_arguments *arguments)
 {
@@ -190,6 +207,15 @@ static void choose_sizes(struct bench_arguments *arguments)
     }
 
     arguments->bytes = (struct bench_list){.items = {128, 1024}, .count = 2};
+    if (arguments->sustained || arguments->storage) {
+        return;
+    }
+
+    add_size(arguments, 4096, arguments->spreads[0]);
+    if (!arguments->has_spread) {
+        add_size(arguments, 128, SPREAD_MIXED);
+        add_size(arguments, 1024, SPREAD_MIXED);
+    }
 }
 
 /* Fills in the defaults. Ends the process if the options do not fit together. */
