@@ -1,8 +1,9 @@
 /* The load of `raftctl bench` on cowsql/raft: three processes on loopback replicate durably, and the leader proposes
  * each command again when it is answered. With RATE it proposes that many commands a second instead. Prints commands a
  * second, p50 and p99 in microseconds, and the processors used by all three and by the kernel's threads. A latency
- * counts from the call. tools/compare/run builds and runs it. */
+ * counts from the call. Sizes vary by SPREAD percent around BYTES. tools/compare/run builds and runs it. */
 #include "bench_cpu.h"
+#include "bench_sizes.h"
 
 #include <arpa/inet.h>
 #include <raft.h>
@@ -30,6 +31,7 @@ enum {
 struct command {
     struct raft_apply request; /* first: the callback is handed its address */
     uint64_t begun_ns;
+    struct bench_sizes sizes;
 };
 
 static struct {
@@ -39,7 +41,6 @@ static struct {
     struct command *commands;
     uint64_t *latencies_ns;
     size_t count; /* of answers */
-    size_t bytes;
     size_t outstanding;
     uint64_t seconds;
     uint64_t rate; /* 0: as fast as possible */
@@ -109,9 +110,11 @@ static void answered(struct raft_apply *request, int status, void *result)
 
 static void propose(struct command *command)
 {
-    struct raft_buffer buffer = {.base = raft_malloc(load.bytes), .len = load.bytes};
+    /* The decoder of cowsql/raft expects entries that are padded to 8 bytes. dgraft pads its records likewise. */
+    const size_t bytes = ((size_t)bench_sizes_next(&command->sizes) + 7) / 8 * 8;
+    struct raft_buffer buffer = {.base = raft_malloc(bytes), .len = bytes};
     must(buffer.base != NULL, "memory");
-    memset(buffer.base, 'x', load.bytes);
+    memset(buffer.base, 'x', bytes);
     command->begun_ns = now_ns();
     must(raft_apply(&load.raft, &command->request, &buffer, 1, answered) == 0, "raft_apply");
 }
@@ -219,18 +222,24 @@ int main(int count, char **arguments)
     int ends[2];
     pid_t nodes[NODES];
     char line[128] = "";
-    if (count != 6 && count != 7) {
-        (void)fprintf(stderr, "usage: cowsql_load DIRECTORY PORT BYTES OUTSTANDING SECONDS [RATE]\n");
+    const unsigned long spread = count > 7 ? strtoul(arguments[7], NULL, 10) : 0;
+    if (count < 6 || count > 8 || spread > BENCH_SPREAD_MAX) {
+        (void)fprintf(stderr,
+                      "usage: cowsql_load DIRECTORY PORT BYTES OUTSTANDING SECONDS [RATE [SPREAD (0 to 99)]]\n");
         return 2;
     }
     const unsigned port = (unsigned)strtoul(arguments[2], NULL, 10);
-    load.bytes = strtoul(arguments[3], NULL, 10);
+    const uint32_t bytes = (uint32_t)strtoul(arguments[3], NULL, 10);
     load.outstanding = strtoul(arguments[4], NULL, 10);
     load.seconds = strtoul(arguments[5], NULL, 10);
-    load.rate = count == 7 ? strtoul(arguments[6], NULL, 10) : 0;
+    load.rate = count > 6 ? strtoul(arguments[6], NULL, 10) : 0;
     load.commands = calloc(load.outstanding, sizeof *load.commands);
     load.latencies_ns = calloc(LATENCIES_MAX, sizeof *load.latencies_ns);
     must(load.commands != NULL && load.latencies_ns != NULL && pipe(ends) == 0, "memory or a pipe");
+    for (size_t i = 0; i < load.outstanding; i++) {
+        load.commands[i].sizes = bench_sizes_around(bytes, (uint32_t)spread, i);
+    }
+
     load.result = ends[1];
     for (unsigned i = 0; i < NODES; i++) {
         nodes[i] = fork();
