@@ -16,6 +16,8 @@ if(DGRAFT_BUS)
     dgraft_bench_test(transports --carriers --quick --bytes 1024 --seconds 0.1)
 endif()
 
+dgraft_add_test(bench/spread TIER ci COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bench_spread.py $<TARGET_FILE:raftctl>)
+
 # Each second has its line, also in a pipe.
 dgraft_add_test(bench/seconds TIER ci COMMAND raftctl bench --sustained --quick --seconds 1 --state-mib 1 ${here}
     PROPERTIES RUN_SERIAL ON PASS_REGULAR_EXPRESSION "max us\n(bench node [^\n]*\n)* +1 +[0-9]")
