@@ -214,7 +214,8 @@ static void add_counters(struct dgraft_json *json, const struct dgraft_driver_st
     NUMBERS(json, {"messages_sent", fragments->messages_sent}, {"messages_received", fragments->messages_received},
             {"messages_given_up", fragments->messages_given_up}, {"pieces_sent", fragments->pieces_sent},
             {"pieces_sent_again", fragments->pieces_sent_again}, {"incoming_bytes", fragments->incoming_bytes},
-            {"outgoing_bytes", fragments->outgoing_bytes});
+            {"outgoing_bytes", fragments->outgoing_bytes}, {"bursts_sent", fragments->bursts_sent},
+            {"bursts_received", fragments->bursts_received}, {"bursts_broken", fragments->bursts_broken});
     dgraft_json_end_object(json);
     dgraft_json_begin_object(json, "storage");
     NUMBERS(json, {"writes", storage->writes}, {"syncs", storage->syncs}, {"system_calls", storage->system_calls},

@@ -125,7 +125,8 @@ static void give(struct dgraft_fragments *fragments, dgraft_time_ns now_ns, cons
     free(bytes);
 }
 
-/* A piece of message `message`, whose length follows from its number: what makes it whole is that all of them come. */
+/* A piece of message `message`, whose length follows from its number: what makes it whole is that all of them come.
+ * Messages from 128 on are bursts. */
 static void give_piece(struct dgraft_fragments *fragments, dgraft_time_ns now_ns, const struct dgraft_address *source,
                        unsigned message, unsigned number)
 {
@@ -139,7 +140,7 @@ static void give_piece(struct dgraft_fragments *fragments, dgraft_time_ns now_ns
     dgraft_put_u16(bytes + 18, (uint16_t)number);
     dgraft_put_u32(bytes + 20, (uint32_t)message_bytes);
     dgraft_put_u64(bytes + 24, 9);
-    dgraft_put_u64(bytes + 32, 1 + message);
+    dgraft_put_u64(bytes + 32, (1 + message) | (message >= 128 ? DGRAFT_FRAGMENT_BURST : 0));
     dgraft_put_u32(bytes + 40, PIECE_BYTES);
     give(fragments, now_ns, source, bytes,
          DGRAFT_FRAGMENT_HEADER_BYTES + (number + 1 < count ? PIECE_BYTES : last_bytes), true);

@@ -40,7 +40,7 @@ uint32_t dgraft_fragment_piece_bytes(uint32_t message_bytes, uint32_t fragment_b
     return left < fragment_bytes ? (uint32_t)left : fragment_bytes;
 }
 
-void dgraft_fragment_encode(const struct dgraft_fragment *fragment, uint8_t *at)
+static void put_fields(const struct dgraft_fragment *fragment, uint8_t *at)
 {
     const size_t whole = DGRAFT_FRAGMENT_HEADER_BYTES + fragment->payload_bytes;
     dgraft_put_u32(at + AT_MAGIC, DGRAFT_FRAGMENT_MAGIC);
@@ -53,7 +53,19 @@ void dgraft_fragment_encode(const struct dgraft_fragment *fragment, uint8_t *at)
     dgraft_put_u64(at + AT_MESSAGE, fragment->message);
     dgraft_put_u32(at + AT_FRAGMENT_BYTES, fragment->fragment_bytes);
     dgraft_put_u32(at + AT_RESERVED, 0);
-    dgraft_put_u64(at + AT_DIGEST, dgraft_digest(at, whole));
+}
+
+void dgraft_fragment_encode(const struct dgraft_fragment *fragment, uint8_t *at)
+{
+    put_fields(fragment, at);
+    dgraft_put_u64(at + AT_DIGEST, dgraft_digest(at, DGRAFT_FRAGMENT_HEADER_BYTES + fragment->payload_bytes));
+}
+
+void dgraft_fragment_encode_apart(const struct dgraft_fragment *fragment, const struct iovec *payload, size_t count,
+                                  uint8_t *at)
+{
+    put_fields(fragment, at);
+    dgraft_put_u64(at + AT_DIGEST, dgraft_digest_pieces(at, DGRAFT_FRAGMENT_HEADER_BYTES, payload, count));
 }
 
 /* Checks magic, length and checksum. */
@@ -145,9 +157,10 @@ enum dgraft_refusal dgraft_fragment_print(const uint8_t *bytes, size_t size, cha
     if (refusal == DGRAFT_ACCEPT) {
         (void)snprintf(text, text_bytes,
                        "%s number=%u count=%" PRIu32 " message=%" PRIu64 " stream=%016" PRIx64 " message_bytes=%" PRIu32
-                       " bytes=%zu",
+                       " bytes=%zu%s",
                        fragment.kind == DGRAFT_FRAGMENT_PIECE ? "PIECE" : "PIECE_ACK", (unsigned)fragment.number,
-                       fragment.count, fragment.message, fragment.stream, fragment.message_bytes, size);
+                       fragment.count, fragment.message & ~DGRAFT_FRAGMENT_BURST, fragment.stream,
+                       fragment.message_bytes, size, dgraft_fragment_is_burst(fragment.message) ? " burst=1" : "");
     }
     return refusal;
 }

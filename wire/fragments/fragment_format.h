@@ -26,6 +26,11 @@ struct dgraft_fragment {
     size_t payload_bytes;
 };
 
+static inline bool dgraft_fragment_is_burst(uint64_t message)
+{
+    return (message & DGRAFT_FRAGMENT_BURST) != 0;
+}
+
 /* Returns how many fragments of fragment_bytes a message needs. */
 uint32_t dgraft_fragment_count(uint32_t message_bytes, uint32_t fragment_bytes);
 
@@ -40,6 +45,10 @@ static inline bool dgraft_fragment_bit(const struct dgraft_fragment *ack, size_t
 
 /* Writes the header of a datagram, whose payload is already at `at` + DGRAFT_FRAGMENT_HEADER_BYTES. */
 void dgraft_fragment_encode(const struct dgraft_fragment *fragment, uint8_t *at);
+
+/* Writes the header of a datagram whose payload lies elsewhere, in `count` pieces. */
+void dgraft_fragment_encode_apart(const struct dgraft_fragment *fragment, const struct iovec *payload, size_t count,
+                                  uint8_t *at);
 
 /* Reads a whole datagram; `out` has views of it. */
 enum dgraft_refusal dgraft_fragment_decode(const uint8_t *bytes, size_t size, size_t message_bytes_max,

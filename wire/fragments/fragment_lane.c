@@ -10,7 +10,7 @@
 
 /* Returns the stream to an address. Only receivers of the stream can know its number, so an acknowledgement that names
  * it may come from any address: a host with several may answer from another one than it was asked at. */
-static uint64_t stream_to(const struct dgraft_fragments *fragments, const struct dgraft_address *address)
+uint64_t dgraft_fragments_stream_to(const struct dgraft_fragments *fragments, const struct dgraft_address *address)
 {
     uint64_t stream = 0;
     _Static_assert(sizeof stream == crypto_shorthash_BYTES, "the hash is the number");
@@ -43,7 +43,7 @@ struct dgraft_lane *dgraft_lane_find(struct dgraft_fragments *fragments, uint64_
 
 struct dgraft_lane *dgraft_lane_to(struct dgraft_fragments *fragments, const struct dgraft_address *address)
 {
-    return dgraft_lane_find(fragments, stream_to(fragments, address));
+    return dgraft_lane_find(fragments, dgraft_fragments_stream_to(fragments, address));
 }
 
 bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct dgraft_address *address)
@@ -178,7 +178,7 @@ enum dgraft_status dgraft_lane_add(struct dgraft_fragments *fragments, dgraft_ti
     }
     *lane = (struct dgraft_lane){.next = fragments->lanes,
                                  .address = *address,
-                                 .stream = stream_to(fragments, address),
+                                 .stream = dgraft_fragments_stream_to(fragments, address),
                                  .late_ns = DGRAFT_FRAGMENT_NEVER,
                                  .timer_ns = DGRAFT_FRAGMENT_NEVER,
                                  .used_ns = now_ns};

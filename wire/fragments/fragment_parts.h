@@ -34,6 +34,7 @@ struct dgraft_fragments {
     uint32_t source_count;
     struct dgraft_incoming *incoming; /* the newest is first */
     size_t non_peer_bytes;            /* memory for messages being received from addresses that are not peers' */
+    uint32_t burst_count;             /* among the messages being received */
     uint32_t acks_due;
 };
 
@@ -60,6 +61,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
 void dgraft_fragments_wake_lanes(struct dgraft_fragments *fragments, dgraft_time_ns now_ns);
 
 /* fragment_lane.c */
+uint64_t dgraft_fragments_stream_to(const struct dgraft_fragments *fragments, const struct dgraft_address *address);
 void dgraft_fragments_close_lanes(struct dgraft_fragments *fragments);
 
 /* fragment_receiver.c */

@@ -2,7 +2,9 @@
  *
  * Anyone can announce a message, so a new message may only take memory that is no longer used: from other messages of
  * the same source, and from messages that have been silent for longer than a sender waits before it repeats something.
- * A peer's message may also replace any non-peer's. Non-peers, including clients, share half of the memory. */
+ * A peer's message may also replace any non-peer's. Non-peers, including clients, share half of the memory.
+ *
+ * An incomplete burst may never be completed, so it gives way to every message, and replaces only other bursts. */
 #include "fragment_parts.h"
 
 #include <dgraft/record.h>
@@ -12,6 +14,7 @@
 #include <string.h>
 
 #define SOURCES_MAX    128u
+#define BURSTS_MAX     64u   /* incomplete at once, on paths that reorder */
 #define FINISHED_MAX   64u   /* completed messages remembered per source, to recognize repeated ones */
 #define ACK_EACH_BYTES 6144u /* acknowledge after this many bytes, or at the end of the turn */
 #define SILENT_RETRIES 16u   /* a sender doubles its waits up to this */
@@ -121,37 +124,62 @@ static void remove_incoming(struct dgraft_fragments *fragments, struct dgraft_in
     if (incoming->ack_due) {
         fragments->acks_due--;
     }
+    if (dgraft_fragment_is_burst(incoming->number)) {
+        fragments->burst_count--;
+        fragments->stats.bursts_broken += incoming->received < incoming->count;
+    }
     dgraft_buffer_release(incoming->buffer);
     free(incoming);
 }
 
 /* Whose message may be dropped to make space for a new one. */
-enum eviction { SAME_ADDRESS, ANY_NON_PEER, SILENT_NON_PEER, SILENT };
+enum eviction { SAME_ADDRESS, ANY_NON_PEER, SILENT_NON_PEER, SILENT, NON_PEER_BURST, ANY_BURST };
+
+/* A message that needs space. */
+struct newcomer {
+    const struct dgraft_address *address;
+    bool peer;
+    bool burst;
+    dgraft_time_ns now_ns;
+};
+
+static dgraft_time_ns silence_ns(const struct dgraft_fragments *fragments)
+{
+    return SILENT_RETRIES * fragments->options.retry_ns;
+}
 
 static bool may_evict(const struct dgraft_fragments *fragments, const struct dgraft_incoming *incoming,
-                      enum eviction rule, const struct dgraft_address *address, dgraft_time_ns now_ns)
+                      enum eviction rule, const struct newcomer *newcomer)
 {
-    const bool silent = now_ns - incoming->heard_ns >= SILENT_RETRIES * fragments->options.retry_ns;
+    const bool silent = newcomer->now_ns - incoming->heard_ns >= silence_ns(fragments);
+    const bool burst = dgraft_fragment_is_burst(incoming->number);
+    if (newcomer->burst && !burst) {
+        return false;
+    }
+
     switch (rule) {
     case SAME_ADDRESS:
-        return dgraft_address_equal(&incoming->source->address, address);
+        return !burst && dgraft_address_equal(&incoming->source->address, newcomer->address);
     case ANY_NON_PEER:
         return !incoming->source->peer;
     case SILENT_NON_PEER:
         return !incoming->source->peer && silent;
     case SILENT:
         return silent;
+    case NON_PEER_BURST:
+        return burst && !incoming->source->peer;
+    case ANY_BURST:
+        return burst;
     }
     return false;
 }
 
 /* Drops the message that was heard least recently among those that the rule allows. Returns false if there is none. */
-static bool evict(struct dgraft_fragments *fragments, enum eviction rule, const struct dgraft_address *address,
-                  dgraft_time_ns now_ns)
+static bool evict(struct dgraft_fragments *fragments, enum eviction rule, const struct newcomer *newcomer)
 {
     struct dgraft_incoming *victim = NULL;
     for (struct dgraft_incoming *at = fragments->incoming; at != NULL; at = at->next) {
-        if (may_evict(fragments, at, rule, address, now_ns) && (victim == NULL || at->heard_ns <= victim->heard_ns)) {
+        if (may_evict(fragments, at, rule, newcomer) && (victim == NULL || at->heard_ns <= victim->heard_ns)) {
             victim = at;
         }
     }
@@ -161,44 +189,61 @@ static bool evict(struct dgraft_fragments *fragments, enum eviction rule, const 
     return victim != NULL;
 }
 
-/* Drops a message to make space for one from another address: any non-peer's for a peer's, otherwise a silent one. */
-static bool evict_another(struct dgraft_fragments *fragments, const struct dgraft_address *address, bool peer,
-                          dgraft_time_ns now_ns)
+/* Drops a burst, but no peer's for a non-peer's. */
+static bool evict_burst(struct dgraft_fragments *fragments, const struct newcomer *newcomer)
 {
-    return (peer && evict(fragments, ANY_NON_PEER, address, now_ns)) ||
-           evict(fragments, peer ? SILENT : SILENT_NON_PEER, address, now_ns);
+    return evict(fragments, NON_PEER_BURST, newcomer) ||
+           ((newcomer->peer || !newcomer->burst) && evict(fragments, ANY_BURST, newcomer));
 }
 
+/* Drops a message of any address: a burst, any non-peer's for a peer's, otherwise a silent one. */
+static bool evict_another(struct dgraft_fragments *fragments, const struct newcomer *newcomer)
+{
+    if (evict_burst(fragments, newcomer)) {
+        return true;
+    }
+    if (newcomer->peer) {
+        return evict(fragments, ANY_NON_PEER, newcomer) || evict(fragments, SILENT, newcomer);
+    }
+    return evict(fragments, SILENT_NON_PEER, newcomer);
+}
+
+/* Bursts do not count. */
 static uint32_t count_of(const struct dgraft_fragments *fragments, const struct dgraft_address *address)
 {
     uint32_t count = 0;
     for (const struct dgraft_incoming *at = fragments->incoming; at != NULL; at = at->next) {
-        count += dgraft_address_equal(&at->source->address, address) ? 1 : 0;
+        count += !dgraft_fragment_is_burst(at->number) && dgraft_address_equal(&at->source->address, address);
     }
     return count;
 }
 
+/* Keeps the number of messages within its limit. Returns false if no other message may be dropped. */
+static bool make_slot(struct dgraft_fragments *fragments, const struct newcomer *newcomer)
+{
+    if (newcomer->burst) {
+        return fragments->burst_count < BURSTS_MAX || evict_burst(fragments, newcomer);
+    }
+    return count_of(fragments, newcomer->address) < fragments->options.incoming_per_source ||
+           evict(fragments, SAME_ADDRESS, newcomer);
+}
+
 /* Makes space for a message of this size. Returns false if no other message may be dropped. */
-static bool make_space(struct dgraft_fragments *fragments, const struct dgraft_address *address, bool peer,
-                       size_t need_bytes, dgraft_time_ns now_ns)
+static bool make_space(struct dgraft_fragments *fragments, const struct newcomer *newcomer, size_t need_bytes)
 {
     const size_t all = fragments->options.incoming_bytes_max;
     const size_t share = all / 2 > need_bytes ? all / 2 : need_bytes; /* one message of a non-peer always fits */
-    if (need_bytes > all) {
+    if (need_bytes > all || !make_slot(fragments, newcomer)) {
         return false;
     }
-    while (count_of(fragments, address) >= fragments->options.incoming_per_source) {
-        if (!evict(fragments, SAME_ADDRESS, address, now_ns)) {
-            return false;
-        }
-    }
-    while (!peer && fragments->non_peer_bytes > share - need_bytes) {
-        if (!evict(fragments, SILENT_NON_PEER, address, now_ns)) {
+
+    while (!newcomer->peer && fragments->non_peer_bytes > share - need_bytes) {
+        if (!evict(fragments, NON_PEER_BURST, newcomer) && !evict(fragments, SILENT_NON_PEER, newcomer)) {
             return false;
         }
     }
     while (fragments->stats.incoming_bytes > all - need_bytes) {
-        if (!evict_another(fragments, address, peer, now_ns)) {
+        if (!evict_another(fragments, newcomer)) {
             return false;
         }
     }
@@ -207,11 +252,11 @@ static bool make_space(struct dgraft_fragments *fragments, const struct dgraft_a
 
 /* Adds a source, and forgets another one if there are too many. Otherwise a non-peer with a few bytes under way could
  * block the others as much as one with many. */
-static struct dgraft_source *add_source(struct dgraft_fragments *fragments, const struct dgraft_address *address,
-                                        uint64_t stream, bool peer, dgraft_time_ns now_ns)
+static struct dgraft_source *add_source(struct dgraft_fragments *fragments, const struct newcomer *newcomer,
+                                        uint64_t stream)
 {
     while (fragments->source_count >= SOURCES_MAX && !forget_source(fragments)) {
-        if (!evict_another(fragments, address, peer, now_ns)) {
+        if (!evict_another(fragments, newcomer)) {
             return NULL;
         }
     }
@@ -219,9 +264,9 @@ static struct dgraft_source *add_source(struct dgraft_fragments *fragments, cons
     if (source == NULL) {
         return NULL;
     }
-    source->address = *address;
+    source->address = *newcomer->address;
     source->stream = stream;
-    source->peer = peer;
+    source->peer = newcomer->peer;
     source->next = fragments->sources;
     fragments->sources = source;
     fragments->source_count++;
@@ -239,20 +284,35 @@ static struct dgraft_incoming *find_incoming(const struct dgraft_fragments *frag
     return NULL;
 }
 
+/* Returns when a message is dropped if nothing more arrives. */
+static dgraft_time_ns dropped_at_ns(const struct dgraft_fragments *fragments, const struct dgraft_incoming *incoming)
+{
+    if (dgraft_fragment_is_burst(incoming->number)) {
+        return incoming->heard_ns + silence_ns(fragments);
+    }
+
+    /* A peer sends its oldest message first. Its others may have to wait for that one, and should not be dropped
+     * meanwhile. */
+    const dgraft_time_ns heard_ns = incoming->source->peer ? incoming->source->heard_ns : incoming->heard_ns;
+    return heard_ns + fragments->options.give_up_ns;
+}
+
 /* Begins to reassemble a message, of which this is the first piece to arrive. Returns NULL if there is no space. */
 static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
                                      const struct dgraft_address *address, const struct dgraft_fragment *piece)
 {
     const bool peer = dgraft_fragments_is_peer(fragments->transport, address);
+    const struct newcomer newcomer = {
+        .address = address, .peer = peer, .burst = dgraft_fragment_is_burst(piece->message), .now_ns = now_ns};
     const size_t words = (piece->count + 63u) / 64u;
     const size_t struct_bytes = sizeof(struct dgraft_incoming) + words * sizeof(uint64_t);
     const size_t memory_bytes = struct_bytes + sizeof(struct dgraft_buffer) + piece->message_bytes;
-    if (!make_space(fragments, address, peer, memory_bytes, now_ns)) {
+    if (!make_space(fragments, &newcomer, memory_bytes)) {
         return NULL;
     }
     struct dgraft_source *source = find_source(fragments, address, piece->stream);
     if (source == NULL) {
-        source = add_source(fragments, address, piece->stream, peer, now_ns);
+        source = add_source(fragments, &newcomer, piece->stream);
     }
     if (source == NULL) {
         return NULL;
@@ -279,11 +339,12 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
     incoming->next = fragments->incoming;
     fragments->incoming = incoming;
     source->incoming_count++;
+    fragments->burst_count += newcomer.burst;
     fragments->stats.incoming_bytes += memory_bytes;
     if (!source->peer) {
         fragments->non_peer_bytes += memory_bytes;
     }
-    dgraft_fragments_wake_by(fragments, now_ns + fragments->options.give_up_ns);
+    dgraft_fragments_wake_by(fragments, dropped_at_ns(fragments, incoming));
     return incoming;
 }
 
@@ -371,8 +432,23 @@ static void finish(struct dgraft_fragments *fragments, struct dgraft_incoming *i
                                         .buffer = incoming->buffer,
                                         .source = source->address};
     incoming->buffer = NULL;
-    fragments->stats.messages_received++;
     remove_incoming(fragments, incoming);
+}
+
+/* Returns whether the piece completes the burst. */
+static bool add_to_burst(struct dgraft_fragments *fragments, dgraft_time_ns now_ns, struct dgraft_incoming *incoming,
+                         const struct dgraft_fragment *piece, struct dgraft_datagram *message)
+{
+    if (place(incoming, piece)) {
+        incoming->heard_ns = now_ns;
+    }
+    if (incoming->received < incoming->count) {
+        return false;
+    }
+
+    fragments->stats.bursts_received++;
+    finish(fragments, incoming, message);
+    return true;
 }
 
 bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
@@ -383,11 +459,15 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
     if (source != NULL) {
         source->address = datagram->source; /* the sender's key may have changed */
     }
-    if (source != NULL && finished(source, piece->message)) {
-        acknowledge_whole(fragments, &datagram->source, piece);
+
+    const bool burst = dgraft_fragment_is_burst(piece->message);
+    struct dgraft_incoming *incoming = source != NULL ? find_incoming(fragments, source, piece->message) : NULL;
+    if (incoming == NULL && source != NULL && finished(source, piece->message)) {
+        if (!burst) {
+            acknowledge_whole(fragments, &datagram->source, piece);
+        }
         return false;
     }
-    struct dgraft_incoming *incoming = source != NULL ? find_incoming(fragments, source, piece->message) : NULL;
     if (incoming == NULL) {
         incoming = begin(fragments, now_ns, &datagram->source, piece);
         if (incoming == NULL) {
@@ -399,10 +479,15 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
         *refusal = DGRAFT_REFUSAL_LENGTH;
         return false;
     }
+    if (burst) {
+        return add_to_burst(fragments, now_ns, incoming, piece, message);
+    }
+
     const bool missing = place(incoming, piece);
     fragments->stats.peer_bytes += missing && incoming->source->peer ? piece->payload_bytes : 0;
     if (incoming->received == incoming->count) {
         acknowledge_whole(fragments, &datagram->source, piece);
+        fragments->stats.messages_received++;
         finish(fragments, incoming, message);
         return true;
     }
@@ -428,10 +513,7 @@ void dgraft_fragments_wake_incoming(struct dgraft_fragments *fragments, dgraft_t
         if (incoming->ack_due) {
             acknowledge(fragments, incoming);
         }
-        /* A peer sends its oldest message first. Its others may have to wait for that one, and should not be dropped
-         * meanwhile. */
-        const dgraft_time_ns heard_ns = incoming->source->peer ? incoming->source->heard_ns : incoming->heard_ns;
-        const dgraft_time_ns until_ns = heard_ns + fragments->options.give_up_ns;
+        const dgraft_time_ns until_ns = dropped_at_ns(fragments, incoming);
         if (now_ns >= until_ns) {
             remove_incoming(fragments, incoming);
         } else {

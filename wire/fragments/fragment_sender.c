@@ -14,8 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BURST_BYTES_MAX   (60u * 1024)
-#define BURST_COUNT_MAX   64u
+#define RUN_BYTES_MAX     (60u * 1024)
+#define RUN_COUNT_MAX     64u
 #define SLICE_BYTES       (16u * 1024)       /* sent of one message before the lane may change to another */
 #define ROUND_BYTES       (8u * SLICE_BYTES) /* in each round of this size, one slice is not of the oldest message */
 #define REORDER_TOLERANCE 3u
@@ -108,9 +108,9 @@ static struct run next_run(const struct dgraft_fragments *fragments, const struc
         space = space < left ? space : left;
         end = end - message->base > fragments->span ? message->base + fragments->span : end;
     }
-    for (uint32_t i = run.first; i < end && run.count < BURST_COUNT_MAX; i++) {
+    for (uint32_t i = run.first; i < end && run.count < RUN_COUNT_MAX; i++) {
         const uint32_t bytes = datagram_bytes(message, i);
-        if (bytes > space - run.bytes || (run.count > 0 && run.bytes + bytes > BURST_BYTES_MAX) ||
+        if (bytes > space - run.bytes || (run.count > 0 && run.bytes + bytes > RUN_BYTES_MAX) ||
             (again && message->pieces[i].state != LOST)) {
             break;
         }

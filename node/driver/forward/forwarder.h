@@ -50,6 +50,13 @@ struct forward_sessions {
     struct forward_session blank; /* takes no commands: see dgraft_forwarder_free_slot */
 };
 
+/* What decides whether the stream travels in bursts. */
+struct forward_bursts {
+    struct dgraft_delivery delivery;
+    struct burst_pause pause;
+    uint64_t fragments_lost; /* by this node, at the last acknowledgement */
+};
+
 /* What this node has sent to its leader. */
 struct forward_stream {
     struct driver_command *cursor; /* the next one to send; NULL: all are sent */
@@ -68,6 +75,7 @@ struct forward_stream {
     bool pipelines;           /* the leader keeps early frames, so frames may follow fragments */
     bool legacy;              /* the leader runs version 0.1 */
     struct bytes frames;      /* those sent since the last flush */
+    struct forward_bursts bursts;
 };
 
 /* How far a leader has appended a member's stream. */

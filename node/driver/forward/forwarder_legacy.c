@@ -41,7 +41,7 @@ static void send_as_client(struct forwarder *forwarder, const struct dgraft_clie
                                           .class_ = DGRAFT_SEND_ONE_WAY,
                                           .pieces = pieces,
                                           .piece_count = request->payload_bytes > 0 ? 3 : 1};
-    (void)dgraft_sender_send_frame(forwarder->sender, &frame, fragments_key);
+    (void)dgraft_sender_send_frame(forwarder->sender, &frame, (struct frame_options){.key = fragments_key});
 }
 
 void dgraft_forwarder_ask(struct forwarder *forwarder, dgraft_node_id id, const struct dgraft_client_request *request)

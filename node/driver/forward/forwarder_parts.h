@@ -45,7 +45,8 @@ void dgraft_forwarder_restart(struct forwarder *forwarder);
 void dgraft_forwarder_note_progress(struct forwarder *forwarder);
 /* Sends a FORWARD or FORWARD_ACK. `bytes` has space for the head, and the items follow that space. */
 struct frame_sent dgraft_forwarder_send_frame(struct forwarder *forwarder, const struct dgraft_frame_header *header,
-                                              const struct dgraft_forward *forward, uint8_t *bytes);
+                                              const struct dgraft_forward *forward, uint8_t *bytes,
+                                              struct frame_options options);
 
 /* The size of the head of both frames. */
 #define FORWARD_HEAD_BYTES (DGRAFT_FRAME_HEADER_BYTES + 32u)

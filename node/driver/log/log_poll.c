@@ -1,4 +1,5 @@
 /* Decides when a node under heavy load polls for a moment, instead of sleeping or beginning a write. */
+#include "burst.h"
 #include "log.h"
 #include "min_max.h"
 
@@ -22,11 +23,17 @@ void dgraft_log_stay_busy(struct log *log, uint32_t entries)
     polling->until_ns = base->now_ns + dgraft_min(busy_ns, BUSY_MAX_NS);
 }
 
-/* Frames do not say that more follow. But a leader fills each datagram of a batch except the last. */
+/* Frames do not say that more follow. But a leader fills each datagram or burst of a batch except the last. */
 void dgraft_log_note_append(struct log *log, const struct dgraft_frame *frame)
 {
     const uint32_t count = frame->message.u.append.count;
-    const size_t room = dgraft_transport_peer_bytes(log->base->options.transport) - DGRAFT_FRAME_HEAD_MAX;
+    const struct dgraft_transport *transport = log->base->options.transport;
+    size_t full_bytes = dgraft_transport_peer_bytes(transport);
+    if (frame->frame_bytes > full_bytes) {
+        full_bytes = dgraft_max(full_bytes, dgraft_burst_full_bytes(transport));
+    }
+
+    const size_t room = full_bytes - DGRAFT_FRAME_HEAD_MAX;
     log->polling.more_follows = count >= FULL_ENTRIES_MIN && frame->records_bytes + frame->records_bytes / count > room;
 }
 
@@ -46,6 +53,8 @@ bool dgraft_log_await_rest(struct log *log)
     if (now_ns >= end_ns) {
         return false;
     }
-    return threads->await_peers(threads->context,
-                                end_ns - now_ns < NEXT_DATAGRAM_NS ? end_ns : now_ns + NEXT_DATAGRAM_NS);
+
+    /* If only a part of the next burst arrives, more still follows. */
+    log->polling.more_follows = threads->await_peers(threads->context, dgraft_min(end_ns, now_ns + NEXT_DATAGRAM_NS));
+    return log->polling.more_follows;
 }

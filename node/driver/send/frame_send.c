@@ -1,8 +1,11 @@
-/* Sends a frame as a datagram or in fragments (frame_send.h). */
+/* Sends a frame as a datagram, as a burst or in fragments (frame_send.h). */
 #include "frame_send.h"
 
+#include "burst.h"
+
 struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct dgraft_fragments *fragments,
-                                    dgraft_time_ns now_ns, const struct dgraft_outgoing *frame, uint64_t key)
+                                    dgraft_time_ns now_ns, const struct dgraft_outgoing *frame,
+                                    struct frame_options options)
 {
     const size_t room = frame->to != 0 ? dgraft_transport_peer_bytes(transport) : transport->datagram_bytes_max;
     struct frame_sent sent = {.fragmented = true};
@@ -14,16 +17,21 @@ struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct d
         (void)transport->ops->send(transport, frame);
         return (struct frame_sent){.taken = frame->to};
     }
+    if (bytes <= options.burst_bytes_max) {
+        dgraft_burst_send(fragments, frame);
+        return (struct frame_sent){.taken = frame->to};
+    }
     if (frame->to == 0) {
         const enum dgraft_status status =
-            dgraft_fragments_send(fragments, now_ns, &frame->address, key, frame->pieces, frame->piece_count);
+            dgraft_fragments_send(fragments, now_ns, &frame->address, options.key, frame->pieces, frame->piece_count);
         sent.lacks_room = status == DGRAFT_STATUS_BUSY;
     }
     for (dgraft_node_set left = frame->to; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         struct dgraft_address address;
         if (transport->ops->peer_address(transport, id, &address) &&
-            dgraft_fragments_send(fragments, now_ns, &address, key, frame->pieces, frame->piece_count) == DGRAFT_OK) {
+            dgraft_fragments_send(fragments, now_ns, &address, options.key, frame->pieces, frame->piece_count) ==
+                DGRAFT_OK) {
             sent.taken |= dgraft_node_set_of(id);
         }
     }

@@ -66,8 +66,9 @@ void dgraft_sender_note_message(struct sender *sender, const struct dgraft_messa
 
 /* sender_frames.c */
 
-/* Sends an encoded frame to peers, or to a client's address: as a datagram, or in fragments with this key. */
-struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct dgraft_outgoing *frame, uint64_t key);
+/* Sends an encoded frame to peers, or to a client's address. */
+struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct dgraft_outgoing *frame,
+                                           struct frame_options options);
 /* Sends a message that has no payload. The core asks again, or gives up, at wake_at_ns. */
 void dgraft_sender_send_message(struct sender *sender, const struct dgraft_message *message, dgraft_node_set receivers,
                                 dgraft_time_ns wake_at_ns);

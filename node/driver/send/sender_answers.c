@@ -57,7 +57,7 @@ static bool send_answer(struct sender *sender, const struct dgraft_address *to,
                                           .piece_count = answer->payload_bytes == 0 ? 1
                                                          : padding == 0             ? 2
                                                                                     : 3};
-    return !dgraft_sender_send_frame(sender, &frame, answer_key(answer)).lacks_room;
+    return !dgraft_sender_send_frame(sender, &frame, (struct frame_options){.key = answer_key(answer)}).lacks_room;
 }
 
 bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,

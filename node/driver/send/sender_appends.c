@@ -1,7 +1,7 @@
 /* Turns an APPEND into frames, each encoded once for all its receivers. Records are sent from the log cache without
- * copying; for a follower that lags further behind, they are read from the segments. A SEND consists of as many frames
- * as the kernel accepts in one message, each in a datagram that can be used alone, so the core learns only once how far
- * the SEND got. Frames larger than a datagram are sent as fragments; so is a backlog, as sender_flow.c decides. */
+ * copying; for a follower that lags further behind, they are read from the segments. A SEND has as much as the
+ * kernel accepts in one message: one frame in a burst, or several that each fit into a datagram. The core learns only
+ * once how far the SEND got. A backlog is sent in acknowledged fragments. sender_flow.c decides between the three. */
 #include "min_max.h"
 #include "sender_parts.h"
 
@@ -36,6 +36,7 @@ struct append_builder {
     size_t frame_capacity;         /* bytes of records in a frame */
     size_t send_capacity;          /* bytes in all frames; if too little for two datagrams, there is one frame */
     uint32_t entries_max;          /* in a frame */
+    size_t burst_bytes_max;        /* of a frame; 0: no burst */
     const uint8_t *stored;         /* records read from the segments and not sent yet */
     size_t stored_bytes;
 };
@@ -73,6 +74,44 @@ static struct append_builder pack_in_datagrams(const struct sender *sender, cons
     append_builder.frame_capacity = dgraft_min(datagram, append_builder.send_capacity);
     append_builder.entries_max = DGRAFT_FRAME_ENTRIES_MAX;
     return append_builder;
+}
+
+/* Returns whether the next frame would need more than two datagrams, or has a record that fits into none. */
+static bool is_worth_a_burst(const struct sender *sender, const struct append_builder *append_builder)
+{
+    const size_t datagram = dgraft_transport_peer_bytes(sender->base->options.transport) - DGRAFT_FRAME_HEAD_MAX;
+    const dgraft_index prev = append_builder->message.u.append.prev.index;
+    const dgraft_index last = dgraft_min(append_builder->send->last.index, prev + append_builder->entries_max);
+    uint64_t sum = 0;
+
+    for (dgraft_index index = prev + 1; index <= last; index++) {
+        const struct log_cache_slot *slot = dgraft_log_cache_at(&sender->log->cache, index);
+        if (slot == NULL) {
+            return true; /* the follower is far behind */
+        }
+
+        const uint64_t bytes = dgraft_record_bytes(slot->entry.payload_bytes);
+        sum += bytes;
+        if (bytes > datagram || sum > 2 * datagram) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Prepares the frames that leave at once, and that only the core repeats. */
+static struct append_builder pack_at_once(const struct sender *sender, const struct dgraft_action_send *send,
+                                          const struct flow_choice *choice)
+{
+    if (choice->allows_burst) {
+        const size_t full = dgraft_burst_full_bytes(sender->base->options.transport) - DGRAFT_FRAME_HEAD_MAX;
+        struct append_builder burst = pack_as_one(sender, send, dgraft_min(choice->datagrams_bytes, full));
+        burst.burst_bytes_max = DGRAFT_FRAME_HEAD_MAX + dgraft_min(choice->datagrams_bytes, BURST_RECORD_BYTES_MAX);
+        if (is_worth_a_burst(sender, &burst)) {
+            return burst;
+        }
+    }
+    return pack_in_datagrams(sender, send, choice->datagrams_bytes);
 }
 
 /* Returns whether a record fits into the frame. The first record of a SEND always does, as a datagram or in
@@ -217,8 +256,9 @@ static dgraft_node_set send_entries(struct sender *sender, dgraft_node_set recei
     while (more && gather(sender, &append_builder, &gathered)) {
         append->count = gathered.count;
         const dgraft_index last = append->prev.index + gathered.count;
-        const struct frame_sent sent = dgraft_sender_send_pieces(sender, &append_builder.message, frame,
-                                                                 append_key(&append_builder.message, last));
+        const struct frame_options options = {.key = append_key(&append_builder.message, last),
+                                              .burst_bytes_max = append_builder.burst_bytes_max};
+        const struct frame_sent sent = dgraft_sender_send_pieces(sender, &append_builder.message, frame, options);
         taken = sent.taken;
         sender->heads_count += sent.fragmented ? 0 : 1;
         append_builder.bytes += gathered.bytes;
@@ -238,8 +278,7 @@ static void send_backlog(struct sender *sender, const struct dgraft_action_send 
 {
     const dgraft_index prev = send->message.u.append.prev.index;
     const struct flow_choice choice = dgraft_sender_flow_choose(sender, send);
-    dgraft_node_set sent =
-        send_entries(sender, choice.in_datagrams, pack_in_datagrams(sender, send, choice.datagrams_bytes));
+    dgraft_node_set sent = send_entries(sender, choice.in_datagrams, pack_at_once(sender, send, &choice));
     sent |= send_entries(sender, choice.in_fragments, pack_as_one(sender, send, choice.fragments_bytes));
     report_sent(sender, send, send->receivers & ~sent, prev, 0);
 }

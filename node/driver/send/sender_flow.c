@@ -21,7 +21,7 @@ static struct dgraft_fragments_stats fragments_stats(const struct sender *sender
     return stats;
 }
 
-static uint64_t fragments_lost(const struct sender *sender)
+uint64_t dgraft_sender_fragments_lost(const struct sender *sender)
 {
     const struct dgraft_fragments_stats stats = fragments_stats(sender);
     return stats.pieces_overtaken - stats.pieces_reordered;
@@ -72,10 +72,14 @@ void dgraft_sender_flow_cancel(struct sender *sender, dgraft_node_id id)
     forget_inflights(&sender->flow, id);
 }
 
-static void be_cautious(struct peer_flow *peer, uint64_t bytes)
+static void be_cautious(const struct sender *sender, struct peer_flow *peer, uint64_t bytes)
 {
     bytes = CAUTION_FACTOR * dgraft_min(bytes, BACKLOG_BYTES_MAX);
     peer->caution_bytes = dgraft_max(bytes, peer->caution_bytes);
+
+    /* At the latest, the second heartbeat after a broken burst is refused. */
+    const dgraft_time_ns timeout_ns = 2 * sender->base->options.core.heartbeat_interval_ns + peer->delivery.base_ns;
+    dgraft_burst_pause_begin(&peer->burst_pause, sender->base->now_ns, timeout_ns);
 }
 
 void dgraft_sender_flow_begin(struct sender *sender, const struct dgraft_action_send *send)
@@ -115,15 +119,25 @@ static bool backlog_fits(const struct sender *sender, const struct dgraft_action
     return true;
 }
 
+static struct dgraft_delivery_bounds delivery_bounds(const struct sender *sender)
+{
+    return dgraft_delivery_bounds_for(dgraft_sender_queue_delay_ns(sender),
+                                      dgraft_node_set_count(sender->peers->members.reached));
+}
+
+size_t dgraft_sender_flow_window(const struct sender *sender, const struct dgraft_delivery *delivery)
+{
+    const struct dgraft_delivery_bounds bounds = delivery_bounds(sender);
+    return dgraft_delivery_window(delivery, &bounds, DGRAFT_DELIVERY_STEADY);
+}
+
 /* Returns how many bytes of a SEND may go to a peer in datagrams; 0: none. */
 static size_t datagram_budget(const struct sender *sender, const struct peer_flow *peer,
                               const struct dgraft_action_send *send)
 {
     const size_t datagram = dgraft_transport_peer_bytes(sender->base->options.transport);
-    const struct dgraft_delivery_bounds bounds = dgraft_delivery_bounds_for(
-        dgraft_sender_queue_delay_ns(sender), dgraft_node_set_count(sender->peers->members.reached));
-    size_t window = dgraft_delivery_window(&peer->delivery, &bounds, DGRAFT_DELIVERY_STEADY);
-    const uint64_t earned = bounds.first_bytes + peer->delivered_bytes / CAUTION_FACTOR;
+    size_t window = dgraft_sender_flow_window(sender, &peer->delivery);
+    const uint64_t earned = delivery_bounds(sender).first_bytes + peer->delivered_bytes / CAUTION_FACTOR;
     if (earned < window) {
         window = (size_t)earned;
     }
@@ -145,12 +159,37 @@ static size_t backlog_frame_bytes(const struct sender *sender, const struct peer
     return dgraft_max(bytes, SENDER_FRAGMENTED_BYTES);
 }
 
-/* Returns whether the first record of a SEND needs fragments in any case. */
-static bool begins_large(const struct sender *sender, const struct dgraft_action_send *send)
+/* Returns the size of the first record of a SEND if it fits into no datagram; otherwise 0. */
+static uint64_t large_record_bytes(const struct sender *sender, const struct dgraft_action_send *send)
 {
     const struct log_cache_slot *slot = dgraft_log_cache_at(&sender->log->cache, send->message.u.append.prev.index + 1);
-    return slot != NULL && dgraft_record_bytes(slot->entry.payload_bytes) >
-                               dgraft_transport_peer_bytes(sender->base->options.transport) - DGRAFT_FRAME_HEAD_MAX;
+    if (slot == NULL) {
+        return 0;
+    }
+
+    const uint64_t bytes = dgraft_record_bytes(slot->entry.payload_bytes);
+    return bytes > dgraft_transport_peer_bytes(sender->base->options.transport) - DGRAFT_FRAME_HEAD_MAX ? bytes : 0;
+}
+
+static bool takes_bursts(const struct sender *sender, const struct peer_flow *peer)
+{
+    return dgraft_burst_full_bytes(sender->base->options.transport) != 0 &&
+           !dgraft_burst_is_paused(&peer->burst_pause, sender->base->now_ns);
+}
+
+/* Returns how many bytes of a SEND may leave for a peer at once; 0: none. A large first record needs a burst. */
+static size_t budget_at_once(const struct sender *sender, const struct peer_flow *peer,
+                             const struct dgraft_action_send *send, uint64_t large_bytes)
+{
+    if (large_bytes > BURST_RECORD_BYTES_MAX || (large_bytes > 0 && !takes_bursts(sender, peer))) {
+        return 0;
+    }
+    if (sender->base->options.transport->on_way_max != 0) {
+        return SIZE_MAX; /* connections control their own flow */
+    }
+
+    const size_t room = datagram_budget(sender, peer, send);
+    return large_bytes <= room ? room : 0;
 }
 
 /* While fragments are under way to a peer, its appends wait. A small append would overtake the large one before it and
@@ -158,13 +197,12 @@ static bool begins_large(const struct sender *sender, const struct dgraft_action
 struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct dgraft_action_send *send)
 {
     struct flow_choice choice = {.datagrams_bytes = SIZE_MAX, .fragments_bytes = SIZE_MAX};
-    const bool large = begins_large(sender, send);
-    const bool connected = sender->base->options.transport->on_way_max != 0; /* connections control their own flow */
+    const uint64_t large_bytes = large_record_bytes(sender, send);
     for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         struct peer_flow *peer = &sender->flow.peers[id];
         if (peer->count > 0 && peer->newest.last != send->message.u.append.prev.index) { /* the core resends */
-            be_cautious(peer, peer->in_flight_bytes);
+            be_cautious(sender, peer, peer->in_flight_bytes);
             dgraft_sender_flow_cancel(sender, id);
         }
         if (fragments_under_way(sender, id)) {
@@ -176,11 +214,12 @@ struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct
                 peer->delivered_bytes = 0;
             }
         }
-        const size_t room = large ? 0 : connected ? SIZE_MAX : datagram_budget(sender, peer, send);
+        const size_t room = budget_at_once(sender, peer, send, large_bytes);
         if (room > 0) {
+            choice.allows_burst = (choice.in_datagrams == 0 || choice.allows_burst) && takes_bursts(sender, peer);
             choice.in_datagrams |= dgraft_node_set_of(id);
             choice.datagrams_bytes = dgraft_min(room, choice.datagrams_bytes);
-        } else if (peer->count == 0 || (large && !peer->newest.fragmented)) {
+        } else if (peer->count == 0 || (large_bytes > 0 && !peer->newest.fragmented)) {
             const size_t bytes = backlog_frame_bytes(sender, peer);
             choice.in_fragments |= dgraft_node_set_of(id);
             choice.fragments_bytes = dgraft_min(bytes, choice.fragments_bytes);
@@ -191,7 +230,7 @@ struct flow_choice dgraft_sender_flow_choose(struct sender *sender, const struct
 
 void dgraft_sender_flow_sent(struct sender *sender, dgraft_node_set receivers, const struct flow_sent *sent)
 {
-    const uint64_t overtaken = sent->fragmented ? fragments_lost(sender) : 0;
+    const uint64_t overtaken = sent->fragmented ? dgraft_sender_fragments_lost(sender) : 0;
     sender->flow.busy |= receivers;
     for (dgraft_node_set left = receivers; left != 0; left &= left - 1) {
         struct peer_flow *peer = &sender->flow.peers[dgraft_node_set_first(left)];
@@ -244,12 +283,13 @@ void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_
     peer->in_flight_bytes -= bytes;
     peer->delivered_bytes += bytes;
     peer->caution_bytes -= dgraft_min(bytes, peer->caution_bytes);
+    dgraft_burst_pause_note_delivered(&peer->burst_pause, bytes);
     dgraft_delivery_add(&peer->delivery, sender->base->now_ns, bytes);
     if (peer->count == 0) {
         forget_inflights(&sender->flow, message->from);
-        /* A link that lost fragments would lose a burst of datagrams, too. */
-        if (peer->newest.fragmented && fragments_lost(sender) > peer->overtaken) {
-            be_cautious(peer, bytes);
+        /* A link that lost fragments would lose datagrams, too. */
+        if (peer->newest.fragmented && dgraft_sender_fragments_lost(sender) > peer->overtaken) {
+            be_cautious(sender, peer, bytes);
         }
     }
 }

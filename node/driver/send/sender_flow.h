@@ -3,10 +3,13 @@
  *
  * Datagrams are the quickest way, but nothing slows them down, and the loss of one wastes all that follow it. So they
  * are used only within a window that follows the follower's acknowledgements (delivery.h). A larger backlog is sent in
- * fragments, which adapt to the link and repeat only what was lost, unless the path has proved to be fast. */
+ * fragments, which adapt to the link and repeat only what was lost, unless the path has proved to be fast.
+ *
+ * Within that window, the datagrams may form a burst (burst.h), unless the path has recently lost something. */
 #ifndef DGRAFT_NODE_SENDER_FLOW_H
 #define DGRAFT_NODE_SENDER_FLOW_H
 
+#include "burst.h"
 #include "delivery.h"
 
 #include <dgraft/driver.h>
@@ -19,6 +22,7 @@ struct sender;
 struct flow_choice {
     dgraft_node_set in_datagrams;
     size_t datagrams_bytes; /* limit for the records in all datagrams */
+    bool allows_burst;      /* to all of these receivers */
     dgraft_node_set in_fragments;
     size_t fragments_bytes; /* limit for the records in one frame */
 };
@@ -45,6 +49,7 @@ struct peer_flow {
     uint32_t count;
     uint64_t in_flight_bytes;
     struct flow_sent newest;
+    struct burst_pause burst_pause;
     uint64_t overtaken;       /* how many fragments this node had lost when `newest` was sent */
     uint64_t caution_bytes;   /* until so many more are acknowledged, only single datagrams are sent */
     uint64_t delivered_bytes; /* since the last long pause */
@@ -74,6 +79,12 @@ bool dgraft_sender_flow_advances(const struct sender *sender, dgraft_node_id id)
 
 /* Returns how many large messages have reached a peer. The count may restart at 0. */
 uint64_t dgraft_sender_flow_completed(const struct sender *sender, dgraft_node_id id);
+
+/* Returns how many acknowledged fragments this node has had to repeat, to any peer. */
+uint64_t dgraft_sender_fragments_lost(const struct sender *sender);
+
+/* Returns how many bytes a path with this delivery rate may have in flight, without delaying heartbeats. */
+size_t dgraft_sender_flow_window(const struct sender *sender, const struct dgraft_delivery *delivery);
 
 /* Handles a peer's APPEND_ACK, before the core does. */
 void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_message *message);

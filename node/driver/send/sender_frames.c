@@ -16,14 +16,15 @@ static void follow_addresses(struct sender *sender, dgraft_node_set peers)
     }
 }
 
-struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct dgraft_outgoing *frame, uint64_t key)
+struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct dgraft_outgoing *frame,
+                                           struct frame_options options)
 {
     const struct base *base = sender->base;
     const bool apart = frame->to == 0 && sender->client_fragments != NULL;
     sender->frames_sent++;
     const struct frame_sent sent =
         dgraft_frame_send(apart ? base->options.client_transport : base->options.transport,
-                          apart ? sender->client_fragments : sender->fragments, base->now_ns, frame, key);
+                          apart ? sender->client_fragments : sender->fragments, base->now_ns, frame, options);
     if (sent.fragmented) {
         follow_addresses(sender, sent.taken);
         sender->fragments_at_ns = 0;
@@ -39,18 +40,18 @@ static void encode_head(struct sender *sender, const struct dgraft_message *mess
     pieces[0].iov_len = dgraft_frame_encode(&header, message, pieces + 1, sender->pieces.count - 1, pieces[0].iov_base);
 }
 
-static struct frame_sent send_encoded(struct sender *sender, struct dgraft_outgoing frame, uint64_t key)
+static struct frame_sent send_encoded(struct sender *sender, struct dgraft_outgoing frame, struct frame_options options)
 {
     frame.pieces = sender->pieces.items;
     frame.piece_count = sender->pieces.count;
-    return dgraft_sender_send_frame(sender, &frame, key);
+    return dgraft_sender_send_frame(sender, &frame, options);
 }
 
 struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct dgraft_message *message,
-                                            struct dgraft_outgoing frame, uint64_t key)
+                                            struct dgraft_outgoing frame, struct frame_options options)
 {
     encode_head(sender, message, frame.to);
-    return send_encoded(sender, frame, key);
+    return send_encoded(sender, frame, options);
 }
 
 /* Vote requests are sent as questions. A reply uses the token of the candidate's newest question. If that is another
@@ -83,7 +84,7 @@ void dgraft_sender_send_message(struct sender *sender, const struct dgraft_messa
     sender->pieces.items[0] = (struct iovec){.iov_base = head, .iov_len = 0};
     sender->pieces.count = 1;
     classify(sender, message->type, wake_at_ns, &frame);
-    (void)dgraft_sender_send_pieces(sender, message, frame, 0);
+    (void)dgraft_sender_send_pieces(sender, message, frame, (struct frame_options){0});
 }
 
 void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_action_send *send,
@@ -100,6 +101,6 @@ void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_actio
     }
     encode_head(sender, &send->message, frame.to);
     if (next_frame == NULL || dgraft_pieces_add(&sender->pieces, next_frame->iov_base, next_frame->iov_len)) {
-        (void)send_encoded(sender, frame, key);
+        (void)send_encoded(sender, frame, (struct frame_options){.key = key});
     }
 }

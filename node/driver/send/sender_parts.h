@@ -4,7 +4,7 @@
 
 #include "sender.h"
 
-/* Returns how long a burst of entries or fragments may delay heartbeats on a slow link. */
+/* Returns how long queued entries or fragments may delay heartbeats on a slow link. */
 static inline dgraft_time_ns dgraft_sender_queue_delay_ns(const struct sender *sender)
 {
     return sender->base->options.core.election_timeout_ns / 5 * 2;
@@ -12,6 +12,6 @@ static inline dgraft_time_ns dgraft_sender_queue_delay_ns(const struct sender *s
 
 /* Encodes a message's head into the first of `pieces`, and sends the frame to frame.to. */
 struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct dgraft_message *message,
-                                            struct dgraft_outgoing frame, uint64_t key);
+                                            struct dgraft_outgoing frame, struct frame_options options);
 
 #endif

@@ -6,6 +6,9 @@
  * rate and base round trip time, so that queues stay short, and shrinks on loss (RFC 8085). Messages that fit into a
  * datagram are sent directly.
  *
+ * The driver also sends *bursts*: messages in fragments that are neither acknowledged nor repeated. Up to 64 are
+ * reassembled at once. An incomplete one is dropped after 16 retry_ns of silence, or if any message needs its memory.
+ *
  *   offset  width  field of a fragment's datagram        (little-endian)
  *        0      4  magic "dgfr"
  *        4      4  length of this datagram in bytes
@@ -14,8 +17,9 @@
  *       17      1  kind: 1 piece, 2 acknowledgement
  *       18      2  piece: fragment number; acknowledgement: how many fragments have arrived without a gap
  *       20      4  message length in bytes
- *       24      8  stream: a random number for each start of a sender and each address that it sends to
- *       32      8  message number, from 1, per stream
+ *       24      8  stream: a random number for each start of a sender and each address that it sends to;
+ *                  all its bursts share one
+ *       32      8  message number, from 1, per stream; the highest bit is set in a burst
  *       40      4  fragment length in bytes, a multiple of 8: equal for all but the last, which may be shorter
  *       44      4  0
  *       48      -  the piece; or up to 16 words of 64 bits: bit n says that fragment (number + n) has arrived */
@@ -31,6 +35,7 @@ extern "C" {
 
 #define DGRAFT_FRAGMENT_MAGIC        0x72666764u /* "dgfr" */
 #define DGRAFT_FRAGMENT_HEADER_BYTES 48u
+#define DGRAFT_FRAGMENT_BURST        (UINT64_C(1) << 63) /* in a message number */
 
 struct dgraft_fragments; /* opaque; one per transport */
 
@@ -126,6 +131,9 @@ struct dgraft_fragments_stats {
     uint64_t pieces_overtaken; /* regarded as lost because later ones arrived; timeouts do not count */
     uint64_t pieces_reordered; /* those of them that arrived after all */
     uint64_t peer_bytes;       /* that have arrived from peers or at peers; a piece counts once */
+    uint64_t bursts_sent;      /* once for all receivers. Of the fields above, only incoming_bytes includes bursts */
+    uint64_t bursts_received;
+    uint64_t bursts_broken; /* dropped here while they lacked a fragment */
 };
 void dgraft_fragments_stats(const struct dgraft_fragments *fragments, struct dgraft_fragments_stats *stats);
 

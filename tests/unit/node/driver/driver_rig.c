@@ -352,3 +352,13 @@ bool rig_installed(struct rig_cluster *cluster, dgraft_node_id id)
     const uint64_t installed = rig_status(cluster, id).snapshots.installed;
     return installed == 1 || installed == 2;
 }
+
+void rig_pause_bursts(struct dgraft_driver *driver)
+{
+    const struct burst_pause pause = {.until_ns = UINT64_MAX};
+    driver->forwarder.stream.bursts.pause = pause;
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        driver->sender.flow.peers[id].term = driver->forwarder.term;
+        driver->sender.flow.peers[id].burst_pause = pause;
+    }
+}

@@ -91,6 +91,9 @@ bool rig_right(const struct rig_cluster *cluster, const struct rig_machine *mach
  * been on its way. */
 bool rig_installed(struct rig_cluster *cluster, dgraft_node_id id);
 
+/* Keeps a driver from sending bursts in this term, as a recent loss would. */
+void rig_pause_bursts(struct dgraft_driver *driver);
+
 struct dgraft_driver_status rig_status(struct rig_cluster *cluster, dgraft_node_id id);
 
 #endif

@@ -1,4 +1,5 @@
 /* The driver's promises to whoever proposes and reads, over one node, a real directory and no network. */
+#include "driver_rig.h"
 #include "lone_driver.h"
 
 #include <criterion/criterion.h>
@@ -474,7 +475,8 @@ static void open_spied(struct spied *spied, unsigned count)
     cr_assert_eq(dgraft_memory_open(spied->hub, "spy", 1400, 10, &spied->spy), DGRAFT_OK);
     cr_assert_eq(spied->spy->ops->peer_add(spied->spy, 2, "peer"), DGRAFT_OK);
     spied->alone.driver->base.options.transport = spied->spy;
-    spied->alone.driver->base.options.core.election_timeout_ns = UINT64_C(100000000000); /* any burst is allowed */
+    spied->alone.driver->base.options.core.election_timeout_ns = UINT64_C(100000000000); /* the window is wide open */
+    rig_pause_bursts(spied->alone.driver);
     struct dgraft_core_status status;
     dgraft_core_status(spied->alone.driver->core, &status);
     spied->send =

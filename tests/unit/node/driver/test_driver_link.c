@@ -138,7 +138,9 @@ static void count_datagrams(void *context, const struct dgraft_address *from, co
 {
     uint64_t *sum = context;
     (void)to;
-    *sum += dgraft_address_equal(from, &uplink.from) && !dgraft_fragments_claims(bytes, size) ? size : 0;
+    const bool is_acknowledged =
+        dgraft_fragments_claims(bytes, size) && (dgraft_get_u64(bytes + 32) & DGRAFT_FRAGMENT_BURST) == 0;
+    *sum += dgraft_address_equal(from, &uplink.from) && !is_acknowledged ? size : 0;
 }
 
 /* The link was fast for a moment, which says little about its queue. If that overflows, all datagrams after the first

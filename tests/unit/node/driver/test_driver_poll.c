@@ -28,6 +28,7 @@ static struct batch {
     uint32_t count;
     uint32_t arrived;
     dgraft_time_ns gap_ns; /* between two of them */
+    uint32_t with_first;   /* how many arrive together with the first */
     uint32_t waits;
 } way;
 
@@ -84,7 +85,8 @@ static void begin(dgraft_time_ns took_ns)
     rig_run(&cluster, 200);
     const dgraft_node_id id = rig_lead(&cluster) % 3 + 1;
     leader = cluster.nodes[rig_lead(&cluster)].driver;
-    leader->base.options.core.election_timeout_ns = UINT64_C(100000000000); /* any burst is sent in datagrams */
+    leader->base.options.core.election_timeout_ns = UINT64_C(100000000000); /* the window is wide open */
+    rig_pause_bursts(leader);
     follower = cluster.nodes[id].driver;
     dgraft_driver_let_in(follower, &(struct driver_threads){.await_peers = await_peers});
     (void)snprintf(name, sizeof name, "node:%u", id);
@@ -125,7 +127,9 @@ static uint32_t send_batch(uint32_t commands, size_t bytes, dgraft_time_ns gap_n
     way.gap_ns = gap_ns;
     turn(leader);
     cr_assert_gt(way.count, 0u);
-    arrive();
+    while (way.arrived <= way.with_first) {
+        arrive();
+    }
     turn(follower);
     cr_assert(dgraft_driver_write_ready(follower));
     return follower->log.writing.count;
@@ -138,6 +142,28 @@ Test(driver_poll, a_follower_writes_a_batch_of_several_datagrams_at_once)
     begin(400 * US);
     cr_assert_eq(send_batch(3 * FULL + 1, 8, 20 * US), 3 * FULL + 1);
     cr_assert_eq(way.waits, 3u, "the last datagram is not full");
+}
+
+static uint32_t send_bursts(uint32_t commands, uint32_t fragments_of_first)
+{
+    begin(400 * US);
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        leader->sender.flow.peers[id].burst_pause = (struct burst_pause){0};
+    }
+
+    way.with_first = fragments_of_first - 1;
+    return send_batch(commands, 960, 1 * US);
+}
+
+Test(driver_poll, it_waits_for_all_fragments_of_the_burst_after_a_full_one)
+{
+    cr_assert_eq(send_bursts(70, 44), 70u);
+}
+
+Test(driver_poll, it_does_not_wait_after_a_burst_that_is_not_full)
+{
+    cr_assert_eq(send_bursts(10, 8), 10u);
+    cr_assert_eq(way.waits, 0u);
 }
 
 Test(driver_poll, it_does_not_wait_for_a_datagram_that_is_late)

@@ -132,6 +132,8 @@ static void start(void)
     run(200);
     propose(follower, 1, 8);
     run(200);
+    rig_pause_bursts(cluster.nodes[leader].driver);
+    rig_pause_bursts(cluster.nodes[follower].driver);
     seen = (struct seen){0};
 }
 
@@ -197,6 +199,21 @@ Test(reorder, a_lost_command_is_reported_once)
     cr_assert_eq(seen.gaps, 1);
     stop();
     cr_assert_eq(seen.gaps, 1);
+}
+
+Test(reorder, a_burst_that_overtakes_a_fragment_of_another_is_kept)
+{
+    cluster.nodes[follower].driver->forwarder.stream.bursts.pause = (struct burst_pause){0};
+    late.ms = 3;
+    for (int i = 0; i < 2; i++) {
+        propose(follower, 1, LARGE / 2);
+        run(1);
+    }
+
+    run(100);
+    cr_assert_eq(rig_status(&cluster, leader).fragments.bursts_received, 2);
+    cr_assert_eq(seen.gaps, 0);
+    stop();
 }
 
 Test(reorder, the_frames_of_one_turn_make_one_append)
