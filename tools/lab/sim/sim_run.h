@@ -298,7 +298,7 @@ struct sim_node {
     struct sim_heard *heard;
     uint32_t heard_count;
     uint32_t heard_capacity;
-    uint64_t refused_seen;
+    struct sim_traffic traffic_seen;
     struct dgraft_change change;
     struct sim_cause *cause; /* of that change; NULL: it neither adds nor removes */
     bool changing;           /* it has not been answered */

@@ -244,6 +244,8 @@
     X(ACT_SPACE, "clusters with a stored state that wrote again after other files were removed")                       \
     X(SPACE_REFUSED, "clusters that refused commits to keep room for a snapshot")                                      \
     X(SPACE_OUTGROWN, "stored states that outgrew their volumes")                                                      \
+    X(BURST_WHOLE, "bursts that arrived whole")                                                                        \
+    X(BURST_BROKEN, "bursts that lacked a fragment")                                                                   \
     X(HEALED, "clusters healed in time")
 
 enum sim_count {
@@ -262,5 +264,17 @@ const char *sim_count_text(enum sim_count which);
 
 /* Adds `from` to `to`. */
 void sim_counts_add(struct sim_counts *to, const struct sim_counts *from);
+
+/* What a driver has counted since its start. */
+struct sim_traffic {
+    uint64_t refused;
+    uint64_t bursts_whole;
+    uint64_t bursts_broken;
+};
+
+struct dgraft_driver_status;
+
+/* Adds what a driver has counted since `seen`, and updates that. */
+void sim_counts_add_traffic(struct sim_counts *to, struct sim_traffic *seen, const struct dgraft_driver_status *status);
 
 #endif

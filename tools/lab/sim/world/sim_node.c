@@ -358,7 +358,7 @@ static void reset_process_state(struct sim_node *node)
     node->slept_at_ns = 0;
     node->lease_until_ns = 0;
     node->changing = false;
-    node->refused_seen = 0;
+    node->traffic_seen = (struct sim_traffic){0};
     node->sessions_expired_seen = 0;
     node->turn_at_ns = UINT64_MAX;
 }
@@ -466,16 +466,6 @@ static void check_damage(struct sim_node *node, const struct dgraft_driver_statu
     if ((status->damage_found || repairing || status->scrub_found > 0) && !node->rotted) {
         sim_check_fail(node->check, "node %u finds its log damaged, and its disk did nothing wrong", node->id);
     }
-}
-
-static void count_refused(struct sim_node *node, const struct dgraft_driver_status *status)
-{
-    uint64_t refused = 0;
-    for (int i = 0; i < DGRAFT_REFUSAL_TOTAL; i++) {
-        refused += status->refused[i];
-    }
-    node->run->counts.of[SIM_COUNT_DATAGRAM_REFUSED] += refused - node->refused_seen;
-    node->refused_seen = refused;
 }
 
 static void plan_perform(struct sim_node *node)
@@ -629,7 +619,7 @@ void sim_node_turn(struct sim_node *node)
     const uint64_t shown[4] = {status.core.term, status.core.last.index, status.core.commit,
                                (uint64_t)status.core.role};
     sim_trace_event(&run->trace, node->id, SIM_EVENT_TURN, shown, sizeof shown);
-    count_refused(node, &status);
+    sim_counts_add_traffic(&run->counts, &node->traffic_seen, &status);
     check_damage(node, &status);
     sim_snapshots_installed(node, &status);
     note_recoveries(node, &status);
