@@ -125,6 +125,7 @@ local f_fragment_number = field(ProtoField.uint16, "fragment.number", "number")
 local f_fragment_whole = field(ProtoField.uint32, "fragment.message_bytes", "message length")
 local f_fragment_stream = field(ProtoField.uint64, "fragment.stream", "stream", base.HEX)
 local f_fragment_message = field(ProtoField.uint64, "fragment.message", "message")
+local f_fragment_burst = field(ProtoField.bool, "fragment.burst", "burst", 8, nil, 0x80)
 local f_fragment_bytes = field(ProtoField.uint32, "fragment.bytes", "fragment length")
 local f_fragment_bits = field(ProtoField.uint64, "fragment.received", "received", base.HEX)
 local f_sealed = field(ProtoField.none, "sealed", "Sealed datagram")
@@ -361,6 +362,8 @@ local add_datagram
 
 local function add_fragment(buffer, pinfo, tree)
     local piece = buffer(17, 1):uint() == 1
+    local is_burst = buffer(39, 1):uint() >= 0x80
+    local message = UInt64(buffer(32, 4):le_uint(), buffer(36, 4):le_uint() % 0x80000000)
     local fragment = tree:add(f_fragment, buffer())
     fragment:add_le(f_length, buffer(4, 4))
     fragment:add_le(f_checksum, buffer(8, 8))
@@ -369,10 +372,11 @@ local function add_fragment(buffer, pinfo, tree)
     fragment:add_le(f_fragment_number, buffer(18, 2))
     fragment:add_le(f_fragment_whole, buffer(20, 4))
     fragment:add_le(f_fragment_stream, buffer(24, 8))
-    fragment:add_le(f_fragment_message, buffer(32, 8))
+    fragment:add(f_fragment_message, buffer(32, 8), message)
+    fragment:add(f_fragment_burst, buffer(39, 1))
     fragment:add_le(f_fragment_bytes, buffer(40, 4))
-    local text = string.format("%s %d of message %s", piece and "piece" or "acknowledgement to",
-                               buffer(18, 2):le_uint(), tostring(buffer(32, 8):le_uint64()))
+    local text = string.format("%s %d of %s %s", piece and "piece" or "acknowledgement to",
+                               buffer(18, 2):le_uint(), is_burst and "burst" or "message", tostring(message))
     fragment:append_text(": " .. text)
     if not piece then
         for at = FRAGMENT_BYTES, buffer:len() - 8, 8 do

@@ -13,7 +13,7 @@ if [ -z "${DGRAFT_NAMESPACE:-}" ]; then
     [ "$(id -u)" -eq 0 ] || users=(--user --map-root-user)
     DGRAFT_NAMESPACE=own exec unshare "${users[@]}" --net -- "$0" "$build"
 fi
-ip link set lo up || exit 1
+ip link set lo mtu 1500 up || exit 1
 # shellcheck source=tests/support/harness.sh
 source "$here/tests/support/harness.sh"
 make_work
@@ -56,6 +56,7 @@ record() {
         "$raftctl" put large - -t 60 <large >out 2>put.err && "$raftctl" get small -t 60 >out 2>put.err || die 'put and get'
     if [ "$transport" = udp ]; then
         patiently "$raftctl" upgrade
+        head -c 3000 large | "$raftctl" put burst - -t 60 >out 2>put.err
         "$raftctl" put small other --if-absent -t 60 >out 2>put.err
     fi
     stop 1 2 3
@@ -83,6 +84,9 @@ for transport in udp bus; do
         [ -n "$(shark -Y "$wanted" | head -n 1)" ] || die "no packet over $transport has $wanted"
     done
     if [ $transport = udp ]; then
+        grep -q '"type":"PIECE".*"message":1,.*"burst":1' decode.json || die 'raftctl decode does not show the burst'
+        grep -q 'of burst 1, which completes it: APPEND' < <(shark -Y 'dgraft.fragment.burst == 1') ||
+            die 'the dissector does not show the burst'
         grep -q 'PUT_IF_ABSENT.*"condition":"failed"' decode.json || die 'raftctl decode does not show the failed condition'
         grep -q 'PUT_IF_ABSENT condition=failed' < <(shark) || die 'the dissector does not show the failed condition'
     fi

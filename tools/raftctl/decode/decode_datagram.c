@@ -247,6 +247,16 @@ static size_t show_frame(struct decode *decode, const struct decode_packet *pack
     return at + frame.frame_bytes;
 }
 
+/* Returns an address that stands for the source and the target. All receivers of a burst get the same fragments, and
+ * each must be shown to complete it. */
+static struct dgraft_address path_of(const struct decode_packet *packet)
+{
+    struct dgraft_address path = {.size = sizeof path.bytes};
+    memcpy(path.bytes, packet->source.bytes, packet->source.size); /* at most a sockaddr_in6, which leaves four bytes */
+    dgraft_put_u32(path.bytes + sizeof path.bytes - 4, dgraft_crc32c(0, packet->target.bytes, packet->target.size));
+    return path;
+}
+
 /* Shows the fragment at `at`, and the message that it completes. Returns as show_frame. */
 static size_t show_fragment(struct decode *decode, const struct decode_packet *packet, size_t at)
 {
@@ -254,7 +264,7 @@ static size_t show_fragment(struct decode *decode, const struct decode_packet *p
     const uint8_t *bytes = packet->bytes + at;
     const size_t stated = left < DGRAFT_FRAGMENT_HEADER_BYTES ? left : dgraft_get_u32(bytes + 4);
     const size_t size = stated < DGRAFT_FRAGMENT_HEADER_BYTES || stated > left ? left : stated;
-    const struct dgraft_datagram datagram = {.bytes = bytes, .size = size, .source = packet->source};
+    const struct dgraft_datagram datagram = {.bytes = bytes, .size = size, .source = path_of(packet)};
     struct dgraft_datagram message = {.size = 0};
     char line[LINE_BYTES];
     enum dgraft_refusal refusal = dgraft_fragment_print(bytes, size, line, sizeof(line));
