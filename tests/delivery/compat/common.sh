@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # Sourced by the scripts of this folder, after tests/system/cluster/fixed_addresses.sh.
 
+# With the MTU of a real network, members send bursts.
+[ "${DGRAFT_NODES:-}" != apart ] || ip link set lo mtu 1500
+
 # start_version N BIN [OPTION...]: as `start`, with the raftd in BIN.
 start_version() {
     raftd=$2/raftd start "$1" --listen "$(at "$1")" "${@:3}"
