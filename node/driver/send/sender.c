@@ -95,6 +95,7 @@ void dgraft_sender_flush_all(struct sender *sender)
 void dgraft_sender_wake(struct sender *sender)
 {
     const struct base *base = sender->base;
+    dgraft_sender_flow_wake(sender);
     if (base->now_ns < sender->fragments_at_ns) {
         return;
     }

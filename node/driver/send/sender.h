@@ -55,7 +55,7 @@ void dgraft_sender_flush(struct sender *sender);
 void dgraft_sender_flush_all(struct sender *sender);
 /* The same, if an append was sent since the last flush. Call it before records are released or overwritten. */
 void dgraft_sender_flush_appends(struct sender *sender);
-/* Sends and repeats fragments, if that is due. */
+/* Sends and repeats fragments, and sends tail loss probes, if that is due. */
 void dgraft_sender_wake(struct sender *sender);
 /* Passes a fragment to one of the two sets of fragments, as dgraft_fragments_receive does. */
 bool dgraft_sender_reassemble(struct sender *sender, struct dgraft_fragments *fragments,

@@ -43,8 +43,9 @@ static void count_commit(void *context, const struct dgraft_proposal_answer *ans
     committed++;
 }
 
-/* Commits commands that are proposed at once. Each is a byte longer than the one before it. */
-static void commit(dgraft_node_id at, unsigned count, size_t bytes)
+/* Commits commands that are proposed at once. Each is a byte longer than the one before it. Returns the
+ * milliseconds that this took. */
+static int commit(dgraft_node_id at, unsigned count, size_t bytes)
 {
     static uint8_t zeros[2 * BURST_RECORD_BYTES_MAX];
     static struct iovec pieces[COMMANDS_MAX];
@@ -57,10 +58,12 @@ static void commit(dgraft_node_id at, unsigned count, size_t bytes)
         cr_assert_eq(dgraft_driver_propose(cluster.nodes[at].driver, &proposals[i]), DGRAFT_OK);
     }
 
-    for (int ms = 0; ms < 2000 && committed < count; ms++) {
+    int ms = 0;
+    for (; ms < 2000 && committed < count; ms++) {
         rig_run(&cluster, 1);
     }
     cr_assert_eq(committed, count);
+    return ms;
 }
 
 static struct dgraft_fragments_stats stats_of(dgraft_node_id id)
@@ -147,6 +150,27 @@ Test(driver_bursts, are_small_again_after_an_idle_time)
     rig_run(&cluster, 200);
     commit(follower, 1, 50000);
     cr_assert_eq(stats_of(leader).bursts_sent + stats_of(follower).bursts_sent, sent);
+}
+
+static void expect_a_quick_repair(dgraft_node_id from, dgraft_node_id to)
+{
+    begin_loss(to, 1000);
+    const int ms = commit(from, 1, LARGE_BYTES);
+    cr_assert_eq(stats_of(from).bursts_sent, 1);
+    cr_assert_eq(stats_of(to).bursts_received, 0);
+    cr_assert_lt(ms, 25, "%d ms", ms);
+}
+
+Test(driver_bursts, to_a_follower_are_repaired_without_a_heartbeat)
+{
+    start(2);
+    expect_a_quick_repair(leader, follower);
+}
+
+Test(driver_bursts, to_the_leader_are_repaired_without_a_heartbeat)
+{
+    start(2);
+    expect_a_quick_repair(follower, leader);
 }
 
 /* Commits more than a pause's bytes, in more than its time. */
