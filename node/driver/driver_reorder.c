@@ -68,7 +68,7 @@ static void step_copy(struct dgraft_driver *driver, struct dgraft_buffer *copy)
 }
 
 /* Returns the position that must be reached before a frame; 0: it never waits. An empty append names a missing entry
- * only if the leader looks for the end of the log, or has had no acknowledgement for a heartbeat interval. */
+ * only if the leader looks for the end of the log, or has had no acknowledgement for over two round trips. */
 static uint64_t awaited_by(const struct dgraft_driver *driver, const struct dgraft_frame *frame)
 {
     if (frame->header.type == DGRAFT_FRAME_FORWARD) {
