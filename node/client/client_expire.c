@@ -64,16 +64,6 @@ bool dgraft_client_status_refused(const struct client_engine *client)
     return client->status_refused;
 }
 
-bool dgraft_client_heard(const struct client_engine *client)
-{
-    for (unsigned i = 0; i < client->servers.count; i++) {
-        if (client->servers.items[i].heard_at_ns != 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the servers that a request was for, and that have no address. */
 static uint64_t servers_without_address(const struct client_engine *client, const struct client_request *request)
 {

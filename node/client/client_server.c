@@ -190,6 +190,16 @@ void dgraft_client_servers_begin_poll(struct client_servers *servers)
     }
 }
 
+bool dgraft_client_heard(const struct client_engine *client)
+{
+    for (unsigned i = 0; i < client->servers.count; i++) {
+        if (client->servers.items[i].heard_at_ns != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void dgraft_client_servers_forget_waits(struct client_servers *servers)
 {
     for (struct client_server *server = servers->items; server < servers->items + servers->count; server++) {
