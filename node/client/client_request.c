@@ -36,22 +36,9 @@ static void reset_request(const struct client_engine *client, struct client_requ
     }
 }
 
-bool dgraft_client_begin(struct client_engine *client, struct client_request *request)
+void dgraft_client_request_start(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns now_ns = client_now(client);
-    const bool is_retry = request->retried.session != 0;
-    request->class_ = client->face->classify(request->kind);
-    if (client->ordinary_count == CLIENT_REQUESTS_MAX) {
-        return false;
-    }
-    if (client_is_command(request) && !is_retry && !dgraft_client_session_has_room(client)) {
-        return false;
-    }
-    if (client->request_count == 0 && now_ns - client->socket.emptied_at_ns > CLIENT_WAIT_MAX_NS) {
-        dgraft_client_socket_receive(client, now_ns); /* old answers, so that new ones count as fresh */
-    }
-    (void)dgraft_client_socket_shed(client, now_ns);
-    if (is_retry) {
+    if (request->retried.session != 0) {
         request->session = request->retried.session;
         request->sequence = request->retried.sequence;
         request->version = (uint32_t)request->retried.version;
@@ -71,7 +58,6 @@ bool dgraft_client_begin(struct client_engine *client, struct client_request *re
     }
     dgraft_client_servers_refresh(client, now_ns);
     dgraft_client_send(client, request, now_ns);
-    return true;
 }
 
 void dgraft_client_encode(const struct client_engine *client, struct client_request *request)

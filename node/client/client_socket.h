@@ -45,8 +45,15 @@ void dgraft_client_socket_cancel(struct client_engine *client, const struct clie
 /* Sends what is queued or due. Returns when more is due. */
 dgraft_time_ns dgraft_client_socket_wake(struct client_engine *client, dgraft_time_ns now_ns);
 
-/* Receives and handles messages. */
-void dgraft_client_socket_receive(struct client_engine *client, dgraft_time_ns now_ns);
+/* Returns how many datagrams it has put into `batch`. The caller releases their buffers. */
+size_t dgraft_client_socket_receive(struct client_engine *client, struct dgraft_datagram *batch, size_t count_max);
+
+/* Returns whether a fragment completes a message. The caller releases the buffer of that, too. */
+bool dgraft_client_socket_reassemble(struct client_engine *client, const struct dgraft_datagram *fragment,
+                                     struct dgraft_datagram *message, dgraft_time_ns now_ns);
+
+/* Call it after all datagrams are handled, because their age is judged by the time of the previous call. */
+void dgraft_client_socket_note_empty(struct client_engine *client, dgraft_time_ns now_ns);
 
 /* The first makes the transport report if the port at this address is closed, and the second takes that report. */
 void dgraft_client_socket_watch(struct client_engine *client, const struct dgraft_address *address);
@@ -55,9 +62,11 @@ bool dgraft_client_socket_sees_closed_port(struct client_engine *client);
 /* Ends the TCP link to an address. The next datagram makes a new one. */
 void dgraft_client_socket_hang_up(struct client_engine *client, const struct dgraft_address *address);
 
-/* If the answer to a busy, lasting client's attempt is late, sends a datagram to that port. Returns when that is due. */
-dgraft_time_ns dgraft_client_socket_test_port(struct client_engine *client, const struct client_attempt *attempt,
-                                              dgraft_time_ns now_ns);
+/* If the answer to a busy, lasting client's attempt is late, a datagram should test the watched port. The first returns
+ * when; UINT64_MAX: never. The second notes that one is sent. */
+dgraft_time_ns dgraft_client_socket_port_test_at(const struct client_engine *client,
+                                                 const struct client_attempt *attempt);
+void dgraft_client_socket_note_port_test(struct client_engine *client, dgraft_time_ns now_ns);
 
 /* Takes a new socket if the address of a request without an answer has been silent for five seconds, unless other
  * servers are using the old one. Returns whether it did. */
@@ -68,7 +77,8 @@ bool dgraft_client_socket_renew(struct client_engine *client, const struct clien
 void dgraft_client_socket_abandon(struct client_engine *client, const struct client_request *request,
                                   dgraft_time_ns now_ns);
 
-/* After that, once all older requests have ended: takes a new socket, and sends the others again. Returns whether it did. */
+/* After that, once all older requests have ended: takes a new socket. Returns whether it did; then the other requests
+ * must be sent again. */
 bool dgraft_client_socket_shed(struct client_engine *client, dgraft_time_ns now_ns);
 
 /* Reads the key file, unless that is NULL. Returns as dgraft_key_read does. */

@@ -3,6 +3,7 @@
 # keep their order.
 #   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
+#   - The client's socket calls no other file of the client but client_server.c, and that one calls none.
 #   - No file assigns to a field of another of the driver's modules, or of the client's.
 #   - Tools include exactly the private headers that private_headers.txt lists. Everybody may use wire/posix, and
 #     tools/lab may use node/testing/sim.
@@ -93,6 +94,11 @@ complain < <(in_order '
             if (part[2] ~ /^dgraft_step(_layout|$)/ && part[1] !~ /(driver|flight)$/) print part[1] " steps the core"
         }
     }' <<<"$found" | sort)
+
+client=$build/node/CMakeFiles/dgraft_node_objects.dir/client
+imported=$(nm -uj "$client"/client_{socket,server}.c.o)
+complain < <(grep '^dgraft_client_' <<<"$imported" | grep -vxFf <(nm -gj --defined-only "$client/client_server.c.o") |
+    sed "s/$/ is above the client's socket, which must not call it/")
 
 sources=(node/driver/*.[ch] node/driver/*/*.[ch])
 [ "${2:-}" != --source ] || sources+=("$3")

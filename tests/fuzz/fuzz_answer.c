@@ -136,7 +136,7 @@ static void arrive(struct scene *scene, unsigned which, const uint8_t *bytes, si
     memcpy(buffer->bytes, bytes, size);
     scene->arriving =
         (struct dgraft_datagram){.bytes = buffer->bytes, .size = size, .buffer = buffer, .source = source_of(which)};
-    dgraft_client_socket_receive(scene->client, scene->now_ns);
+    dgraft_client_receive(scene->client, scene->now_ns);
     require(scene->arriving.buffer == NULL);
 }
 
