@@ -21,8 +21,9 @@ target_link_libraries(sql_state PUBLIC dgraft::dgraft)
 add_library(sql_member STATIC member/ahead/sql_ahead.c member/ahead/sql_search.c
     member/sql_beside.c member/sql_cache.c member/sql_card.c member/sql_claim.c
     member/sql_cluster.c member/sql_connection.c member/sql_gate.c member/sql_guest.c member/sql_host.c
-    member/sql_link.c member/sql_member.c member/sql_pace.c member/sql_process.c member/sql_queue.c member/sql_report.c
-    member/sql_socket.c member/sql_space.c member/sql_startup.c member/sql_transaction.c)
+    member/sql_link.c member/sql_member.c member/sql_outcome.c member/sql_pace.c member/sql_process.c
+    member/sql_queue.c member/sql_report.c member/sql_socket.c member/sql_space.c member/sql_startup.c
+    member/sql_transaction.c)
 target_include_directories(sql_member PUBLIC member PRIVATE member/ahead)
 target_include_directories(sql_member SYSTEM PUBLIC ${SQLite3_INCLUDE_DIRS})
 dgraft_uses_private(sql_member PRIVATE directory replica/base)

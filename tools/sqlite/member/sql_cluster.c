@@ -3,6 +3,7 @@
 
 #include "sql_ahead.h"
 #include "sql_beside.h"
+#include "sql_outcome.h"
 #include "sql_process.h"
 
 #include <inttypes.h>
@@ -249,11 +250,12 @@ static bool is_overtaken(const struct sql_sending *sending)
     return !sending->awaited.committed && sending->cluster->machine.state.ledger.version > sending->version;
 }
 
-/* Returns SQL_UNKNOWN if the commit can still take effect. Needs the lock. */
-static int read_outcome(const struct sql_cluster *cluster, const struct sql_sending *sending)
+/* Needs the lock. */
+static struct sql_ledger_facts read_ledger(const struct sql_sending *sending)
 {
-    const bool is_void = epoch_of(cluster) > sending->epoch || is_overtaken(sending);
-    return sending->awaited.committed ? SQLITE_OK : is_void ? SQL_NOT_DONE : SQL_UNKNOWN;
+    return (struct sql_ledger_facts){.has_commit = sending->awaited.committed,
+                                     .is_overtaken = is_overtaken(sending),
+                                     .is_fenced = epoch_of(sending->cluster) > sending->epoch};
 }
 
 /* Fences a commit that has no result. An election or a long round trip can outlast `wait_ms`, so a FENCE that has timed
@@ -265,39 +267,47 @@ static int find_outcome(struct sql_cluster *cluster, const struct sql_sending *s
     const uint64_t end_ns = sql_now_ns() + FIND_OUT_NS;
     struct sql_why ignored;
     cluster->settled_epoch = sending->epoch + UINT64_C(1);
-    for (bool tries = true; tries && read_outcome(cluster, sending) == SQL_UNKNOWN && !has_died(&sending->caller);) {
+    bool tries = true;
+    while (tries && sql_outcome_from_ledger(read_ledger(sending)) == SQL_UNKNOWN && !has_died(&sending->caller)) {
         (void)pthread_mutex_unlock(&cluster->machine.lock);
         const uint64_t timeout_ns = sql_now_ns() + try_ms * NS_PER_MS;
         tries = sql_cluster_settle(cluster, try_ms, &ignored) != SQLITE_OK && sql_now_ns() >= timeout_ns &&
                 sql_now_ns() < end_ns && !cluster->closed && hears_majority(cluster);
         (void)pthread_mutex_lock(&cluster->machine.lock);
     }
-    return read_outcome(cluster, sending);
+    return sql_outcome_from_ledger(read_ledger(sending));
 }
 
-/* The outcome of a commit is taken from the ledger, which has it even if the result is lost or late. A part without a
- * result is checked by its COMMIT. Needs the lock. */
+/* Returns the code of a command whose call has ended. Needs the lock, and releases it while it fences a commit. */
 static int judge_changes(struct sql_cluster *cluster, const struct sql_sending *sending, enum dgraft_replica_end end,
                          const struct dgraft_replica_result *result, struct sql_why *why)
 {
-    /* DONE without a result may come from a saved state that could not be loaded. */
-    const bool judged = end == DGRAFT_REPLICA_DONE && result->size == 1;
-    if (sending->awaited.committed ||
-        (judged ? result->bytes[0] != 0 : end == DGRAFT_REPLICA_DONE && !sending->commits)) {
+    const bool has_result = end == DGRAFT_REPLICA_DONE && result->size == 1;
+    const struct sql_outcome_facts facts = {.commits = sending->commits,
+                                            .end = end,
+                                            .has_result = has_result,
+                                            .is_accepted = has_result && result->bytes[0] != 0,
+                                            .ledger = read_ledger(sending)};
+
+    switch (sql_outcome_decide(&facts)) {
+    case SQL_OUTCOME_OK:
         return SQLITE_OK;
-    }
-    if (judged || is_overtaken(sending)) {
+    case SQL_OUTCOME_CONFLICT:
         return SQL_FAIL(why, SQL_NOT_DONE, "not committed, because another member has written meanwhile: run it again");
-    }
-    if (end == DGRAFT_REPLICA_NOT_DONE || !sending->commits) {
+    case SQL_OUTCOME_CALL_FAILED:
         return SQL_FAIL(why, SQL_NOT_DONE, "not committed: %s", result->why);
+    case SQL_OUTCOME_IN_DOUBT:
+        break;
     }
+
     const int code = find_outcome(cluster, sending);
     if (code == SQL_UNKNOWN) {
         return SQL_FAIL(why, code, "the commit's outcome is unknown, and the next read here shows it: %s", result->why);
     }
-    return code == SQLITE_OK ? code
-                             : SQL_FAIL(why, code, "not committed, because it was delayed on its way: run it again");
+    if (code == SQL_NOT_DONE) {
+        return SQL_FAIL(why, code, "not committed, because it was delayed on its way: run it again");
+    }
+    return code;
 }
 
 /* A command that would be refused, or that of a guest that has died, is not sent again. */
