@@ -3,6 +3,7 @@
  *
  * The input is a byte for the hello, and then what the guest sends. */
 #include "input_reader.h"
+#include "min_max.h"
 #include "scratch_folder.h"
 #include "sql_host.h"
 #include "sql_socket.h"
@@ -58,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static char directory[SCRATCH_PATH_BYTES];
     static char path[SCRATCH_PATH_BYTES];
-    struct input input = {data, sql_min(size, 32768)};
+    struct input input = {data, dgraft_min(size, 32768)};
     struct sql_queue queue = {.cluster = &cluster};
     struct sql_host host = {.queue = &queue};
     struct sql_view view;

@@ -1,6 +1,7 @@
 /* A saved state of replicated SQLite that loads is saved with the same bytes, and survives a checkpoint. The input is
  * also tried as a checkpoint. It continues with zeros, which are valid blocks. */
 #include "input_reader.h"
+#include "min_max.h"
 #include "scratch_folder.h"
 #include "sql_directory.h"
 
@@ -28,7 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES] = {1};
     char directory[SCRATCH_PATH_BYTES];
     struct sql_state state = {.directory = scratch_path("", directory)};
-    struct input input = {memcpy(padded, data, sql_min(size, sizeof padded)), sizeof padded};
+    struct input input = {memcpy(padded, data, dgraft_min(size, sizeof padded)), sizeof padded};
     struct input again = input;
     struct input beginning = input;
     struct sql_peek peek;

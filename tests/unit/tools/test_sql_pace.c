@@ -1,4 +1,5 @@
 /* The parts of a large commit, on simulated links. */
+#include "min_max.h"
 #include "sql_command.h"
 #include "sql_pace.h"
 #include "time_units.h"
@@ -28,8 +29,8 @@ static struct sent send_changes(struct link link, uint64_t bytes)
     for (uint64_t part; bytes > 0; bytes -= part, sent.parts++) {
         const size_t changes = sql_pace_part_bytes(&pace, now_ns) / SQL_CHANGE_BYTES_MAX;
         cr_assert_gt(changes, 0);
-        part = sql_min(bytes, changes * SQL_CHANGE_BYTES_MAX);
-        const uint64_t at_once = sql_min(part, link.burst_bytes);
+        part = dgraft_min(bytes, changes * SQL_CHANGE_BYTES_MAX);
+        const uint64_t at_once = dgraft_min(part, link.burst_bytes);
         const uint64_t took_ns = link.latency_ms * NS_PER_MS + (part - at_once) * 8000000 / link.kbit_per_second;
         link.burst_bytes -= at_once;
         sql_pace_note(&pace, part, now_ns, now_ns + took_ns);

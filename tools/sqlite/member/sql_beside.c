@@ -1,5 +1,6 @@
 #include "sql_beside.h"
 
+#include "min_max.h"
 #include "sql_transaction.h"
 
 #include <errno.h>
@@ -104,7 +105,7 @@ static struct sql_counter read_counter(int file)
     }
     const uint32_t first = sql_header_counter(header);
     const uint32_t copy = sql_header_counter_copy(header);
-    const uint32_t value = first > copy ? first : copy;
+    const uint32_t value = dgraft_max32(first, copy);
     return (struct sql_counter){value, .is_damaged = (first != copy || !sql_header_has_magic(header)) &&
                                                      (value != 0 || !is_blank(file))};
 }

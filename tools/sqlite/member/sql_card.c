@@ -3,6 +3,7 @@
 
 #include "cli_nearest.h"
 #include "draft_file.h"
+#include "min_max.h"
 #include "sql_machine.h"
 
 #include <errno.h>
@@ -129,7 +130,7 @@ unsigned sql_card_member_count(const struct sql_card *card)
     for (const char *at = card->values[SQL_SETTING_MEMBERS]; at != NULL && (at = strchr(at, '=')) != NULL; at++) {
         count++;
     }
-    return count > 0 ? count : 1;
+    return dgraft_max32(count, 1);
 }
 
 /* An empty value is usually an unset variable, and would make a database that is not replicated. */
@@ -233,13 +234,17 @@ bool sql_card_read(const char *path, struct sql_card *card, struct sql_why *why)
 static int overwrite(int file, const char text[SQL_CARD_BYTES_MAX], size_t size)
 {
     uint8_t lines[SQL_CARD_BYTES_MAX];
-    const size_t old_size = sql_min((uint64_t)lseek(file, 0, SEEK_END), sizeof lines);
+    const size_t old_size = dgraft_min((uint64_t)lseek(file, 0, SEEK_END), sizeof lines);
     int error = 0;
     if (old_size > 0 && old_size < size) {
         error = sql_write_at(file, old_size, memset(lines, '\n', sizeof lines), size - old_size);
-        error = error == 0 && fsync(file) != 0 ? errno : error;
+        if (error == 0 && fsync(file) != 0) {
+            error = errno;
+        }
     }
-    error = error == 0 ? sql_write_at(file, 0, (const uint8_t *)text, old_size > size ? old_size : size) : error;
+    if (error == 0) {
+        error = sql_write_at(file, 0, (const uint8_t *)text, dgraft_max(old_size, size));
+    }
     return error == 0 && (fsync(file) != 0 || (old_size > size && ftruncate(file, (off_t)size) != 0)) ? errno : error;
 }
 

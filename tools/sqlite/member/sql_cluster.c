@@ -1,6 +1,7 @@
 /* Waits for the replica on behalf of connections (sql_cluster.h). */
 #include "sql_cluster.h"
 
+#include "min_max.h"
 #include "sql_ahead.h"
 #include "sql_beside.h"
 #include "sql_outcome.h"
@@ -219,7 +220,9 @@ int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshn
         }
         sql_pause_ms(2);
         code = await_rebuild(cluster, wait_ms, why);
-        end_ns = end_ns != 0 ? end_ns : sql_now_ns() + wait_ms * NS_PER_MS;
+        if (end_ns == 0) {
+            end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
+        }
     }
     return code;
 }
@@ -263,7 +266,7 @@ static struct sql_ledger_facts read_ledger(const struct sql_sending *sending)
  * Needs the lock, and releases it meanwhile. */
 static int find_outcome(struct sql_cluster *cluster, const struct sql_sending *sending)
 {
-    const unsigned try_ms = sending->caller.wait_ms > FENCE_MIN_MS ? sending->caller.wait_ms : FENCE_MIN_MS;
+    const unsigned try_ms = dgraft_max32(sending->caller.wait_ms, FENCE_MIN_MS);
     const uint64_t end_ns = sql_now_ns() + FIND_OUT_NS;
     struct sql_why ignored;
     cluster->settled_epoch = sending->epoch + UINT64_C(1);

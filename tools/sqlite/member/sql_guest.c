@@ -1,6 +1,7 @@
 /* Sends a connection's calls to the member (sql_guest.h). */
 #include "sql_guest.h"
 
+#include "min_max.h"
 #include "sql_cache.h"
 #include "sql_process.h"
 #include "sql_socket.h"
@@ -73,7 +74,9 @@ static int receive_answer(struct sql_guest *guest, const struct sql_call *call, 
                                                           "the commit's outcome is unknown, and the next read here "
                                                           "shows it: the member's process has ended");
         }
-        got += part > 0 ? (size_t)part : 0;
+        if (part > 0) {
+            got += (size_t)part;
+        }
         if (got >= sizeof answer) {
             memcpy(&answer, guest->answer, sizeof answer);
         }
@@ -173,8 +176,8 @@ static int read_ahead(struct sql_guest *guest, const struct sql_call *call, uint
     if (call->number < window->offset || call->number + call->size > end) {
         const bool goes_on = call->number >= end && call->number - end <= window->size && call->number < *file_bytes;
         const uint64_t ahead =
-            goes_on ? sql_min(sql_min(2 * window->size, SQL_CALL_BYTES_MAX), *file_bytes - call->number) : 0;
-        const struct sql_call larger = {SQL_CALL_READ, ahead > call->size ? (uint32_t)ahead : call->size, call->number};
+            goes_on ? dgraft_min(dgraft_min(2 * window->size, SQL_CALL_BYTES_MAX), *file_bytes - call->number) : 0;
+        const struct sql_call larger = {SQL_CALL_READ, dgraft_max32((uint32_t)ahead, call->size), call->number};
         window->size = 0;
         const int code = send_call(guest, &larger, bytes, file_bytes, why);
         if (code != SQLITE_OK) {
@@ -206,7 +209,9 @@ int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t
         sql_cache_clear(&guest->cache);
     }
     const bool is_beside = call->number >= window->offset + window->size || call->number + call->size <= window->offset;
-    window->size = call->kind == SQL_CALL_WRITE && is_beside ? window->size : 0;
+    if (call->kind != SQL_CALL_WRITE || !is_beside) {
+        window->size = 0;
+    }
     const int code = send_call(guest, call, bytes, file_bytes, why);
     if (code == SQLITE_OK && call->size > 0 && sql_call_is_answered(call)) {
         memcpy(bytes, guest->answer + sizeof(struct sql_answer), call->size);

@@ -1,6 +1,7 @@
 /* Accepts guests, checks their permissions, and carries out their calls (sql_host.h). */
 #include "sql_host.h"
 
+#include "min_max.h"
 #include "sql_process.h"
 #include "sql_socket.h"
 #include "write_all.h"
@@ -41,7 +42,7 @@ static bool receive_bytes(struct visit *visit, void *bytes, size_t size)
             visit->begin = 0;
             visit->end = (size_t)got;
         }
-        part = sql_min(size - done, visit->end - visit->begin);
+        part = dgraft_min(size - done, visit->end - visit->begin);
         memcpy((uint8_t *)bytes + done, visit->input + visit->begin, part);
     }
     return true;

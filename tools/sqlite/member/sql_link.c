@@ -1,6 +1,7 @@
 /* Finds the member, again and again (sql_link.h). */
 #include "sql_link.h"
 
+#include "min_max.h"
 #include "sql_process.h"
 #include "sql_startup.h"
 
@@ -103,12 +104,16 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
         const bool waits = code == SQLITE_BUSY || code == SQL_MEMBER_GONE;
         const uint64_t before = progress;
         progress = sql_startup_progress(link->directory);
-        renewed_ns = before != 0 && progress != before ? sql_now_ns() + link->access.wait_ms * NS_PER_MS : renewed_ns;
+        if (before != 0 && progress != before) {
+            renewed_ns = sql_now_ns() + link->access.wait_ms * NS_PER_MS;
+        }
         const uint64_t limit_ns = code == SQLITE_BUSY ? start_end_ns : end_ns;
-        if (sql_now_ns() >= (!waits ? waited_ns + EARLY_NS : limit_ns > renewed_ns ? limit_ns : renewed_ns)) {
+        if (sql_now_ns() >= (!waits ? waited_ns + EARLY_NS : dgraft_max(limit_ns, renewed_ns))) {
             break;
         }
-        waited_ns = waits ? sql_now_ns() : waited_ns;
+        if (waits) {
+            waited_ns = sql_now_ns();
+        }
         sql_pause_ms(waits ? 5 : 50);
     }
     (void)close(card);

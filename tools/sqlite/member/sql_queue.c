@@ -288,7 +288,9 @@ static int await_write_token(struct sql_queue *queue, struct sql_waiter *waiter,
         }
         const uint64_t now_ns = sql_now_ns();
         sql_wait_until(&waiter->woken, lock_of(queue), now_ns + PLACE_NS);
-        waited_ns += awaits_part(queue) ? 0 : sql_now_ns() - now_ns;
+        if (!awaits_part(queue)) {
+            waited_ns += sql_now_ns() - now_ns;
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 /* Turns what SQLite writes into commands (sql_transaction.h). */
 #include "sql_transaction.h"
 
+#include "min_max.h"
 #include "sql_process.h"
 #include "sql_space.h"
 
@@ -152,9 +153,9 @@ static int submit_changes(struct sql_transaction *transaction, struct sql_comman
                                          : SQLITE_OK;
     sql_queue_stamp(transaction->queue, command);
     const uint64_t begin_ns = sql_now_ns();
-    code = code != SQLITE_OK
-               ? code
-               : sql_cluster_submit(cluster, command, bytes, &transaction->view, transaction->caller, why);
+    if (code == SQLITE_OK) {
+        code = sql_cluster_submit(cluster, command, bytes, &transaction->view, transaction->caller, why);
+    }
     if (code == SQLITE_OK && (command->kind == SQL_COMMAND_PART || command->staged_bytes == 0)) {
         sql_pace_note(&transaction->queue->pace, command->change_bytes, begin_ns, sql_now_ns());
     }
@@ -171,8 +172,8 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
                                                      command.file_bytes, why)) != SQLITE_OK) {
         return code;
     }
-    const size_t room = sql_min((uint64_t)sql_block_count(transaction->written.size) * SQL_CHANGE_BYTES_MAX,
-                                DGRAFT_REPLICA_COMMAND_BYTES_MAX - SQL_COMMAND_HEAD_BYTES);
+    const size_t room = dgraft_min((uint64_t)sql_block_count(transaction->written.size) * SQL_CHANGE_BYTES_MAX,
+                                   DGRAFT_REPLICA_COMMAND_BYTES_MAX - SQL_COMMAND_HEAD_BYTES);
     uint8_t *bytes = malloc(SQL_COMMAND_HEAD_BYTES + room);
     if (bytes == NULL || getrandom(&command.transaction, sizeof command.transaction, 0) < 0) {
         free(bytes);
@@ -195,7 +196,9 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
         }
     }
     command.kind = SQL_COMMAND_COMMIT;
-    code = code != SQLITE_OK ? code : submit_changes(transaction, &command, bytes, why);
+    if (code == SQLITE_OK) {
+        code = submit_changes(transaction, &command, bytes, why);
+    }
     free(bytes);
     return code;
 }

@@ -328,7 +328,9 @@ static bool fetch_from_member(struct conversion *job)
     }
     for (uint64_t at = 0; code == SQLITE_OK && at < link.file_bytes; at += SQL_BLOCK_BYTES) {
         const uint8_t *block = bytes + at % sizeof bytes;
-        code = block == bytes ? sql_link_call(&link, &(struct sql_call){SQL_CALL_READ, sizeof bytes, at}, bytes) : code;
+        if (block == bytes) {
+            code = sql_link_call(&link, &(struct sql_call){SQL_CALL_READ, sizeof bytes, at}, bytes);
+        }
         if (code == SQLITE_OK) {
             const struct sql_change change = {sql_block_count(at), sql_block_checksum(block), UINT64_MAX, block};
             code = sql_fail_io(&link.why, sql_image_change(image, &change), job->target.path);
@@ -347,8 +349,12 @@ static bool publish_plain(struct conversion *job)
     struct sql_view view;
     int error = sql_image_resize(job->machine.state.image, job->machine.state.ledger.file_bytes);
     sql_state_open_view(&job->machine.state, &view);
-    error = error != 0 ? error : sql_view_sync(&view);
-    error = error != 0 ? error : sql_view_check(&view);
+    if (error == 0) {
+        error = sql_view_sync(&view);
+    }
+    if (error == 0) {
+        error = sql_view_check(&view);
+    }
     sql_view_close(&view);
     return check_io(job, error, job->target.path) && sql_target_publish_plain(&job->target, job->why);
 }

@@ -90,7 +90,9 @@ static bool recover(const char *path, struct sql_why *why)
 {
     sqlite3 *database = NULL;
     int code = sql_system_open(path, &database, SQLITE_OPEN_READWRITE);
-    code = code != SQLITE_OK ? code : sqlite3_exec(database, "PRAGMA schema_version", NULL, NULL, NULL);
+    if (code == SQLITE_OK) {
+        code = sqlite3_exec(database, "PRAGMA schema_version", NULL, NULL, NULL);
+    }
     (void)sqlite3_close(database);
     return code == SQLITE_OK || SQL_FAIL(why, false, "cannot import it: %s", sqlite3_errstr(code));
 }

@@ -230,7 +230,9 @@ int main(int argc, char **argv)
     cli_standard_files();
     cli_standard_escape();
     for (size_t i = 0; argc > 1 && i < COMMAND_COUNT; i++) {
-        command = strcmp(argv[1], commands[i].name) == 0 ? &commands[i] : command;
+        if (strcmp(argv[1], commands[i].name) == 0) {
+            command = &commands[i];
+        }
     }
     if (command == NULL) {
         return run_without_command(argc > 1 ? argv[1] : "");

@@ -36,7 +36,9 @@ static int apply_command(struct sql_state *state, const struct sql_command *comm
         return 0;
     }
     int error = command->kind == SQL_COMMAND_COMMIT ? sql_image_allocate(state->image, command->file_bytes) : 0;
-    error = error != 0 ? error : sql_state_store(state, command, &progress);
+    if (error == 0) {
+        error = sql_state_store(state, command, &progress);
+    }
     state->ledger = next;
     return error != 0 ? error : sql_state_trim(state, old_bytes);
 }
@@ -83,7 +85,9 @@ static int apply_log(struct sql_state *state, const char *directory, dgraft_inde
             break;
         }
         error = is_command ? apply_command(state, &command) : 0;
-        *committed = step.first <= summary.commit ? state->ledger.version : *committed;
+        if (step.first <= summary.commit) {
+            *committed = state->ledger.version;
+        }
     }
     sql_filter_free(&filter);
     dgraft_walk_close(walk);
@@ -99,7 +103,9 @@ int sql_replay_copy(struct sql_state *state, const char *work, bool *is_doubtful
     uint64_t committed = 0;
     int error = open_copy(state, work);
     state->directory = work; /* for staged changes */
-    error = error != 0 ? error : sql_checkpoint_load(state, directory, bytes);
+    if (error == 0) {
+        error = sql_checkpoint_load(state, directory, bytes);
+    }
     if (error == 0) {
         error = dgraft_replica_bookmark_decode(bytes, &bookmark)
                     ? apply_log(state, directory, bookmark.position.index, &committed)

@@ -2,6 +2,7 @@
 #include "cli_escape.h"
 #include "cli_notify.h"
 #include "http_node.h"
+#include "min_max.h"
 #include "replica_state.h"
 #include "sql_beside.h"
 #include "sql_claim.h"
@@ -90,7 +91,7 @@ static void raise_descriptor_limit(const char *path)
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= DESCRIPTORS_WANTED) {
         return;
     }
-    limit.rlim_cur = limit.rlim_max < DESCRIPTORS_WANTED ? limit.rlim_max : DESCRIPTORS_WANTED;
+    limit.rlim_cur = dgraft_min(limit.rlim_max, DESCRIPTORS_WANTED);
     if (setrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < DESCRIPTORS_NEEDED) {
         sql_explain(&why, "this process may open too few files for %u guests: raise its hard limit (ulimit -Hn) to %u",
                     SQL_GUESTS_MAX, DESCRIPTORS_NEEDED);
@@ -170,13 +171,17 @@ static int take_over(const struct sql_start *start, struct sql_queue **queue, st
     sql_log(SQLITE_NOTICE, start->path, "another process is the member; waiting for it to hand over");
     for (unsigned polls = 0; code == SQLITE_BUSY && !ending; polls++) {
         if (polls % (ASK_EVERY_MS / POLL_MS) == 0) {
-            claim = claim >= 0 ? claim : sql_claim_take(directory);
+            if (claim < 0) {
+                claim = sql_claim_take(directory);
+            }
             const int answer = claim >= 0
                                    ? ask_for_handover(start->path, directory, &refusal)
                                    : SQL_FAIL(&refusal, SQLITE_PERM, "cannot claim the member: %s", strerror(errno));
             const uint64_t before = progress;
             progress = sql_startup_progress(directory);
-            silent_ns = answer == SQLITE_OK || progress != before ? sql_now_ns() + SILENCE_NS : silent_ns;
+            if (answer == SQLITE_OK || progress != before) {
+                silent_ns = sql_now_ns() + SILENCE_NS;
+            }
             if ((answer == SQLITE_PERM || sql_now_ns() >= silent_ns) && strcmp(refusal.text, said.text) != 0) {
                 said = refusal;
                 sql_explain(why, "%s; waiting for that process to end", refusal.text);
@@ -257,7 +262,9 @@ static bool run_member(const struct sql_start *start, struct http_node *http, st
 {
     struct service *service = http->sink.context;
     int code = sql_member_find(start, &service->queue, why);
-    code = code == SQLITE_BUSY && check_settings(start, why) ? take_over(start, &service->queue, why) : code;
+    if (code == SQLITE_BUSY && check_settings(start, why)) {
+        code = take_over(start, &service->queue, why);
+    }
     if (code != SQLITE_OK) {
         return ending != 0;
     }

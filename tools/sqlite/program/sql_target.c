@@ -201,7 +201,9 @@ static bool publish_card(const struct sql_target *target, const char *draft, str
         (void)fchmod(file, mode_of(target));
     }
     int error = move_replica(target);
-    error = error == 0 && target->original == NULL ? publish_new(file, draft, target->path) : error;
+    if (error == 0 && target->original == NULL) {
+        error = publish_new(file, draft, target->path);
+    }
     const bool done = error != 0 ? SQL_FAIL(why, false, "cannot write %s: %s", target->path, strerror(error))
                                  : target->original == NULL || replace_original(target, file, draft, why);
     (void)close(file);

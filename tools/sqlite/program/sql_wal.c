@@ -96,7 +96,9 @@ static struct frame_counts count_frames(FILE *file, const struct wal_header *hea
         follows_hidden = has_ended && is_current && frame.page_count != 0;
         counts.hidden += follows_hidden;
         has_ended = has_ended || !continues;
-        counts.readable = !has_ended && frame.page_count != 0 ? number : counts.readable;
+        if (!has_ended && frame.page_count != 0) {
+            counts.readable = number;
+        }
     }
 }
 

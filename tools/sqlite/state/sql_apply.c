@@ -1,6 +1,7 @@
 /* Applies commands (sql_machine.h). The file is written without the lock, and each command becomes visible at once, when
  * it is stored. One that finds no room changes nothing that a reader can see. The replica then hands its batch over
  * again, so the results of the commands before it are remembered. */
+#include "min_max.h"
 #include "sql_machine_parts.h"
 
 #include <string.h>
@@ -129,8 +130,8 @@ void sql_apply_measure(struct sql_machine *machine)
     const struct sql_ledger *ledger = &state->ledger;
     const uint64_t checksum_bytes = sizeof(uint32_t) * sql_block_count(ledger->file_bytes);
     const uint64_t growth =
-        machine->batch.coming_file_bytes - sql_min(machine->batch.coming_file_bytes, ledger->file_bytes);
-    const uint64_t lasting_bytes = sql_min(ledger->staged_bytes, growth); /* these parts will enlarge the file */
+        machine->batch.coming_file_bytes - dgraft_min(machine->batch.coming_file_bytes, ledger->file_bytes);
+    const uint64_t lasting_bytes = dgraft_min(ledger->staged_bytes, growth); /* these parts will enlarge the file */
     machine->footprint.saved_bytes = SQL_LEDGER_BYTES + ledger->file_bytes + lasting_bytes + checksum_bytes;
     machine->footprint.staged_bytes = ledger->staged_bytes - lasting_bytes;
 

@@ -27,7 +27,9 @@ int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
         if (got < 0 && errno != EINTR) {
             return file_error_is_shortage(errno) ? errno : EIO;
         }
-        done += got > 0 ? (size_t)got : 0;
+        if (got > 0) {
+            done += (size_t)got;
+        }
     }
     memset(bytes + done, 0, SQL_BLOCK_BYTES - done);
     return 0;

@@ -4,17 +4,14 @@
 #ifndef SQL_BLOCK_H
 #define SQL_BLOCK_H
 
+#include "min_max.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #define SQL_BLOCK_BYTES    4096u
 #define SQL_FILE_BYTES_MAX (UINT64_C(64) << 30)
-
-static inline uint64_t sql_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static inline uint32_t sql_block_count(uint64_t size)
 {
@@ -29,7 +26,7 @@ static inline uint64_t sql_block_offset(uint32_t block)
 /* Returns how many of `size` bytes at `offset` are in the first block that they touch. */
 static inline size_t sql_block_part(uint64_t offset, uint64_t size)
 {
-    return sql_min(size, SQL_BLOCK_BYTES - offset % SQL_BLOCK_BYTES);
+    return dgraft_min(size, SQL_BLOCK_BYTES - offset % SQL_BLOCK_BYTES);
 }
 
 /* Returns the low half of the block's XXH3, exclusive-or that of a block of zeros. So a hole has the checksum 0. */

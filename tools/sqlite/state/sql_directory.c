@@ -181,7 +181,9 @@ int sql_directory_publish_data(const char *directory)
 int sql_directory_renew(struct sql_state *state)
 {
     int error = sql_directory_discard_data(state->directory);
-    error = error != 0 ? error : create_image(state, SQL_DATA_NAME);
+    if (error == 0) {
+        error = create_image(state, SQL_DATA_NAME);
+    }
     return error != 0 ? error : sql_directory_sync(state->directory); /* or a checkpoint might meet the old file */
 }
 
@@ -249,11 +251,16 @@ int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
         return errno;
     }
     int error = write_bytes(&file, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
-    error =
-        error != 0 ? error : sql_frozen_save(frozen, SQL_CONTENTS_CHECKSUMS, (struct sql_stream){write_bytes, &file});
+    if (error == 0) {
+        error = sql_frozen_save(frozen, SQL_CONTENTS_CHECKSUMS, (struct sql_stream){write_bytes, &file});
+    }
     sql_put(&(uint8_t *){hash}, sizeof hash, XXH3_64bits_digest(file.hash));
-    error = error != 0 ? error : write_bytes(&file, hash, sizeof hash);
-    error = error != 0 ? error : flush_block(&file, file.offset % SQL_BLOCK_BYTES);
+    if (error == 0) {
+        error = write_bytes(&file, hash, sizeof hash);
+    }
+    if (error == 0) {
+        error = flush_block(&file, file.offset % SQL_BLOCK_BYTES);
+    }
     (void)sql_directory_path(directory, SQL_CHECKPOINT_NAME, path);
     if (error == 0 && dgraft_draft_publish(file.descriptor, draft, path) != DRAFT_PUBLISHED) {
         error = errno;
@@ -272,9 +279,13 @@ int sql_checkpoint_load(struct sql_state *state, const char *directory, uint8_t 
         return errno;
     }
     int error = read_bytes(&file, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
-    error = error != 0 ? error : sql_state_load(state, SQL_CONTENTS_CHECKSUMS, (struct sql_stream){read_bytes, &file});
+    if (error == 0) {
+        error = sql_state_load(state, SQL_CONTENTS_CHECKSUMS, (struct sql_stream){read_bytes, &file});
+    }
     const uint64_t expected = XXH3_64bits_digest(file.hash);
-    error = error != 0 ? error : read_bytes(&file, hash, sizeof hash);
+    if (error == 0) {
+        error = read_bytes(&file, hash, sizeof hash);
+    }
     close_checkpoint(&file);
     return error == 0 && sql_get(&(const uint8_t *){hash}, sizeof hash) != expected ? EBADMSG : error;
 }

@@ -18,7 +18,9 @@ static int note_newest(void *context, const char *name)
 {
     struct dgraft_position *newest = context;
     const struct dgraft_position named = dgraft_snapshot_named(name);
-    *newest = named.index > newest->index ? named : *newest;
+    if (named.index > newest->index) {
+        *newest = named;
+    }
     return 0;
 }
 

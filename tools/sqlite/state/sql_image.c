@@ -1,6 +1,7 @@
 /* The database file and its views (sql_image.h). */
 #include "sql_image.h"
 
+#include "min_max.h"
 #include "sql_spool.h"
 
 #include <errno.h>
@@ -108,7 +109,9 @@ static int make_copy(struct sql_image *image, uint32_t block, const uint8_t *old
         (error = sql_map_set(&copies->users, copy, 1)) != 0) {
         return error;
     }
-    copies->count += copies->first_free == 0;
+    if (copies->first_free == 0) {
+        copies->count++;
+    }
     copies->first_free = next_free;
     copies->in_use++;
     *made = copy;
@@ -141,7 +144,9 @@ static void keep_for_views(struct sql_image *image, uint32_t block, const uint8_
             continue;
         }
         view->error = copy == 0 ? make_copy(image, block, old, &copy) : 0;
-        view->error = view->error != 0 ? view->error : use_copy(view, block, copy);
+        if (view->error == 0) {
+            view->error = use_copy(view, block, copy);
+        }
     }
     if (copy != 0) {
         release_copy(&image->copies, copy);
@@ -160,7 +165,9 @@ static int begin_change(struct sql_image *image, uint32_t block, const uint8_t *
     keep_for_views(image, block, old);
     const uint64_t difference = hash_of(block, checksum) - hash_of(block, sql_map_get(&image->checksums, block));
     const int error = sql_map_set(&image->checksums, block, checksum);
-    image->digest += error == 0 ? difference : 0;
+    if (error == 0) {
+        image->digest += difference;
+    }
     (void)pthread_mutex_unlock(&image->lock);
     return error;
 }
@@ -181,7 +188,7 @@ int sql_image_flush(struct sql_image *image)
     const uint64_t begin = cache->unwritten_begin;
     const uint64_t end = cache->unwritten_end;
     const int error = sql_write_at(image->file, begin, cache->bytes + begin % sizeof cache->bytes, end - begin);
-    image->size = end > image->size ? end : image->size;
+    image->size = dgraft_max(image->size, end);
     cache->unwritten_begin = cache->unwritten_end = 0;
     if (error != 0) {
         empty_cache(cache);
@@ -210,7 +217,9 @@ int sql_image_add(struct sql_image *image, const struct sql_change *change)
     const bool is_first = change->block == 0 && sql_map_get(&image->checksums, 0) == 0;
     const bool has_old = is_cached || change->lines != UINT64_MAX;
     cache->blocks[slot] = 0;
-    error = error == 0 && has_old && !is_cached ? sql_block_read(image->file, change->block, bytes) : error;
+    if (error == 0 && has_old && !is_cached) {
+        error = sql_block_read(image->file, change->block, bytes);
+    }
     if (error != 0 || (error = begin_change(image, change->block, has_old ? bytes : NULL, change->checksum)) != 0) {
         return error;
     }
@@ -241,7 +250,7 @@ int sql_image_allocate(struct sql_image *image, uint64_t size)
     if (error != 0) {
         return ftruncate(image->file, (off_t)image->size) == 0 ? error : errno;
     }
-    image->size = size > image->size ? size : image->size;
+    image->size = dgraft_max(image->size, size);
     return 0;
 }
 
@@ -278,7 +287,7 @@ static int write_zeros(int file, uint64_t begin, uint64_t end)
     }
     int error = 0;
     for (; error == 0 && begin < end; begin += sizeof zeros) {
-        error = sql_write_at(file, begin, zeros, sql_min(sizeof zeros, end - begin));
+        error = sql_write_at(file, begin, zeros, dgraft_min(sizeof zeros, end - begin));
     }
     return error;
 }
@@ -286,10 +295,12 @@ static int write_zeros(int file, uint64_t begin, uint64_t end)
 /* A file system that copies on write may have no room for the zeros. The file is then cut instead. */
 int sql_image_shrink(struct sql_image *image, uint64_t size, uint64_t old_size)
 {
-    const uint64_t blocks_end = sql_block_offset(sql_block_count(old_size > size ? old_size : size));
-    const uint64_t end = sql_min(blocks_end, image->size);
+    const uint64_t blocks_end = sql_block_offset(sql_block_count(dgraft_max(old_size, size)));
+    const uint64_t end = dgraft_min(blocks_end, image->size);
     int error = forget_beyond(image, size);
-    error = error != 0 || end <= size ? error : write_zeros(image->file, size, end);
+    if (error == 0 && end > size) {
+        error = write_zeros(image->file, size, end);
+    }
     return sql_is_full(error) ? sql_image_resize(image, size) : error;
 }
 

@@ -1,6 +1,7 @@
 /* Opens, replaces and closes the state, and reports its failures (sql_machine.h). */
 #include "sql_machine_parts.h"
 
+#include "min_max.h"
 #include "sql_spool.h"
 
 #include <dgraft/advice.h>
@@ -137,7 +138,7 @@ int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, u
     const int full = machine->full;
     const uint64_t old_bytes = machine->state.ledger.file_bytes;
     (void)pthread_mutex_unlock(&machine->lock);
-    const uint64_t growth = file_bytes > old_bytes ? file_bytes - old_bytes : 0;
+    const uint64_t growth = dgraft_sub_or_zero(file_bytes, old_bytes);
     const uint64_t staged = change_bytes > SQL_SPOOL_MEMORY_BYTES ? change_bytes : 0;
     struct rlimit limit;
     if (growth > 0 && getrlimit(RLIMIT_FSIZE, &limit) == 0 && file_bytes > limit.rlim_cur) {
@@ -181,7 +182,9 @@ static bool make_room(struct sql_machine *machine, uint64_t bytes)
     (void)pthread_mutex_lock(&machine->lock);
     const bool fits = machine->fault != 0 || bytes <= free_bytes || bytes - free_bytes <= freed_bytes(machine);
     if (fits && (machine->fault != 0 || bytes > free_bytes)) {
-        machine->fault = machine->fault != 0 ? machine->fault : ESTALE;
+        if (machine->fault == 0) {
+            machine->fault = ESTALE;
+        }
         drop_state(machine);
     }
     (void)pthread_mutex_unlock(&machine->lock);
@@ -196,7 +199,9 @@ static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *
         sql_saving_forget(machine);
         error = sql_directory_discard_data(machine->directory);
     }
-    error = error != 0 ? error : sql_directory_begin_data(loaded);
+    if (error == 0) {
+        error = sql_directory_begin_data(loaded);
+    }
     if (error == 0 && reader != NULL) {
         error = sql_state_load(loaded, SQL_CONTENTS_ALL,
                                (struct sql_stream){read_saved, &(struct loading){machine, reader}});
@@ -295,14 +300,18 @@ int sql_machine_open(struct sql_machine *machine, const char *directory, int (*p
     machine->unconfirmed = closed != 0;
     machine->keeps_old_file = loaded == 0;
     machine->is_rebuilding = access(sql_directory_path(directory, SQL_REBUILDING_NAME, path), F_OK) == 0;
-    error = error != 0 || protect == NULL ? error : protect(context);
+    if (error == 0 && protect != NULL) {
+        error = protect(context);
+    }
     if (error == 0 && !machine->keeps_old_file) {
         sql_state_clear(&machine->state);
         memset(machine->bookmark, 0, sizeof machine->bookmark);
         machine->unconfirmed = true;
         machine->is_rebuilding = true;
         error = sql_directory_set_aside(directory);
-        error = error != 0 ? error : sql_directory_renew(&machine->state);
+        if (error == 0) {
+            error = sql_directory_renew(&machine->state);
+        }
         machine->checkpoints.has_none = true;
     }
     sql_room_open(&machine->room, directory, machine->state.ledger.file_bytes);

@@ -1,5 +1,6 @@
 #include "sql_room.h"
 
+#include "min_max.h"
 #include "sql_directory.h"
 
 #include <errno.h>
@@ -25,7 +26,7 @@ uint64_t sql_room_reserve_bytes(uint64_t database_bytes)
 /* Frees up to `bytes`, but none of the first `kept`, and returns how many. Needs the lock. */
 static uint64_t spend(struct sql_room *room, uint64_t bytes, uint64_t kept)
 {
-    const uint64_t freed = room->size > kept ? sql_min(bytes, room->size - kept) : 0;
+    const uint64_t freed = dgraft_min(bytes, dgraft_sub_or_zero(room->size, kept));
     if (freed == 0 || ftruncate(room->file, (off_t)(room->size - freed)) != 0) {
         return 0;
     }
@@ -88,8 +89,10 @@ static int allocate(struct sql_room *room, uint64_t bytes)
 
 static void take_back(struct sql_room *room)
 {
-    const uint64_t bytes = room->lent > 0 ? sql_min(room->lent, sql_room_free_bytes(room)) : 0;
-    room->lent -= allocate(room, bytes) == 0 ? bytes : 0;
+    const uint64_t bytes = room->lent > 0 ? dgraft_min(room->lent, sql_room_free_bytes(room)) : 0;
+    if (allocate(room, bytes) == 0) {
+        room->lent -= bytes;
+    }
 }
 
 int sql_room_refill(struct sql_room *room, uint64_t database_bytes)

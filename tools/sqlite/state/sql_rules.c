@@ -17,7 +17,9 @@ bool sql_rules_is_waiting(const struct sql_ledger *ledger, unsigned member)
 /* The write token goes round in the order of the ids. */
 static void pass_write_token(struct sql_ledger *ledger, unsigned flags, uint64_t time_ns)
 {
-    ledger->waiting |= (flags & SQL_WANTS_AGAIN) != 0 ? bit_of(ledger->holder) : 0;
+    if ((flags & SQL_WANTS_AGAIN) != 0) {
+        ledger->waiting |= bit_of(ledger->holder);
+    }
     if (ledger->waiting == 0) {
         ledger->holder = 0;
         return;
@@ -93,7 +95,9 @@ bool sql_rules_apply(struct sql_ledger *ledger, const struct sql_command *comman
         }
         return holds;
     case SQL_COMMAND_KEEP:
-        ledger->answer_by_ns = holds ? 0 : ledger->answer_by_ns;
+        if (holds) {
+            ledger->answer_by_ns = 0;
+        }
         return holds;
     case SQL_COMMAND_FENCE:
         return fence_member(ledger, command);

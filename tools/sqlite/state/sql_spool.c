@@ -1,5 +1,7 @@
 #include "sql_spool.h"
 
+#include "min_max.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -130,8 +132,8 @@ static int write_to_file(struct spool_file *file, uint64_t offset, const uint8_t
 
 static bool grow_memory(struct sql_spool *spool, uint64_t size)
 {
-    if (sql_min(size, SQL_SPOOL_MEMORY_BYTES) > spool->memory_bytes) {
-        const size_t bytes = sql_min(2 * size + 2 * SQL_BLOCK_BYTES, SQL_SPOOL_MEMORY_BYTES);
+    if (dgraft_min(size, SQL_SPOOL_MEMORY_BYTES) > spool->memory_bytes) {
+        const size_t bytes = dgraft_min(2 * size + 2 * SQL_BLOCK_BYTES, SQL_SPOOL_MEMORY_BYTES);
         uint8_t *memory = realloc(spool->memory, bytes);
         if (memory == NULL) {
             return false;
@@ -147,8 +149,8 @@ int sql_spool_write(struct sql_spool *spool, uint64_t offset, const uint8_t *byt
     if (!grow_memory(spool, offset + size)) {
         return ENOMEM;
     }
-    if (spool->size < sql_min(offset, SQL_SPOOL_MEMORY_BYTES)) {
-        memset(spool->memory + spool->size, 0, sql_min(offset, SQL_SPOOL_MEMORY_BYTES) - spool->size);
+    if (spool->size < dgraft_min(offset, SQL_SPOOL_MEMORY_BYTES)) {
+        memset(spool->memory + spool->size, 0, dgraft_min(offset, SQL_SPOOL_MEMORY_BYTES) - spool->size);
     }
     for (size_t part; size > 0; offset += part, bytes += part, size -= part) {
         part = sql_block_part(offset, size);
@@ -164,7 +166,7 @@ int sql_spool_write(struct sql_spool *spool, uint64_t offset, const uint8_t *byt
             return error;
         }
     }
-    spool->size = offset > spool->size ? offset : spool->size;
+    spool->size = dgraft_max(spool->size, offset);
     return 0;
 }
 

@@ -1,6 +1,7 @@
 /* Changes, saves and loads the state (sql_state.h). */
 #include "sql_state.h"
 
+#include "min_max.h"
 #include "sql_spool.h"
 
 #include <errno.h>
@@ -72,9 +73,11 @@ static int write_commit(struct sql_state *state, const struct sql_command *comma
     int error = 0;
     for (uint64_t at = 0; error == 0 && at < command->staged_bytes; at += used) {
         uint8_t piece[PIECE_BYTES];
-        const size_t size = sql_min(sizeof piece, command->staged_bytes - at);
+        const size_t size = dgraft_min(sizeof piece, command->staged_bytes - at);
         error = read_staged(state->staged, at, piece, size);
-        error = error != 0 ? error : write_changes(state->image, piece, size, &used);
+        if (error == 0) {
+            error = write_changes(state->image, piece, size, &used);
+        }
         (*progress)++;
     }
     return error != 0 ? error : write_changes(state->image, command->changes, command->change_bytes, &used);
@@ -86,8 +89,12 @@ static int stage_part(struct sql_state *state, const struct sql_command *command
     struct sql_staged *staged = command->staged_bytes == 0 ? NULL : state->staged;
     const int error = stage_changes(state->directory, &staged, command->changes, command->change_bytes);
     if (command->staged_bytes == 0) {
-        release_staged(error == 0 ? &state->staged : &staged);
-        state->staged = error == 0 ? staged : state->staged;
+        if (error == 0) {
+            release_staged(&state->staged);
+            state->staged = staged;
+        } else {
+            release_staged(&staged);
+        }
     }
     return error;
 }
@@ -155,9 +162,11 @@ int sql_state_load(struct sql_state *state, enum sql_contents contents, struct s
     int error = load_ledger(&state->ledger, stream);
     for (uint64_t at = 0; error == 0 && at < state->ledger.staged_bytes; at += PIECE_BYTES) {
         uint8_t piece[PIECE_BYTES];
-        const size_t size = sql_min(sizeof piece, state->ledger.staged_bytes - at);
+        const size_t size = dgraft_min(sizeof piece, state->ledger.staged_bytes - at);
         error = stream.transfer(stream.context, piece, size);
-        error = error != 0 ? error : stage_changes(state->directory, &state->staged, piece, size);
+        if (error == 0) {
+            error = stage_changes(state->directory, &state->staged, piece, size);
+        }
     }
     for (uint32_t block = 0; error == 0 && block < sql_block_count(state->ledger.file_bytes); block++) {
         error = load_block(state->image, block, contents, stream);
@@ -173,16 +182,20 @@ int sql_state_peek(struct sql_stream stream, struct sql_peek *peek)
     *peek = (struct sql_peek){.staged_bytes = 0};
     int error = load_ledger(&peek->ledger, stream);
     const uint64_t staged = error == 0 ? peek->ledger.staged_bytes : 0;
-    peek->staged_bytes = sql_min(sizeof peek->staged, staged);
-    error = staged == 0 ? error : stream.transfer(stream.context, peek->staged, peek->staged_bytes);
+    peek->staged_bytes = dgraft_min(sizeof peek->staged, staged);
+    if (staged != 0) {
+        error = stream.transfer(stream.context, peek->staged, peek->staged_bytes);
+    }
     for (uint64_t at = peek->staged_bytes; error == 0 && at < staged; at += sizeof skipped) {
-        error = stream.transfer(stream.context, skipped, sql_min(sizeof skipped, staged - at));
+        error = stream.transfer(stream.context, skipped, dgraft_min(sizeof skipped, staged - at));
     }
     if (error != 0 || peek->ledger.file_bytes == 0) {
         return error;
     }
     error = stream.transfer(stream.context, checksum, sizeof checksum);
-    error = error != 0 ? error : stream.transfer(stream.context, peek->first, sizeof peek->first);
+    if (error == 0) {
+        error = stream.transfer(stream.context, peek->first, sizeof peek->first);
+    }
     return error == 0 && sql_block_checksum(peek->first) != sql_get(&(const uint8_t *){checksum}, 4) ? EBADMSG : error;
 }
 
@@ -226,9 +239,11 @@ int sql_frozen_save(struct sql_frozen *frozen, enum sql_contents contents, struc
     sql_ledger_encode(&frozen->ledger, head);
     int error = stream.transfer(stream.context, piece, 8 + SQL_LEDGER_BYTES);
     for (uint64_t at = 0; error == 0 && at < frozen->ledger.staged_bytes; at += sizeof piece) {
-        const size_t size = sql_min(sizeof piece, frozen->ledger.staged_bytes - at);
+        const size_t size = dgraft_min(sizeof piece, frozen->ledger.staged_bytes - at);
         error = read_staged(frozen->staged, at, piece, size);
-        error = error != 0 ? error : stream.transfer(stream.context, piece, size);
+        if (error == 0) {
+            error = stream.transfer(stream.context, piece, size);
+        }
     }
     for (uint32_t block = 0; error == 0 && block < sql_block_count(frozen->ledger.file_bytes); block++) {
         error = save_block(&frozen->view, block, contents, stream);

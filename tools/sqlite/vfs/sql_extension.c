@@ -1,6 +1,7 @@
 /* The entry points (dgraft/sqlite.h). The library does not link SQLite, because many programs bring their own copy. It
  * gets SQLite's functions from the loader of extensions, or else from the program, by weak symbols. */
 #define SQLITE_CORE /* the names of those functions are not macros here */
+#include "min_max.h"
 #include "sql_preload.h"
 #include "sql_process.h"
 #include "sql_stderr.h"
@@ -48,7 +49,7 @@ static void log_line(int code, const char *line)
     }
     for (size_t left = strlen(line), part; left > 0; line += part, left -= part) {
         const char *space = left > LINE_BYTES_MAX ? memrchr(line + 1, ' ', LINE_BYTES_MAX) : NULL;
-        part = space != NULL ? (size_t)(space - line) : sql_min(left, LINE_BYTES_MAX);
+        part = space != NULL ? (size_t)(space - line) : dgraft_min(left, LINE_BYTES_MAX);
         sqlite3_api->log(code, "dgraft: %.*s", (int)part, line);
     }
 }
@@ -72,7 +73,9 @@ static const char *register_vfs(const sqlite3_api_routines *api, enum default_vf
     if (system == NULL) {
         return "dgraft needs SQLite 3.32 or later, with its VFS for Unix";
     }
-    system = api->vfs_find(SQL_SYSTEM_VFS_NAME) != NULL ? api->vfs_find(SQL_SYSTEM_VFS_NAME) : system;
+    if (api->vfs_find(SQL_SYSTEM_VFS_NAME) != NULL) {
+        system = api->vfs_find(SQL_SYSTEM_VFS_NAME);
+    }
     sql_process_lock();
     struct sql_vfs_pair *pair = sql_vfs_over(system);
     if (sqlite3_api == NULL) {

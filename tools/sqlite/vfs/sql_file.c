@@ -8,6 +8,7 @@
  * order fail, instead of losing a commit. */
 #include "sql_file.h"
 
+#include "min_max.h"
 #include "sql_journal.h"
 #include "sql_plain.h"
 #include "sql_process.h"
@@ -97,7 +98,7 @@ static int transfer_bytes(struct sql_file *file, enum sql_call_kind kind, uint8_
 {
     int code = SQLITE_OK;
     for (size_t done = 0; code == SQLITE_OK && done < size; done += SQL_CALL_BYTES_MAX) {
-        const uint32_t part = (uint32_t)sql_min(size - done, SQL_CALL_BYTES_MAX);
+        const uint32_t part = (uint32_t)dgraft_min(size - done, SQL_CALL_BYTES_MAX);
         code = call_member(file, (struct sql_call){kind, part, offset + done}, bytes + done);
     }
     return code;
@@ -107,7 +108,7 @@ static int read_file(sqlite3_file *base, void *bytes, int amount, sqlite3_int64 
 {
     struct sql_file *file = file_of(base);
     const uint64_t offset = (uint64_t)at;
-    const size_t size = offset < file->size ? sql_min((size_t)amount, file->size - offset) : 0;
+    const size_t size = dgraft_min((size_t)amount, dgraft_sub_or_zero(file->size, offset));
     int code = SQLITE_OK;
     if (file->phase == PHASE_UNKNOWN) {
         return SQL_UNKNOWN;
@@ -152,7 +153,7 @@ static int write_file(sqlite3_file *base, const void *bytes, int amount, sqlite3
     }
     file->phase = PHASE_WRITTEN;
     file->has_header = false;
-    file->size = end > file->size ? end : file->size;
+    file->size = dgraft_max(file->size, end);
     return transfer_bytes(file, SQL_CALL_WRITE, (uint8_t *)(uintptr_t)bytes, (size_t)amount, (uint64_t)at);
 }
 
@@ -340,7 +341,9 @@ int sql_file_open(struct sql_handle *handle, struct sql_link *link, const struct
     }
     *file = (struct sql_file){.lock = PTHREAD_MUTEX_INITIALIZER, .link = *link};
     int code = sql_link_open(&file->link, start);
-    code = code != SQLITE_OK ? code : fetch_header(file, SQL_CALL_PEEK);
+    if (code == SQLITE_OK) {
+        code = fetch_header(file, SQL_CALL_PEEK);
+    }
     link->access = file->link.access;
     link->why = file->link.why;
     if (code != SQLITE_OK) {

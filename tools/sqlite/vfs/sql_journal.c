@@ -1,5 +1,6 @@
 #include "sql_journal.h"
 
+#include "min_max.h"
 #include "sql_directory.h"
 
 #include <errno.h>
@@ -34,7 +35,7 @@ static int close_journal(sqlite3_file *base)
 static int read_journal(sqlite3_file *base, void *bytes, int amount, sqlite3_int64 at)
 {
     const struct sql_spool *spool = spool_of(base);
-    const size_t size = (uint64_t)at < spool->size ? sql_min((size_t)amount, spool->size - (uint64_t)at) : 0;
+    const size_t size = dgraft_min((size_t)amount, dgraft_sub_or_zero(spool->size, (uint64_t)at));
     const int code = report_error(spool, sql_spool_read(spool, (uint64_t)at, bytes, size));
     memset((uint8_t *)bytes + size, 0, (size_t)amount - size);
     return code == SQLITE_OK && size < (size_t)amount ? SQLITE_IOERR_SHORT_READ : code;
@@ -47,7 +48,7 @@ static int write_journal(sqlite3_file *base, const void *bytes, int amount, sqli
 
 static int truncate_journal(sqlite3_file *base, sqlite3_int64 size)
 {
-    spool_of(base)->size = sql_min(spool_of(base)->size, (uint64_t)size);
+    spool_of(base)->size = dgraft_min(spool_of(base)->size, (uint64_t)size);
     if (size == 0) {
         sql_spool_clear(spool_of(base));
     }

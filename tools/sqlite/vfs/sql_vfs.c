@@ -2,6 +2,7 @@
 #include "sql_vfs.h"
 
 #include "cli_nearest.h"
+#include "min_max.h"
 #include "sql_beside.h"
 #include "sql_environment.h"
 #include "sql_journal.h"
@@ -30,7 +31,7 @@ static enum file_kind find_kind(const char *name, sqlite3_file *scratch, int fla
     if (!S_ISREG(found.st_mode) || found.st_size == 0) {
         return S_ISREG(found.st_mode) ? KIND_EMPTY : KIND_OTHER;
     }
-    const size_t size = sql_min((uint64_t)found.st_size, sizeof bytes);
+    const size_t size = dgraft_min((uint64_t)found.st_size, sizeof bytes);
     int code = system_vfs->xOpen(system_vfs, name, scratch,
                                  SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY | (flags & SQLITE_OPEN_URI), NULL);
     if (code == SQLITE_OK) {
@@ -310,7 +311,7 @@ struct sql_vfs_pair *sql_vfs_over(sqlite3_vfs *system)
     if (system_vfs == NULL) {
         system_vfs = system;
         *vfs = *system;
-        vfs->iVersion = (int)sql_min((uint64_t)vfs->iVersion, 3);
+        vfs->iVersion = (int)dgraft_min((uint64_t)vfs->iVersion, 3);
         vfs->szOsFile =
             vfs->szOsFile > (int)sizeof(struct sql_journal) ? vfs->szOsFile : (int)sizeof(struct sql_journal);
         vfs->zName = "dgraft";

@@ -40,7 +40,9 @@ static bool is_past_checkpoint(struct sql_machine *machine, struct dgraft_bookma
     if (!machine->keeps_old_file) {
         return true;
     }
-    *checkpointed = dgraft_replica_bookmark_decode(machine->bookmark, &decoded) ? decoded : *checkpointed;
+    if (dgraft_replica_bookmark_decode(machine->bookmark, &decoded)) {
+        *checkpointed = decoded;
+    }
     sql_state_open_view(&machine->state, &view);
     const bool is_past = machine->unconfirmed && (view.size == 0 || sql_view_read(&view, 0, block) != 0);
     sql_view_close(&view);
@@ -104,7 +106,9 @@ static bool may_be_ahead(struct sql_machine *machine, bool is_old, const struct 
         return false;
     }
     const enum sql_verdict verdict = sql_search_commit(directory, counter->value, &bookmark, entry);
-    *entry = verdict == SQL_LOG_HAS_COMMIT ? *entry : UINT64_MAX;
+    if (verdict != SQL_LOG_HAS_COMMIT) {
+        *entry = UINT64_MAX;
+    }
     return verdict == SQL_LOG_LACKS_COMMIT || (verdict == SQL_LOG_NEEDS_REPAIR && may_be_repaired(directory));
 }
 
@@ -125,7 +129,9 @@ static int protect_file(const char *path, struct sql_machine *machine, const cha
         return errno;
     }
     if (!is_ahead) {
-        *last = entry != 0 ? (struct sql_last_commit){entry, .is_in_old_file = is_old} : *last;
+        if (entry != 0) {
+            *last = (struct sql_last_commit){entry, .is_in_old_file = is_old};
+        }
         return 0;
     }
     machine->keeps_old_file = machine->keeps_old_file && is_old;

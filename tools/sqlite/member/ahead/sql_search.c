@@ -49,7 +49,9 @@ static bool take_step(struct search *search, const struct dgraft_walk_step *step
         !(search->filter.has_gap || sql_rules_apply(&search->ledger, &command, 0)) || command.transaction == 0) {
         return false;
     }
-    search->transaction = sets_counter(&command, search->counter) ? command.transaction : search->transaction;
+    if (sets_counter(&command, search->counter)) {
+        search->transaction = command.transaction;
+    }
     return command.kind == SQL_COMMAND_COMMIT && command.transaction == search->transaction;
 }
 
