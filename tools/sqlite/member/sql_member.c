@@ -592,15 +592,18 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
                         "`chown -R` the card and its directory",
                         (unsigned)found.st_uid);
     }
+    /* The lock is free for a moment during a handover, and a program must not take it before `serve` does. */
     if (!start->serves && sql_claim_is_held(directory)) {
         return SQL_FAIL(why, SQLITE_BUSY, "`" SQL_PROGRAM " serve` is about to be the member");
     }
     if (!check_data(start, directory, why)) {
         return SQLITE_CANTOPEN;
     }
+    /* A program that cannot read the key can still be a guest, which it tries after SQLITE_PERM. */
     if (!start->serves && has_log(directory) && lacks_key(start, why)) {
         return SQLITE_PERM;
     }
+    /* Another process may make the directory first, so an error matters only if locking fails, too. */
     const int error = exists ? 0 : sql_member_make_directory(directory);
     const int lock = open_lock(directory);
     int code;

@@ -278,12 +278,14 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
     const uint32_t in_file = counter.is_damaged ? 0 : counter.value;
     sql_rescue_log_findings(source->path);
     bool done = run_restore(job, source);
+    /* The file cannot go back to an earlier point, and makes up for a failure only if the log is damaged. */
     if (source->last_index != 0 || source->last_time_ns != 0 ||
         (!done && (!source->accept_loss || !sql_rescue_is_log_damaged(directory)))) {
         return done;
     }
     const uint32_t in_log = done ? sql_beside_counter(job->target.work, SQL_DATA_NAME).value : 0;
     const uint64_t logged = done ? job->machine.state.ledger.version : 0;
+    /* A running member may change its file while it is being copied. */
     if (in_file > in_log && sql_member_is_locked(directory)) {
         return SQL_FAIL(job->why, false,
                         "the member's database file has commits that its log does not give: use `export --local`, or "
