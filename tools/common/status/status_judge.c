@@ -14,7 +14,7 @@
 const char *status_cause_name(enum status_cause_kind kind)
 {
     static const char *const names[] = {"",
-#define NAME(kind, name, severity) name,
+#define NAME(kind, name, severity, describe) name,
                                         STATUS_CAUSES(NAME)
 #undef NAME
     };
@@ -24,7 +24,7 @@ const char *status_cause_name(enum status_cause_kind kind)
 enum status_severity status_cause_severity(enum status_cause_kind kind)
 {
     static const enum status_severity severities[] = {STATUS_NOTE,
-#define SEVERITY(kind, name, severity) severity,
+#define SEVERITY(kind, name, severity, describe) severity,
                                                       STATUS_CAUSES(SEVERITY)
 #undef SEVERITY
     };
@@ -51,11 +51,12 @@ static struct status_cause memory_cause(const struct status_row *row)
 {
     const uint64_t most = memory_bound(row);
     const uint64_t used = memory_used(row);
+    const char *limit = status_string(json_object_get(row->json, "kv"), "limit", "memory");
     struct status_cause cause = {.node = row->node,
-                                 .amount = most >> 20,
-                                 .other = used >> 20,
+                                 .limit_mib = most >> 20,
+                                 .used_mib = used >> 20,
                                  .since_ms = STATUS_UNKNOWN_MS,
-                                 .detail = status_string(json_object_get(row->json, "kv"), "limit", "memory")};
+                                 .is_volume = strcmp(limit, "volume") == 0};
     if (most != 0 && used >= most / 10 * 9) {
         cause.kind = used + PAIR_BYTES_MAX > most ? STATUS_CAUSE_STORE_FULL : STATUS_CAUSE_STORE_FILLS;
     }
@@ -86,7 +87,7 @@ static void judge_memory(struct status_check *check)
         status_check_add(check, of_best);
     }
     if (of_fullest.kind != STATUS_CAUSE_NONE &&
-        (of_fullest.kind != of_best.kind || of_fullest.amount != of_best.amount)) {
+        (of_fullest.kind != of_best.kind || of_fullest.limit_mib != of_best.limit_mib)) {
         status_check_add(check, of_fullest);
     }
 }
@@ -119,7 +120,7 @@ static void judge_lost_files(struct status_check *check)
         const bool safe = leader_has_data_of(check, row);
         status_check_add(check, (struct status_cause){.kind = safe ? STATUS_CAUSE_REPLACEABLE : STATUS_CAUSE_LAST_COPY,
                                                       .node = row->node,
-                                                      .other = safe ? check->out->best->node : 0,
+                                                      .peer = safe ? check->out->best->node : 0,
                                                       .since_ms = STATUS_UNKNOWN_MS});
     }
 }
@@ -159,10 +160,10 @@ static void judge_leader(struct status_check *check)
                                                  : status_since(json_object_get(leader->json, "since"), "commit_ms");
         /* The leader's own words would repeat the advice for followers that report their disks themselves. */
         const bool quotes = status_row_blames(leader, "nothing_committed") && !some_disk_explains_wait(check->now);
-        status_check_add(
-            check, (struct status_cause){.kind = STATUS_CAUSE_NOT_COMMITTING,
-                                         .since_ms = since_ms,
-                                         .detail = quotes ? status_string(leader->json, "unhealthy_why", NULL) : NULL});
+        status_check_add(check, (struct status_cause){
+                                    .kind = STATUS_CAUSE_NOT_COMMITTING,
+                                    .since_ms = since_ms,
+                                    .message = quotes ? status_string(leader->json, "unhealthy_why", NULL) : NULL});
     }
     bool fragile = false;
     check->out->has_majority = leader->poisoned == NULL && !status_repairs(leader);
@@ -179,7 +180,7 @@ static void judge_leader(struct status_check *check)
     const uint64_t sessions = status_number(json_object_get(leader->json, "sessions"), "open");
     if (sessions >= SESSIONS_MAX) {
         status_check_add(check, (struct status_cause){
-                                    .kind = STATUS_CAUSE_CROWDED, .amount = sessions, .since_ms = STATUS_UNKNOWN_MS});
+                                    .kind = STATUS_CAUSE_CROWDED, .count = sessions, .since_ms = STATUS_UNKNOWN_MS});
     }
     if (status_flag(leader->json, "joint")) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_JOINT, .since_ms = STATUS_UNKNOWN_MS});
@@ -278,17 +279,16 @@ void status_judge(const struct status_view *first, const struct status_view *now
     const struct status_row *foreign = first_foreign(now);
     if (out->best == NULL) {
         status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_NOBODY,
-                                                       .amount = now->count,
-                                                       .detail = foreign != NULL ? foreign->server : NULL,
+                                                       .count = now->count,
+                                                       .server = foreign != NULL ? foreign->server : NULL,
                                                        .since_ms = STATUS_UNKNOWN_MS});
         return;
     }
     const struct status_row *other = is_outnumbered(now) ? foreign : of_another_cluster(now, out->best);
     if (other != NULL) {
         status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
-                                                       .other = status_member_at(out->best, other),
-                                                       .detail = other->server,
-                                                       .other_detail = out->best->server,
+                                                       .peer = status_member_at(out->best, other),
+                                                       .server = other->server,
                                                        .since_ms = STATUS_UNKNOWN_MS});
         out->is_ambiguous = true;
         judge_lost_files(&check);
@@ -313,8 +313,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
         if (row->foreign) {
             status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
                                                            .node = status_member_at(out->best, row),
-                                                           .detail = row->server,
-                                                           .other_detail = out->best->server,
+                                                           .server = row->server,
                                                            .since_ms = STATUS_UNKNOWN_MS});
         }
     }

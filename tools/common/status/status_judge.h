@@ -29,97 +29,163 @@ enum status_severity {
     STATUS_CONFLICT = 4 /* a fault, unless the servers' answers differ only because of the time between them */
 };
 
-/* X(kind, name in JSON, severity). `node` is the member that it is about, 0 the cluster. */
-#define STATUS_CAUSES(X)                                                                                                \
-    X(NOBODY, "nobody_answers", STATUS_FAULT)                                                                           \
-    /* detail, other_detail: servers; other: the member of the second that should be at the first */                    \
-    X(TWO_CLUSTERS, "two_clusters", STATUS_FAULT)                                                                       \
-    /* detail: its address; other: the node that answers there; other_detail: a server that refused its key; \
-     * nodes: by TCP, a member that hears it, so that only this client misses it */          \
-    X(SILENT, "no_answer", STATUS_FAULT)                                                                                \
-    X(CLAIMED, "another_node", STATUS_CONFLICT)       /* detail: where another node with its id runs */                 \
-    X(CLAIMED_UNSEEN, "another_disk", STATUS_PASSING) /* detail: its address, at which the other one is not */          \
-    /* detail: where it runs, NULL: unknown; other_detail: its address, where (other) another disk is */                \
-    X(ELSEWHERE, "runs_elsewhere", STATUS_PASSING)                                                                      \
-    /* detail: where it runs, which is the address of member `other`; other_detail: its own address */                  \
-    X(EXCHANGED, "exchanged_address", STATUS_CONFLICT)                                                                  \
-    X(POISONED, "takes_no_part", STATUS_FAULT)  /* detail: why; other_detail: that without the remedy */                \
-    X(LAST_COPY, "last_copy", STATUS_FAULT)     /* its files are lost, and no other node is known to have its data */   \
-    X(REPLACEABLE, "replaceable", STATUS_FAULT) /* its files are lost, but leader `other` has its data */               \
-    X(DISK_FULL, "disk_full", STATUS_FAULT)     /* it waits for space */                                                \
-    X(DISK_SHORT, "disk_short", STATUS_FAULT)   /* no space for a segment, or for a snapshot */                         \
-    X(DISK_SLOW, "disk_slow", STATUS_FAULT)                                                                             \
-    X(SNAPSHOT_FAILED, "snapshot_failed", STATUS_FAULT) /* detail: its server */                                        \
-    X(OTHER_KEY, "other_key", STATUS_CONFLICT)          /* it cannot open what `other` seals with the key `detail` */   \
-    X(RECOVERING, "recovering", STATUS_FAULT)                                                                           \
-    X(DAMAGED, "damaged", STATUS_FAULT) /* amount: entries */                                                           \
-    X(FOREIGN_DISK, "foreign_store", STATUS_CONFLICT)                                                                   \
-    X(OTHER_CLUSTER, "stranger", STATUS_CONFLICT) /* its disk is another cluster's, says node `other` */                \
-    X(REMEMBERED, "new_disk", STATUS_FAULT)       /* node `other` remembers another disk of it: it does not vote */     \
-    X(SET_BACK, "set_back", STATUS_PASSING)       /* its log ends at `amount`, it had acknowledged `other` */           \
-    X(AHEAD, "committed_more", STATUS_CONFLICT)   /* it has committed `amount`, the leader's log ends at `other` */     \
-    X(DIFFERS, "other_data", STATUS_FAULT)        /* than `other`, at entry `amount` */                                 \
-    X(UNHEARD, "leader_cannot_hear", STATUS_PASSING)                                                                    \
-    X(STILL_LEADS, "still_leads", STATUS_PASSING) /* amount: its term */                                                \
-    X(FOLLOWS_NOBODY, "follows_nobody", STATUS_PASSING)                                                                 \
-    X(FOLLOWS_OTHER, "follows_another", STATUS_PASSING) /* other: whom */                                               \
-    X(BEHIND, "behind", STATUS_PASSING)                 /* amount: entries */                                           \
-    X(UNHEALTHY, "unhealthy", STATUS_PASSING)           /* by its own judgement; detail: why */                         \
-    X(UNRESOLVED, "unknown_name", STATUS_CONFLICT)      /* node `other` cannot look up its address `detail` */          \
-    X(CUT_APART, "voters_cut_apart",                                                                                    \
-      STATUS_PASSING) /* voter `other` does not hear it, and neither leads; amount: mutual */                           \
-    X(NODE_ABSENT, "node_absent", STATUS_FAULT)  /* of one node only; detail: its address, NULL: not a member */        \
-    X(PEER_SILENT, "member_silent", STATUS_NOTE) /* of one node only, `other`, which does not hear it */                \
-    X(NOT_COMMITTING, "nothing_committed", STATUS_PASSING)                                                              \
-    /* it has received nothing yet. detail: its address, NULL: unknown; amount: not 0 if it replaces a member's disk */ \
-    X(EMPTY, "holds_nothing", STATUS_FAULT)                                                                             \
-    X(FEW_REMEMBER, "few_remember", STATUS_FAULT) /* no leader: too few voters know what they promised */               \
-    X(FEW_VOTE, "few_vote", STATUS_FAULT)         /* no leader: too few voters take part, for whatever reason */        \
-    X(FEW_ANSWER, "few_answer", STATUS_FAULT)     /* no leader: `amount` more voters must be started */                 \
-    /* no leader: too many voters are not at the addresses at which the others look for them */                         \
-    X(SCATTERED, "members_moved", STATUS_PASSING)                                                                       \
-    /* no leader answers, but the members of the set `amount` hear node `node`, at whose address `detail` nothing \
-     * answers, or (other) another disk of it */     \
-    X(LEADER_HIDDEN, "leader_out_of_reach", STATUS_PASSING)                                                             \
-    X(LEADER_GONE, "leader_gone", STATUS_PASSING) /* the others have still to notice */                                 \
-    X(ELECTION, "election", STATUS_PASSING)                                                                             \
-    X(NO_CANDIDATE, "no_candidate", STATUS_PASSING) /* no leader, and nobody campaigns */                               \
-    X(FRAGILE, "no_spare_voter", STATUS_NOTE)       /* stopping one more voter stops all writes */                      \
-    X(STORE_FULL, "store_full", STATUS_FAULT)  /* amount: its bound in MiB; other: MiB in use; detail: its kind */      \
-    X(STORE_FILLS, "store_fills", STATUS_NOTE) /* the same */                                                           \
-    X(CROWDED, "many_clients", STATUS_NOTE)    /* amount: sessions, and there can be no more */                         \
-    /* detail: where it answers; other_detail: its address, at which nothing does */                                    \
-    X(AWAY, "answers_elsewhere", STATUS_NOTE)                                                                           \
-    X(LEADER_AWAY, "leader_elsewhere", STATUS_CONFLICT) /* the same of the leader: clients do not find it */            \
-    X(PROMOTING, "promoting", STATUS_NOTE)                                                                              \
-    X(JOINT, "voters_changing", STATUS_NOTE)                                                                            \
-    X(NO_MEMBER, "no_member", STATUS_NOTE) /* it runs all the same */                                                   \
-    /* `nodes` are the minority, or all that differ if `node` is 0; first in the entries `amount` to `other` */         \
-    X(STATE_DIFFERS, "state_differs", STATUS_FAULT)                                                                     \
-    X(RESULTS_DIFFER, "results_differ", STATUS_NOTE) /* the same */                                                     \
-    X(LOAD_DIFFERS, "load_differs", STATUS_FAULT)    /* from the state that was saved at entry `amount` */              \
-    X(TOO_OLD, "too_old", STATUS_FAULT) /* it understands version `amount`; other: the cluster's, 0: unknown */         \
-    X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE)             /* of its clock, by `amount` ms */                         \
-    X(NOT_STORED, "state_not_stored", STATUS_FAULT)          /* its state has no room; detail: its own words */         \
-    X(SNAPSHOT_WAIT, "waits_for_snapshot", STATUS_NOTE)      /* its log takes no entries until that has made room */    \
-    X(WRITES_WAIT, "writes_wait_for_snapshot", STATUS_FAULT) /* the same of a leader, for long */
+/* X(kind, name in JSON, severity, function that describes it). A comment is about the row below it. It names fields of
+ * struct status_cause, and "it" is the member `node`. */
+#define STATUS_CAUSES(X)                                                                                               \
+    /* `count` servers were asked; `server`, if set, answers for another cluster */                                    \
+    X(NOBODY, "nobody_answers", STATUS_FAULT, describe_nobody)                                                         \
+    /* `server` is not in the cluster of `best`, whose member `node` (`peer`, if ambiguous) should be there */         \
+    X(TWO_CLUSTERS, "two_clusters", STATUS_FAULT, describe_two_clusters)                                               \
+    /* `peer`, if set, answers at its `address`; by TCP, `nodes` hear it, so that only this client misses it */        \
+    X(SILENT, "no_answer", STATUS_FAULT, describe_silent)                                                              \
+    /* another node with its id runs at `server` */                                                                    \
+    X(CLAIMED, "another_node", STATUS_CONFLICT, describe_claimed)                                                      \
+    /* another node with its id runs somewhere, but not at its `address` */                                            \
+    X(CLAIMED_UNSEEN, "another_disk", STATUS_PASSING, describe_claimed_unseen)                                         \
+    /* it runs at `server` (NULL: unknown), and not at its `address` */                                                \
+    X(ELSEWHERE, "runs_elsewhere", STATUS_PASSING, describe_elsewhere)                                                 \
+    /* it runs at `server`, which is the address of `peer`, and not at its own `address` */                            \
+    X(EXCHANGED, "exchanged_address", STATUS_CONFLICT, describe_exchanged)                                             \
+    /* `message` and `fault` say why */                                                                                \
+    X(POISONED, "takes_no_part", STATUS_FAULT, describe_poisoned)                                                      \
+    /* its files are lost, and no other node is known to have its data */                                              \
+    X(LAST_COPY, "last_copy", STATUS_FAULT, describe_last_copy)                                                        \
+    /* its files are lost, but leader `peer` has its data */                                                           \
+    X(REPLACEABLE, "replaceable", STATUS_FAULT, describe_replaceable)                                                  \
+    /* it waits for space */                                                                                           \
+    X(DISK_FULL, "disk_full", STATUS_FAULT, describe_disk_full)                                                        \
+    /* it has no space for a segment, or for a snapshot */                                                             \
+    X(DISK_SHORT, "disk_short", STATUS_FAULT, describe_disk_short)                                                     \
+    X(DISK_SLOW, "disk_slow", STATUS_FAULT, describe_disk_slow)                                                        \
+    /* it answers at `server` */                                                                                       \
+    X(SNAPSHOT_FAILED, "snapshot_failed", STATUS_FAULT, describe_snapshot_failed)                                      \
+    /* it cannot open what `peer` seals with `key` */                                                                  \
+    X(OTHER_KEY, "other_key", STATUS_CONFLICT, describe_other_key)                                                     \
+    X(RECOVERING, "recovering", STATUS_FAULT, describe_recovering)                                                     \
+    /* it lacks `count` entries */                                                                                     \
+    X(DAMAGED, "damaged", STATUS_FAULT, describe_damaged)                                                              \
+    X(FOREIGN_DISK, "foreign_store", STATUS_CONFLICT, describe_foreign_disk)                                           \
+    /* `peer` says that its disk is another cluster's */                                                               \
+    X(OTHER_CLUSTER, "stranger", STATUS_CONFLICT, describe_other_cluster)                                              \
+    /* `peer` remembers another disk of it, so it does not vote */                                                     \
+    X(REMEMBERED, "new_disk", STATUS_FAULT, describe_remembered)                                                       \
+    /* its log ends at `index`, and it had acknowledged `other_index` */                                               \
+    X(SET_BACK, "set_back", STATUS_PASSING, describe_set_back)                                                         \
+    /* it has committed `index`, and the leader's log ends at `other_index` */                                         \
+    X(AHEAD, "committed_more", STATUS_CONFLICT, describe_ahead)                                                        \
+    /* its data differs from that of `peer` at `index` */                                                              \
+    X(DIFFERS, "other_data", STATUS_FAULT, describe_differs)                                                           \
+    X(UNHEARD, "leader_cannot_hear", STATUS_PASSING, describe_unheard)                                                 \
+    /* it leads `term` */                                                                                              \
+    X(STILL_LEADS, "still_leads", STATUS_PASSING, describe_still_leads)                                                \
+    X(FOLLOWS_NOBODY, "follows_nobody", STATUS_PASSING, describe_follows_nobody)                                       \
+    /* it follows `peer` */                                                                                            \
+    X(FOLLOWS_OTHER, "follows_another", STATUS_PASSING, describe_follows_other)                                        \
+    /* it has `count` entries to apply */                                                                              \
+    X(BEHIND, "behind", STATUS_PASSING, describe_behind)                                                               \
+    /* it says so itself, in `message` */                                                                              \
+    X(UNHEALTHY, "unhealthy", STATUS_PASSING, describe_unhealthy)                                                      \
+    /* `peer` cannot look up its `address` */                                                                          \
+    X(UNRESOLVED, "unknown_name", STATUS_CONFLICT, describe_unresolved)                                                \
+    /* voter `peer` does not hear it, and neither leads */                                                             \
+    X(CUT_APART, "voters_cut_apart", STATUS_PASSING, describe_cut_apart)                                               \
+    /* it is judged alone, and is silent at its `address` (NULL: not a member); `nodes` as for SILENT */               \
+    X(NODE_ABSENT, "node_absent", STATUS_FAULT, describe_node_absent)                                                  \
+    /* `peer` is judged alone, and does not hear it */                                                                 \
+    X(PEER_SILENT, "member_silent", STATUS_NOTE, describe_peer_silent)                                                 \
+    /* `message`, if set, is the leader's explanation */                                                               \
+    X(NOT_COMMITTING, "nothing_committed", STATUS_PASSING, describe_not_committing)                                    \
+    /* it has received nothing yet; the members can reach it at `server` (NULL: unknown) */                            \
+    X(EMPTY, "holds_nothing", STATUS_FAULT, describe_empty)                                                            \
+    /* no leader: too few voters know what they promised */                                                            \
+    X(FEW_REMEMBER, "few_remember", STATUS_FAULT, describe_few_remember)                                               \
+    /* no leader: too few voters take part, for whatever reason */                                                     \
+    X(FEW_VOTE, "few_vote", STATUS_FAULT, describe_few_vote)                                                           \
+    /* no leader: `count` of `silent_count` voters must be started */                                                  \
+    X(FEW_ANSWER, "few_answer", STATUS_FAULT, describe_few_answer)                                                     \
+    /* no leader: too many voters are not at the addresses at which the others look for them */                        \
+    X(SCATTERED, "members_moved", STATUS_PASSING, describe_scattered)                                                  \
+    /* it leads and `followers` hear it, but it does not answer at its `address` */                                    \
+    X(LEADER_HIDDEN, "leader_out_of_reach", STATUS_PASSING, describe_leader_hidden)                                    \
+    /* it led, and the others have still to notice that it has stopped */                                              \
+    X(LEADER_GONE, "leader_gone", STATUS_PASSING, describe_leader_gone)                                                \
+    X(ELECTION, "election", STATUS_PASSING, describe_election)                                                         \
+    /* no leader, and nobody campaigns */                                                                              \
+    X(NO_CANDIDATE, "no_candidate", STATUS_PASSING, describe_no_candidate)                                             \
+    /* stopping one more voter stops all writes */                                                                     \
+    X(FRAGILE, "no_spare_voter", STATUS_NOTE, describe_fragile)                                                        \
+    /* both: its store takes `used_mib` of `limit_mib` */                                                              \
+    X(STORE_FULL, "store_full", STATUS_FAULT, describe_store_full)                                                     \
+    X(STORE_FILLS, "store_fills", STATUS_NOTE, describe_store_fills)                                                   \
+    /* there are `count` sessions, and there can be no more */                                                         \
+    X(CROWDED, "many_clients", STATUS_NOTE, describe_crowded)                                                          \
+    /* it answers at `server`, and nothing does at its `address` */                                                    \
+    X(AWAY, "answers_elsewhere", STATUS_NOTE, describe_away)                                                           \
+    /* the same of the leader: clients do not find it */                                                               \
+    X(LEADER_AWAY, "leader_elsewhere", STATUS_CONFLICT, describe_leader_away)                                          \
+    X(PROMOTING, "promoting", STATUS_NOTE, describe_promoting)                                                         \
+    X(JOINT, "voters_changing", STATUS_NOTE, describe_joint)                                                           \
+    /* it runs all the same */                                                                                         \
+    X(NO_MEMBER, "no_member", STATUS_NOTE, describe_no_member)                                                         \
+    /* both: `nodes` are the minority, or all that differ if `node` is 0; first in `index` to `other_index` */         \
+    X(STATE_DIFFERS, "state_differs", STATUS_FAULT, describe_state_differs)                                            \
+    X(RESULTS_DIFFER, "results_differ", STATUS_NOTE, describe_results_differ)                                          \
+    /* the state that it loaded is not the one that was saved at `index` */                                            \
+    X(LOAD_DIFFERS, "load_differs", STATUS_FAULT, describe_load_differs)                                               \
+    /* it understands `version`, and needs `cluster_version` */                                                        \
+    X(TOO_OLD, "too_old", STATUS_FAULT, describe_too_old)                                                              \
+    /* the log's time is `ahead_ms` ahead of its clock */                                                              \
+    X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE, describe_time_ahead)                                                  \
+    /* its state has no room, as its `message` says */                                                                 \
+    X(NOT_STORED, "state_not_stored", STATUS_FAULT, describe_not_stored)                                               \
+    /* its log takes no entries until a snapshot has made room; `message`, if set, says what hinders that */           \
+    X(SNAPSHOT_WAIT, "waits_for_snapshot", STATUS_NOTE, describe_snapshot_wait)                                        \
+    /* the same of a leader, for long */                                                                               \
+    X(WRITES_WAIT, "writes_wait_for_snapshot", STATUS_FAULT, describe_writes_wait)
 
 enum status_cause_kind {
     STATUS_CAUSE_NONE = 0,
-#define STATUS_CAUSE_ENUM(kind, name, severity) STATUS_CAUSE_##kind,
+#define STATUS_CAUSE_ENUM(kind, name, severity, describe) STATUS_CAUSE_##kind,
     STATUS_CAUSES(STATUS_CAUSE_ENUM)
 #undef STATUS_CAUSE_ENUM
 };
 
+/* Each kind uses a few of the fields. They are not a union, because the checks fill some in before they choose the
+ * kind. Strings point into a row or its JSON; NULL: none. */
 struct status_cause {
     enum status_cause_kind kind;
-    uint64_t node;
-    uint64_t amount;
-    uint64_t other;
-    uint64_t since_ms;  /* for how long; STATUS_UNKNOWN_MS: unknown */
-    const char *detail; /* points into a row or its JSON; NULL: none */
-    const char *other_detail;
+    uint64_t node;     /* the member that the cause is about; 0: the cluster */
+    uint64_t since_ms; /* for how long; STATUS_UNKNOWN_MS: unknown */
+
+    uint64_t peer; /* another node; 0: none */
     dgraft_node_set nodes;
+    dgraft_node_set followers;
+
+    uint64_t index;
+    uint64_t other_index;
+    uint64_t term;
+    uint64_t count;
+    uint64_t silent_count; /* of the causes that have `must_start` */
+    uint64_t used_mib;
+    uint64_t limit_mib;
+    uint64_t version;
+    uint64_t cluster_version; /* 0: unknown */
+    uint64_t ahead_ms;
+
+    const char *address; /* from the list of members */
+    const char *server;  /* an address at which this client got an answer */
+    const char *key;     /* as the status names it */
+    const char *message; /* what is wrong, usually in the node's own words */
+    const char *fault;   /* `message` without its remedy */
+
+    unsigned voter_groups; /* SILENT: a bit for each group of voters that lacks it (status_check.h) */
+    bool must_start;       /* SILENT: it is among the voters that FEW_ANSWER asks for */
+    bool has_other_key;    /* SILENT: a server has refused its key */
+    bool has_other_disk;   /* ELSEWHERE, LEADER_HIDDEN: a node with another disk answers at `address` */
+    bool is_catching_up;   /* BEHIND: it has applied entries since the first poll */
+    bool is_mutual;        /* CUT_APART: it does not hear `peer` either */
+    bool is_replacement;   /* EMPTY: it replaces a member's disk */
+    bool is_volume;        /* STORE_FULL, STORE_FILLS: the limit is that of a volume, and not of memory */
 };
 
 struct status_judgement {

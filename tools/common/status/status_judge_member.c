@@ -28,7 +28,7 @@ static bool judge_cluster(struct status_check *check, uint64_t node)
         if (other->json != NULL && believed && status_set_has(json_object_get(other->json, "strangers"), node)) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_OTHER_CLUSTER,
                                                           .node = node,
-                                                          .other = other->node,
+                                                          .peer = other->node,
                                                           .since_ms = STATUS_UNKNOWN_MS});
             return false;
         }
@@ -52,12 +52,12 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
     const json_t *health = json_object_get(row->json, "health");
     const json_t *since_ms = json_object_get(row->json, "since");
     struct status_cause cause = {
-        .node = row->node, .since_ms = status_since(since_ms, "disk_ms"), .detail = row->poisoned};
+        .node = row->node, .since_ms = status_since(since_ms, "disk_ms"), .message = row->poisoned};
     if (row->poisoned != NULL) {
         const bool is_full = status_flag(disk, "waits_for_room") && !status_flag(disk, "other_shortage");
         cause.kind = is_full ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
         cause.since_ms = status_since(since_ms, "poisoned_ms");
-        cause.other_detail = status_string(health, "fault", NULL);
+        cause.fault = status_string(health, "fault", NULL);
         status_check_add(check, cause);
         return false;
     }
@@ -79,13 +79,13 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
                          (struct status_cause){.kind = lasts ? STATUS_CAUSE_WRITES_WAIT : STATUS_CAUSE_SNAPSHOT_WAIT,
                                                .node = row->node,
                                                .since_ms = status_snapshot_wait_ms(row),
-                                               .detail = hindrance});
+                                               .message = hindrance});
     }
     if (status_flag(json_object_get(row->json, "snapshots"), "last_failed")) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_SNAPSHOT_FAILED,
                                                       .node = row->node,
                                                       .since_ms = STATUS_UNKNOWN_MS,
-                                                      .detail = row->server});
+                                                      .server = row->server});
     }
     if (row->recovering) {
         cause.kind = STATUS_CAUSE_RECOVERING;
@@ -93,8 +93,8 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
         status_check_add(check, cause);
         return false;
     }
-    cause.other = status_number(row->json, "remembered_by");
-    if (cause.other != 0) {
+    cause.peer = status_number(row->json, "remembered_by");
+    if (cause.peer != 0) {
         cause.kind = STATUS_CAUSE_REMEMBERED;
         cause.since_ms = STATUS_UNKNOWN_MS;
         status_check_add(check, cause);
@@ -103,7 +103,7 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
     if (status_repairs(row)) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_DAMAGED,
                                                       .node = row->node,
-                                                      .amount = status_repair_entries(row),
+                                                      .count = status_repair_entries(row),
                                                       .since_ms = STATUS_UNKNOWN_MS});
         return false;
     }
@@ -125,9 +125,9 @@ static void judge_keys(struct status_check *check, const struct status_row *row)
         if (!opens) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_OTHER_KEY,
                                                           .node = row->node,
-                                                          .other = other->node,
+                                                          .peer = other->node,
                                                           .since_ms = STATUS_UNKNOWN_MS,
-                                                          .detail = sealed});
+                                                          .key = sealed});
             return;
         }
     }
@@ -136,7 +136,7 @@ static void judge_keys(struct status_check *check, const struct status_row *row)
 /* Checks whether a node follows the present leader. */
 static bool judge_following(struct status_check *check, const struct status_row *row)
 {
-    struct status_cause cause = {.node = row->node, .other = row->leader, .amount = row->term};
+    struct status_cause cause = {.node = row->node, .peer = row->leader, .term = row->term};
     if (row->leader == check->out->best->node) {
         return true;
     }
@@ -166,19 +166,19 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
     /* A leader has everything that was committed in its own term and in older ones [§3.6.3]. */
     if (row_first != NULL && row_first->term <= leader->term && row_first->commit > leader->last) {
         cause.kind = STATUS_CAUSE_AHEAD;
-        cause.amount = row_first->commit;
-        cause.other = leader->last;
+        cause.index = row_first->commit;
+        cause.other_index = leader->last;
     } else if (acknowledged > row->last) {
         cause.kind = STATUS_CAUSE_SET_BACK;
-        cause.amount = row->last;
-        cause.other = acknowledged;
+        cause.index = row->last;
+        cause.other_index = acknowledged;
     } else if (json_is_false(json_object_get(member, "reachable"))) {
         cause.kind = STATUS_CAUSE_UNHEARD;
         cause.since_ms = status_since(member, "heard_ms");
     } else if (row->applied < wanted && !status_row_blames(row, "stuck")) {
         cause.kind = STATUS_CAUSE_BEHIND;
-        cause.amount = (leader->commit > wanted ? leader->commit : wanted) - row->applied;
-        cause.other = row_first != NULL && row_first->applied < row->applied;
+        cause.count = (leader->commit > wanted ? leader->commit : wanted) - row->applied;
+        cause.is_catching_up = row_first != NULL && row_first->applied < row->applied;
     } else {
         return true;
     }
@@ -210,8 +210,8 @@ static bool judge_data(struct status_check *check, const struct status_row *row)
     if (index != 0) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_DIFFERS,
                                                       .node = row->node,
-                                                      .other = check->out->best->node,
-                                                      .amount = index,
+                                                      .peer = check->out->best->node,
+                                                      .index = index,
                                                       .since_ms = STATUS_UNKNOWN_MS});
     }
     return index == 0;
@@ -237,10 +237,10 @@ static bool judge_claims(struct status_check *check, const json_t *member, const
         status_check_add(
             check, (struct status_cause){.kind = waits || mistaken ? STATUS_CAUSE_ELSEWHERE : STATUS_CAUSE_CLAIMED,
                                          .node = other->node,
-                                         .other = mistaken,
+                                         .has_other_disk = mistaken,
                                          .since_ms = STATUS_UNKNOWN_MS,
-                                         .detail = other->server,
-                                         .other_detail = address});
+                                         .server = other->server,
+                                         .address = address});
         own = own && !mistaken;
         ++*claims;
     }
@@ -271,10 +271,10 @@ static enum place judge_address(struct status_check *check, const json_t *member
     if (!status_row_is_at(row, address) && (exchanged || seems_away)) {
         status_check_add(check, (struct status_cause){.kind = exchanged ? STATUS_CAUSE_EXCHANGED : STATUS_CAUSE_AWAY,
                                                       .node = row->node,
-                                                      .other = there,
+                                                      .peer = there,
                                                       .since_ms = STATUS_UNKNOWN_MS,
-                                                      .detail = row->server,
-                                                      .other_detail = address});
+                                                      .server = row->server,
+                                                      .address = address});
         return exchanged ? PLACE_EXCHANGED : PLACE_AWAY;
     }
     return PLACE_OWN;
@@ -292,7 +292,7 @@ static bool judge_disk_id(struct status_check *check, const json_t *member, cons
     const bool foreign = json_is_string(json_object_get(member, "foreign_store"));
     if (foreign && row != NULL && status_has_own_disk(row, member)) { /* so the other one is another node */
         cause.kind = STATUS_CAUSE_CLAIMED_UNSEEN;
-        cause.detail = status_string(member, "address", NULL);
+        cause.address = status_string(member, "address", NULL);
         if (claims == 0) {
             status_check_add(check, cause);
         }
@@ -304,8 +304,8 @@ static bool judge_disk_id(struct status_check *check, const json_t *member, cons
         cause.kind = STATUS_CAUSE_RECOVERING;
     } else if (exchanged && !foreign && status_flag(member, "reachable")) {
         cause.kind = STATUS_CAUSE_ELSEWHERE; /* the leader hears the member's own disk */
-        cause.other = 1;
-        cause.other_detail = status_string(member, "address", NULL);
+        cause.has_other_disk = true;
+        cause.address = status_string(member, "address", NULL);
     } else if (foreign || exchanged) {
         cause.kind = STATUS_CAUSE_FOREIGN_DISK;
     } else {
@@ -335,21 +335,21 @@ static struct status_cause silence_cause(const struct status_view *view, const j
     struct status_cause cause = {.kind = STATUS_CAUSE_SILENT,
                                  .node = status_number(member, "id"),
                                  .since_ms = status_since(member, "heard_ms"),
-                                 .amount = votes,
-                                 .detail = address};
+                                 .voter_groups = votes,
+                                 .address = address};
     for (unsigned i = 0; address != NULL && i < view->count; i++) {
         const struct status_row *row = &view->rows[i];
         const json_t *refused = json_object_get(row->json, "refused");
         const char *from = status_string(row->json, "refused_from", NULL);
         if (row->json != NULL && status_row_is_at(row, address)) {
-            cause.other = row->node;
+            cause.peer = row->node;
         }
         /* A node without a key does not recognize sealed datagrams as its own protocol. */
         const bool open = json_is_false(json_object_get(row->json, "sealed"));
         const uint64_t sealed_otherwise = status_number(refused, "KEY") + status_number(refused, "UNSEALED") +
                                           (open ? status_number(refused, "MAGIC") : 0);
         if (from != NULL && strcmp(from, address) == 0 && sealed_otherwise > 0) {
-            cause.other_detail = row->server;
+            cause.has_other_key = true;
         }
     }
     return cause;
@@ -366,9 +366,9 @@ static void judge_name(struct status_check *check, uint64_t node)
             status_member_of(check->out->best->json, other->node) != NULL) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNRESOLVED,
                                                           .node = node,
-                                                          .other = other->node,
+                                                          .peer = other->node,
                                                           .since_ms = STATUS_UNKNOWN_MS,
-                                                          .detail = status_string(listed, "address", NULL)});
+                                                          .address = status_string(listed, "address", NULL)});
             return;
         }
     }
@@ -398,8 +398,8 @@ static void judge_paths(struct status_check *check, const struct status_row *row
             reports_silent(other, row) && (other->node < row->node || !reports_silent(row, other))) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_CUT_APART,
                                                           .node = row->node,
-                                                          .other = other->node,
-                                                          .amount = reports_silent(row, other),
+                                                          .peer = other->node,
+                                                          .is_mutual = reports_silent(row, other),
                                                           .since_ms = STATUS_UNKNOWN_MS});
         }
     }
@@ -425,11 +425,11 @@ static void count_answering(struct status_check *check, unsigned votes, const st
 static void judge_silent(struct status_check *check, const json_t *member, unsigned votes)
 {
     struct status_cause cause = silence_cause(check->now, member, votes);
-    if (cause.other == 0 && cause.other_detail == NULL) {
+    if (cause.peer == 0 && !cause.has_other_key) {
         cause.nodes = status_heard_by(check->now, check->out->best, member);
     }
     if (cause.nodes != 0) {
-        cause.amount = 0; /* it need not be started */
+        cause.voter_groups = 0; /* it need not be started */
         cause.since_ms = STATUS_UNKNOWN_MS;
         count_answering(check, votes, &(struct voters){.missed = 1});
     }

@@ -37,7 +37,7 @@ bool status_judge_own_health(struct status_check *check, const struct status_row
     status_check_add(check, (struct status_cause){.kind = lacks_room ? STATUS_CAUSE_NOT_STORED : STATUS_CAUSE_UNHEALTHY,
                                                   .node = row->node,
                                                   .since_ms = STATUS_UNKNOWN_MS,
-                                                  .detail = status_string(row->json, "unhealthy_why", NULL)});
+                                                  .message = status_string(row->json, "unhealthy_why", NULL)});
     return false;
 }
 
@@ -56,8 +56,8 @@ void status_judge_node(const struct status_view *first, const struct status_view
     if (out->best == NULL) {
         const struct status_row *other = status_view_best(now);
         cause.kind = other == NULL ? STATUS_CAUSE_NOBODY : cause.kind;
-        cause.amount = now->count;
-        cause.detail = other == NULL ? NULL : status_string(status_member_of(other->json, node), "address", NULL);
+        cause.count = now->count;
+        cause.address = other == NULL ? NULL : status_string(status_member_of(other->json, node), "address", NULL);
         cause.nodes = other == NULL ? 0 : status_heard_by(now, other, status_member_of(other->json, node));
         status_check_add(&check, cause);
         return;
@@ -74,8 +74,8 @@ void status_judge_node(const struct status_view *first, const struct status_view
         out->healthy = status_judge_own_health(&check, out->best);
     } else {
         cause.kind = STATUS_CAUSE_UNHEALTHY;
-        cause.detail = fault_of_old(first, out->best);
-        out->healthy = cause.detail == NULL;
+        cause.message = fault_of_old(first, out->best);
+        out->healthy = cause.message == NULL;
         out->passing = !out->healthy;
         if (!out->healthy) {
             status_check_add(&check, cause);
@@ -90,7 +90,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
         if (status_flag(member, "silent")) {
             status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_PEER_SILENT,
                                                            .node = status_number(member, "id"),
-                                                           .other = node,
+                                                           .peer = node,
                                                            .since_ms = STATUS_UNKNOWN_MS});
         }
     }

@@ -15,8 +15,8 @@ bool status_judge_version(struct status_check *check, const struct status_row *r
     }
     status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_TOO_OLD,
                                                   .node = row->node,
-                                                  .amount = understands,
-                                                  .other = older ? best->version : 0,
+                                                  .version = understands,
+                                                  .cluster_version = older ? best->version : 0,
                                                   .since_ms = STATUS_UNKNOWN_MS});
     return false;
 }
@@ -68,7 +68,7 @@ static dgraft_node_set nodes_in(const json_t *array)
  * later entries. */
 static void judge_difference(struct status_check *check, enum status_cause_kind kind, const char *name)
 {
-    struct status_cause cause = {.kind = kind, .other = UINT64_MAX, .since_ms = STATUS_UNKNOWN_MS};
+    struct status_cause cause = {.kind = kind, .other_index = UINT64_MAX, .since_ms = STATUS_UNKNOWN_MS};
     dgraft_node_set minority = 0;
     for (const struct status_row *row = check->now->rows; row < check->now->rows + check->now->count; row++) {
         const json_t *difference = comparison_field(row, name);
@@ -77,9 +77,9 @@ static void judge_difference(struct status_check *check, enum status_cause_kind 
         }
         cause.nodes |= set_of_node(row->node) | nodes_in(json_object_get(difference, "members"));
         minority |= nodes_in(json_object_get(difference, "minority"));
-        if (status_number(difference, "last") < cause.other) {
-            cause.amount = status_number(difference, "first");
-            cause.other = status_number(difference, "last");
+        if (status_number(difference, "last") < cause.other_index) {
+            cause.index = status_number(difference, "first");
+            cause.other_index = status_number(difference, "last");
         }
     }
     if (minority != 0) {
@@ -104,21 +104,21 @@ void status_judge_program(struct status_check *check)
         if (loaded != 0) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_LOAD_DIFFERS,
                                                           .node = row->node,
-                                                          .amount = loaded,
+                                                          .index = loaded,
                                                           .since_ms = STATUS_UNKNOWN_MS});
         } else if (knows_it_is_wrong(row) &&
                    nodes_in(json_object_get(comparison_field(row, "states"), "minority")) == 0) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNHEALTHY,
                                                           .node = row->node,
                                                           .since_ms = STATUS_UNKNOWN_MS,
-                                                          .detail = json_string_value(comparison_field(row, "why"))});
+                                                          .message = json_string_value(comparison_field(row, "why"))});
         }
-        if (status_number(row->json, "log_time_ahead_ms") > ahead.amount) {
+        if (status_number(row->json, "log_time_ahead_ms") > ahead.ahead_ms) {
             ahead.node = row->node;
-            ahead.amount = status_number(row->json, "log_time_ahead_ms");
+            ahead.ahead_ms = status_number(row->json, "log_time_ahead_ms");
         }
     }
-    if (ahead.amount > CLOCK_SKEW_MS) {
+    if (ahead.ahead_ms > CLOCK_SKEW_MS) {
         status_check_add(check, ahead);
     }
 }

@@ -39,7 +39,7 @@ static enum status_cause_kind no_quorum_reason(const struct voters *voters)
     return find_each_other < status_majority_of(voters) ? STATUS_CAUSE_SCATTERED : STATUS_CAUSE_NONE;
 }
 
-/* Finds out which voters must be started, and marks them: the `amount` of the other silent ones becomes 0. */
+/* Finds out which voters must be started, and sets `must_start` in their causes. */
 static void judge_missing(struct status_check *check, struct status_cause *cause)
 {
     unsigned all = 0; /* groups that need each of their silent voters */
@@ -51,17 +51,17 @@ static void judge_missing(struct status_check *check, struct status_cause *cause
             all |= lacking == voters->all - voters->answering ? 1u << group : 0u;
             some |= 1u << group;
             check->out->lacks_disks = check->out->lacks_disks || lacking > voters->hindered;
-            cause->amount = lacking > cause->amount ? lacking : cause->amount;
+            cause->count = lacking > cause->count ? lacking : cause->count;
         }
     }
     for (unsigned i = 0; i < check->out->count; i++) {
         struct status_cause *silent = &check->out->causes[i];
         if (silent->kind == STATUS_CAUSE_SILENT) {
-            silent->amount = (silent->amount & (all != 0 ? all : some)) != 0;
-            cause->other += silent->amount;
+            silent->must_start = (silent->voter_groups & (all != 0 ? all : some)) != 0;
+            cause->silent_count += silent->must_start;
         }
     }
-    cause->amount = all != 0 ? cause->other : cause->amount;
+    cause->count = all != 0 ? cause->silent_count : cause->count;
 }
 
 /* Returns whether a node has heard its leader since the first poll. */
@@ -91,12 +91,12 @@ static bool judge_hidden(const struct status_check *check, struct status_cause *
         }
         follow = true;
         cause->node = row->leader;
-        cause->other = other;
-        cause->detail = status_string(leader, "address", NULL);
-        cause->amount |= hears_leader(check, row) ? UINT64_C(1) << (row->node - 1) : 0;
+        cause->has_other_disk = other;
+        cause->address = status_string(leader, "address", NULL);
+        cause->followers |= hears_leader(check, row) ? UINT64_C(1) << (row->node - 1) : 0;
     }
-    cause->kind = cause->amount != 0 ? STATUS_CAUSE_LEADER_HIDDEN : STATUS_CAUSE_LEADER_GONE;
-    return cause->amount != 0 || (follow && check->first == check->now);
+    cause->kind = cause->followers != 0 ? STATUS_CAUSE_LEADER_HIDDEN : STATUS_CAUSE_LEADER_GONE;
+    return cause->followers != 0 || (follow && check->first == check->now);
 }
 
 void status_judge_leaderless(struct status_check *check)
@@ -107,9 +107,9 @@ void status_judge_leaderless(struct status_check *check)
     if (check->out->members == 0 && best->last == 0 && (!best->recovering || best->generation != 0)) {
         check->out->causes[0] = (struct status_cause){.kind = STATUS_CAUSE_EMPTY,
                                                       .node = best->node,
-                                                      .amount = best->generation,
+                                                      .is_replacement = best->generation != 0,
                                                       .since_ms = STATUS_UNKNOWN_MS,
-                                                      .detail = apart ? NULL : best->server};
+                                                      .server = apart ? NULL : best->server};
         return;
     }
     const enum status_cause_kind present = no_quorum_reason(&check->voters[VOTERS_PRESENT]);

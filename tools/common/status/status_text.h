@@ -19,34 +19,19 @@ const char *status_text_scheme(const struct status_judgement *judged);
 /* status_text_cause.c: adds any cause, after "; ". */
 void status_text_cause(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
-/* status_text_address.c */
+/* status_text_cause.c: escapes a server's text as cli_escape_text does. NULL becomes "?". */
+const char *status_text_escape(const char *text, char *out, size_t out_bytes);
 
-/* Adds which other node answers with a member's id, or which member runs at the wrong address. */
-void status_text_claim(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
-
-/* Adds that the nodes cannot elect a leader, because they have moved. */
-void status_text_scattered(struct line *line, const struct status_judgement *judged);
-
-/* Adds which nodes follow a leader that this command does not reach: "nodes 2 and 3 follow node 1". */
-void status_text_hidden(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
-
-/* Adds a cause for which status_is_only_missed holds. */
+/* status_text_address.c: adds a cause for which status_is_only_missed holds. */
 void status_text_missed(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 
-/* status_text_disk.c */
+/* Adds "; ", what is wrong, and what to do; or nothing, if another part of the verdict says it. Each row of
+ * STATUS_CAUSES names such a function, and one of the files status_text_*.c defines it. */
+typedef void status_describer(struct line *line, const struct status_judgement *judged,
+                              const struct status_cause *cause);
 
-/* Adds what a node reports about its disk. */
-void status_text_disk(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
-
-/* Adds how a node's key, cluster or log differs from the others'. */
-void status_text_log(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
-
-/* Adds that a disk is not the recorded one, or lacks data that it had. */
-void status_text_data(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
-
-/* status_text_program.c */
-
-/* Adds which members differ or are too old, or how far the log's time is ahead. */
-void status_text_program(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
+#define STATUS_DECLARE_DESCRIBER(kind, name, severity, describe) status_describer describe;
+STATUS_CAUSES(STATUS_DECLARE_DESCRIBER)
+#undef STATUS_DECLARE_DESCRIBER
 
 #endif

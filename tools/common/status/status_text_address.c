@@ -37,78 +37,106 @@ static void add_move(struct line *line, const struct status_judgement *judged, u
     line_add(line, "`raftctl member move %" PRIu64 "=%s", node, there);
     for (unsigned i = 0; i < judged->count; i++) {
         if (judged->causes[i].kind == STATUS_CAUSE_LEADER_AWAY) {
-            line_add(line, " --servers %s", cli_escape_text(judged->causes[i].detail, leader, sizeof(leader)));
+            line_add(line, " --servers %s", cli_escape_text(judged->causes[i].server, leader, sizeof(leader)));
         }
     }
     line_add(line, "`");
 }
 
-/* Adds that a node does not answer at its own address. */
-static void add_away(struct line *line, const struct status_judgement *judged, const struct status_cause *cause,
-                     const char *there, const char *own)
+void describe_leader_away(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    if (cause->kind == STATUS_CAUSE_LEADER_AWAY) {
-        line_add(line, "; clients cannot find node %" PRIu64 ", which leads: it answers at %s, ", cause->node, there);
-        line_add(line, "and nothing at its address %s. Start it there, or tell the others: ", own);
-        add_move(line, judged, cause->node, there);
-        return;
-    }
-    line_add(line, "; node %" PRIu64 " answers at %s, and nothing at its address %s", cause->node, there, own);
+    char server[DGRAFT_ADDRESS_TEXT_BYTES];
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    (void)status_text_escape(cause->server, server, sizeof(server));
+    (void)status_text_escape(cause->address, address, sizeof(address));
+
+    line_add(line, "; clients cannot find node %" PRIu64 ", which leads: it answers at %s, ", cause->node, server);
+    line_add(line, "and nothing at its address %s. Start it there, or tell the others: ", address);
+    add_move(line, judged, cause->node, server);
+}
+
+void describe_away(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    char server[DGRAFT_ADDRESS_TEXT_BYTES];
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    (void)status_text_escape(cause->server, server, sizeof(server));
+    (void)status_text_escape(cause->address, address, sizeof(address));
+
+    line_add(line, "; node %" PRIu64 " answers at %s, and nothing at its address %s", cause->node, server, address);
     if (judged->causes[0].kind != STATUS_CAUSE_SCATTERED) { /* otherwise that one says what to do */
         line_add(line, ": if it has moved, tell the others%s: ", judged->led ? "" : " when there is a leader");
-        add_move(line, judged, cause->node, there);
+        add_move(line, judged, cause->node, server);
     }
 }
 
-void status_text_scattered(struct line *line, const struct status_judgement *judged)
+void describe_scattered(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    char there[DGRAFT_ADDRESS_TEXT_BYTES];
+    (void)cause;
+    char server[DGRAFT_ADDRESS_TEXT_BYTES];
     const char *separator = "";
     line_add(line, "; the nodes do not find each other at their addresses");
+
     line_add(line_begin_advice(line), ". If they have moved, stop all of them, run `raftctl member move DIR ");
     for (unsigned i = 0; i < judged->count; i++) {
-        const struct status_cause *cause = &judged->causes[i];
-        if (cause->kind == STATUS_CAUSE_AWAY) {
-            line_add(line, "%s%" PRIu64 "=%s", separator, cause->node,
-                     cli_escape_text(cause->detail, there, sizeof(there)));
+        const struct status_cause *away = &judged->causes[i];
+        if (away->kind == STATUS_CAUSE_AWAY) {
+            line_add(line, "%s%" PRIu64 "=%s", separator, away->node,
+                     cli_escape_text(away->server, server, sizeof(server)));
             separator = ",";
         }
     }
     line_add(line, "` for the directory DIR of each, and start them");
 }
 
-void status_text_claim(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+void describe_claimed(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    const uint64_t node = cause->node;
-    char there[DGRAFT_ADDRESS_TEXT_BYTES];
-    char own[DGRAFT_ADDRESS_TEXT_BYTES];
-    (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", there, sizeof(there));
-    (void)cli_escape_text(cause->other_detail != NULL ? cause->other_detail : "?", own, sizeof(own));
-    if (cause->kind == STATUS_CAUSE_CLAIMED) {
-        line_add(line, "; another node %" PRIu64 " runs at %s", node, there);
-        status_text_remedy(line, judged, node, TROUBLE_COPY);
-    } else if (cause->kind == STATUS_CAUSE_CLAIMED_UNSEEN) {
-        line_add(line,
-                 "; another node %" PRIu64 " runs with an older or other disk, and not at %s: look where node %" PRIu64
-                 " ran before, and stop it",
-                 node, there, node);
-    } else if (cause->kind == STATUS_CAUSE_ELSEWHERE && cause->detail == NULL) {
-        line_add(line, "; node %" PRIu64 " does not run at its address %s, where another disk is: ", node, own);
-        add_search(line, judged, node);
-    } else if (cause->kind == STATUS_CAUSE_ELSEWHERE) {
-        line_add(line, "; node %" PRIu64 " runs at %s, and the others look for it at %s", node, there, own);
-        if (cause->other != 0) {
-            line_add(line, ", where another disk is: stop the one at %s, then", own);
-        }
-        line_add(line, cause->other != 0 ? " " : ": ");
-        add_move(line, judged, node, there);
-    } else if (cause->kind == STATUS_CAUSE_AWAY || cause->kind == STATUS_CAUSE_LEADER_AWAY) {
-        add_away(line, judged, cause, there, own);
-    } else {
-        line_add(line, "; node %" PRIu64 " runs at %s, which is the address of node %" PRIu64, node, there,
-                 cause->other);
-        line_add(line_begin_advice(line), ": stop both, then start node %" PRIu64 " at its own, %s", node, own);
+    char server[DGRAFT_ADDRESS_TEXT_BYTES];
+    line_add(line, "; another node %" PRIu64 " runs at %s", cause->node,
+             status_text_escape(cause->server, server, sizeof(server)));
+    status_text_remedy(line, judged, cause->node, TROUBLE_COPY);
+}
+
+void describe_claimed_unseen(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    (void)judged;
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    line_add(line, "; another node %" PRIu64 " runs with an older or other disk, and not at %s", cause->node,
+             status_text_escape(cause->address, address, sizeof(address)));
+    line_add(line, ": look where node %" PRIu64 " ran before, and stop it", cause->node);
+}
+
+void describe_elsewhere(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    char server[DGRAFT_ADDRESS_TEXT_BYTES];
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    (void)status_text_escape(cause->server, server, sizeof(server));
+    (void)status_text_escape(cause->address, address, sizeof(address));
+
+    if (cause->server == NULL) {
+        line_add(line, "; node %" PRIu64 " does not run at its address %s, where another disk is: ", cause->node,
+                 address);
+        add_search(line, judged, cause->node);
+        return;
     }
+
+    line_add(line, "; node %" PRIu64 " runs at %s, and the others look for it at %s", cause->node, server, address);
+    if (cause->has_other_disk) {
+        line_add(line, ", where another disk is: stop the one at %s, then ", address);
+    } else {
+        line_add(line, ": ");
+    }
+    add_move(line, judged, cause->node, server);
+}
+
+void describe_exchanged(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    (void)judged;
+    char server[DGRAFT_ADDRESS_TEXT_BYTES];
+    char address[DGRAFT_ADDRESS_TEXT_BYTES];
+    line_add(line, "; node %" PRIu64 " runs at %s, which is the address of node %" PRIu64, cause->node,
+             status_text_escape(cause->server, server, sizeof(server)), cause->peer);
+    line_add(line_begin_advice(line), ": stop both, then start node %" PRIu64 " at its own, %s", cause->node,
+             status_text_escape(cause->address, address, sizeof(address)));
 }
 
 void status_text_missed(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
@@ -119,32 +147,30 @@ void status_text_missed(struct line *line, const struct status_judgement *judged
         return; /* that one says it */
     }
     line_add(line, "; only this client misses node %" PRIu64 " (%s), which node %d hears", cause->node,
-             cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address)),
-             __builtin_ctzll(cause->nodes) + 1);
+             status_text_escape(cause->address, address, sizeof(address)), __builtin_ctzll(cause->nodes) + 1);
     add_way_to_member(line);
 }
 
-void status_text_hidden(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+void describe_leader_hidden(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
-    const bool one = (cause->amount & (cause->amount - 1)) == 0;
-    const char *separator = one ? "; node " : "; nodes ";
-    for (uint64_t left = cause->amount; left != 0; left &= left - 1) {
-        line_add(line, "%s%d", separator, __builtin_ctzll(left) + 1);
-        separator = (left & (left - 1) & ((left & (left - 1)) - 1)) == 0 ? " and " : ", ";
-    }
-    (void)cli_escape_text(cause->detail != NULL ? cause->detail : "?", address, sizeof(address));
-    line_add(line, " follow%s node %" PRIu64, one ? "s" : "", cause->node);
-    if (cause->other == 0 && judged->by_tcp) {
+    (void)status_text_escape(cause->address, address, sizeof(address));
+
+    line_add(line, "; ");
+    line_add_nodes(line, cause->followers);
+    line_add(line, " %s node %" PRIu64, dgraft_node_set_count(cause->followers) == 1 ? "follows" : "follow",
+             cause->node);
+
+    if (cause->has_other_disk) {
+        line_add(line, ", which does not run at its address %s, where another disk is: ", address);
+        add_search(line, judged, cause->node);
+    } else if (judged->by_tcp) {
         line_add(line, " (%s), which only this client misses", address);
         add_way_to_member(line);
-    } else if (cause->other == 0) {
+    } else {
         line_add(line,
                  ", which does not answer you: check the network from here to %s. If it runs at another address, tell "
                  "the others: `raftctl member move %" PRIu64 "=HOST:PORT`",
                  address, cause->node);
-    } else {
-        line_add(line, ", which does not run at its address %s, where another disk is: ", address);
-        add_search(line, judged, cause->node);
     }
 }

@@ -28,17 +28,17 @@ static bool add_only(struct line *line, const struct status_judgement *judged, c
     if (judged->count == 0) {
         return false;
     }
-    if (cause->kind == STATUS_CAUSE_NOBODY && cause->detail != NULL) {
+    if (cause->kind == STATUS_CAUSE_NOBODY && cause->server != NULL) {
         line_add(line, "the watched cluster does not answer, and %s answers for another one; check the addresses",
-                 cli_escape_text(cause->detail, server, sizeof(server)));
+                 cli_escape_text(cause->server, server, sizeof(server)));
     } else if (cause->kind == STATUS_CAUSE_NOBODY) {
         line_add(line, "%s: 0 of %" PRIu64 " asked; %s",
-                 judged->refused ? "no server gives its status" : "nobody answers", cause->amount, silence);
+                 judged->refused ? "no server gives its status" : "nobody answers", cause->count, silence);
     } else if (judged->is_ambiguous) {
         line_add(line, "two clusters: %s is not of the cluster of ",
-                 cli_escape_text(cause->detail, server, sizeof(server)));
-        line_add(line, "%s; ", cli_escape_text(cause->other_detail, server, sizeof(server)));
-        if (cause->other == 0) {
+                 cli_escape_text(cause->server, server, sizeof(server)));
+        line_add(line, "%s; ", cli_escape_text(judged->best->server, server, sizeof(server)));
+        if (cause->peer == 0) {
             line_add(line, "ask the servers of one");
         } else if (judged->best->leader != judged->best->node) {
             line_add(line, "keep all directories as they are, and stop the nodes of the cluster that is not wanted");
@@ -47,7 +47,7 @@ static bool add_only(struct line *line, const struct status_judgement *judged, c
                      "node %" PRIu64 " of that one should be there. During a restore, stop all nodes of the old "
                      "cluster. If it is a new member, its directory was made with another "
                      "--cluster, --members or --from than the others: move it aside, and make it again with theirs",
-                     cause->other);
+                     cause->peer);
         }
     }
     return cause->kind == STATUS_CAUSE_NOBODY || judged->is_ambiguous;
@@ -107,7 +107,7 @@ static bool is_overruled(const struct status_judgement *judged, const struct sta
     const int rank = rank_of(cause);
     for (const struct status_cause *other = judged->causes; other < judged->causes + judged->count; other++) {
         const bool stops_it = cause->kind == STATUS_CAUSE_SCATTERED ||
-                              (cause->kind == STATUS_CAUSE_EXCHANGED && cause->other == other->node) ||
+                              (cause->kind == STATUS_CAUSE_EXCHANGED && cause->peer == other->node) ||
                               (cause->kind == STATUS_CAUSE_CLAIMED && cause->node == other->node);
         const bool comes_first = other->node == cause->node && rank != 0 &&
                                  (rank_of(other) > rank || (rank_of(other) == rank && other < cause));
@@ -154,8 +154,8 @@ static bool describe_folded(const struct status_judgement *judged, unsigned inde
             return false;
         }
         folded.nodes |= dgraft_node_set_of((dgraft_node_id)other->node);
-        folded.amount = other->amount < folded.amount ? other->amount : folded.amount;
-        folded.other = other->amount > folded.other ? other->amount : folded.other;
+        folded.index = other->index < folded.index ? other->index : folded.index;
+        folded.other_index = other->index > folded.other_index ? other->index : folded.other_index;
     }
     describe_cause(judged, &judged->causes[index], &folded, out);
     return true;
