@@ -729,3 +729,48 @@ Test(status_verdict, compares_data_while_commands_are_applied)
         reset();
     }
 }
+
+/* Fails unless the verdict on a leader with these fields, and its two followers, has this text. */
+static void expect_of_leader(const char *fields, const char *text)
+{
+    char json[1000];
+    (void)snprintf(json, sizeof json, "{%s,%s", fields, &NODE(1, "LEADER", 5, 1)[1]);
+    row("h:1", json);
+    row("h:2", NODE(2, "FOLLOWER", 5, 1));
+    row("h:3", NODE(3, "FOLLOWER", 5, 1));
+
+    cr_expect_not(judge(verdict, sizeof verdict));
+    cr_expect_not_null(strstr(verdict, text), "%s", verdict);
+    reset();
+}
+
+Test(status_verdict, quotes_what_a_node_says_about_its_fault)
+{
+    expect_of_leader("\"health\":{\"cause\":\"nothing_committed\"},\"unhealthy_why\":\"entries wait\"",
+                     "; the leader reports: entries wait");
+    expect_of_leader("\"health\":{\"fault\":\"a write failed\"},\"poisoned\":\"a write failed; check the disk\"",
+                     "; node 1 takes no part: a write failed; check the disk");
+    expect_of_leader("\"health\":{\"wrong_from\":7},\"comparison\":{\"why\":\"its state is wrong\"}",
+                     "; node 1 reports: its state is wrong");
+}
+
+Test(status_verdict, a_node_may_be_too_old_for_an_unknown_version)
+{
+    expect_of_leader("\"versions\":{\"too_old\":true}", "version 1 of the commands, and the cluster uses a later one");
+}
+
+#define HEARS_NODE_1(since_ms)                                                                                         \
+    "{\"node\":2,\"term\":5,\"leader\":1,\"last\":9,\"since\":{\"leader_ms\":" #since_ms "},\"members\":["             \
+    "{\"id\":1,\"address\":\"h:1\",\"store\":\"a\",\"heard_ms\":10},{\"id\":2,\"address\":\"h:2\"}]}"
+
+Test(status_verdict, another_disk_at_the_address_of_a_hidden_leader_is_named)
+{
+    row("h:2", HEARS_NODE_1(1000));
+    look_again();
+    row("h:1", "{\"node\":1,\"store\":\"b\"}");
+    row("h:2", HEARS_NODE_1(2000));
+
+    cr_expect_not(judge(verdict, sizeof verdict));
+    cr_expect_not_null(strstr(verdict, "node 2 follows node 1, which does not run at its address h:1"), "%s", verdict);
+    reset();
+}
