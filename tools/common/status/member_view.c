@@ -1,6 +1,7 @@
 /* Asks servers about the members and the leader (member_view.h). */
 #include "member_view.h"
 
+#include "min_max.h"
 #include "time_units.h"
 
 #include <cli_escape.h>
@@ -55,7 +56,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
         if (understands != 0 && (view->understood_min == 0 || understands < view->understood_min)) {
             view->understood_min = understands;
         }
-        view->understood_max = understands > view->understood_max ? understands : view->understood_max;
+        view->understood_max = dgraft_max(view->understood_max, understands);
         if (id >= 1 && id <= DGRAFT_NODE_ID_MAX) {
             view->members |= UINT64_C(1) << (id - 1);
             view->voters |= strcmp(status_string(member, "role", ""), "voter") == 0 ? UINT64_C(1) << (id - 1) : 0;

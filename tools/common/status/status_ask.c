@@ -1,6 +1,7 @@
 /* Asks the servers for their status, and judges the answers (status_ask.h). */
 #include "status_ask.h"
 
+#include "min_max.h"
 #include "time_units.h"
 
 #include <string.h>
@@ -17,7 +18,7 @@
 
 static dgraft_time_ns clamp_time(dgraft_time_ns value, dgraft_time_ns least, dgraft_time_ns most)
 {
-    return value < least ? least : value > most ? most : value;
+    return value < least ? least : dgraft_min(value, most);
 }
 
 static json_t *answer_object(const struct client_request *ask)
@@ -65,7 +66,9 @@ static bool ask_servers(struct client_engine *client, unsigned end, dgraft_node_
             row->refused = ask->outcome.state == CLIENT_NOT_DONE;
             row->foreign = row->json == NULL && ask->outcome.foreign;
             status_row_read(row);
-            found = node != 0 && row->node == node && status_row_judges_itself(row) ? row : found;
+            if (node != 0 && row->node == node && status_row_judges_itself(row)) {
+                found = row;
+            }
         }
     }
     status_round_end(&round);
@@ -193,7 +196,7 @@ const struct status_view *status_await(struct client_engine *client, dgraft_node
                                        struct status_polls *polls, struct status_judgement *judged)
 {
     const dgraft_time_ns now_ns = dgraft_client_clock();
-    polls->answer_ns = clamp_time(end_ns > now_ns ? (end_ns - now_ns) / 10 : 0, ANSWER_MIN_NS, ANSWER_MAX_NS);
+    polls->answer_ns = clamp_time(dgraft_sub_or_zero(end_ns, now_ns) / 10, ANSWER_MIN_NS, ANSWER_MAX_NS);
     polls->end_ns = end_ns;
     const struct status_view *view = status_ask(client, node, polls, judged);
     while ((!judged->healthy || status_members_are_changing(judged)) && dgraft_client_clock() < end_ns) {

@@ -79,7 +79,9 @@ static void judge_memory(struct status_check *check)
     json_array_foreach(json_object_get(best->json, "members"), index, member)
     {
         const struct status_row *row = status_row_of(check, check->now, status_number(member, "id"));
-        fullest = row != NULL && memory_share(row) > memory_share(fullest) ? row : fullest;
+        if (row != NULL && memory_share(row) > memory_share(fullest)) {
+            fullest = row;
+        }
     }
     const struct status_cause of_best = memory_cause(best);
     const struct status_cause of_fullest = memory_cause(fullest);

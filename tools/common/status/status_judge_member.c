@@ -1,4 +1,5 @@
 /* Finds out what is wrong with one member: its identity, address, disk, keys, log and data. */
+#include "min_max.h"
 #include "status_check.h"
 
 #include <string.h>
@@ -63,7 +64,9 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
     }
     if (status_disk_hangs(row)) {
         cause.kind = STATUS_CAUSE_DISK_SLOW;
-        cause.since_ms = health != NULL ? status_number(health, "disk_wait_ms") : cause.since_ms;
+        if (health != NULL) {
+            cause.since_ms = status_number(health, "disk_wait_ms");
+        }
         status_check_add(check, cause);
         return false;
     }
@@ -177,7 +180,7 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
         cause.since_ms = status_since(member, "heard_ms");
     } else if (row->applied < wanted && !status_row_blames(row, "stuck")) {
         cause.kind = STATUS_CAUSE_BEHIND;
-        cause.count = (leader->commit > wanted ? leader->commit : wanted) - row->applied;
+        cause.count = dgraft_max(leader->commit, wanted) - row->applied;
         cause.is_catching_up = row_first != NULL && row_first->applied < row->applied;
     } else {
         return true;

@@ -55,10 +55,13 @@ void status_judge_node(const struct status_view *first, const struct status_view
     out->best = status_view_find(now, node);
     if (out->best == NULL) {
         const struct status_row *other = status_view_best(now);
-        cause.kind = other == NULL ? STATUS_CAUSE_NOBODY : cause.kind;
         cause.count = now->count;
-        cause.address = other == NULL ? NULL : status_string(status_member_of(other->json, node), "address", NULL);
-        cause.nodes = other == NULL ? 0 : status_heard_by(now, other, status_member_of(other->json, node));
+        if (other == NULL) {
+            cause.kind = STATUS_CAUSE_NOBODY;
+        } else {
+            cause.address = status_string(status_member_of(other->json, node), "address", NULL);
+            cause.nodes = status_heard_by(now, other, status_member_of(other->json, node));
+        }
         status_check_add(&check, cause);
         return;
     }

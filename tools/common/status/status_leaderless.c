@@ -1,4 +1,5 @@
 /* Finds out why a cluster has no leader (status_check.h). */
+#include "min_max.h"
 #include "status_check.h"
 
 #include <dgraft/membership.h>
@@ -51,7 +52,7 @@ static void judge_missing(struct status_check *check, struct status_cause *cause
             all |= lacking == voters->all - voters->answering ? 1u << group : 0u;
             some |= 1u << group;
             check->out->lacks_disks = check->out->lacks_disks || lacking > voters->hindered;
-            cause->count = lacking > cause->count ? lacking : cause->count;
+            cause->count = dgraft_max(cause->count, lacking);
         }
     }
     for (unsigned i = 0; i < check->out->count; i++) {
@@ -61,7 +62,9 @@ static void judge_missing(struct status_check *check, struct status_cause *cause
             cause->silent_count += silent->must_start;
         }
     }
-    cause->count = all != 0 ? cause->silent_count : cause->count;
+    if (all != 0) {
+        cause->count = cause->silent_count;
+    }
 }
 
 /* Returns whether a node has heard its leader since the first poll. */

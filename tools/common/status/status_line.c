@@ -13,7 +13,9 @@ void line_add(struct line *line, const char *format, ...)
     int wrote = vsnprintf(line->text, line->capacity, format, arguments);
     va_end(arguments);
     size_t used = wrote < 0 ? 0 : (size_t)wrote;
-    used = used < line->capacity ? used : line->capacity - 1;
+    if (used >= line->capacity) {
+        used = line->capacity - 1;
+    }
     line->text += used;
     line->capacity -= used;
 }

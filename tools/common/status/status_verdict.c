@@ -2,6 +2,7 @@
  * share it, and each member gets one remedy. */
 #include "status_verdict.h"
 
+#include "min_max.h"
 #include "status_text.h"
 
 #include <cli_escape.h>
@@ -154,8 +155,8 @@ static bool describe_folded(const struct status_judgement *judged, unsigned inde
             return false;
         }
         folded.nodes |= dgraft_node_set_of((dgraft_node_id)other->node);
-        folded.index = other->index < folded.index ? other->index : folded.index;
-        folded.other_index = other->index > folded.other_index ? other->index : folded.other_index;
+        folded.index = dgraft_min(folded.index, other->index);
+        folded.other_index = dgraft_max(folded.other_index, other->index);
     }
     describe_cause(judged, &judged->causes[index], &folded, out);
     return true;

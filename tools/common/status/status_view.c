@@ -1,6 +1,7 @@
 /* Reads the status of servers, and prints it as a table (status_view.h). */
 #include "status_view.h"
 
+#include "min_max.h"
 #include "status_line.h"
 
 #include <cli_escape.h>
@@ -238,7 +239,9 @@ static void print_versions(const struct status_view *view, FILE *stream)
         }
     }
     for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {
-        version = row->json != NULL && row->version > version ? row->version : version;
+        if (row->json != NULL) {
+            version = dgraft_max(version, row->version);
+        }
         several = several || (row->json != NULL && row->understands > 1);
     }
     if (several) {
@@ -309,7 +312,9 @@ void status_view_print(const struct status_view *view, FILE *stream)
     int width = (int)strlen("server");
     for (unsigned i = 0; i < view->count; i++) {
         int length = (int)strlen(view->rows[i].server);
-        width = length > width && length <= SERVER_WIDTH_MAX ? length : width;
+        if (length > width && length <= SERVER_WIDTH_MAX) {
+            width = length;
+        }
     }
     (void)fprintf(stream, "%4s  %-*s  %-13s %6s  %6s  %10s  %10s  %10s  %10s\n", "node", width, "server", "role",
                   "term", "leader", "commit", "applied", "last", "durable");
