@@ -292,17 +292,20 @@ void status_judge(const struct status_view *first, const struct status_view *now
                                                        .peer = status_member_at(out->best, other),
                                                        .server = other->server,
                                                        .since_ms = STATUS_UNKNOWN_MS});
+        /* No list of members can be trusted. The advice may be to stop nodes, so a last copy is still named. */
         out->is_ambiguous = true;
         judge_lost_files(&check);
         return;
     }
     out->led = out->best->node != 0 && out->best->leader == out->best->node;
+    /* The first place is kept for the reason why there is no leader, which follows from the counts of voters. */
     out->count = out->led ? 0 : 1;
     json_array_foreach(json_object_get(out->best->json, "members"), index, member)
     {
         status_judge_member(&check, member);
     }
     if (out->led) {
+        /* Both need what the loop has found: which members answer at another address, and how many voters are good. */
         judge_path_to_leader(&check);
         judge_leader(&check);
     } else {

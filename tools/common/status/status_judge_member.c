@@ -55,6 +55,7 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
     struct status_cause cause = {
         .node = row->node, .since_ms = status_since(since_ms, "disk_ms"), .message = row->poisoned};
     if (row->poisoned != NULL) {
+        /* A node waits in the same way for other resources, which more disk space would not provide. */
         const bool is_full = status_flag(disk, "waits_for_room") && !status_flag(disk, "other_shortage");
         cause.kind = is_full ? STATUS_CAUSE_DISK_FULL : STATUS_CAUSE_POISONED;
         cause.since_ms = status_since(since_ms, "poisoned_ms");
@@ -70,6 +71,7 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
         status_check_add(check, cause);
         return false;
     }
+    /* A node still votes despite the next three causes, so they do not end the check. */
     if (status_flag(disk, "lacks_room")) {
         cause.kind = STATUS_CAUSE_DISK_SHORT;
         status_check_add(check, cause);
