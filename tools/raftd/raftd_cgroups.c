@@ -4,6 +4,7 @@
  * relative to the root of the cgroup namespace; a group above that root is written with "/..". */
 #include "raftd_cgroups.h"
 
+#include "min_max.h"
 #include "raftd_figures.h"
 
 #include <glob.h>
@@ -21,10 +22,10 @@ struct mount {
 
 static uint64_t limit_in(const char *folder)
 {
-    const uint64_t v2 = raftd_least(raftd_figure(folder, "memory.max", ""), raftd_figure(folder, "memory.high", ""));
-    const uint64_t v1 = raftd_least(raftd_figure(folder, "memory.limit_in_bytes", ""),
-                                    raftd_figure(folder, "memory.stat", "hierarchical_memory_limit "));
-    return raftd_least(v1, v2);
+    const uint64_t v2 = dgraft_min(raftd_figure(folder, "memory.max", ""), raftd_figure(folder, "memory.high", ""));
+    const uint64_t v1 = dgraft_min(raftd_figure(folder, "memory.limit_in_bytes", ""),
+                                   raftd_figure(folder, "memory.stat", "hierarchical_memory_limit "));
+    return dgraft_min(v1, v2);
 }
 
 /* Returns the lowest limit in a folder and its ancestors, up to the one whose path has `top_length` bytes. */
@@ -33,7 +34,7 @@ static uint64_t limit_upwards(char *folder, size_t top_length)
     uint64_t least = RAFTD_NO_FIGURE;
     for (char *end = folder + strlen(folder); end != NULL && end >= folder + top_length; end = strrchr(folder, '/')) {
         *end = '\0';
-        least = raftd_least(least, limit_in(folder));
+        least = dgraft_min(least, limit_in(folder));
     }
     return least;
 }
@@ -69,7 +70,7 @@ static uint64_t limit_by_search(const char *point, const char *ups, const char *
     for (size_t i = 0; i < found.gl_pathc; i++) {
         if (snprintf(path, sizeof(path), "%s%s", found.gl_pathv[i], group) < (int)sizeof(path) &&
             has_this_process(path)) {
-            least = raftd_least(least, limit_upwards(path, strlen(point)));
+            least = dgraft_min(least, limit_upwards(path, strlen(point)));
         }
     }
     globfree(&found);
@@ -156,7 +157,7 @@ static uint64_t group_bytes(const char *root, const char *type, const char *usua
     }
     while (getline(&line, &capacity, mounts) > 0) {
         if (parse_mount(line, type, &mount)) {
-            least = raftd_least(least, limit_through(root, mount, group));
+            least = dgraft_min(least, limit_through(root, mount, group));
         }
     }
     free(line);
@@ -178,9 +179,9 @@ uint64_t raftd_cgroups_bytes(const char *root)
         (void)strsep(&group, ":");
         char *controllers = strsep(&group, ":");
         if (group != NULL && *controllers == '\0') {
-            least = raftd_least(least, group_bytes(root, "cgroup2", "/sys/fs/cgroup", group));
+            least = dgraft_min(least, group_bytes(root, "cgroup2", "/sys/fs/cgroup", group));
         } else if (group != NULL && names_memory(controllers)) {
-            least = raftd_least(least, group_bytes(root, "cgroup", "/sys/fs/cgroup/memory", group));
+            least = dgraft_min(least, group_bytes(root, "cgroup", "/sys/fs/cgroup/memory", group));
         }
     }
     (void)fclose(groups);

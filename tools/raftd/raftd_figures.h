@@ -9,11 +9,6 @@
 #define RAFTD_NO_FIGURE  UINT64_MAX
 #define RAFTD_LINE_BYTES 4096
 
-static inline uint64_t raftd_least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Opens FOLDER/FILE for reading. Returns NULL if that fails. */
 FILE *raftd_open_in(const char *folder, const char *file);
 

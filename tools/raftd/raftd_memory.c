@@ -1,6 +1,7 @@
 /* Finds out how much memory this process may use (raftd_memory.h). */
 #include "raftd_memory.h"
 
+#include "min_max.h"
 #include "raftd_cgroups.h"
 #include "raftd_figures.h"
 
@@ -19,7 +20,7 @@ static uint64_t left(uint64_t limit, uint64_t used)
     if (limit == RAFTD_NO_FIGURE || used == RAFTD_NO_FIGURE) {
         return limit;
     }
-    return limit > used ? limit - used : 0;
+    return dgraft_sub_or_zero(limit, used);
 }
 
 static uint64_t kib(uint64_t figure)
@@ -55,10 +56,9 @@ static uint64_t physical_bytes(const char *root)
 {
     char list[RAFTD_LINE_BYTES];
     const uint64_t all = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    const uint64_t shown = raftd_least(all, kib(raftd_figure(root, "proc/meminfo", "MemTotal:"))); /* as by lxcfs */
-    return raftd_line(root, "proc/self/status", "Mems_allowed_list:", list)
-               ? raftd_least(shown, nodes_bytes(root, list))
-               : shown;
+    const uint64_t shown = dgraft_min(all, kib(raftd_figure(root, "proc/meminfo", "MemTotal:"))); /* as by lxcfs */
+    return raftd_line(root, "proc/self/status", "Mems_allowed_list:", list) ? dgraft_min(shown, nodes_bytes(root, list))
+                                                                            : shown;
 }
 
 static uint64_t uncommitted_bytes(const char *root)
@@ -70,7 +70,7 @@ static uint64_t uncommitted_bytes(const char *root)
     bytes = left(bytes, kib(raftd_figure(root, "proc/meminfo", "Committed_AS:")));
     bytes = left(bytes, kib(raftd_figure(root, "proc/sys/vm/admin_reserve_kbytes", "")));
     /* The kernel also holds back this reserve, but at most a thirty-second of the process's size. */
-    return left(bytes, raftd_least(bytes / 32, kib(raftd_figure(root, "proc/sys/vm/user_reserve_kbytes", ""))));
+    return left(bytes, dgraft_min(bytes / 32, kib(raftd_figure(root, "proc/sys/vm/user_reserve_kbytes", ""))));
 }
 
 static uint64_t soft_limit(struct rlimit limit)
@@ -85,9 +85,9 @@ static uint64_t mappable_bytes(const char *root)
     struct rlimit data = {.rlim_cur = RLIM_INFINITY};
     (void)getrlimit(RLIMIT_AS, &all);
     (void)getrlimit(RLIMIT_DATA, &data);
-    const uint64_t bytes = raftd_least(left(soft_limit(all), kib(raftd_figure(root, "proc/self/status", "VmSize:"))),
-                                       left(soft_limit(data), kib(raftd_figure(root, "proc/self/status", "VmData:"))));
-    return raftd_least(bytes, uncommitted_bytes(root));
+    const uint64_t bytes = dgraft_min(left(soft_limit(all), kib(raftd_figure(root, "proc/self/status", "VmSize:"))),
+                                      left(soft_limit(data), kib(raftd_figure(root, "proc/self/status", "VmData:"))));
+    return dgraft_min(bytes, uncommitted_bytes(root));
 }
 
 static uint64_t stack_bytes(void)
@@ -103,6 +103,6 @@ static uint64_t stack_bytes(void)
 
 uint64_t raftd_memory_bytes(const char *root, unsigned threads)
 {
-    const uint64_t resident = raftd_least(physical_bytes(root), raftd_cgroups_bytes(root));
-    return raftd_least(resident, left(mappable_bytes(root), threads * stack_bytes()));
+    const uint64_t resident = dgraft_min(physical_bytes(root), raftd_cgroups_bytes(root));
+    return dgraft_min(resident, left(mappable_bytes(root), threads * stack_bytes()));
 }

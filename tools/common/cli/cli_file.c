@@ -90,7 +90,9 @@ static bool write_directly(const char *path, const void *bytes, size_t size)
         (S_ISREG(old.st_mode) ? overwrite(file, old.st_size, bytes, size) : dgraft_write_all(file, bytes, size));
     const int error = errno;
     const bool closed = file >= 0 && close(file) == 0;
-    errno = written ? errno : error;
+    if (!written) {
+        errno = error;
+    }
     return written && closed;
 }
 

@@ -62,7 +62,9 @@ static void take_name(struct cursor *cursor, char *name)
          next = peek(cursor)) {
         cursor->at++;
         if (!is_invisible(next) && (used > 0 || !is_dash(next))) {
-            next = is_dash(next) || next == '_' ? '-' : next;
+            if (is_dash(next) || next == '_') {
+                next = '-';
+            }
             used += cli_text_encode(next >= 'A' && next <= 'Z' ? next - 'A' + 'a' : next, name + used);
         }
     }

@@ -1,6 +1,7 @@
 #include "cli_standard.h"
 
 #include "cli_escape.h"
+#include "min_max.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -17,7 +18,7 @@ static ssize_t write_escaped(void *cookie, const char *bytes, size_t size)
     char text[4 * PIECE_BYTES + 8];
     (void)cookie;
     for (size_t at = 0; at < size; at += PIECE_BYTES) {
-        const size_t length = cli_escape_lines(bytes + at, size - at < PIECE_BYTES ? size - at : PIECE_BYTES, text);
+        const size_t length = cli_escape_lines(bytes + at, dgraft_min(size - at, PIECE_BYTES), text);
         if (!dgraft_write_all(STDERR_FILENO, text, length)) {
             return 0;
         }

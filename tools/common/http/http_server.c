@@ -3,6 +3,7 @@
 
 #include "clock.h"
 #include "http_files.h"
+#include "min_max.h"
 
 #include <cli_escape.h>
 #include <dgraft/metrics.h>
@@ -133,7 +134,9 @@ static void on_connection(void *context, struct MHD_Connection *handle, void **d
     }
     slot = &server->connections[0];
     for (unsigned i = 1; i < CONNECTIONS_MAX; i++) { /* a free slot counts as the oldest */
-        slot = server->connections[i].opened_ns < slot->opened_ns ? &server->connections[i] : slot;
+        if (server->connections[i].opened_ns < slot->opened_ns) {
+            slot = &server->connections[i];
+        }
     }
     disconnect(slot);
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(handle, MHD_CONNECTION_INFO_CONNECTION_FD);
@@ -156,7 +159,7 @@ static void *run_server(void *context)
             }
         }
         const uint64_t rest_ns = (clock_now_ns(CLOCK_THREAD_CPUTIME_ID) - begun_ns) * REST_PER_WORK;
-        const struct timespec rest = timespec_of_ns(rest_ns < NS_PER_S ? rest_ns : NS_PER_S);
+        const struct timespec rest = timespec_of_ns(dgraft_min(rest_ns, NS_PER_S));
         (void)nanosleep(&rest, NULL);
     }
     return NULL;

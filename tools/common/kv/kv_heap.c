@@ -1,6 +1,8 @@
 /* Memory for the store's pairs, without gaps (kv_heap.h). */
 #include "kv_heap.h"
 
+#include "min_max.h"
+
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -84,7 +86,7 @@ static bool grow(struct kv_array *array, size_t used)
 /* Unmaps the end of an array, down to `mapped` bytes or by UNMAPPED_BYTES_MAX. Returns false if that fails. */
 static bool shrink(struct kv_array *array, size_t mapped)
 {
-    const size_t size = array->mapped - mapped < UNMAPPED_BYTES_MAX ? array->mapped - mapped : UNMAPPED_BYTES_MAX;
+    const size_t size = dgraft_min(array->mapped - mapped, UNMAPPED_BYTES_MAX);
     if (munmap(array->bytes + array->mapped - size, size) != 0) {
         return false;
     }

@@ -3,6 +3,7 @@
 #include "kv_items.h"
 
 #include "kv_tree.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -147,13 +148,15 @@ static void free_item(struct kv_items *items, kv_ref item)
     if (moved->node.height != 0) {
         kv_tree_moved(&items->tree, from, item);
     }
-    items->next = items->next == from ? item : items->next;
+    if (items->next == from) {
+        items->next = item;
+    }
 }
 
 /* Compares keys by their bytes. A key comes before the longer ones that begin with it. */
 static int compare_keys(const uint8_t *a, uint32_t a_bytes, const uint8_t *b, uint32_t b_bytes)
 {
-    const int order = memcmp(a, b, a_bytes < b_bytes ? a_bytes : b_bytes);
+    const int order = memcmp(a, b, dgraft_min32(a_bytes, b_bytes));
     return order != 0 ? order : (a_bytes > b_bytes) - (a_bytes < b_bytes);
 }
 
@@ -166,7 +169,9 @@ static struct place search(const struct kv_items *items, const uint8_t *key, uin
         if (order == 0) {
             break;
         }
-        place.later = order < 0 ? place.equal : place.later;
+        if (order < 0) {
+            place.later = place.equal;
+        }
         place.parent = place.equal;
         place.side = order < 0 ? KV_LEFT : KV_RIGHT;
         place.equal = item->node.children[place.side];

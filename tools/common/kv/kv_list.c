@@ -3,6 +3,7 @@
 
 #include "kv_protocol.h"
 #include "kv_snapshot.h"
+#include "min_max.h"
 
 #include <dgraft/record.h>
 #include <string.h>
@@ -15,7 +16,7 @@ static bool begins_with(const struct kv_pair *pair, const struct kv_command *ask
 /* Finds the first pair of a page: at the prefix, or where the previous page ended, whichever is later. */
 static bool first(const struct kv *kv, const struct kv_command *asked, struct kv_pair *pair)
 {
-    const uint32_t shorter = asked->key_bytes < asked->value_bytes ? asked->key_bytes : asked->value_bytes;
+    const uint32_t shorter = dgraft_min32(asked->key_bytes, asked->value_bytes);
     const int order = memcmp(asked->value, asked->key, shorter);
     const bool later = order > 0 || (order == 0 && asked->value_bytes > asked->key_bytes);
     return (later ? kv_items_from(kv->items, asked->value, asked->value_bytes, pair)

@@ -6,6 +6,7 @@
 #include "kv_snapshot.h"
 
 #include "kv_protocol.h"
+#include "min_max.h"
 
 #include <dgraft/record.h>
 #include <errno.h>
@@ -114,7 +115,9 @@ static bool add_pair(struct loading *loading, const struct kv_pair *pair)
     while (!added && remove_old(old, 2 * more)) {
         added = kv_items_put(loading->kv->items, pair);
     }
-    errno = added ? errno : ENOMEM;
+    if (!added) {
+        errno = ENOMEM;
+    }
     return added;
 }
 
@@ -177,7 +180,7 @@ bool kv_load_piece(void *context, void *begun, const uint8_t *bytes, size_t size
     (void)context;
     while (size > 0 && loading->part_bytes > 0) {
         const size_t missing = loading->part_bytes - loading->held;
-        const size_t used = missing < size ? missing : size;
+        const size_t used = dgraft_min(missing, size);
         const uint8_t *part = bytes;
         if (used < loading->part_bytes) { /* a part of it arrived earlier, or will arrive later */
             memcpy(loading->bytes + loading->held, bytes, used);

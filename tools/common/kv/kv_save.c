@@ -2,6 +2,7 @@
  * at the beginning, and the keys have a walk that changes do not disturb. The checksums of parts follow the keys. */
 #include "kv_protocol.h"
 #include "kv_snapshot.h"
+#include "min_max.h"
 
 #include <dgraft/record.h>
 #include <stdlib.h>
@@ -32,7 +33,7 @@ struct saving {
 static bool reserve_records(struct saving *saving, uint64_t keys, uint64_t bytes)
 {
     const uint64_t most = bytes / KV_PART_BYTES_MIN + 1;
-    const uint64_t parts = keys < most ? keys : most;
+    const uint64_t parts = dgraft_min(keys, most);
     saving->record_count = (parts + KV_PARTS_EACH - 1) / KV_PARTS_EACH;
     saving->records = calloc(saving->record_count + 1, KV_SNAPSHOT_CLIENT_BYTES);
     return saving->records != NULL;

@@ -1,6 +1,8 @@
 /* An AVL tree of blocks in a kv_heap (kv_tree.h). */
 #include "kv_tree.h"
 
+#include "min_max.h"
+
 static struct kv_node *at(const struct kv_tree *tree, kv_ref node)
 {
     return kv_heap_at(&tree->heap, node);
@@ -15,7 +17,7 @@ static void update_height(const struct kv_tree *tree, struct kv_node *node)
 {
     const uint64_t left = height(tree, node->children[KV_LEFT]);
     const uint64_t right = height(tree, node->children[KV_RIGHT]);
-    node->height = 1 + (left > right ? left : right);
+    node->height = 1 + dgraft_max(left, right);
 }
 
 static void set_parent(const struct kv_tree *tree, kv_ref node, kv_ref parent)

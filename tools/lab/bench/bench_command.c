@@ -9,6 +9,7 @@
 #include "bench_storage_report.h"
 #include "bench_sustained.h"
 #include "bench_transports.h"
+#include "min_max.h"
 
 #include <cli_escape.h>
 #include <cli_standard.h>
@@ -225,7 +226,7 @@ static bool bench_replicas(const struct bench_arguments *arguments, const struct
                                    .stop = &stop};
     bench.settings.sustained = true;
     /* From one second on, this is the warm-up of cowsql/raft in tools/compare. */
-    bench.settings.warm_ns = (bench.settings.measure_ns < NS_PER_S ? bench.settings.measure_ns : NS_PER_S) / 2 * 3;
+    bench.settings.warm_ns = dgraft_min(bench.settings.measure_ns, NS_PER_S) / 2 * 3;
     const bool done = bench.failover ? bench_failover_measure(&bench, &why) : bench_replica_measure(&bench, &why);
     bench_directory_remove(directory);
     if (!done) {

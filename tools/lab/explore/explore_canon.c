@@ -108,8 +108,10 @@ static void waits(struct dgraft_core *core)
             transfer.repeat_ns > core->now_ns ? explore_canon_clock_ns(EXPLORE_CLOCK_HANDOVER) : EXPLORE_NOW_NS;
     }
     core->told_to_lead = 0; /* a transfer to any voter chooses again each time that it tells one */
-    core->read_term = core->read_asked ? core->read_term : 0;
-    core->read_leader = core->read_asked ? core->read_leader : 0;
+    if (!core->read_asked) {
+        core->read_term = 0;
+        core->read_leader = 0;
+    }
     core->read_repeat_ns = core->read_asked ? explore_canon_clock_ns(EXPLORE_CLOCK_READ) : 0;
 }
 
@@ -149,8 +151,10 @@ static void members(struct dgraft_core *core)
 {
     const bool leads = core->role == DGRAFT_ROLE_LEADER;
     core->members_due = leads && core->members_due;
-    core->change_index = core->change_pending ? core->change_index : 0;
-    core->change_id = core->change_pending ? core->change_id : 0;
+    if (!core->change_pending) {
+        core->change_index = 0;
+        core->change_id = 0;
+    }
     if (core->departing == 0) {
         core->departing_index = 0;
         core->departing_round = 0;
@@ -174,12 +178,16 @@ static void repair(struct dgraft_core *core)
             core->damage[i].damage = damage;
         }
     }
-    core->fetch_nth = asks ? core->fetch_nth : 0;
-    core->fetch_slot = asks ? core->fetch_slot : 0;
+    if (!asks) {
+        core->fetch_nth = 0;
+        core->fetch_slot = 0;
+    }
     core->fetch_at_ns = asks && !core->repair_writing ? explore_canon_clock_ns(EXPLORE_CLOCK_FETCH) : 0;
     core->leader_asked_ns = asks ? happened(core, core->leader_asked_ns, core->config.election_timeout_ns) : 0;
-    core->intact = core->repairing ? core->intact : 0;
-    core->candidate = core->repairing ? core->candidate : 0;
+    if (!core->repairing) {
+        core->intact = 0;
+        core->candidate = 0;
+    }
     core->repair_seq = core->repair_writing ? core->repair_seq - core->durable_seq : 0;
     core->reopen_seq = core->reopen_due && !core->reopen_asked ? reopen_seq : 0; /* a MEND must finish first */
     if (!core->repair_writing || core->reopen_due) {

@@ -62,7 +62,9 @@ static bool strike(struct cascade *cascade, uint32_t node, struct explore_event 
     state->nodes[node] = next;
     const uint32_t writes = explore_view_of(explore, state, node)->write_count;
     uint32_t left = explore_nodes_view(&explore->nodes, former)->write_count;
-    left = event.kind == EXPLORE_EVENT_CRASH || event.kind == EXPLORE_EVENT_FORMAT ? 0 : left;
+    if (event.kind == EXPLORE_EVENT_CRASH || event.kind == EXPLORE_EVENT_FORMAT) {
+        left = 0;
+    }
     left -= event.kind == EXPLORE_EVENT_DURABLE ? event.argument : 0;
     if (!explore_history_follow(explore, state, node, former, &effects) ||
         !depart(cascade, node, writes - left, &effects)) {

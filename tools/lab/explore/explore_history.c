@@ -2,6 +2,7 @@
 #include "explore_history.h"
 
 #include "explore_members.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <string.h>
@@ -305,7 +306,7 @@ static void forget(struct scene *scene)
             history->voted_for[i + 1] = 0;
         }
     }
-    memset(history->leaders, 0, oldest < EXPLORE_TERM_MAX ? oldest : EXPLORE_TERM_MAX);
+    memset(history->leaders, 0, dgraft_min32(oldest, EXPLORE_TERM_MAX));
     for (uint32_t i = 0; i < history->committed.last; i++) {
         if (history->committed_in[i] < oldest) {
             history->committed_in[i] = 0;

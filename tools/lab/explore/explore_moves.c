@@ -4,6 +4,7 @@
 #include "explore_history.h"
 #include "explore_queue.h"
 #include "explore_row.h"
+#include "min_max.h"
 
 #include <assert.h>
 
@@ -264,7 +265,7 @@ static uint32_t list_durables(const struct explore *explore, const struct explor
     if (explore->options.in_order) {
         return state->late_writes[node] > 0;
     }
-    return writes < 2 ? writes : 2;
+    return dgraft_min32(writes, 2);
 }
 
 static bool make_durable(struct explore *explore, struct explore_state *state, uint32_t node, uint32_t argument)

@@ -210,7 +210,9 @@ uint32_t explore_state_pack(struct explore *explore, const struct explore_state 
         for (uint32_t j = 0; j < explore->options.nodes; j++) {
             nodes[i][order->names[j + 1] - 1] = i == 0 ? state->nodes[j] : rename_node(explore, order, state->nodes[j]);
         }
-        least = memcmp(nodes[i], nodes[least], size) < 0 ? i : least;
+        if (memcmp(nodes[i], nodes[least], size) < 0) {
+            least = i;
+        }
     }
     *order_number = least;
     for (uint32_t i = least; i < explore->order_count; i++) {

@@ -1,6 +1,8 @@
 /* Runs one seed: the loop of events, then healing, and what a healthy cluster must do (sim_run.h). */
 #include "sim_run.h"
 
+#include "min_max.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,8 +61,7 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
         sim_ports_sent(&run->nodes[sender], receiver);
         run->nat.port = sim_nat_port(run, sender, receiver, to);
         const uint64_t busy_ns = run->nodes[sender].busy_until_ns;
-        dgraft_sim_network_send(&run->network, busy_ns > run->now_ns ? busy_ns : run->now_ns, sender, receiver, bytes,
-                                size);
+        dgraft_sim_network_send(&run->network, dgraft_max(busy_ns, run->now_ns), sender, receiver, bytes, size);
     }
 }
 
@@ -89,7 +90,9 @@ static void arrive(struct sim_run *run, struct sim_packet *packet, uint32_t port
             sim_check_damaged(&run->check, packet->bytes, packet->size);
         }
         sim_trace_event(&run->trace, packet->to, SIM_EVENT_DELIVER, packet->bytes, packet->size);
-        run->faulty_arrival_ns = packet->sent_ns <= run->plan.faulty_ns ? run->now_ns : run->faulty_arrival_ns;
+        if (packet->sent_ns <= run->plan.faulty_ns) {
+            run->faulty_arrival_ns = run->now_ns;
+        }
         sim_nat_source(&run->nodes[packet->from], port, &from);
         dgraft_memory_address(sim_address(node->address), &to);
         dgraft_memory_hub_inject(run->hub, &from, &to, packet->bytes, packet->size);
@@ -350,7 +353,7 @@ static dgraft_index most_lacking(const struct sim_run *run)
     dgraft_index least = run->check.committed_last;
     for (uint32_t id = 1; id <= run->plan.nodes; id++) {
         const dgraft_index last = sim_ghost_last(&run->check.ghosts[id]);
-        least = last < least ? last : least;
+        least = dgraft_min(least, last);
     }
     return run->check.committed_last - least;
 }
@@ -394,7 +397,7 @@ static dgraft_term newest_term(const struct sim_run *run)
     dgraft_term newest = 0;
     for (uint32_t id = 1; id <= run->plan.nodes; id++) {
         const dgraft_term term = run->check.ghosts[id].seen.term;
-        newest = term > newest ? term : newest;
+        newest = dgraft_max(newest, term);
     }
     return newest;
 }

@@ -3,6 +3,7 @@
  * A start may know that its whole log is committed. Otherwise it awaits the last commit of its file until it hears a
  * leader. A log loses entries only if all other members have them, so the cluster loses nothing, and the same entries
  * come back. The draws here have their own stream, which leaves all other seeds as they are. */
+#include "min_max.h"
 #include "sql_directory.h"
 #include "sql_image.h"
 #include "sql_transaction.h"
@@ -30,8 +31,8 @@ static void note_last_commit(struct sqlsim_member *member)
 {
     const uint32_t counter = counter_of(member, SQL_DATA_NAME);
     const uint32_t old_counter = counter_of(member, SQL_OLD_DATA_NAME);
-    member->process->must_keep = counter > old_counter ? counter : old_counter;
-    member->rebuilt_at = member->stored > member->rebuilt_at ? member->stored : member->rebuilt_at;
+    member->process->must_keep = dgraft_max32(counter, old_counter);
+    member->rebuilt_at = dgraft_max(member->rebuilt_at, member->stored);
 }
 
 static void check_kept(const struct sqlsim_member *member)
@@ -108,7 +109,9 @@ bool sqlsim_ahead_start(struct dgraft_replica *replica, const struct replica_pri
         world.outcome->short_at_open++;
         return give_up_state(replica, why);
     }
-    replica->awaited = world.doubts_logs ? replica->awaited : 0;
+    if (!world.doubts_logs) {
+        replica->awaited = 0;
+    }
     world.outcome->awaited += replica->awaited != 0;
     return true;
 }

@@ -93,7 +93,9 @@ static void begin_call(struct dgraft_replica *replica, struct sqlsim_call *call,
     sqlsim_log_send(call);
     if (call->size >= SQL_COMMAND_HEAD_BYTES) {
         (void)sqlsim_note_moment(SQLSIM_SENDS);
-        sqlsim_last_commit = call->bytes[1] == SQL_COMMAND_COMMIT ? call : sqlsim_last_commit;
+        if (call->bytes[1] == SQL_COMMAND_COMMIT) {
+            sqlsim_last_commit = call;
+        }
     }
     sqlsim_wake(replica->member);
 }

@@ -61,7 +61,9 @@ static void note_busy(const struct client *client)
 {
     const bool is_fair = !was(client, SQLSIM_APART) && !was(client, SQLSIM_FULL) && !was(client, SQLSIM_CROWDED) &&
                          !was_any(client, SQLSIM_SLOW);
-    refusals.first_ns = refusals.count == 0 ? world.now_ns : refusals.first_ns;
+    if (refusals.count == 0) {
+        refusals.first_ns = world.now_ns;
+    }
     refusals.count = is_fair ? refusals.count + 1 : 0;
     if (refusals.count > 10 && world.now_ns > refusals.first_ns + 10 * NS_PER_S) {
         sqlsim_stall("the database is busy, although nobody has got the write lock for ten seconds");
@@ -322,7 +324,9 @@ static bool write_rows(struct client *client)
     struct sqlsim_transaction *transaction = head != NULL ? sqlsim_history_begin_write(head) : NULL;
     if (transaction != NULL) {
         execute(client, "PRAGMA main.user_version = %u", transaction->number);
-        refusals.count = client->code == SQLITE_OK ? 0 : refusals.count;
+        if (client->code == SQLITE_OK) {
+            refusals.count = 0;
+        }
         if (head->number == 0) {
             execute(client, "CREATE TABLE main.rows (key INTEGER PRIMARY KEY, bytes BLOB)");
         }
@@ -353,7 +357,9 @@ static void vacuum(struct client *client)
         if (is_refusal && sqlsim_last_commit != NULL && sqlsim_log_entry(sqlsim_last_commit->index)->result[0] != 0) {
             sqlsim_fail("a VACUUM is stored, although it has returned %d", code);
         }
-        refusals.count = code != SQLITE_BUSY ? 0 : refusals.count;
+        if (code != SQLITE_BUSY) {
+            refusals.count = 0;
+        }
         world.outcome->vacuums += code != SQLITE_BUSY && check_code(client, code, "VACUUM");
     }
 }

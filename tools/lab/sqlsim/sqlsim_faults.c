@@ -43,7 +43,9 @@ void sqlsim_note_troubles(void)
     world.all_full = world.all_full && 2 * with_room <= world.member_count;
     const bool crowded = 2 * unlimited <= world.member_count;
     EACH_MEMBER (member) {
-        member->rebuilt_at = sqlsim_replica_applied(member) < member->rebuilt_at ? member->rebuilt_at : 0;
+        if (sqlsim_replica_applied(member) >= member->rebuilt_at) {
+            member->rebuilt_at = 0;
+        }
         const bool holds[SQLSIM_TROUBLES] = {[SQLSIM_APART] = is_away(member) || 2 * present <= world.member_count,
                                              [SQLSIM_SLOW] = member->apply_ns + member->byte_ns > 0,
                                              [SQLSIM_FULL] = is_limited(member),
@@ -52,7 +54,9 @@ void sqlsim_note_troubles(void)
                                                                  (!world.all_full || outgrows_reserve(member)),
                                              [SQLSIM_DAMAGED] = member->damaged || member->rebuilt_at > 0};
         for (size_t i = 0; i < SQLSIM_TROUBLES; i++) {
-            member->troubled_ns[i] = holds[i] ? world.now_ns : member->troubled_ns[i];
+            if (holds[i]) {
+                member->troubled_ns[i] = world.now_ns;
+            }
         }
     }
 }

@@ -4,6 +4,7 @@
  * can fail, and a deleted file keeps its space while it is open. */
 #include "draft_file.h"
 #include "file_names.h"
+#include "min_max.h"
 #include "sqlsim.h"
 #include "write_all.h"
 
@@ -37,7 +38,9 @@ static struct sim_disk *own_disk(void)
 
 static int64_t set_errno(int64_t result)
 {
-    errno = result < 0 ? (int)-result : errno;
+    if (result < 0) {
+        errno = (int)-result;
+    }
     return result < 0 ? -1 : result;
 }
 
@@ -82,7 +85,7 @@ uint64_t sqlsim_free_bytes(const struct sqlsim_member *member)
         return UINT64_C(1) << 40;
     }
     const uint64_t used = sqlsim_used_bytes(member);
-    return member->limit_bytes > used ? member->limit_bytes - used : 0;
+    return dgraft_sub_or_zero(member->limit_bytes, used);
 }
 
 /* Returns how many of the bytes have space. */
@@ -195,7 +198,9 @@ FAKE(int, ftruncate, int file, off_t size)
     take_time(SQLSIM_WRITES, 50000);
     struct sqlsim_member *member = world.process->member;
     release_beyond(space_of(file), (uint64_t)size);
-    member->limit_bytes = member->robbed ? sqlsim_used_bytes(member) : member->limit_bytes;
+    if (member->robbed) {
+        member->limit_bytes = sqlsim_used_bytes(member);
+    }
     return (int)set_errno(DISK(truncate, file - FIRST_DESCRIPTOR, (uint64_t)size));
 }
 

@@ -1,4 +1,5 @@
 /* Elects leaders, commits commands and copies them to the members (sqlsim_log.h). */
+#include "min_max.h"
 #include "sql_command.h"
 #include "sqlsim_replica.h"
 
@@ -74,14 +75,14 @@ void sqlsim_log_compact(struct sqlsim_member *member, struct sqlsim_snapshot sna
     for (uint64_t index = member->snapshot.index + 1; index <= snapshot.index && index <= member->stored; index++) {
         member->log_begin += entries[index].size + world.entry_bytes;
     }
-    member->stored = member->stored > snapshot.index ? member->stored : snapshot.index;
+    member->stored = dgraft_max(member->stored, snapshot.index);
     member->snapshot = snapshot;
     sqlsim_wake(member);
 }
 
 void sqlsim_log_truncate(struct sqlsim_member *member, uint64_t keep)
 {
-    member->lost_to = member->stored > member->lost_to ? member->stored : member->lost_to;
+    member->lost_to = dgraft_max(member->lost_to, member->stored);
     while (member->stored > keep) {
         member->log_end -= entries[member->stored--].size + world.entry_bytes;
     }
@@ -155,7 +156,9 @@ static struct sqlsim_member *find_source(void)
     unsigned connected = 0;
     EACH_MEMBER (member) {
         connected += is_connected(member);
-        source = is_connected(member) && member->stored == last && (source == NULL || chance(50)) ? member : source;
+        if (is_connected(member) && member->stored == last && (source == NULL || chance(50))) {
+            source = member;
+        }
     }
     return is_majority(connected) ? source : NULL;
 }
@@ -224,7 +227,9 @@ void sqlsim_log_send(struct sqlsim_call *call)
     if (found == NULL && !call->has_index) {
         LL_APPEND2(sent, call, next_sent);
     }
-    call->arrives_ns = found == NULL && call->arrives_ns != 0 ? world.now_ns : call->arrives_ns;
+    if (found == NULL && call->arrives_ns != 0) {
+        call->arrives_ns = world.now_ns;
+    }
     call->abandoned = false;
     sqlsim_log_wake();
 }
@@ -263,7 +268,7 @@ static bool advance_call(struct sqlsim_call *call)
     uint64_t *free_ns = &link_free_ns[member->id - 1];
     if (call->arrives_ns == 0 && sqlsim_log_leader(member) != 0 &&
         (call->bytes == NULL || (has_room(member, call->size) && !sqlsim_replica_is_stalled(member)))) {
-        *free_ns = (*free_ns > world.now_ns ? *free_ns : world.now_ns) + call->size * member->byte_ns;
+        *free_ns = dgraft_max(*free_ns, world.now_ns) + call->size * member->byte_ns;
         call->arrives_ns = (call->bytes != NULL ? *free_ns : world.now_ns) + draw(1, world.delay_ns);
     }
     if (call->arrives_ns == 0 || world.now_ns < call->arrives_ns || leader == NULL ||
@@ -301,7 +306,9 @@ void *sqlsim_log_run(void *unused)
                 copy_entries(member, source);
             }
             const uint64_t next_ns = next_receipt_ns[member->id - 1];
-            wake_ns = member->stored < last && next_ns > world.now_ns && next_ns < wake_ns ? next_ns : wake_ns;
+            if (member->stored < last && next_ns > world.now_ns && next_ns < wake_ns) {
+                wake_ns = next_ns;
+            }
         }
         sqlsim_wait(entries, wake_ns, "commands");
     }

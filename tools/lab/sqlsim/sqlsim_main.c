@@ -57,8 +57,12 @@ static bool parse_options(char **words)
             return false;
         }
     }
-    options.from = options.seed > 0 ? options.seed : options.from;
-    options.seeds = options.seed > 0 ? 1 : options.minutes > 0 ? INT64_MAX : options.seeds;
+    if (options.seed > 0) {
+        options.from = options.seed;
+        options.seeds = 1;
+    } else if (options.minutes > 0) {
+        options.seeds = INT64_MAX;
+    }
     return true;
 }
 

@@ -1,5 +1,6 @@
 /* Stands in for SQLite's VFS "unix", on which the extension builds. Temporary and attached files are in memory, and fail
  * when their client has asked for that. No two connections share one, so there are no locks. */
+#include "min_max.h"
 #include "sqlsim.h"
 
 #include <sqlite3.h>
@@ -46,10 +47,10 @@ static int close_file(sqlite3_file *base)
 static int read_file(sqlite3_file *base, void *bytes, int amount, sqlite3_int64 at)
 {
     const struct plain_file *file = (struct plain_file *)base;
-    const size_t left = (size_t)at < file->size ? file->size - (size_t)at : 0;
+    const size_t left = dgraft_sub_or_zero(file->size, (size_t)at);
     memset(bytes, 0, (size_t)amount);
     if (left > 0) {
-        memcpy(bytes, file->bytes + at, left < (size_t)amount ? left : (size_t)amount);
+        memcpy(bytes, file->bytes + at, dgraft_min(left, (size_t)amount));
     }
     return left < (size_t)amount ? SQLITE_IOERR_SHORT_READ : SQLITE_OK;
 }

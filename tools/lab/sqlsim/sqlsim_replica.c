@@ -1,6 +1,7 @@
 /* Opens a replica, and calls the functions of its state (sqlsim_replica.h). */
 #include "sqlsim_replica.h"
 
+#include "min_max.h"
 #include "only_voter.h"
 #include "replica_bookmark.h"
 #include "snapshot_state.h"
@@ -42,7 +43,9 @@ void sqlsim_replica_drop(struct sqlsim_member *member)
 
 FAKE(void, dgraft_replica_state_lost, struct dgraft_replica *replica, const char *why)
 {
-    replica = replica != NULL ? replica : own_replica();
+    if (replica == NULL) {
+        replica = own_replica();
+    }
     sqlsim_trace("state lost: %s", why);
     if (!replica->lost && !sqlsim_was_troubled(replica->member, SQLSIM_DAMAGED, world.now_ns)) {
         sqlsim_fail("a member gives up a file that is not damaged: %s", why);
@@ -56,7 +59,9 @@ FAKE(void, dgraft_replica_state_lost, struct dgraft_replica *replica, const char
 
 FAKE(void, dgraft_replica_not_stored, struct dgraft_replica *replica, const char *why)
 {
-    replica = replica != NULL ? replica : own_replica();
+    if (replica == NULL) {
+        replica = own_replica();
+    }
     sqlsim_trace("not stored: %s", why);
     world.outcome->not_stored++;
     replica->stalled = replica->failed = true;
@@ -97,7 +102,9 @@ static bool end_batch(struct dgraft_replica *replica, uint64_t index)
     if (entry->digest != 0 && entry->digest != digest && !replica->failed) {
         sqlsim_fail("the states of members differ after entry %llu", (unsigned long long)index);
     }
-    entry->digest = replica->failed ? entry->digest : digest;
+    if (!replica->failed) {
+        entry->digest = digest;
+    }
     return true;
 }
 
@@ -119,9 +126,9 @@ static void apply_entry(struct dgraft_replica *replica, struct sqlsim_entry *ent
 static void apply_batch(struct dgraft_replica *replica)
 {
     const uint64_t most = replica->applied + draw(1, replica->member->apply_ns > 0 || chance(50) ? 3 : 256);
-    const uint64_t last = most < replica->member->stored ? most : replica->member->stored;
+    const uint64_t last = dgraft_min(most, replica->member->stored);
     replica->failed = false;
-    replica->handed = last > replica->handed ? last : replica->handed;
+    replica->handed = dgraft_max(replica->handed, last);
     for (uint64_t index = replica->applied + 1; index <= last && !replica->failed; index++) {
         struct sqlsim_entry *entry = sqlsim_log_entry(replica->applying = index);
         if (entry->bytes != NULL) {
@@ -136,7 +143,7 @@ static void apply_batch(struct dgraft_replica *replica)
 
 FAKE(size_t, dgraft_replica_take, struct dgraft_replica_reader *reader, void *bytes, size_t size)
 {
-    size = size < reader->snapshot.size - reader->taken ? size : reader->snapshot.size - reader->taken;
+    size = dgraft_min(size, reader->snapshot.size - reader->taken);
     memcpy(bytes, reader->snapshot.bytes + reader->taken, size);
     reader->taken += size;
     return size;
@@ -166,7 +173,9 @@ static void load_state(struct dgraft_replica *replica)
         replica->lost = member->must_rebuild = false;
         replica->loaded = index;
         replica->resume_ns = replica->failed_loads = 0;
-        member->rebuilt_at = was_damaged ? sqlsim_log_last() : member->rebuilt_at;
+        if (was_damaged) {
+            member->rebuilt_at = sqlsim_log_last();
+        }
         (void)sqlsim_was_troubled(member, SQLSIM_DAMAGED, 0);
         member->damaged = member->damaged && !was_damaged;
     } else {

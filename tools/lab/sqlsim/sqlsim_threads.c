@@ -1,5 +1,6 @@
 /* Threads are coroutines, and the seed chooses which runs next. Time passes only while all of them wait. A switch also
  * exchanges the thread-local variables, and the extension's static ones if the next thread has another process. */
+#include "min_max.h"
 #include "sqlsim.h"
 
 #include <errno.h>
@@ -90,9 +91,11 @@ static struct thread *choose_thread(void)
     size_t count = 0;
     uint64_t first_ns = SQLSIM_NEVER;
     for (struct thread *thread = threads; thread < threads_end; thread++) {
-        const uint64_t wake_ns = thread->wake_ns > world.now_ns ? thread->wake_ns : world.now_ns;
+        const uint64_t wake_ns = dgraft_max(thread->wake_ns, world.now_ns);
         if (thread->runs && wake_ns <= first_ns) {
-            count = wake_ns < first_ns ? 0 : count;
+            if (wake_ns < first_ns) {
+                count = 0;
+            }
             first_ns = wake_ns;
             due[count++] = thread;
         }
@@ -127,7 +130,9 @@ void sqlsim_wait(const void *channel, uint64_t end_ns, const char *what)
 void sqlsim_wake(const void *channel)
 {
     for (struct thread *thread = threads; thread < threads_end; thread++) {
-        thread->wake_ns = thread->channel == channel ? 0 : thread->wake_ns;
+        if (thread->channel == channel) {
+            thread->wake_ns = 0;
+        }
     }
 }
 
@@ -231,7 +236,9 @@ static int find_locals(struct dl_phdr_info *program, size_t size, void *unused)
     (void)size, (void)unused;
     locals = program->dlpi_tls_data;
     for (size_t i = 0; i < program->dlpi_phnum; i++) {
-        local_bytes = program->dlpi_phdr[i].p_type == PT_TLS ? program->dlpi_phdr[i].p_memsz : local_bytes;
+        if (program->dlpi_phdr[i].p_type == PT_TLS) {
+            local_bytes = program->dlpi_phdr[i].p_memsz;
+        }
     }
     return 1;
 }

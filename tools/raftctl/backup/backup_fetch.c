@@ -6,6 +6,7 @@
 #include "backup_fetch.h"
 
 #include "backup_source.h"
+#include "min_max.h"
 #include "time_units.h"
 
 #include <cli_escape.h>
@@ -78,7 +79,7 @@ static void draw_progress(struct fetch *fetch, dgraft_time_ns now_ns)
 
 static bool is_working(const struct fetch *fetch, const struct source *source, dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns since_ns = source->advanced_ns > source->begun_ns ? source->advanced_ns : source->begun_ns;
+    const dgraft_time_ns since_ns = dgraft_max(source->advanced_ns, source->begun_ns);
     return source->stage != SOURCE_IDLE && now_ns < since_ns + fetch->patience_ns;
 }
 
@@ -132,7 +133,7 @@ static bool offer_file(struct fetch *fetch, struct source *ready, dgraft_time_ns
     }
     if (fetch->writer != NULL) { /* the link may be the cause, and then each change only loses what has arrived */
         source_fail(fetch->writer, "it has stalled");
-        fetch->patience_ns = 2 * fetch->patience_ns < most_ns ? 2 * fetch->patience_ns : most_ns;
+        fetch->patience_ns = dgraft_min(2 * fetch->patience_ns, most_ns);
     }
     fetch->writer = ready;
     source_copy(ready, now_ns);
@@ -156,12 +157,12 @@ static bool step_sources(struct fetch *fetch, dgraft_time_ns now_ns)
             (source->stage == SOURCE_READY && !offer_file(fetch, source, now_ns))) {
             return false;
         }
-        fetch->writer = fetch->writer == source && source->stage == SOURCE_IDLE ? NULL : fetch->writer;
-        const dgraft_time_ns at_ns =
-            source->excused_ns > source->advanced_ns ? source->excused_ns : source->advanced_ns;
-        fetch->advanced_ns = at_ns > fetch->advanced_ns ? at_ns : fetch->advanced_ns;
-        backup->newest_known =
-            source->status.commit > backup->newest_known ? source->status.commit : backup->newest_known;
+        if (fetch->writer == source && source->stage == SOURCE_IDLE) {
+            fetch->writer = NULL;
+        }
+        const dgraft_time_ns at_ns = dgraft_max(source->excused_ns, source->advanced_ns);
+        fetch->advanced_ns = dgraft_max(fetch->advanced_ns, at_ns);
+        backup->newest_known = dgraft_max(backup->newest_known, source->status.commit);
     }
     return true;
 }
@@ -304,7 +305,7 @@ bool backup_fetch(struct backup *backup)
     static struct fetch fetch;
     fetch = (struct fetch){.backup = backup};
     fetch.advanced_ns = dgraft_client_clock();
-    fetch.patience_ns = backup->timeout_ns / 4 < PATIENCE_MAX_NS ? backup->timeout_ns / 4 : PATIENCE_MAX_NS;
+    fetch.patience_ns = dgraft_min(backup->timeout_ns / 4, PATIENCE_MAX_NS);
     fetch.on_terminal = isatty(STDERR_FILENO) != 0;
     const bool fetched = run(&fetch);
     end_sources(&fetch);

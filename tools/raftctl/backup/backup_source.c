@@ -1,6 +1,7 @@
 /* The exchange with one server that may supply a backup (backup_source.h). */
 #include "backup_source.h"
 
+#include "min_max.h"
 #include "time_units.h"
 #include "write_all.h"
 
@@ -167,7 +168,7 @@ static void take_old_look(struct source *source, dgraft_time_ns now_ns)
         source->advanced_ns = now_ns;
     }
     const dgraft_time_ns written_ns = source->advanced_ns + status->state_bytes * OLD_NS_PER_BYTE;
-    source->excused_ns = now_ns < written_ns ? now_ns : written_ns;
+    source->excused_ns = dgraft_min(now_ns, written_ns);
     if (status->snapshot >= source->old_first.applied && status->snapshot != 0) {
         source->index = status->snapshot;
         source->file_bytes = BACKUP_HEADER_BYTES + status->snapshot_bytes;
@@ -244,7 +245,9 @@ static void take_preparation(struct source *source, dgraft_time_ns now_ns)
     const uint64_t progress = dgraft_get_u64(source->ask.outcome.answer + 16);
     source->index = dgraft_get_u64(source->ask.outcome.answer);
     source->file_bytes = dgraft_get_u64(source->ask.outcome.answer + 8);
-    source->advanced_ns = progress != source->progress || source->index != 0 ? now_ns : source->advanced_ns;
+    if (progress != source->progress || source->index != 0) {
+        source->advanced_ns = now_ns;
+    }
     source->progress = progress;
     source->stage = source->index != 0 ? SOURCE_READY : SOURCE_PREPARE;
     source->ask_at_ns = now_ns + POLL_NS;
@@ -262,8 +265,12 @@ static void take_refusal(struct source *source)
     } else if (refusal == BACKUP_REFUSAL_NOT_NOW) {
         give_up(source, why);
     } else {
-        source->avoids_disk = refusal == BACKUP_REFUSAL_FAILED ? !source->avoids_disk : source->avoids_disk;
-        source->failures = old || refusal == BACKUP_REFUSAL_NEVER ? SOURCE_FAILURES_MAX - 1 : source->failures;
+        if (refusal == BACKUP_REFUSAL_FAILED) {
+            source->avoids_disk = !source->avoids_disk;
+        }
+        if (old || refusal == BACKUP_REFUSAL_NEVER) {
+            source->failures = SOURCE_FAILURES_MAX - 1;
+        }
         source_fail(source, old ? "its files are lost, and its version cannot save what it has in memory" : why);
     }
 }

@@ -1,6 +1,7 @@
 /* The options and the input of `submit` and `query` (call_options.h). */
 #include "call_options.h"
 
+#include "min_max.h"
 #include "value_file.h"
 
 #include <cli_escape.h>
@@ -139,6 +140,6 @@ void call_print_bytes(const void *bytes, size_t size)
         (void)fwrite(bytes, 1, size, stdout);
         return;
     }
-    const size_t shown = size < DGRAFT_CALLER_BYTES_MAX ? size : DGRAFT_CALLER_BYTES_MAX;
+    const size_t shown = dgraft_min(size, DGRAFT_CALLER_BYTES_MAX);
     (void)fwrite(text, 1, cli_escape_lines(bytes, shown, text), stdout);
 }

@@ -60,7 +60,9 @@ const char *client_servers(const char *given, const char **key_file)
         return given;
     }
     cli_card_use_words();
-    *key_file = *key_file == NULL && card.key_file[0] != '\0' ? card.key_file : *key_file;
+    if (*key_file == NULL && card.key_file[0] != '\0') {
+        *key_file = card.key_file;
+    }
     for (char *suffix; (suffix = strstr(card.members, "/learner")) != NULL;) {
         memmove(suffix, suffix + strlen("/learner"), strlen(suffix) - strlen("/learner") + 1);
     }

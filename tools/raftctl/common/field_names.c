@@ -197,7 +197,9 @@ static const char *name_features(uint32_t bits, char text[FIELD_NAME_BYTES])
 const char *field_value_name(const char *owner, const char *field, uint64_t value, char text[FIELD_NAME_BYTES])
 {
     const char *dot = strrchr(field, '.');
-    field = dot != NULL ? dot + 1 : field;
+    if (dot != NULL) {
+        field = dot + 1;
+    }
     if (value > UINT32_MAX) {
         return NULL;
     }

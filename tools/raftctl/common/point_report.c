@@ -1,6 +1,7 @@
 /* Describes a point in a log's history (point_report.h). */
 #include "point_report.h"
 
+#include "min_max.h"
 #include "point_options.h"
 #include "time_units.h"
 
@@ -45,7 +46,7 @@ enum dgraft_status point_check(const struct dgraft_stored_source *source, const 
 {
     char texts[2][TIMES_BYTES];
     /* A time with a fraction stands for the end of its last digit. */
-    const uint64_t begin_ns = source->last_time_ns > NS_PER_S / 10 ? source->last_time_ns - NS_PER_S / 10 : 0;
+    const uint64_t begin_ns = dgraft_sub_or_zero(source->last_time_ns, NS_PER_S / 10);
     if (begin_ns <= cli_when_now_ns() || begin_ns <= state->end.log_time_ns) {
         return DGRAFT_OK;
     }
@@ -85,9 +86,11 @@ static void note_record(void *context, const char *path, uint64_t offset, const 
     (void)path, (void)offset;
     if (refusal == DGRAFT_ACCEPT && record->log_time_ns >= ahead->clock_ns + AHEAD_MIN_NS) {
         const uint64_t by_ns = record->log_time_ns - ahead->clock_ns;
-        ahead->most_ns = by_ns > ahead->most_ns ? by_ns : ahead->most_ns;
-        ahead->first = ahead->first == 0 || record->entry.index < ahead->first ? record->entry.index : ahead->first;
-        ahead->last = record->entry.index > ahead->last ? record->entry.index : ahead->last;
+        ahead->most_ns = dgraft_max(ahead->most_ns, by_ns);
+        if (ahead->first == 0 || record->entry.index < ahead->first) {
+            ahead->first = record->entry.index;
+        }
+        ahead->last = dgraft_max(ahead->last, record->entry.index);
     }
 }
 

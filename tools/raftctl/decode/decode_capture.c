@@ -2,6 +2,8 @@
  * UDP). The file may contain anything, so every length is checked against the bytes that are there. */
 #include "decode_capture.h"
 
+#include "min_max.h"
+
 #include <arpa/inet.h>
 #include <dgraft/record.h>
 #include <netinet/in.h>
@@ -118,7 +120,7 @@ static bool read_packets(pcap_t *capture, void (*take)(void *context, const stru
         const enum packet_kind kind =
             before > header->caplen ? PACKET_OTHER : take_off_ip(bytes + before, header->caplen - before, &packet);
         if (kind == PACKET_UDP) {
-            packet.missing = header->len > header->caplen ? header->len - header->caplen : 0;
+            packet.missing = dgraft_sub_or_zero(header->len, header->caplen);
             packets->taken++;
             take(context, &packet);
         }

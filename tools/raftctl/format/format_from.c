@@ -89,7 +89,9 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
     enum dgraft_status status = dgraft_stored_state_load_to(input_fs(), &what->source, &machine, &result->state, why);
     struct dgraft_inspect_summary summary = result->state.summary;
     struct dgraft_position applied = result->state.applied;
-    status = status == DGRAFT_OK ? point_check(&what->source, &result->state, why) : status;
+    if (status == DGRAFT_OK) {
+        status = point_check(&what->source, &result->state, why);
+    }
     if (status == DGRAFT_OK && is_whole && applied.index < summary.last.index) {
         status = dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                                 "%.300s: entry %" PRIu64 " cannot be read; `raftctl inspect` says more",

@@ -5,6 +5,7 @@
 #include "format_other.h"
 
 #include "format_spool.h"
+#include "min_max.h"
 #include "point_options.h"
 #include "point_report.h"
 
@@ -71,10 +72,12 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
                                      .origin = dgraft_restore_origin(&state->summary, &state->applied),
                                      .fingerprint = dgraft_restore_fingerprint(input_fs(), what->source.path, state),
                                      .skip = what->skip};
-    machine.stream = spool->has_state ? machine.stream : NULL;
+    if (!spool->has_state) {
+        machine.stream = NULL;
+    }
     if (!what->continues) {
         restore.origin = origin_of(spool, restore.origin);
-        restore.version = spool->state_version > 1 ? spool->state_version : 1;
+        restore.version = dgraft_max32(spool->state_version, 1);
         spool->end.position.index = spool->last;
     } else if (spool->has_state && spool->commands == 0) { /* the snapshot stands for all no-ops after it */
         restore.continues = state->end;
@@ -83,7 +86,9 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
     } else {
         restore.continues = spool->end = state->end;
         restore.version = spool->observer.base_version;
-        log.after = spool->has_state ? spool->observer.base : log.after;
+        if (spool->has_state) {
+            log.after = spool->observer.base;
+        }
     }
     /* A state that was loaded wrongly is saved with the right digest, which it can never have. */
     restore.digest =

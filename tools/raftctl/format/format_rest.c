@@ -5,6 +5,7 @@
 #include "format_rest.h"
 
 #include "format_sessions.h"
+#include "min_max.h"
 
 #include <dgraft/log_walk.h>
 #include <kv_protocol.h>
@@ -55,7 +56,7 @@ static void apply_command(const struct rest *rest, const struct dgraft_record *r
 static dgraft_index snapshot_end(const struct rest *rest)
 {
     const dgraft_index snapshot = rest->base->add != NULL ? rest->base->position.index : 0;
-    return snapshot > rest->before ? snapshot : rest->before;
+    return dgraft_max(snapshot, rest->before);
 }
 
 /* Returns up to which entry it has all keys. */
@@ -68,7 +69,9 @@ static dgraft_index covered(const struct rest *rest)
 static void extend(struct format_range *range, dgraft_index before, dgraft_index last)
 {
     if (before < last) {
-        range->first = range->count == 0 ? before + 1 : range->first;
+        if (range->count == 0) {
+            range->first = before + 1;
+        }
         range->last = last;
         range->count += last - before;
     }
@@ -77,14 +80,14 @@ static void extend(struct format_range *range, dgraft_index before, dgraft_index
 /* Notes that the log has none of the entries after the last one that was passed, up to this one. */
 static void pass_to(struct rest *rest, dgraft_index last)
 {
-    extend(&rest->missing->in_snapshot, rest->passed > covered(rest) ? rest->passed : covered(rest), last);
-    rest->passed = last > rest->passed ? last : rest->passed;
+    extend(&rest->missing->in_snapshot, dgraft_max(rest->passed, covered(rest)), last);
+    rest->passed = dgraft_max(rest->passed, last);
 }
 
 static void note_damaged(struct rest *rest, dgraft_index first, dgraft_index last)
 {
-    const dgraft_index before = first - 1 > snapshot_end(rest) ? first - 1 : snapshot_end(rest);
-    pass_to(rest, before < last ? before : last);
+    const dgraft_index before = dgraft_max(first - 1, snapshot_end(rest));
+    pass_to(rest, dgraft_min(before, last));
     extend(&rest->missing->entries, before, last);
     rest->passed = last;
 }
@@ -98,7 +101,9 @@ static bool add_base(struct rest *rest)
         if (!base->add(base->context)) {
             return false;
         }
-        *rest->applied = base->position.index > rest->applied->index ? base->position : *rest->applied;
+        if (base->position.index > rest->applied->index) {
+            *rest->applied = base->position;
+        }
     }
     if (base->sessions != NULL &&
         format_sessions_load(&rest->sessions, base->sessions, base->sessions_bytes, base->position.index)) {

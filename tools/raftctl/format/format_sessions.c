@@ -2,6 +2,8 @@
  * are not recognized. */
 #include "format_sessions.h"
 
+#include "min_max.h"
+
 #include <sessions.h>
 #include <stdlib.h>
 #include <string.h>
@@ -91,7 +93,9 @@ bool format_sessions_load(struct format_sessions *sessions, const uint8_t *table
 /* Notes a command. Returns whether it is the first with its sequence. */
 static bool take_sequence(struct format_session *session, uint64_t sequence)
 {
-    session->lowest = session->lowest == 0 || sequence < session->lowest ? sequence : session->lowest;
+    if (session->lowest == 0 || sequence < session->lowest) {
+        session->lowest = sequence;
+    }
     if (sequence > session->newest) {
         const uint64_t further = sequence - session->newest;
         session->seen = (further < SESSION_WINDOW ? session->seen << further : 0) | 1;
@@ -127,7 +131,7 @@ static enum format_verdict note_session(struct format_sessions *sessions, const 
         return FORMAT_NOTHING;
     }
     if (entry.act == DGRAFT_SESSION_UPGRADE) {
-        sessions->upgraded_to = entry.version > sessions->upgraded_to ? entry.version : sessions->upgraded_to;
+        sessions->upgraded_to = dgraft_max32(sessions->upgraded_to, entry.version);
         return FORMAT_NOTHING;
     }
     const bool opens = entry.act == DGRAFT_SESSION_OPEN;
@@ -136,8 +140,10 @@ static enum format_verdict note_session(struct format_sessions *sessions, const 
         return FORMAT_NO_MEMORY;
     }
     session->complete = true;
-    session->newest = opens ? session->newest : UINT64_MAX;
-    session->seen = opens ? session->seen : 0;
+    if (!opens) {
+        session->newest = UINT64_MAX;
+        session->seen = 0;
+    }
     return FORMAT_NOTHING;
 }
 

@@ -64,7 +64,9 @@ static bool find_parts(const struct file *file, struct parts *parts, struct form
             parts->first_record = file->end - parts->records * sizeof record;
             parts->store = parts->first_record - parts->store_bytes;
             out->keys = dgraft_get_u64(record + 32);
-            out->position.index = out->position.index != 0 ? out->position.index : dgraft_get_u64(record + 40);
+            if (out->position.index == 0) {
+                out->position.index = dgraft_get_u64(record + 40);
+            }
             return parts->store_bytes <= parts->first_record && parts->store >= SNAPSHOT_FILE_HEADER_BYTES;
         }
     }

@@ -1,6 +1,8 @@
 /* Copies a state and its entries through a temporary file (format_spool.h). */
 #include "format_spool.h"
 
+#include "min_max.h"
+
 #include <dgraft/session_entry.h>
 #include <errno.h>
 #include <kv_owner.h>
@@ -135,7 +137,7 @@ static enum dgraft_save_step save_piece(void *context, void *saving, struct dgra
     struct spool *spool = context;
     uint8_t piece[PIECE_BYTES];
     const uint64_t left = spool->state_bytes - spool->saved_bytes;
-    const size_t size = left < sizeof piece ? (size_t)left : sizeof piece;
+    const size_t size = dgraft_min(left, sizeof piece);
     (void)saving;
     if (size > 0 && (!spool_read(spool, piece, size) || !dgraft_snapshot_write(writer, piece, size))) {
         return DGRAFT_SAVE_FAILED;

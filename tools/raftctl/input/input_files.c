@@ -166,8 +166,10 @@ static bool list_single_files(struct input *input, const char *root)
     for (size_t i = 0; i < count; i++) {
         const char *path = files[i].path;
         bool wanted = input_store_below(path, root) != NULL;
-        members += wanted ? 1 : 0;
-        only = wanted ? path : only;
+        if (wanted) {
+            members++;
+            only = path;
+        }
         for (unsigned k = 0; k < nodes && wanted; k++) {
             const char *name = input_store_below(path, input->paths[k]);
             wanted = name == NULL || strchr(name, '/') != NULL;

@@ -1,6 +1,7 @@
 /* Holds unpacked files (input_store.h). */
 #include "input_store.h"
 
+#include "min_max.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -87,10 +88,10 @@ int input_store_write(const void *bytes, size_t size, uint64_t offset)
     struct input_file *file = &store.files[store.count - 1];
     const uint8_t *from = bytes;
     while (size >= BLOCK_BYTES && memcmp(from + size - BLOCK_BYTES, zeros, BLOCK_BYTES) == 0) {
-        file->size = offset + size > file->size ? offset + size : file->size;
+        file->size = dgraft_max(file->size, offset + size);
         size -= BLOCK_BYTES; /* the unused end of a segment becomes a hole */
     }
-    file->size = offset + size > file->size ? offset + size : file->size;
+    file->size = dgraft_max(file->size, offset + size);
     store.end = file->offset + file->size;
     return dgraft_write_all_at(store.temporary, bytes, size, file->offset + offset) ? 0 : -errno;
 }
@@ -178,7 +179,7 @@ static ssize_t read_file(struct dgraft_fs *fs, int file, void *bytes, size_t siz
     if (offset >= stored->size) {
         return 0;
     }
-    size = size < stored->size - offset ? size : (size_t)(stored->size - offset);
+    size = dgraft_min(size, stored->size - offset);
     const ssize_t got = disk->ops->pread(disk, store.temporary, bytes, size, stored->offset + offset);
     if (got != 0) {
         return got;

@@ -182,7 +182,11 @@ static void store_tar(struct unpack *unpack)
 {
     const void *bytes;
     struct archive *tar = archive_read_new();
-    (void)(tar != NULL ? store_members(unpack, tar) : check_stored(unpack, -ENOMEM));
+    if (tar != NULL) {
+        (void)store_members(unpack, tar);
+    } else {
+        (void)check_stored(unpack, -ENOMEM);
+    }
     while (read_stream(NULL, unpack, &bytes) > 0) { /* also after a failure, which a wrong checksum would explain */
     }
     (void)archive_read_free(tar);

@@ -2,6 +2,7 @@
 #include "inspect_history.h"
 
 #include "inspect_sessions.h"
+#include "min_max.h"
 
 #include <stdlib.h>
 
@@ -34,11 +35,6 @@ const char *inspect_status_name(enum inspect_status status)
     return "damaged";
 }
 
-static dgraft_index lower(dgraft_index a, dgraft_index b)
-{
-    return a < b ? a : b;
-}
-
 void inspect_history_free(struct inspect_history *history)
 {
     free(history->truncations);
@@ -62,8 +58,8 @@ static void add_truncation(struct inspect_history *history, dgraft_index kept_to
         if (earlier->kept_to <= kept_to && earlier->sure_to <= sure_to) {
             break;
         }
-        earlier->kept_to = lower(earlier->kept_to, kept_to);
-        earlier->sure_to = lower(earlier->sure_to, sure_to);
+        earlier->kept_to = dgraft_min(earlier->kept_to, kept_to);
+        earlier->sure_to = dgraft_min(earlier->sure_to, sure_to);
     }
     history->truncations[history->count++] = (struct inspect_truncation){history->reading, kept_to, sure_to};
 }
@@ -100,7 +96,7 @@ void inspect_history_batch(struct inspect_history *history, const struct dgraft_
         inspect_history_close_gap(history, &floor);
     }
     history->last.index = batch->mends ? batch->keep : batch->keep + batch->count;
-    history->commit = lower(batch->commit > history->commit ? batch->commit : history->commit, history->last.index);
+    history->commit = dgraft_min(dgraft_max(batch->commit, history->commit), history->last.index);
     history->number = batch->number;
     history->end = history->reading;
 }
@@ -152,9 +148,9 @@ void inspect_judge_batch(struct inspect_judge *judge, const struct dgraft_batch 
     }
     const bool truncated = begin < history->count;
     judge->kept_to = truncated ? history->truncations[begin].kept_to : UINT64_MAX;
-    judge->committed_to = lower(history->commit, truncated ? history->truncations[begin].sure_to : UINT64_MAX);
+    judge->committed_to = dgraft_min(history->commit, truncated ? history->truncations[begin].sure_to : UINT64_MAX);
     if (history->no_memory || history->after_gap) {
-        judge->committed_to = history->no_memory ? 0 : lower(judge->committed_to, history->commit_before_gap);
+        judge->committed_to = history->no_memory ? 0 : dgraft_min(judge->committed_to, history->commit_before_gap);
     }
 }
 

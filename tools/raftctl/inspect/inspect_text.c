@@ -4,6 +4,7 @@
 #include "inspect_hint.h"
 #include "inspect_row.h"
 #include "inspect_view.h"
+#include "min_max.h"
 
 #include <cli_escape.h>
 #include <cli_wrap.h>
@@ -80,7 +81,7 @@ static void grow_batch_rows(struct view *view)
 
 static void rows_print(FILE *stream, const struct rows *rows)
 {
-    uint64_t tail = rows->count > HEAD_ROWS ? rows->count - HEAD_ROWS : 0;
+    uint64_t tail = dgraft_sub_or_zero(rows->count, HEAD_ROWS);
     if (rows->count == 0) {
         return;
     }
@@ -91,7 +92,7 @@ static void rows_print(FILE *stream, const struct rows *rows)
     if (tail > TAIL_ROWS) {
         (void)fprintf(stream, "  ... %" PRIu64 " more\n", tail - TAIL_ROWS);
     }
-    for (uint64_t i = tail > TAIL_ROWS ? tail - TAIL_ROWS : 0; i < tail; i++) {
+    for (uint64_t i = dgraft_sub_or_zero(tail, TAIL_ROWS); i < tail; i++) {
         (void)fprintf(stream, "%s\n", rows->tail[i % TAIL_ROWS]);
     }
 }
@@ -273,7 +274,7 @@ static void print_pass(struct view *view, const char *path, struct dgraft_inspec
 
 static void print_batches(struct view *view, const char *path)
 {
-    const uint64_t omitted = view->batches > view->batch_capacity ? view->batches - view->batch_capacity : 0;
+    const uint64_t omitted = dgraft_sub_or_zero(view->batches, view->batch_capacity);
     (void)fprintf(view->stream, "\nbatches (%" PRIu64 ")\n%s\n", view->batches, BATCHES_HEADING);
     if (omitted != 0 && view->options->rows == INSPECT_ROWS_ALL) {
         print_pass(view, path, (struct dgraft_inspect_visitor){.batch = stream_batch});

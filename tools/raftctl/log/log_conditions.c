@@ -277,7 +277,9 @@ static enum log_condition apply_write(const struct log_conditions *conditions, s
             return LOG_CONDITION_FAILED;
         }
         condition = remembered_condition(conditions, &entry->record->entry);
-        condition = condition != LOG_CONDITION_UNKNOWN ? condition : check_condition(before, &entry->command);
+        if (condition == LOG_CONDITION_UNKNOWN) {
+            condition = check_condition(before, &entry->command);
+        }
     }
     const struct value after = value_after(before, &entry->command, condition);
     key->run = conditions->run;

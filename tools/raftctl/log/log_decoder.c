@@ -65,8 +65,12 @@ static int spawn(pid_t *process, char *const *words, int input, int output)
         return error;
     }
     error = posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
-    error = error != 0 ? error : posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    error = error != 0 ? error : posix_spawnp(process, words[0], &actions, NULL, words, environ);
+    if (error == 0) {
+        error = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+    }
+    if (error == 0) {
+        error = posix_spawnp(process, words[0], &actions, NULL, words, environ);
+    }
     (void)posix_spawn_file_actions_destroy(&actions);
     return error;
 }
@@ -219,7 +223,9 @@ static const char *await_end(struct log_decoder *decoder)
         struct pollfd output = {.fd = decoder->output, .events = POLLIN};
         int status = 0;
         const bool ended = waitpid(decoder->process, &status, WNOHANG) != 0;
-        decoder->process = ended ? 0 : decoder->process;
+        if (ended) {
+            decoder->process = 0;
+        }
         if (poll(&output, 1, 0) == 1 && (output.revents & POLLIN) != 0) {
             return too_many;
         }

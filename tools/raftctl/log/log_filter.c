@@ -1,6 +1,8 @@
 /* Selects entries (log_filter.h). */
 #include "log_filter.h"
 
+#include "min_max.h"
+
 #include <string.h>
 #include <strings.h>
 
@@ -99,7 +101,7 @@ bool log_filter_finds(const struct log_filter *filter, const uint8_t *bytes, siz
         const size_t end = starts - begin < PIECE_STARTS ? starts : begin + PIECE_STARTS;
         block hits = {0};
         for (size_t start = begin; start < end; start += sizeof(block)) {
-            const uint8_t *at = bytes + (start < starts - sizeof(block) ? start : starts - sizeof(block));
+            const uint8_t *at = bytes + dgraft_min(start, starts - sizeof(block));
             hits |= (block)((load(at) == first) & (load(at + length / 2) == middle) & (load(at + length - 1) == last));
         }
         if (any(hits) && memmem(bytes + begin, end - begin + length - 1, text, length) != NULL) {

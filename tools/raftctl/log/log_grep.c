@@ -1,6 +1,8 @@
 /* Searches entries for the text of --grep (log_grep.h). */
 #include "log_grep.h"
 
+#include "min_max.h"
+
 #include <stdlib.h>
 
 /* All that a line adds to an entry's bytes, except escapes and hexadecimal digits. A test searches for each part of
@@ -16,7 +18,7 @@ static size_t escape_length(const char *word)
 {
     const size_t x = word[0] == 'x' ? 1 : 0;
     const size_t digits = strspn(word + x, "0123456789abcdef");
-    return strspn(word, "ntr") > 0 ? 1 : x + (digits < 2 ? digits : 2);
+    return strspn(word, "ntr") > 0 ? 1 : x + dgraft_min(digits, 2);
 }
 
 struct log_filter log_grep_needle(const struct log_options *options)

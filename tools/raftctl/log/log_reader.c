@@ -3,6 +3,7 @@
 #include "log_reader.h"
 
 #include "log_grep.h"
+#include "min_max.h"
 
 #include <inspect_follow.h>
 
@@ -12,8 +13,8 @@ static bool report_range(const struct log_reader *reader, struct inspect_place p
 {
     const struct log_summary *summary = reader->summary;
     const struct log_filter *filter = &summary->options->filter;
-    range.first = range.first > filter->from ? range.first : filter->from;
-    range.last = range.last < filter->to ? range.last : filter->to;
+    range.first = dgraft_max(range.first, filter->from);
+    range.last = dgraft_min(range.last, filter->to);
     if (reader->counting || !inspect_place_before(reader->begin.place, place) || range.first > range.last) {
         return false;
     }
@@ -103,9 +104,13 @@ static void read_batch(void *context, const char *path, const struct dgraft_batc
         /* A restored cluster has entry 1, and then restarts with a state that no entry describes. That batch may be lost. */
         log_conditions_forget(reader->summary->conditions);
     }
-    reader->number = intact ? batch->number : reader->number;
+    if (intact) {
+        reader->number = batch->number;
+    }
     judge_batch(reader, batch);
-    reader->judged_to = intact ? place : reader->judged_to;
+    if (intact) {
+        reader->judged_to = place;
+    }
     reader->repeating = intact && !inspect_place_before(reader->shown_to, place);
     if (intact && !reader->repeating) {
         reader->shown_to = place;

@@ -154,7 +154,9 @@ static void follow_log(struct show *show)
     if (show->summary.owner == LOG_OWNER_RAFTD) {
         log_conditions_watch_all(show->summary.conditions, &options->filter);
     }
-    show->reader.begin.place.sequence = options->only_new ? UINT64_MAX : show->reader.begin.place.sequence;
+    if (options->only_new) {
+        show->reader.begin.place.sequence = UINT64_MAX;
+    }
     bool good = check_read(show, log_reader_read(&show->reader, &why), &why);
     if (good && options->only_new) {
         log_print_message(options, show->path, "following after entry %" PRIu64, show->summary.history.last.index);

@@ -107,7 +107,9 @@ static void note_record(struct log_summary *summary, const struct dgraft_record 
         summary->before_since = summary->history.reading;
     }
     if (summary->first_ns == 0) {
-        summary->first = summary->first == 0 ? record->entry.index : summary->first;
+        if (summary->first == 0) {
+            summary->first = record->entry.index;
+        }
         summary->first_ns = record->log_time_ns;
     }
 }
@@ -165,7 +167,9 @@ static void summarize_slot(void *context, const char *path, const struct dgraft_
 {
     struct log_summary *summary = context;
     (void)path;
-    summary->inherited = slot->refusal == DGRAFT_ACCEPT && slot->inherited != 0 ? slot->inherited : summary->inherited;
+    if (slot->refusal == DGRAFT_ACCEPT && slot->inherited != 0) {
+        summary->inherited = slot->inherited;
+    }
 }
 
 static struct dgraft_inspect_visitor summary_visitor(struct log_summary *summary)

@@ -72,8 +72,12 @@ static int transfer(const char *program, struct client_engine *client, uint64_t 
             print_leader(program, &leader, (dgraft_node_id)leader.node);
             return EXIT_SUCCESS;
         }
-        first = first == 0 ? leader.node : first;
-        leader.membership = unnamed ? 0 : leader.membership;
+        if (first == 0) {
+            first = leader.node;
+        }
+        if (unnamed) {
+            leader.membership = 0;
+        }
         struct client_request ask = {.kind = DGRAFT_ADMIN_TRANSFER,
                                      .payload = payload,
                                      .payload_bytes = encode(node, &leader, payload),

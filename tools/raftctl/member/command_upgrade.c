@@ -72,7 +72,9 @@ static int upgrade(const char *program, struct client_engine *client, const stru
                           program, leader.node);
             return EXIT_FAILURE;
         }
-        final_ns = final_ns != 0 ? final_ns : dgraft_client_clock() + REPORTS_NS;
+        if (final_ns == 0) {
+            final_ns = dgraft_client_clock() + REPORTS_NS;
+        }
         const bool final = dgraft_client_clock() >= final_ns || dgraft_client_clock() >= deadline_ns;
         const uint64_t version = arguments->version != 0 ? arguments->version : default_version(&leader);
         if (version <= leader.version) {

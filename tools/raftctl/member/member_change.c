@@ -245,7 +245,9 @@ int member_change_request(const char *program, struct client_engine *client, dou
         if (!member_view_of_leader(client, deadline, &leader)) {
             return member_view_no_leader(program, client);
         }
-        leader.membership = unnamed ? 0 : leader.membership;
+        if (unnamed) {
+            leader.membership = 0;
+        }
         struct client_request ask = {.kind = DGRAFT_ADMIN_CHANGE,
                                      .payload = payload,
                                      .payload_bytes = encode(change, &leader, change->force, payload),

@@ -2,6 +2,7 @@
 #include "client_options.h"
 #include "commands.h"
 #include "list_print.h"
+#include "min_max.h"
 #include "point_options.h"
 #include "point_report.h"
 #include "store_read.h"
@@ -175,7 +176,7 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
     struct dgraft_why doubts;
     struct kv_stats stats;
     kv_stats(kv, &stats);
-    const dgraft_index known = summary->commit > summary->snapshot.index ? summary->commit : summary->snapshot.index;
+    const dgraft_index known = dgraft_max(summary->commit, summary->snapshot.index);
     if (files->last_time_ns != 0 || files->last_index != 0) {
         (void)fprintf(stderr, "%s: this is the state after %s%s\n", program,
                       point_text(applied, state->log_time_ns, text), state->at_limit ? "" : ", where the files end");

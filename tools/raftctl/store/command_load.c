@@ -5,6 +5,7 @@
 #include "load_import.h"
 #include "load_progress.h"
 #include "load_walk.h"
+#include "min_max.h"
 #include "time_units.h"
 #include "value_file.h"
 
@@ -140,7 +141,7 @@ static bool payload_read(struct load *load, const struct load_entry *entry, uint
         print_failed(load, entry->path, strerror(errno));
         return false;
     }
-    size_t expected = entry->bytes < KV_VALUE_BYTES_MAX ? (size_t)entry->bytes : KV_VALUE_BYTES_MAX;
+    size_t expected = dgraft_min(entry->bytes, KV_VALUE_BYTES_MAX);
     enum value_file_result result = value_file_read(descriptor, entry->path, expected, payload, bytes);
     int error = errno;
     (void)close(descriptor);

@@ -1,6 +1,8 @@
 /* Reads values from files, and compares them (value_file.h). */
 #include "value_file.h"
 
+#include "min_max.h"
+
 #include <errno.h>
 #include <kv_face.h>
 #include <stdlib.h>
@@ -28,8 +30,7 @@ enum value_file_result value_file_read(int descriptor, const char *key, size_t e
                                        size_t *payload_bytes)
 {
     size_t head = 8 + strlen(key);
-    size_t capacity =
-        (expected < KV_VALUE_BYTES_MAX ? expected : KV_VALUE_BYTES_MAX) + 1; /* one more byte shows the end */
+    size_t capacity = dgraft_min(expected, KV_VALUE_BYTES_MAX) + 1; /* one more byte shows the end */
     size_t got = 0;
     uint8_t *bytes = NULL;
     for (;;) {

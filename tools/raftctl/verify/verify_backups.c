@@ -1,6 +1,7 @@
 /* Compares each backup with the other files: they must have the same entry at the backup's index and, for raftd, give
  * the same keys after it. Another program's saved bytes are not compared, because equal states need not give equal
  * bytes. */
+#include "min_max.h"
 #include "verify_replicas.h"
 
 #include <inttypes.h>
@@ -93,7 +94,7 @@ static void count_different(const struct kv *one, const struct kv *other, const 
         }
         if (how != NULL && difference->keys++ == 0) {
             (void)snprintf(difference->example, sizeof difference->example, "\"%.*s\" %s",
-                           (int)(pair.key_bytes < 160 ? pair.key_bytes : 160), (const char *)pair.key, how);
+                           (int)dgraft_min32(pair.key_bytes, 160), (const char *)pair.key, how);
         }
     }
     kv_items_walk_end(one->items);

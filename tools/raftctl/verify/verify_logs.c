@@ -1,5 +1,6 @@
 /* Compares the logs of all directories in one pass, in the order of indexes, with at most one entry of each log in
  * memory. */
+#include "min_max.h"
 #include "verify_merge.h"
 
 #include <string.h>
@@ -94,7 +95,9 @@ static void compare(struct merge *merge)
             const struct dgraft_walk_step *one = &merge->steps[a];
             const struct dgraft_walk_step *other = &merge->steps[b];
             if (term_of(merge, a) != term_of(merge, b)) {
-                *parted = *parted == 0 ? merge->first : *parted;
+                if (*parted == 0) {
+                    *parted = merge->first;
+                }
                 continue;
             }
             if (!verify_same_entry(one, other)) {
@@ -228,9 +231,9 @@ static bool look(struct merge *merge)
         }
         if (snapshot >= first) {
             merge->snapshots |= bit(i);
-            until = snapshot < until ? snapshot : until;
+            until = dgraft_min(until, snapshot);
         }
-        merge->last = until < merge->last ? until : merge->last;
+        merge->last = dgraft_min(merge->last, until);
     }
     return more;
 }

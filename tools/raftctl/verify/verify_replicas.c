@@ -1,6 +1,8 @@
 /* Opens the directories of a cluster's nodes and checks each of them (verify_replicas.h). */
 #include "verify_replicas.h"
 
+#include "min_max.h"
+
 #include <dgraft/program.h>
 #include <finding_report.h>
 #include <inttypes.h>
@@ -38,7 +40,9 @@ char *verify_names(const struct verify_report *report, verify_set set, char *tex
         if ((set >> i & 1) != 0 && used < text_bytes) {
             const bool node = replica->summary.has_identity && !replica->backup;
             const char *noun = replica->backup ? "backup " : "directory ";
-            noun = node ? "node " : noun;
+            if (node) {
+                noun = "node ";
+            }
             const int wrote = snprintf(text + used, text_bytes - used, "%s%s%u", used == 0 ? "" : ", ",
                                        node && after_node ? "" : noun, node ? replica->summary.identity.node : i + 1);
             used += wrote < 0 ? 0 : (size_t)wrote;
@@ -121,8 +125,8 @@ static dgraft_index highest_commit(const struct verify_report *report)
     dgraft_index commit = 0;
     for (unsigned i = 0; i < report->count; i++) {
         const struct dgraft_inspect_summary *summary = &report->replicas[i].summary;
-        commit = summary->commit > commit ? summary->commit : commit;
-        commit = summary->snapshot.index > commit ? summary->snapshot.index : commit;
+        commit = dgraft_max(commit, summary->commit);
+        commit = dgraft_max(commit, summary->snapshot.index);
     }
     return commit;
 }

@@ -124,8 +124,12 @@ void verify_find_survivor(struct verify_report *report)
         const bool votes = !replica->backup && replica->verdict.start != DGRAFT_START_IS_REFUSED &&
                            !dgraft_verdict_has(&replica->verdict, DGRAFT_FINDING_FORGOTTEN);
         voting |= votes ? UINT64_C(1) << i : 0;
-        latest = ends_later(replica, latest) ? replica : latest;
-        fit = is_fit(replica) && ends_later(replica, fit) ? replica : fit;
+        if (ends_later(replica, latest)) {
+            latest = replica;
+        }
+        if (is_fit(replica) && ends_later(replica, fit)) {
+            fit = replica;
+        }
     }
     if (has_directory && !verify_decides(report, voting, 0) && !report->may_be_two_clusters) {
         tell_survivor(report, fit, latest);

@@ -2,6 +2,7 @@
 #include "bench_cluster.h"
 
 #include "bench_child.h"
+#include "min_max.h"
 #include "time_units.h"
 
 #include <arpa/inet.h>
@@ -90,7 +91,7 @@ static uint32_t spares_for(const struct bench_settings *settings, const struct b
     }
     uint64_t record = DGRAFT_RECORD_HEADER_BYTES + point->bytes + 8;
     uint64_t bytes_a_s = point->outstanding * record * (NS_PER_S / ROUND_NS_MIN);
-    bytes_a_s = bytes_a_s < BYTES_A_S_MAX ? bytes_a_s : BYTES_A_S_MAX;
+    bytes_a_s = dgraft_min(bytes_a_s, BYTES_A_S_MAX);
     uint64_t load_ms = (settings->warm_ns + settings->measure_ns) / NS_PER_MS + 300;
     uint64_t spares = bytes_a_s * load_ms / 1000 / SEGMENT_BYTES + 1;
     return spares < DGRAFT_SPARES_MAX ? (uint32_t)spares : DGRAFT_SPARES_MAX;
@@ -114,7 +115,9 @@ static int await_leader(const struct bench_process *processes, uint32_t nodes, u
             continue;
         }
         ready += message.kind == BENCH_MESSAGE_READY ? 1 : 0;
-        leader = message.kind == BENCH_MESSAGE_LEADING ? from : leader;
+        if (message.kind == BENCH_MESSAGE_LEADING) {
+            leader = from;
+        }
         if (ready == nodes && leader >= 0) {
             return leader;
         }

@@ -3,6 +3,7 @@
 #include "bench_floor.h"
 
 #include "bench_meter.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -141,13 +142,13 @@ static bool lead_send(struct floor_leader *leader, size_t bytes)
     union floor_control control = {.bytes = {0}};
     uint16_t segment = (uint16_t)width;
     unsigned count = 0;
-    segments = segments < FLOOR_SEGMENTS_MAX ? segments : FLOOR_SEGMENTS_MAX;
+    segments = dgraft_min(segments, FLOOR_SEGMENTS_MAX);
     control.header.cmsg_level = IPPROTO_UDP;
     control.header.cmsg_type = UDP_SEGMENT;
     control.header.cmsg_len = CMSG_LEN(sizeof segment);
     memcpy(CMSG_DATA(&control.header), &segment, sizeof segment);
     for (size_t at = 0; at < bytes;) {
-        size_t part = bytes - at < segments * width ? bytes - at : segments * width;
+        size_t part = dgraft_min(bytes - at, segments * width);
         for (unsigned to = 0; to < leader->follower_count; to++, count++) {
             parts[count] = (struct iovec){.iov_base = leader->batch + at, .iov_len = part};
             messages[count] = (struct mmsghdr){.msg_hdr = {.msg_name = &leader->followers[to],
@@ -212,7 +213,9 @@ static uint64_t lead_majority(const struct floor_leader *leader)
     const uint32_t most = (leader->follower_count + 1) / 2 + 1;
     uint64_t last = lead_count(leader, leader->durable) >= most ? leader->durable : 0;
     for (uint32_t i = 0; i < leader->follower_count; i++) {
-        last = leader->acked[i] > last && lead_count(leader, leader->acked[i]) >= most ? leader->acked[i] : last;
+        if (leader->acked[i] > last && lead_count(leader, leader->acked[i]) >= most) {
+            last = leader->acked[i];
+        }
     }
     return last;
 }
@@ -250,7 +253,7 @@ static uint64_t lead_lag(const struct floor_leader *leader)
 {
     uint64_t slowest = leader->last;
     for (uint32_t i = 0; i < leader->follower_count; i++) {
-        slowest = leader->acked[i] < slowest ? leader->acked[i] : slowest;
+        slowest = dgraft_min(slowest, leader->acked[i]);
     }
     return (leader->last - slowest) * leader->record_bytes;
 }
@@ -260,7 +263,7 @@ static uint64_t lead_batch_end(const struct floor_leader *leader)
 {
     const uint64_t proposed = leader->committed + leader->order.point.outstanding;
     const uint64_t fitting = leader->last + FLOOR_BATCH_BYTES / leader->record_bytes;
-    return proposed < fitting ? proposed : fitting;
+    return dgraft_min(proposed, fitting);
 }
 
 /* Returns a description of an error, or NULL. */

@@ -2,6 +2,7 @@
 #include "bench_machine.h"
 
 #include "bench.h"
+#include "min_max.h"
 
 #define PIECE_BYTES (256u * 1024)
 
@@ -25,7 +26,7 @@ static enum dgraft_save_step save_piece(void *context, void *saving, struct dgra
     static const uint8_t piece[PIECE_BYTES] = {1};
     struct bench_machine *machine = context;
     const uint64_t left = machine->state_bytes - machine->saved_bytes;
-    const size_t bytes = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
+    const size_t bytes = dgraft_min(left, PIECE_BYTES);
     (void)saving;
     if (!dgraft_snapshot_write(writer, piece, bytes)) {
         return DGRAFT_SAVE_FAILED;

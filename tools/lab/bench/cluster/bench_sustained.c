@@ -2,6 +2,7 @@
 #include "bench_sustained.h"
 
 #include "bench_cluster.h"
+#include "min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,7 +48,7 @@ static bool measure_floor(const struct bench_sustained *sustained, const struct 
 {
     struct bench_settings settings = sustained->settings;
     const uint64_t part_ns = settings.measure_ns / sustained->rounds / FLOOR_PART;
-    settings.measure_ns = part_ns < FLOOR_NS_MAX ? part_ns : FLOOR_NS_MAX;
+    settings.measure_ns = dgraft_min(part_ns, FLOOR_NS_MAX);
     enum bench_verdict verdict = BENCH_AGAIN;
     for (unsigned tries = 0; tries < TRIES_MAX && verdict == BENCH_AGAIN; tries++) {
         verdict = bench_cluster_measure(&settings, BENCH_FLOOR, sustained->directory, point, stop, sample, why);

@@ -3,6 +3,7 @@
 
 #include "bench.h"
 #include "clock.h"
+#include "min_max.h"
 #include "time_units.h"
 
 #include <assert.h>
@@ -140,7 +141,7 @@ static const uint8_t *encode(struct bench_cores *cores, const struct dgraft_acti
     if (message->type == DGRAFT_MESSAGE_APPEND && message->u.append.count > 0) {
         size_t first = (message->u.append.prev.index + 1) % LOG_SLOTS;
         size_t count = message->u.append.count;
-        size_t before = count < LOG_SLOTS - first ? count : LOG_SLOTS - first;
+        size_t before = dgraft_min(count, LOG_SLOTS - first);
         tail[0] = (struct iovec){cores->records + first * cores->record_bytes, before * cores->record_bytes};
         tail[1] = (struct iovec){cores->records, (count - before) * cores->record_bytes};
         tail_count = count > before ? 2 : 1;
@@ -300,9 +301,9 @@ static bool elect(struct bench_cores *cores)
     for (unsigned tries = 0; tries < ELECTION_TRYS && cores->leader == CORES; tries++) {
         dgraft_time_ns next = cores->wake_at_ns[0];
         for (unsigned i = 1; i < CORES; i++) {
-            next = cores->wake_at_ns[i] < next ? cores->wake_at_ns[i] : next;
+            next = dgraft_min(next, cores->wake_at_ns[i]);
         }
-        cores->now_ns = next > cores->now_ns ? next : cores->now_ns;
+        cores->now_ns = dgraft_max(cores->now_ns, next);
         wake_due(cores);
     }
     return cores->leader != CORES;
@@ -409,7 +410,9 @@ static bool cores_open(struct bench_cores *cores, const struct bench_core_setup 
         if (cores->setup.flights != NULL && !record_core(cores, i, &config)) {
             return false;
         }
-        cores->actions = i == 0 ? dgraft_actions_init(cores->actions_memory, &config) : cores->actions;
+        if (i == 0) {
+            cores->actions = dgraft_actions_init(cores->actions_memory, &config);
+        }
         start(cores, i);
     }
     return true;

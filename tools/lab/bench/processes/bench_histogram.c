@@ -1,6 +1,8 @@
 /* Collects latencies in buckets (bench_histogram.h). */
 #include "bench_histogram.h"
 
+#include "min_max.h"
+
 #include <string.h>
 
 #define PER_POWER (UINT64_C(1) << BENCH_HISTOGRAM_BITS)
@@ -20,11 +22,11 @@ static unsigned shift_of(uint64_t value)
 void bench_histogram_add(struct bench_histogram *histogram, uint64_t value)
 {
     uint64_t top = (UINT64_C(1) << BENCH_HISTOGRAM_TOP) - 1;
-    uint64_t held = value < top ? value : top;
+    uint64_t held = dgraft_min(value, top);
     unsigned shift = shift_of(held);
     histogram->counts[shift * PER_POWER + (held >> shift)]++;
     histogram->total++;
-    histogram->max = value > histogram->max ? value : histogram->max;
+    histogram->max = dgraft_max(histogram->max, value);
 }
 
 void bench_histogram_merge(struct bench_histogram *histogram, const struct bench_histogram *other)
@@ -33,7 +35,7 @@ void bench_histogram_merge(struct bench_histogram *histogram, const struct bench
         histogram->counts[bucket] += other->counts[bucket];
     }
     histogram->total += other->total;
-    histogram->max = other->max > histogram->max ? other->max : histogram->max;
+    histogram->max = dgraft_max(histogram->max, other->max);
 }
 
 /* Returns the middle of a bucket's range. Buckets below 2 * PER_POWER hold one value each. */
@@ -55,12 +57,14 @@ uint64_t bench_histogram_percentile(const struct bench_histogram *histogram, dou
     if ((double)wanted < exact) {
         wanted++;
     }
-    wanted = wanted > 0 ? wanted : 1;
+    if (wanted == 0) {
+        wanted = 1;
+    }
     for (uint64_t bucket = 0; bucket < BENCH_HISTOGRAM_BUCKETS && histogram->total > 0; bucket++) {
         seen += histogram->counts[bucket];
         if (seen >= wanted) {
             uint64_t value = middle(bucket);
-            return value < histogram->max ? value : histogram->max;
+            return dgraft_min(value, histogram->max);
         }
     }
     return 0;

@@ -2,6 +2,7 @@
 #include "bench_storage.h"
 
 #include "bench_records.h"
+#include "min_max.h"
 
 #include <dgraft/fs.h>
 #include <errno.h>
@@ -134,7 +135,7 @@ static uint64_t heap_bytes(void)
 
 static uint64_t more(uint64_t after, uint64_t before)
 {
-    return after > before ? after - before : 0;
+    return dgraft_sub_or_zero(after, before);
 }
 
 bool bench_open_measure(const char *path, const struct bench_open_point *point, struct bench_open_sample *sample,

@@ -52,8 +52,12 @@ bool bench_end_open_nng(struct bench_end *end, struct dgraft_why *why)
     int error = end->setup.kind == BENCH_TRANSPORT_BUS ? nng_bus0_open(&socket)
                 : first                                ? nng_surveyor0_open(&socket)
                                                        : nng_respondent0_open_raw(&socket);
-    error = error != 0 ? error : nng_socket_set_ms(socket, NNG_OPT_RECVTIMEO, WAIT_MS);
-    error = error != 0 ? error : nng_socket_set_ms(socket, NNG_OPT_RECONNMINT, 10);
+    if (error == 0) {
+        error = nng_socket_set_ms(socket, NNG_OPT_RECVTIMEO, WAIT_MS);
+    }
+    if (error == 0) {
+        error = nng_socket_set_ms(socket, NNG_OPT_RECONNMINT, 10);
+    }
     (void)snprintf(url, sizeof url, "tcp://%s", end->setup.addresses[1]);
     if (error == 0) {
         error = first ? nng_dial(socket, url, NULL, NNG_FLAG_NONBLOCK) : nng_listen(socket, url, NULL, 0);

@@ -319,7 +319,9 @@ static bool check_command(const struct sim_call *call, dgraft_index effect, cons
         return sim_check_fail(check, "I-CALL: operation %llu took effect before operation %llu", number,
                               (unsigned long long)(*before)->operation->number);
     }
-    *before = call->retried ? *before : call;
+    if (!call->retried) {
+        *before = call;
+    }
     return true;
 }
 

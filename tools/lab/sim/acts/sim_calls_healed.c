@@ -1,4 +1,5 @@
 /* What the calls must do in a healthy cluster (sim_calls.h). */
+#include "min_max.h"
 #include "sim_calls.h"
 
 #include <string.h>
@@ -96,7 +97,7 @@ static uint64_t longest_ns(struct sim_call *const *calls, unsigned count)
     uint64_t most_ns = 0;
     for (unsigned i = 0; i < count; i++) {
         const uint64_t took_ns = calls[i] != NULL && !calls[i]->pending ? calls[i]->ended_ns - calls[i]->begun_ns : 0;
-        most_ns = took_ns > most_ns ? took_ns : most_ns;
+        most_ns = dgraft_max(most_ns, took_ns);
     }
     return most_ns;
 }

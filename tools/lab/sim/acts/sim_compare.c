@@ -63,7 +63,9 @@ void sim_compare_applied(struct sim_node *node, const struct dgraft_applied *ent
 void sim_compare_loaded(struct sim_node *node)
 {
     node->spoiled = node->flaw == SIM_FLAW_LOAD;
-    node->flaw = node->spoiled ? SIM_FLAW_NONE : node->flaw;
+    if (node->spoiled) {
+        node->flaw = SIM_FLAW_NONE;
+    }
 }
 
 static bool reports_any(const struct dgraft_comparison *comparison)

@@ -2,6 +2,7 @@
  * back when it starts, or those of some transactions earlier. If the node's directory was replaced by another or an
  * older one, or lost its end, the state machine's data may be refused; then the operator moves it away. Random numbers
  * come from a stream of their own. */
+#include "min_max.h"
 #include "sim_run.h"
 
 #define DURABLE_SEED UINT64_C(0x6475726162696c65)
@@ -72,5 +73,5 @@ bool sim_durable_refused(struct sim_node *node, enum dgraft_status status)
 dgraft_index sim_durable_applied(const struct sim_node *node, const struct dgraft_driver_status *status)
 {
     const dgraft_index stored = node->stored.bookmark.position.index;
-    return stored > status->core.applied ? stored : status->core.applied;
+    return dgraft_max(stored, status->core.applied);
 }

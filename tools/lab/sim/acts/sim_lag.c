@@ -2,6 +2,7 @@
  *
  *   L-LAG  in the act "lag", clients offer more commands than the followers can apply. After some seconds a majority
  *          needs little more than a second for what is committed, and commands are still being committed */
+#include "min_max.h"
 #include "sim_stage.h"
 
 #define COMMAND_MIN_NS (4 * NS_PER_MS)
@@ -44,7 +45,7 @@ static dgraft_index highest_commit(const struct trial *trial)
     dgraft_index highest = 0;
     for (dgraft_node_set left = trial->voters; left != 0; left &= left - 1) {
         const dgraft_index commit = sim_stage_status(&trial->run->nodes[dgraft_node_set_first(left)]).core.commit;
-        highest = commit > highest ? commit : highest;
+        highest = dgraft_max(highest, commit);
     }
     return highest;
 }

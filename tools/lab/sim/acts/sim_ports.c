@@ -192,7 +192,9 @@ static void note_refusal(struct sim_node *node, dgraft_time_ns sent_ns)
     if (node->driver != NULL && sent_ns <= node->port.now_ns) {
         sim_trace_line(&node->run->trace, node->id, "is told that node %u refused a datagram", node->port.watched);
         node->port.refused_ns = sent_ns;
-        node->port.crashed = node->port.watched != 0 ? node->port.watched : node->port.crashed;
+        if (node->port.watched != 0) {
+            node->port.crashed = node->port.watched;
+        }
         sim_node_plan_turn(node, node->run->now_ns);
     }
 }

@@ -88,7 +88,9 @@ static bool has_led(const struct sim_check *check, dgraft_node_id id)
 
 static void go_home(struct sim_run *run, struct sim_node *node)
 {
-    run->at[node->address] = run->at[node->address] == node->id ? 0 : run->at[node->address];
+    if (run->at[node->address] == node->id) {
+        run->at[node->address] = 0;
+    }
     node->address = node->home = node->id;
     run->at[node->id] = node->id;
 }

@@ -3,6 +3,7 @@
  * the end is lost, those before them, until a start has checked them). If the others are not a majority without this
  * node, only committed entries are damaged: others may have no copy of the rest, and the node would wait for ever.
  * Meanwhile no other disk is wiped, and the node is never the only voter (sim_churn.c). */
+#include "min_max.h"
 #include "sim_run.h"
 
 #include <dgraft/inspect.h>
@@ -18,10 +19,14 @@
 void sim_rot_plan(struct sim_plan *plan, struct sim_random *random)
 {
     plan->rot = sim_random_chance(random, 300000) ? 0 : (uint32_t)sim_random_below(random, 700000);
-    plan->rot = plan->initial_members >= 2 ? plan->rot : 0;
+    if (plan->initial_members < 2) {
+        plan->rot = 0;
+    }
     plan->rotting = (dgraft_node_id)sim_random_between(random, 1, plan->initial_members);
     plan->rots_by_block = sim_random_chance(random, 400000);
-    plan->rot = plan->churn != 0 && sim_random_chance(random, 300000) ? 0 : plan->rot; /* a disk is wiped instead */
+    if (plan->churn != 0 && sim_random_chance(random, 300000)) {
+        plan->rot = 0; /* a disk is wiped instead */
+    }
     plan->forgets = (plan->churn != 0 || plan->initial_members >= 3) && plan->rot % 3 == 1;
     plan->scrub_bytes_per_s = plan->rot % 2 == 0 ? 0 : 4u * 1024 * 1024; /* no draw: older seeds stay as they were */
 }
@@ -54,7 +59,7 @@ static bool find_end(const struct sim_disk *disk, char path[SIM_DISK_PATH_BYTES]
     uint64_t newest = 0;
     for (int i = 0; i < disk->slots; i++) {
         const uint64_t sequence = written_segment(disk, i);
-        newest = sequence > newest ? sequence : newest;
+        newest = dgraft_max(newest, sequence);
     }
     segment_path(newest, path);
     return newest > 1;
@@ -143,8 +148,10 @@ static uint64_t choose_segment(struct sim_run *run, const struct sim_disk *disk)
     for (int i = 0; i < disk->slots; i++) {
         const uint64_t sequence = written_segment(disk, i);
         if (sequence != 0 && disk->inodes[disk->names[i].now].synced_end > HEADER_BYTES + 128) {
-            first = first == 0 || sequence < first ? sequence : first;
-            newest = sequence > newest ? sequence : newest;
+            if (first == 0 || sequence < first) {
+                first = sequence;
+            }
+            newest = dgraft_max(newest, sequence);
         }
     }
     return newest < first + 2 ? 0 : sim_random_between(&run->rot_random, first, newest - 2);

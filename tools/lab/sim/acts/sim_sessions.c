@@ -93,8 +93,12 @@ static void answered(void *context, const struct dgraft_proposal_answer *answer)
             command_done(try, answer);
         } else if (try->opens) {
             run->counts.of[SIM_COUNT_SESSION_OPENED]++;
-            actor->session = actor->session == 0 ? answer->position.index : actor->session;
-            actor->sequence = actor->session == answer->position.index ? 0 : actor->sequence;
+            if (actor->session == 0) {
+                actor->session = answer->position.index;
+            }
+            if (actor->session == answer->position.index) {
+                actor->sequence = 0;
+            }
         } else {
             run->counts.of[SIM_COUNT_SESSION_CLOSED]++;
         }

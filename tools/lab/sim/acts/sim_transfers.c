@@ -5,6 +5,7 @@
  * It also takes commands over fast links that reorder and lose nothing. L-REORDER: if the delays differ by less than a
  * quarter of a round trip, no append is refused, and the commands take at most 1.5 times as long as on the same links
  * with the longest delay. They may send no more bytes than a transfer. */
+#include "min_max.h"
 #include "sim_run.h"
 #include "sim_stage.h"
 
@@ -76,7 +77,7 @@ static bool go_on(struct transfer *transfer)
 static bool propose(struct transfer *transfer, uint32_t command_bytes)
 {
     struct sim_run *run = transfer->run;
-    const uint32_t outstanding_max = UNCOMMITTED_BYTES / command_bytes < 100 ? UNCOMMITTED_BYTES / command_bytes : 100;
+    const uint32_t outstanding_max = dgraft_min32(UNCOMMITTED_BYTES / command_bytes, 100);
     uint64_t end = run->operation_count + TRANSFER_BYTES / command_bytes;
     for (uint64_t oldest = run->operation_count; oldest < end;) {
         for (; oldest < run->operation_count && run->operations[oldest]->ended; oldest++) {
@@ -103,7 +104,7 @@ static uint64_t log_bytes(const struct transfer *transfer, uint32_t command_byte
 static void begin(struct transfer *transfer, const char *name, uint64_t bytes)
 {
     struct sim_run *run = transfer->run;
-    const uint64_t rate = transfer->link.bytes_per_s < 1250000 ? transfer->link.bytes_per_s : 1250000;
+    const uint64_t rate = dgraft_min(transfer->link.bytes_per_s, 1250000);
     sim_trace_line(&run->trace, 0, "%s begins", name);
     dgraft_sim_network_heal(&run->network);
     run->network.link = transfer->link;

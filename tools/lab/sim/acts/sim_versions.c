@@ -1,5 +1,6 @@
 /* The acts "upgrade" and "clock". Nodes start with newer and older programs, and an operator raises the cluster's
  * version and changes the members at any time. Clocks jump ahead and back. */
+#include "min_max.h"
 #include "sim_run.h"
 #include "time_units.h"
 
@@ -15,7 +16,9 @@ void sim_versions_options(struct sim_node *node, struct dgraft_driver_options *o
     if (!sim_does(run, SIM_ACT_UPGRADE)) {
         return;
     }
-    run->release = run->release != 0 ? run->release : 2;
+    if (run->release == 0) {
+        run->release = 2;
+    }
     /* Half of the nodes that may be added keep their first program, until everything heals. */
     const bool outdated = node->id > run->plan.initial_members && (run->plan.outdated >> node->id & 1u) != 0;
     if (run->phase != SIM_PHASE_FAULTS) {
@@ -80,7 +83,7 @@ static void ask_for_upgrade(struct sim_run *run, struct sim_node *node)
     request->node = node;
     request->version = run->release - (run->release > 2 && sim_random_chance(&run->program_random, 300000));
     request->proposal = (struct dgraft_proposal){.context = request, .answered = answered};
-    run->version_asked = request->version > run->version_asked ? request->version : run->version_asked;
+    run->version_asked = dgraft_max32(run->version_asked, request->version);
     if (sim_calls_take_upgrade(run, request->version)) {
         return;
     }

@@ -2,6 +2,7 @@
 #include "sim_campaign.h"
 
 #include "clock.h"
+#include "min_max.h"
 #include "sim_run.h"
 
 #include <signal.h>
@@ -206,8 +207,10 @@ int sim_campaign(const struct sim_campaign *wanted)
     const uint64_t started = clock_ns();
     struct worker sum;
 
-    campaign.jobs = campaign.jobs == 0 ? 1 : campaign.jobs;
-    campaign.jobs = campaign.jobs > JOBS_MAX ? JOBS_MAX : campaign.jobs;
+    if (campaign.jobs == 0) {
+        campaign.jobs = 1;
+    }
+    campaign.jobs = dgraft_min32(campaign.jobs, JOBS_MAX);
     struct worker *workers =
         mmap(NULL, JOBS_MAX * sizeof *workers, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (workers == MAP_FAILED) {

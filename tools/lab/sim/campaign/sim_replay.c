@@ -1,5 +1,6 @@
 /* Runs one seed, and after a finding again, with everything that helps to understand it. Each run has a process of its
  * own, because the finding may be that the process ends. */
+#include "min_max.h"
 #include "sim_campaign.h"
 #include "sim_run.h"
 #include "time_units.h"
@@ -26,7 +27,7 @@ static void print_last_lines(FILE *from)
     while (fgets(lines[count % LAST_LINES], LINE_BYTES_MAX, from) != NULL) {
         count++;
     }
-    for (uint64_t i = count > LAST_LINES ? count - LAST_LINES : 0; i < count; i++) {
+    for (uint64_t i = dgraft_sub_or_zero(count, LAST_LINES); i < count; i++) {
         fputs(lines[i % LAST_LINES], stdout);
     }
 }

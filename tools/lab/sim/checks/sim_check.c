@@ -1,6 +1,8 @@
 /* The checker's main rules: elections, commits, and what a turn may change (sim_check.h). */
 #include "sim_check.h"
 
+#include "min_max.h"
+
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +12,9 @@
 
 bool sim_check_fail(struct sim_check *check, const char *format, ...)
 {
-    check = check->newer != NULL ? check->newer : check;
+    if (check->newer != NULL) {
+        check = check->newer;
+    }
     if (check->finding[0] == '\0') {
         va_list arguments;
         va_start(arguments, format);
@@ -333,7 +337,7 @@ static bool commit_moved(struct sim_check *check, dgraft_node_id node, const str
     dgraft_index shown = ghost->snapshot.index; /* it was checked when it got its name */
     for (dgraft_term term = ghost->seen.term; term <= status->term && term < check->term_capacity; term++) {
         const dgraft_index upto = check->terms[term].shown[node];
-        shown = upto > shown ? upto : shown;
+        shown = dgraft_max(shown, upto);
     }
     if (status->commit > shown) {
         return sim_check_fail(check, "I-CI: node %u commits %llu, the leader of term %llu has shown it up to %llu",
@@ -418,7 +422,7 @@ static bool turn_changes(struct sim_check *check, dgraft_node_id node, const str
                               (unsigned long long)before->applied, (unsigned long long)status->applied);
     }
     /* A log that a snapshot will replace still counts until the node is told so. */
-    const dgraft_index held = sim_ghost_last(ghost) > ghost->last ? sim_ghost_last(ghost) : ghost->last;
+    const dgraft_index held = dgraft_max(sim_ghost_last(ghost), ghost->last);
     if (status->applied > held) {
         return sim_check_fail(check, "C6: node %u applied %llu, its disk holds %llu", node,
                               (unsigned long long)status->applied, (unsigned long long)held);
@@ -485,7 +489,9 @@ void sim_check_applied(struct sim_check *check, dgraft_node_id node, struct dgra
         return;
     }
     struct sim_committed *committed = &check->committed[position.index];
-    committed->machine = committed->effect == SIM_EFFECT_APPLIED ? committed->machine : machine;
+    if (committed->effect != SIM_EFFECT_APPLIED) {
+        committed->machine = machine;
+    }
     if (committed->machine != machine) {
         sim_check_fail(check, "I-SMS: node %u has another state behind the command at %llu than others had", node, i);
     } else if (sim_check_effect(check, node, position.index)) {
@@ -535,7 +541,7 @@ void sim_check_came_back(struct sim_check *check, dgraft_node_id node, dgraft_in
     seen->vote = ghost->state_vote;
     seen->last.index = sim_ghost_last(ghost);
     if (commit < seen->commit) {
-        seen->commit = commit > seen->applied ? commit : seen->applied;
+        seen->commit = dgraft_max(commit, seen->applied);
     }
     seen->compacted = (struct dgraft_position){0, 0};
 }

@@ -1,6 +1,7 @@
 /* Checks what reached a node's disk, by decoding the synced bytes with storage's own decoders, but without its
  * state. */
 #include "disk_format.h"
+#include "min_max.h"
 #include "sim_check.h"
 
 #include <stdlib.h>
@@ -25,7 +26,7 @@ static bool each_batch(struct sim_check *check, dgraft_node_id node, const uint8
     if (header.refusal != DGRAFT_ACCEPT) {
         return true;
     }
-    uint64_t at = begin < DGRAFT_BLOCK_BYTES ? DGRAFT_BLOCK_BYTES : begin;
+    uint64_t at = dgraft_max(begin, DGRAFT_BLOCK_BYTES);
     while (at + DGRAFT_BATCH_HEADER_BYTES <= end) {
         const struct dgraft_place place = {header.identity.store, header.sequence, at};
         if (dgraft_batch_decode(bytes + at, &place, &batch) != DGRAFT_ACCEPT || batch.length > size - at) {
@@ -325,7 +326,9 @@ void sim_check_down(struct sim_check *check, dgraft_node_id node)
     struct sim_ghost *ghost = &check->ghosts[node];
 
     /* An opening may fail, and the next one can still find the remains of batches that were under way at the crash. */
-    ghost->unsynced_count = ghost->running ? 0 : ghost->unsynced_count;
+    if (ghost->running) {
+        ghost->unsynced_count = 0;
+    }
     ghost->running = false;
     ghost->stored_digest = 0;
     ghost->lagged = 0;

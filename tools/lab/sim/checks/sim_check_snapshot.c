@@ -1,6 +1,7 @@
 /* I-SNAP: checks snapshots when they get their names and when they are sent. The checker's own history keeps the
  * entries that were removed from a log, so a log that begins after a snapshot can be compared completely. */
 #include "disk_format.h"
+#include "min_max.h"
 #include "sim_check.h"
 
 #include <string.h>
@@ -133,7 +134,7 @@ void sim_check_part(struct sim_check *check, dgraft_node_id node, const uint8_t 
     }
     /* It may be an older file that a crash has restored, because its removal was not durable. */
     ghost->part = header.snapshot;
-    ghost->part_bytes = synced_end > DGRAFT_BLOCK_BYTES ? synced_end - DGRAFT_BLOCK_BYTES : 0;
+    ghost->part_bytes = dgraft_sub_or_zero(synced_end, DGRAFT_BLOCK_BYTES);
     if (!is_sure(ghost, &status->receiving, status->received_bytes)) {
         sim_check_fail(check, "I-DUR: node %u goes on behind %llu bytes of a snapshot of %llu, and %llu are sure", node,
                        (unsigned long long)status->received_bytes, (unsigned long long)status->receiving.position.index,
@@ -265,8 +266,8 @@ bool sim_check_chunk(struct sim_check *check, const struct dgraft_frame *frame, 
     if (!sim_check_extends(check, frame->header.term, snapshot->position)) {
         return false;
     }
-    term->shown[to] = index > term->shown[to] ? index : term->shown[to];
-    term->round_max = chunk->round > term->round_max ? chunk->round : term->round_max;
+    term->shown[to] = dgraft_max(term->shown[to], index);
+    term->round_max = dgraft_max(term->round_max, chunk->round);
     /* A removed node is informed for some election timeouts, whether it receives that or not. */
     const struct sim_membership *now = sim_members_committed(check);
     counts[SIM_COUNT_SNAPSHOT_CHUNK] +=

@@ -1,4 +1,5 @@
 /* I-VERSION and I-TIME: checks the version of the cluster's commands, and the log's time (sim_check.h). */
+#include "min_max.h"
 #include "sim_check.h"
 #include "time_units.h"
 
@@ -11,19 +12,14 @@
 /* A simulated clock drifts in steps. */
 #define STEP_NS NS_PER_MS
 
-static uint32_t later(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
-
 void sim_check_program(struct sim_check *check, dgraft_node_id node, uint32_t version)
 {
-    check->versions.started[node] = later(check->versions.started[node], version);
+    check->versions.started[node] = dgraft_max32(check->versions.started[node], version);
 }
 
 void sim_check_reported(struct sim_check *check, dgraft_node_id node, uint32_t version)
 {
-    check->versions.reported[node] = later(check->versions.reported[node], version);
+    check->versions.reported[node] = dgraft_max32(check->versions.reported[node], version);
 }
 
 static bool is_known(const struct sim_versions *versions, struct dgraft_position position)
@@ -70,7 +66,7 @@ uint32_t sim_version_at(const struct sim_check *check, dgraft_index index)
         const struct sim_upgrade *upgrade = &check->versions.upgrades[i];
         const dgraft_index at = upgrade->position.index;
         if (at <= index && at <= check->committed_last && check->committed[at].term == upgrade->position.term) {
-            version = later(version, upgrade->version);
+            version = dgraft_max32(version, upgrade->version);
         }
     }
     return version;

@@ -1,4 +1,5 @@
 /* Checks the messages between nodes when they are sent. */
+#include "min_max.h"
 #include "sim_check.h"
 
 #include <dgraft/fragment.h>
@@ -173,7 +174,7 @@ static bool check_append(struct sim_check *check, const struct dgraft_frame *fra
     if (!sim_check_extends(check, frame->header.term, end)) {
         return false;
     }
-    term->round_max = append->round > term->round_max ? append->round : term->round_max;
+    term->round_max = dgraft_max(term->round_max, append->round);
     for (dgraft_node_id node = 1; node <= check->node_count; node++) {
         if (dgraft_node_set_has(frame->header.to, node) && end.index > term->shown[node]) {
             term->shown[node] = end.index;
@@ -378,7 +379,9 @@ static struct sim_message *message_of(struct sim_check *check, dgraft_node_id fr
             other->used = check->pieces;
             return other;
         }
-        message = other->used < message->used ? other : message;
+        if (other->used < message->used) {
+            message = other;
+        }
     }
     message_free(message);
     if (piece_bytes == 0 || size == 0 || size > DGRAFT_FRAME_BYTES_MAX) {

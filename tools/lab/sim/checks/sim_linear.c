@@ -1,6 +1,8 @@
 /* Checks the history of a register (sim_linear.h). */
 #include "sim_linear.h"
 
+#include "min_max.h"
+
 #include <stdlib.h>
 
 struct zone {
@@ -54,8 +56,8 @@ static size_t make_zones(const struct sim_linear_operation **sorted, size_t coun
             zone = &zones[made++];
             *zone = (struct zone){.value = operation->value, .first_end = UINT64_MAX};
         }
-        zone->first_end = operation->end < zone->first_end ? operation->end : zone->first_end;
-        zone->last_begin = operation->begin > zone->last_begin ? operation->begin : zone->last_begin;
+        zone->first_end = dgraft_min(zone->first_end, operation->end);
+        zone->last_begin = dgraft_max(zone->last_begin, operation->begin);
         if (operation->write) {
             zone->written = true;
             zone->write_begin = operation->begin;

@@ -79,7 +79,9 @@ bool sim_members_before(const struct sim_check *check, struct dgraft_position la
             continue;
         }
         any = any || dgraft_node_set_has(item->membership.voters | item->membership.outgoing, node);
-        before = before == NULL || item->position.index > before->position.index ? item : before;
+        if (before == NULL || item->position.index > before->position.index) {
+            before = item;
+        }
     }
     if (sim_tree_find(&check->tree, last) == NULL) {
         return any; /* an entry that a new leader has just appended and not sent yet */

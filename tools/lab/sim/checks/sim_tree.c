@@ -17,7 +17,9 @@ static bool reserve(struct sim_tree *tree, dgraft_index index)
         }
         tree->entries = entries;
         tree->entry_capacity = capacity;
-        tree->entry_count = tree->entry_count == 0 ? 1 : tree->entry_count;
+        if (tree->entry_count == 0) {
+            tree->entry_count = 1;
+        }
     }
     if (index >= tree->head_capacity) {
         dgraft_index capacity = tree->head_capacity == 0 ? 1024 : tree->head_capacity;

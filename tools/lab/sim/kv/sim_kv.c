@@ -6,6 +6,8 @@
  * restored. */
 #include "sim_kv.h"
 
+#include "min_max.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -146,7 +148,7 @@ static void forward_port_to(struct sim_kv *world, const struct sim_kv_node *lead
 /* Asks the leaders for a change until it is in force. A disk that was replaced needs no request: kind 0. */
 static bool change_members(struct sim_kv *world, enum dgraft_change_kind kind, const struct sim_kv_node *member)
 {
-    const uint64_t from_ns = world->now_ns > world->faulty_until_ns ? world->now_ns : world->faulty_until_ns;
+    const uint64_t from_ns = dgraft_max(world->now_ns, world->faulty_until_ns);
     struct dgraft_membership members;
     while (world->now_ns < from_ns + CHANGE_NS) {
         struct sim_kv_node *leader = settled_leader(world, &members);

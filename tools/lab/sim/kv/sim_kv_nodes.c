@@ -1,4 +1,5 @@
 /* The nodes of the act "kv": raftd without its threads and sockets (sim_kv.h). */
+#include "min_max.h"
 #include "sim_kv.h"
 
 #include <stdlib.h>
@@ -43,7 +44,9 @@ static enum dgraft_status inherit_log(struct sim_kv_node *node, struct dgraft_wh
     dgraft_record_encode_header(&record, bytes);
     enum dgraft_status status = dgraft_storage_open(
         &node->disk->fs, DIRECTORY, &(struct dgraft_storage_options){.segment_bytes = 131072}, &storage, why);
-    status = status == DGRAFT_OK ? dgraft_storage_prepare(storage, &write) : status;
+    if (status == DGRAFT_OK) {
+        status = dgraft_storage_prepare(storage, &write);
+    }
     if (status == DGRAFT_OK) {
         dgraft_storage_perform(storage);
         status = dgraft_storage_complete(storage, why);
@@ -242,7 +245,7 @@ void sim_kv_node_turn(struct sim_kv_node *node)
         sim_kv_plan(world, world->now_ns + sync_ns, SIM_KV_PERFORM, node->slot);
     }
     const uint64_t at_ns = dgraft_driver_wake_at(node->driver);
-    sim_kv_node_wake(node, at_ns > world->now_ns + 1000 ? at_ns : world->now_ns + 1000);
+    sim_kv_node_wake(node, dgraft_max(at_ns, world->now_ns + 1000));
 }
 
 void sim_kv_node_perform(struct sim_kv_node *node)

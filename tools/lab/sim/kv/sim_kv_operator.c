@@ -3,6 +3,7 @@
  * I-KV-OPERATE: a change or an upgrade that is DONE was in force, and a node that a transfer names has led. A refused
  * upgrade never takes effect, unless a copy of the request reaches another leadership: the network has doubled a
  * datagram, or a try is unanswered. */
+#include "min_max.h"
 #include "sim_kv.h"
 
 #define POLL_NS (5 * NS_PER_MS)
@@ -58,7 +59,7 @@ void sim_kv_operator_watch(const struct sim_kv_node *node)
     }
     note_if_committed(operating, &core->membership, core->commit);
     operating->leaders |= core->role == DGRAFT_ROLE_LEADER ? dgraft_node_set_of(core->self) : 0;
-    operating->version = status.version > operating->version ? status.version : operating->version;
+    operating->version = dgraft_max32(operating->version, status.version);
     if (status.version > 1 && !operating->may_upgrade) {
         sim_check_fail(&world->run->check, "I-KV-OPERATE: the version has risen, and every upgrade was refused");
     }

@@ -2,6 +2,7 @@
 #include "sim_callers.h"
 
 #include "callers.h"
+#include "min_max.h"
 #include "sessions.h"
 
 #include <driver_private.h>
@@ -202,7 +203,7 @@ static bool survives_crowd(struct sim_life_world *world)
             if (own_count == 0) {
                 own_count =
                     dgraft_sessions_list(sim_callers_sessions_of(leader), FORWARD_SESSION_NS, UINT64_MAX, own, 64);
-                own_count = own_count < 64 ? own_count : 64;
+                own_count = dgraft_min32(own_count, 64);
             }
             if (!keeps_sessions(leader, own, own_count)) {
                 return false;
@@ -248,8 +249,8 @@ static void draw_plan(struct sim_life_world *world, bool has_crowd)
     world->plan.founders = sim_random_chance(random, 200000) ? 1 : 3;
     world->plan.has_earlier_data = false;
     world->plan.struck_starts /= 4;
-    world->plan.snapshot_every = has_crowd ? 2000 : world->plan.snapshot_every;
     if (has_crowd) {
+        world->plan.snapshot_every = 2000;
         callers->copy_late_ns = 60 * NS_PER_MS;
     } else if (sim_random_chance(random, 500000)) {
         callers->copy_late_ns = sim_life_draw_ms(world, 20, 3000);

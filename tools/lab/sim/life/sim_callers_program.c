@@ -3,6 +3,7 @@
  * A command or question has the word of its rule (8 bytes), the size of its reply u32, zeros, and its number u32. A
  * waiter's zeros begin with the number of commands that it wants u32. The result of a command is its place u32 and its
  * number u32. The answer to a question begins with the number of commands u32 and the last of them u32. */
+#include "min_max.h"
 #include "sim_callers.h"
 
 #include <string.h>
@@ -49,7 +50,7 @@ static void write_reply(const uint8_t *bytes, size_t size)
     const uint32_t reply_bytes = dgraft_get_u32(bytes + WORD_BYTES);
     fill_piece(piece, sim_life_number_of(bytes + size));
     for (uint32_t at = 0; at < reply_bytes; at += PIECE_BYTES) {
-        dgraft_replica_reply(piece, reply_bytes - at < PIECE_BYTES ? reply_bytes - at : PIECE_BYTES);
+        dgraft_replica_reply(piece, dgraft_min32(reply_bytes - at, PIECE_BYTES));
     }
 }
 
@@ -59,7 +60,7 @@ static bool is_own_reply(const struct sim_callers_call *call, const uint8_t *rep
     bool is_same = size == call->reply_bytes;
     fill_piece(piece, call->number);
     for (size_t at = 0; is_same && at < size; at += PIECE_BYTES) {
-        is_same = memcmp(reply + at, piece, size - at < PIECE_BYTES ? size - at : PIECE_BYTES) == 0;
+        is_same = memcmp(reply + at, piece, dgraft_min(size - at, PIECE_BYTES)) == 0;
     }
     return is_same;
 }

@@ -22,6 +22,7 @@
 #ifndef SIM_LIFE_H
 #define SIM_LIFE_H
 
+#include "min_max.h"
 #include "replica_state.h"
 #include "sim_run.h"
 #include "sim_sockets.h"
@@ -180,7 +181,7 @@ static inline bool sim_life_is_dead(const struct sim_life_member *member)
 static inline uint64_t sim_life_clock_ns(const struct sim_life_member *member)
 {
     const uint64_t now_ns = member->world->now_ns + member->process.skipped_ns;
-    return now_ns > member->process.busy_until_ns ? now_ns : member->process.busy_until_ns;
+    return dgraft_max(now_ns, member->process.busy_until_ns);
 }
 
 /* sim_life.c. These return false after a finding. */

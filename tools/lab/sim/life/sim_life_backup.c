@@ -117,8 +117,9 @@ static void take_answer(struct sim_life_world *world, const struct dgraft_client
     fetch->sequence++;
     fetch->has_begun = !is_first;
     fetch->ticket = dgraft_get_u64(answer->payload + 24);
-    fetch->backup.size =
-        fetch->offset >= BACKUP_HEADER_BYTES ? dgraft_get_u64(answer->payload + 8) : fetch->backup.size;
+    if (fetch->offset >= BACKUP_HEADER_BYTES) {
+        fetch->backup.size = dgraft_get_u64(answer->payload + 8);
+    }
     if (take_piece(fetch, answer->payload + BACKUP_ANSWER_BYTES, size)) {
         keep_backup(&world->members[fetch->from], &fetch->backup,
                     fetch->method == BACKUP_FROM_DISK ? SIM_COUNT_LIFE_BACKUP_READ : SIM_COUNT_LIFE_BACKUP_STREAMED);

@@ -1,5 +1,6 @@
 /* The process of a member of the act "life": it is opened as a program does, and the simulator stands in for the threads of
  * its node (sim_life.h). */
+#include "min_max.h"
 #include "sim_life.h"
 
 #include <string.h>
@@ -69,7 +70,7 @@ void sim_life_spawn(struct sim_life_member *member, void (*run)(void *member))
 
 static void plan_turn(struct sim_life_member *member, uint64_t at_ns)
 {
-    at_ns = at_ns > member->process.busy_until_ns ? at_ns : member->process.busy_until_ns;
+    at_ns = dgraft_max(at_ns, member->process.busy_until_ns);
     if (member->process.driver != NULL && at_ns < member->process.turn_ns) {
         member->process.turn_ns = at_ns;
         sim_life_later(member->world, at_ns - member->world->now_ns, SIM_LIFE_TURN, member->id);
@@ -130,7 +131,9 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
     if (how == SIM_CRASH_POWER) {
         dgraft_sim_disk_power_on(member->disk);
         dgraft_sim_disk_drop_orphans(member->disk);
-        member->committed = sim_random_chance(world->random, 500000) ? member->synced : member->committed;
+        if (sim_random_chance(world->random, 500000)) {
+            member->committed = member->synced;
+        }
         member->synced = member->committed;
     } else {
         dgraft_sim_disk_kill(member->disk);

@@ -1,5 +1,6 @@
 /* The program of the act "life" (sim_life.h). Its state is the list of its commands, in memory or on a disk. A command ends
  * with its number. */
+#include "min_max.h"
 #include "sim_callers.h"
 
 #include <stdlib.h>
@@ -196,7 +197,7 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
     if (world->places[number] == 0) {
         sim_life_fail(member, "I-ONCE", "has done command %u, which no state has", number);
     }
-    world->done = world->places[number] > world->done ? world->places[number] : world->done;
+    world->done = dgraft_max32(world->done, world->places[number]);
 }
 
 void sim_life_submit(struct sim_life_world *world)

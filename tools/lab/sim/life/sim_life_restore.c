@@ -2,6 +2,7 @@
  * restore that has met a fault. What it must give is worked out here, from the history and the records in the log. */
 #include "file_names.h"
 #include "file_write.h"
+#include "min_max.h"
 #include "sim_life.h"
 
 #include <dgraft/inspect.h>
@@ -63,7 +64,7 @@ static bool expect_whole_log(struct restoring *restoring, const struct sim_life_
         return sim_life_fail(survivor, "L-OPEN", "has a directory that cannot be read: %s", why.text);
     }
     restoring->snapshot = summary.snapshot.index;
-    restoring->last = summary.last.index > summary.snapshot.index ? summary.last.index : summary.snapshot.index;
+    restoring->last = dgraft_max(summary.last.index, summary.snapshot.index);
     if (restoring->last - restoring->snapshot > TAIL_MAX) {
         return sim_life_fail(survivor, "L-OPEN", "has never shortened its log");
     }

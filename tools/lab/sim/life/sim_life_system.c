@@ -1,4 +1,5 @@
 /* The system on which a member of the act "life" runs (sim_life.h). Member N has the address 10.0.0.N. */
+#include "min_max.h"
 #include "sim_life.h"
 
 #include <tcp_address.h>
@@ -43,7 +44,7 @@ static void await_event(void *context, dgraft_time_ns until_ns)
     const dgraft_time_ns now_ns = read_clock(member);
     if (sim_life_is_dead(member)) {
         process->is_cancelled = 1;
-        process->skipped_ns += until_ns > now_ns ? until_ns - now_ns : 0;
+        process->skipped_ns += dgraft_sub_or_zero(until_ns, now_ns);
         return;
     }
     if (process->resume_ns <= now_ns || until_ns < process->resume_ns) {
@@ -113,7 +114,7 @@ void sim_life_measure(struct sim_life_member *member)
         return;
     }
     const uint64_t used = dgraft_sim_disk_used_bytes(member->disk);
-    member->disk->free_bytes = member->disk_bytes > used ? member->disk_bytes - used : 0;
+    member->disk->free_bytes = dgraft_sub_or_zero(member->disk_bytes, used);
 }
 
 static int64_t read_free_bytes(struct dgraft_fs *fs, int file)

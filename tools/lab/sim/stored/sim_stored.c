@@ -1,6 +1,7 @@
 /* What a seed draws for the act "stored", and what its members must do once the faults have ended (sim_stored.h). */
 #include "sim_stored.h"
 #include "file_names.h"
+#include "min_max.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -154,7 +155,7 @@ bool sim_stored_recovers(struct sim_stored_world *world)
     for (dgraft_node_id id = 1; id <= world->plan.members;) {
         const struct sim_stored_member *member = &world->members[id];
         const uint64_t pause_ns = longest_pause_ns(world);
-        limit_ns = pause_ns > limit_ns ? pause_ns : limit_ns;
+        limit_ns = dgraft_max(limit_ns, pause_ns);
         start_members(world);
         const char *lack = find_lack(member, since_ns, applied);
         if (lack == NULL || world->is_unsaved || needs_operator(member)) {

@@ -1,4 +1,5 @@
 /* The commands, retries and reads of the act "stored", and the rules for their ends (sim_stored.h). */
+#include "min_max.h"
 #include "sim_stored.h"
 
 #include <stdlib.h>
@@ -26,7 +27,9 @@ static void take_done(struct sim_stored_call *call, const struct dgraft_replica_
     }
     world->run->counts.of[SIM_COUNT_ACT_STORED]++;
     world->run->counts.of[SIM_COUNT_STORED_RETRY_DONE] += call->retried;
-    world->done = world->done == NULL || call->place > world->done->place ? call : world->done;
+    if (world->done == NULL || call->place > world->done->place) {
+        world->done = call;
+    }
     world->done_ns[member->id] = world->now_ns;
 }
 
@@ -77,7 +80,7 @@ static void look(void *state, void *argument)
     if (!sim_stored_use_state(member, "look")) {
         return;
     }
-    const uint64_t must = call->must > process->seen ? call->must : process->seen;
+    const uint64_t must = dgraft_max(call->must, process->seen);
     process->seen = process->state.data.count;
     if (process->seen < must) {
         sim_stored_fail(member, "I-READ", "shows %llu commands to call %u, and not %llu",

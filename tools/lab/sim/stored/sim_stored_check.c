@@ -1,6 +1,7 @@
 /* The rules of the act "stored" for states and snapshots (sim_stored.h). */
 #include "disk_format.h"
 #include "file_names.h"
+#include "min_max.h"
 #include "sim_stored.h"
 
 #include <string.h>
@@ -36,7 +37,7 @@ void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number)
     if (member->process->ahead_to != 0) {
         check_ahead(member);
     }
-    member->applied_to = context.index > member->applied_to ? context.index : member->applied_to;
+    member->applied_to = dgraft_max(member->applied_to, context.index);
     if (place > world->applied && call->place == 0 &&
         (place == 1 || context.index > world->calls[world->order[place - 1]].index)) {
         world->order[++world->applied] = number;
@@ -102,7 +103,9 @@ static void watch_saved_error(struct sim_stored_member *member)
     if (process->saved_error != 0 && process->saved_error == process->state.data.error &&
         process->state.misloaded_in == 0 && !sim_stored_is_lost(member)) {
         dgraft_driver_status(process->driver, &status);
-        member->world->confirmed = status.wrong_from == 0 ? process->saved_error : member->world->confirmed;
+        if (status.wrong_from == 0) {
+            member->world->confirmed = process->saved_error;
+        }
     }
 }
 
@@ -196,7 +199,9 @@ static void check_room(struct sim_stored_member *member)
     for (const struct sim_stored_member *other = &world->members[1]; other <= world->last; other++) {
         const bool is_short = other->disk_bytes != UINT64_MAX || other->status.lacks_room ||
                               other->status.waits_for_room || other->status.health == DGRAFT_HEALTH_NOT_STORED;
-        world->short_ns = is_short || world->faulty ? world->now_ns : world->short_ns;
+        if (is_short || world->faulty) {
+            world->short_ns = world->now_ns;
+        }
     }
     if (status->majority_lacks_room) {
         sim_stored_note(member, SIM_COUNT_STORED_MAJORITY_SHORT);

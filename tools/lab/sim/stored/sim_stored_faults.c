@@ -70,7 +70,9 @@ static void damage_marks(struct sim_stored_member *member)
     member->unloaded[0] = '\0'; /* the mark may have named any snapshot */
     for (struct sim_stored_state *state = member->versions; is_rebuilt && state <= &member->versions[member->newest];
          state++) {
-        state->damage = state->damage == SIM_STORED_MARKED ? SIM_STORED_UNMARKED : state->damage;
+        if (state->damage == SIM_STORED_MARKED) {
+            state->damage = SIM_STORED_UNMARKED;
+        }
         state->misloaded_in = 0;
     }
 }

@@ -1,5 +1,6 @@
 /* A member of the act "stored": a replica without its threads and sockets, and its disk (sim_stored.h). */
 #include "file_names.h"
+#include "min_max.h"
 #include "replica_save.h"
 #include "sim_stored.h"
 
@@ -24,7 +25,7 @@ uint64_t sim_stored_measure(struct sim_stored_member *member)
     const uint64_t used =
         sim_stored_state_bytes(member->world, &member->versions[member->newest]) +
         (frees_at_once ? dgraft_sim_disk_taken_bytes(member->disk) : dgraft_sim_disk_used_bytes(member->disk));
-    const uint64_t left = member->disk_bytes > used ? member->disk_bytes - used : 0;
+    const uint64_t left = dgraft_sub_or_zero(member->disk_bytes, used);
     member->disk->free_bytes = member->disk_bytes == UINT64_MAX ? UINT64_MAX : left;
     return used;
 }
@@ -117,7 +118,7 @@ static void reenter_turn(void *context)
         const uint64_t takes_ns = sim_stored_draw_ms(world, 1, sim_random_chance(world->random, 100000) ? 900 : 30);
         (void)sim_stored_wait(world, takes_ns);
         const uint64_t pause_end_ns = world->now_ns + pause_times * takes_ns;
-        world->digests_from_ns = pause_end_ns > world->digests_from_ns ? pause_end_ns : world->digests_from_ns;
+        world->digests_from_ns = dgraft_max(world->digests_from_ns, pause_end_ns);
         if (world->plan.late_saves != 0 && world->now_ns + PUT_OFF_REST_TIMES * takes_ns > world->saves_from_ns) {
             world->saves_from_ns = world->now_ns + PUT_OFF_REST_TIMES * takes_ns;
         }
@@ -401,7 +402,7 @@ static void plan_steps(struct sim_stored_member *member)
     if (process->restless_turns > RESTLESS_TURNS_MAX) {
         sim_stored_fail(member, "L-REST", "wants its next turn at once, %u times in a row", RESTLESS_TURNS_MAX);
     }
-    sim_stored_wake(member, at_ns > soonest_ns ? at_ns : soonest_ns);
+    sim_stored_wake(member, dgraft_max(at_ns, soonest_ns));
 }
 
 void sim_stored_step(struct sim_stored_member *member, enum sim_stored_event event)

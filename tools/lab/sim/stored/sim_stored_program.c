@@ -162,7 +162,9 @@ static void commit(void *state, const void *bookmark)
         sim_stored_fail(member, "I-BATCH", "commits a batch that has failed");
         return;
     }
-    process->batch = process->batch == SIM_STORED_CLOSED ? SIM_STORED_APPLIES : process->batch;
+    if (process->batch == SIM_STORED_CLOSED) {
+        process->batch = SIM_STORED_APPLIES;
+    }
     if (!is_usable(member, "commit")) {
         return;
     }

@@ -1,4 +1,5 @@
 /* The trials of the rules I-TRUST and L-SENT, which end the act "stored" (sim_stored.h). */
+#include "min_max.h"
 #include "sim_stored.h"
 
 /* Idle members have compared their states by then. */
@@ -36,11 +37,13 @@ static bool judges_rebuilt_state(struct sim_stored_world *world)
         return false;
     }
     world->calling = false;
-    const uint64_t pause_ns = world->digests_from_ns > world->now_ns ? world->digests_from_ns - world->now_ns : 0;
+    const uint64_t pause_ns = dgraft_sub_or_zero(world->digests_from_ns, world->now_ns);
     if (!sim_stored_wait(world, pause_ns + JUDGED_NS) || !has_judged(world, member)) {
         return false;
     }
-    member->wrong_place = sim_random_chance(world->random, 500000) ? member->wrong_place : 0;
+    if (!sim_random_chance(world->random, 500000)) {
+        member->wrong_place = 0;
+    }
     sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_REBUILDS);
     sim_stored_lose_state(member);
     const uint64_t until_ns = world->now_ns + SIM_STORED_SETTLE_NS + SIM_STORED_REBUILD_MAX_NS;

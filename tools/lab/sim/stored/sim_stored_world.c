@@ -1,4 +1,5 @@
 /* The events and the network of the act "stored" (sim_stored.h). A member's address is its id. */
+#include "min_max.h"
 #include "sim_stored.h"
 
 #include <stdarg.h>
@@ -68,7 +69,9 @@ static void watch_consent(struct sim_stored_world *world, const struct sim_packe
     }
     const uint32_t kind = frame.consent.kind;
     if (kind == DGRAFT_CONSENT_ROOM_SHORT || kind == DGRAFT_CONSENT_ROOM_ENDS) {
-        world->noticed_ns = packet->sent_ns <= world->short_ns ? world->now_ns : world->noticed_ns;
+        if (packet->sent_ns <= world->short_ns) {
+            world->noticed_ns = world->now_ns;
+        }
     } else if (kind == DGRAFT_CONSENT_SUSPECT_WITHHELD) {
         sim_stored_note(&world->members[packet->to], SIM_COUNT_STORED_WITHHELD);
         world->members[packet->to].withheld_ns = world->now_ns;
@@ -149,7 +152,7 @@ bool sim_stored_wait(struct sim_stored_world *world, uint64_t duration_ns)
             return false;
         }
     }
-    world->now_ns = run->trace.now_ns = until_ns > world->now_ns ? until_ns : world->now_ns;
+    world->now_ns = run->trace.now_ns = dgraft_max(until_ns, world->now_ns);
     return !sim_check_broken(&run->check);
 }
 

@@ -1,6 +1,8 @@
 /* The state machine of simulations (sim_machine.h). */
 #include "sim_machine.h"
 
+#include "min_max.h"
+
 #include <dgraft/session_entry.h>
 
 #include <string.h>
@@ -81,7 +83,7 @@ static size_t fill_block(uint64_t flavour, size_t at, size_t end, uint8_t block[
     for (unsigned i = 0; i < FILLER_BLOCK_BYTES; i++) {
         block[i] = (uint8_t)(first + i * i);
     }
-    return end - at < FILLER_BLOCK_BYTES ? end - at : FILLER_BLOCK_BYTES;
+    return dgraft_min(end - at, FILLER_BLOCK_BYTES);
 }
 
 bool sim_machine_save(const struct sim_machine *machine, uint64_t flavour, uint32_t filler_bytes,

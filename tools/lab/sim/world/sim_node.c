@@ -1,4 +1,5 @@
 /* A simulated node: opening, turns, writes, crashes, and what its callbacks report. */
+#include "min_max.h"
 #include "shortage.h"
 #include "sim_run.h"
 
@@ -23,7 +24,7 @@ static uint64_t clock_at(const struct sim_node *node, uint64_t now)
 uint64_t sim_node_clock(const struct sim_node *node)
 {
     const uint64_t now = node->run->now_ns;
-    return clock_at(node, now > node->busy_until_ns ? now : node->busy_until_ns);
+    return clock_at(node, dgraft_max(now, node->busy_until_ns));
 }
 
 /* Returns how long it takes until the node's clock shows this time. */
@@ -221,7 +222,9 @@ static void take_notice(void *context, const struct dgraft_action_notice *notice
         node->led = true;
         sim_ports_elected(node);
     }
-    node->noticed_commit = notice->kind == DGRAFT_NOTICE_COMMIT ? notice->after : node->noticed_commit;
+    if (notice->kind == DGRAFT_NOTICE_COMMIT) {
+        node->noticed_commit = notice->after;
+    }
     counts[SIM_COUNT_FOREIGN_DISK] += notice->kind == DGRAFT_NOTICE_FOREIGN_STORE;
     counts[SIM_COUNT_DISK_ALARM] += notice->kind == DGRAFT_NOTICE_DISK && notice->after != 0;
     counts[SIM_COUNT_PEER_LAG] += notice->kind == DGRAFT_NOTICE_PEER_LAG && notice->after > notice->before;
@@ -435,9 +438,9 @@ void sim_node_plan_turn(struct sim_node *node, uint64_t at_ns)
     if (node->driver == NULL) {
         return;
     }
-    at_ns = at_ns < node->paused_until_ns ? node->paused_until_ns : at_ns;
-    at_ns = at_ns < node->busy_until_ns ? node->busy_until_ns : at_ns;
-    at_ns = at_ns < run->now_ns ? run->now_ns : at_ns;
+    at_ns = dgraft_max(at_ns, node->paused_until_ns);
+    at_ns = dgraft_max(at_ns, node->busy_until_ns);
+    at_ns = dgraft_max(at_ns, run->now_ns);
     if (run->plan.turn_slack_ns > 0) {
         at_ns += sim_random_below(&run->random, run->plan.turn_slack_ns);
     }
@@ -661,7 +664,7 @@ void sim_node_turn(struct sim_node *node)
     if (wake_at != UINT64_MAX) {
         const uint64_t wait = until_local(node, wake_at);
         check_rest(node, wait);
-        sim_node_plan_turn(node, run->now_ns + (wait < 1000 ? 1000 : wait));
+        sim_node_plan_turn(node, run->now_ns + dgraft_max(wait, 1000));
     }
     sim_replica_turned(node);
 }
@@ -736,7 +739,9 @@ static void committed_while_closing(const struct sim_node *node, struct dgraft_c
         status->last.index = last;
         status->last.term = sim_ghost_term(node->check, &node->check->ghosts[node->id], last);
         const struct sim_membership *members = sim_members_at(node->check, status->last);
-        status->membership = members != NULL ? members->membership : status->membership;
+        if (members != NULL) {
+            status->membership = members->membership;
+        }
     }
 }
 

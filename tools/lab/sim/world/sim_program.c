@@ -1,5 +1,6 @@
 /* Simulates the program around a node. Its callbacks take time, now and then as much as an election timeout. There may
  * also be a command that it cannot apply, so that it dies at each start until a better version is installed. */
+#include "min_max.h"
 #include "sim_run.h"
 
 /* How often a call of `apply` takes long. */
@@ -8,7 +9,7 @@
 void sim_program_is_busy(struct sim_node *node, uint64_t duration_ns)
 {
     const uint64_t now_ns = node->run->now_ns;
-    node->busy_until_ns = (node->busy_until_ns > now_ns ? node->busy_until_ns : now_ns) + duration_ns;
+    node->busy_until_ns = dgraft_max(node->busy_until_ns, now_ns) + duration_ns;
 }
 
 void sim_program_takes_time(struct sim_node *node, size_t commands)
