@@ -393,7 +393,7 @@ static void copy_down(struct sim_disk *disk, struct sim_inode *inode, bool all)
     if (inode->dirty_begin < inode->dirty_end) {
         const uint64_t end = (inode->dirty_end - 1) / SIM_SECTOR_BYTES;
         for (uint64_t sector = inode->dirty_begin / SIM_SECTOR_BYTES; sector <= end; sector++) {
-            if (inode->dirty[sector] != 0 && (all || sim_random_chance(&disk->random, 500000))) {
+            if (inode->dirty[sector] != 0 && (all || sim_random_chance(&disk->random, SIM_PERCENT(50)))) {
                 memcpy(inode->disk + sector * SIM_SECTOR_BYTES, inode->now + sector * SIM_SECTOR_BYTES,
                        SIM_SECTOR_BYTES);
             }

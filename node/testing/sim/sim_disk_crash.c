@@ -26,7 +26,7 @@ static void tear_file(struct sim_disk *disk, struct sim_inode *inode)
             continue;
         }
         const bool keep = survival == SURVIVES_ALL ||
-                          (survival == SURVIVES_SOME && sim_random_chance(&disk->random, 500000)) ||
+                          (survival == SURVIVES_SOME && sim_random_chance(&disk->random, SIM_PERCENT(50))) ||
                           (survival == SURVIVES_FRONT && end <= front);
         if (keep) {
             memcpy(inode->disk + begin, inode->now + begin, end - begin);
@@ -36,7 +36,7 @@ static void tear_file(struct sim_disk *disk, struct sim_inode *inode)
         }
     }
     if (inode->now_size != inode->disk_size && survival != SURVIVES_NOTHING &&
-        sim_random_chance(&disk->random, 700000)) {
+        sim_random_chance(&disk->random, SIM_PERCENT(70))) {
         inode->disk_size = inode->now_size;
     }
     if (kept > 0 && lost > 0) {
@@ -61,7 +61,7 @@ static void choose_surviving_names(struct sim_disk *disk)
     const uint64_t front = sim_random_between(&disk->random, 0, disk->change_count);
 
     for (uint32_t i = 0; i < disk->change_count; i++) {
-        const bool keep = in_order ? i < front : sim_random_chance(&disk->random, 500000);
+        const bool keep = in_order ? i < front : sim_random_chance(&disk->random, SIM_PERCENT(50));
         if (keep) {
             change_on_disk(disk, &disk->changes[i]);
         } else {

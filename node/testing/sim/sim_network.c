@@ -11,7 +11,7 @@ static uint64_t draw_delay(struct sim_network *network)
 
     if (sim_random_chance(random, rates->late)) {
         uint64_t delay = sim_random_between(random, rates->delay_max_ns, rates->late_max_ns);
-        if (sim_random_chance(random, 150000)) {
+        if (sim_random_chance(random, SIM_PERCENT(15))) {
             /* Some datagrams arrive very late, after several changes of leaders and terms. */
             delay *= sim_random_between(random, 2, 10);
             network->counts[SIM_FAULT_DATAGRAM_ANCIENT]++;

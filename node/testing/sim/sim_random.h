@@ -30,6 +30,9 @@ static inline uint64_t sim_random_between(struct sim_random *random, uint64_t fi
     return last <= first ? first : first + sim_random_below(random, last - first + 1);
 }
 
+/* Converts whole percent to a probability per million. */
+#define SIM_PERCENT(percent) (10000u * (percent))
+
 /* Returns true with this probability per million. Draws nothing if per_million is 0. */
 static inline bool sim_random_chance(struct sim_random *random, uint32_t per_million)
 {

@@ -108,9 +108,9 @@ static size_t draw(struct sim_random *random, struct sim_linear_operation *opera
         const uint64_t a = moments[2 * i];
         const uint64_t b = moments[2 * i + 1];
         operations[i] = (struct sim_linear_operation){.begin = a < b ? a : b, .end = a < b ? b : a};
-        operations[i].write = sim_random_chance(random, 500000);
+        operations[i].write = sim_random_chance(random, SIM_PERCENT(50));
         operations[i].value = operations[i].write ? ++values : sim_random_below(random, values + 1);
-        if (operations[i].write && sim_random_chance(random, 200000)) {
+        if (operations[i].write && sim_random_chance(random, SIM_PERCENT(20))) {
             operations[i].end = NEVER;
         }
     }

@@ -145,7 +145,7 @@ void sim_acts_draw(struct sim_run *run)
         plan->churn = (uint32_t)sim_random_between(random, 50000, 500000);
     }
     if ((plan->acts & SIM_ACT_BIT(SIM_ACT_STORM)) != 0) {
-        plan->storm_ns = sim_random_between(random, 5, sim_random_chance(random, 50000) ? 300 : 40) * NS_PER_S;
+        plan->storm_ns = sim_random_between(random, 5, sim_random_chance(random, SIM_PERCENT(5)) ? 300 : 40) * NS_PER_S;
         plan->faulty_ns += plan->storm_ns;
     }
     if ((plan->acts & SIM_ACT_BIT(SIM_ACT_LOOP)) != 0) {
@@ -179,7 +179,8 @@ dgraft_node_id sim_late_initial_member(struct sim_run *run)
 
 void sim_send_away(struct sim_run *run)
 {
-    if (sim_does(run, SIM_ACT_AWAY) && run->plan.initial_members >= 3 && sim_random_chance(&run->acts_random, 500000)) {
+    if (sim_does(run, SIM_ACT_AWAY) && run->plan.initial_members >= 3 &&
+        sim_random_chance(&run->acts_random, SIM_PERCENT(50))) {
         const dgraft_node_id id = (dgraft_node_id)sim_random_between(&run->acts_random, 1, run->plan.initial_members);
         sim_later(run, sim_random_between(&run->acts_random, 250, 1500) * NS_PER_MS, SIM_PLAN_AWAY, id, 0, NULL);
     }
@@ -215,7 +216,7 @@ uint64_t sim_time_away(struct sim_node *node, uint64_t usual_ns)
     struct sim_run *run = node->run;
     const uint64_t least = node->goes_away ? run->plan.faulty_ns / 2 : 800 * NS_PER_MS;
     if (!sim_does(run, SIM_ACT_AWAY) || run->phase != SIM_PHASE_FAULTS ||
-        (!node->goes_away && !sim_random_chance(&run->acts_random, 150000))) {
+        (!node->goes_away && !sim_random_chance(&run->acts_random, SIM_PERCENT(15)))) {
         return usual_ns;
     }
     node->goes_away = false;

@@ -224,7 +224,7 @@ unsigned sim_call_draw_timeout_ms(struct sim_run *run)
 /* Most programs retry at once, from `done`. The other commands are retried when the faults have ended. */
 static void retry_at_once(struct sim_call *call)
 {
-    if (call->run->phase == SIM_PHASE_FAULTS && sim_random_chance(random_of(call->run), 700000)) {
+    if (call->run->phase == SIM_PHASE_FAULTS && sim_random_chance(random_of(call->run), SIM_PERCENT(70))) {
         sim_call_retry(call, sim_call_draw_timeout_ms(call->run));
     }
 }
@@ -283,7 +283,7 @@ void sim_calls_act(struct sim_run *run)
     }
     struct sim_random *random = random_of(run);
     struct sim_replica *replica = sim_replica_of(run, (dgraft_node_id)sim_random_between(random, 1, run->plan.nodes));
-    if (replica != NULL && (!run->storming || sim_random_chance(random, 100000))) {
+    if (replica != NULL && (!run->storming || sim_random_chance(random, SIM_PERCENT(10)))) {
         make_call(replica);
     }
     sim_later(run, sim_random_between(random, 1, 2 * run->calls->every_ns), SIM_PLAN_CALL, 0, 0, NULL);
@@ -294,7 +294,7 @@ void sim_calls_draw(struct sim_run *run)
     run->calls = sim_does(run, SIM_ACT_CALLS) ? calloc(1, sizeof *run->calls) : NULL;
     if (run->calls != NULL) {
         run->calls->every_ns = sim_random_between(random_of(run), 5, 60) * NS_PER_MS;
-        run->calls->flooded = !sim_random_chance(random_of(run), 100000);
+        run->calls->flooded = !sim_random_chance(random_of(run), SIM_PERCENT(10));
     }
 }
 

@@ -149,5 +149,5 @@ bool sim_calls_healed(struct sim_run *run)
     struct sim_replica *replica = sim_replica_of(run, id);
     const bool fit = replica != NULL && now != NULL && dgraft_node_set_has(now->membership.voters, id) &&
                      (run->plan.durable >> id & 1u) == 0; /* its batches follow other rules */
-    return !fit || !sim_random_chance(random, 200000) || reads_keep_up(run, replica);
+    return !fit || !sim_random_chance(random, SIM_PERCENT(20)) || reads_keep_up(run, replica);
 }

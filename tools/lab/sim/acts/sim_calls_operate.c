@@ -53,7 +53,7 @@ static void operate(struct sim_replica *replica, enum operation_kind kind, uint3
     call->begun_commit = run->check.committed_last;
     run->calls->operations[call->node] = call;
     sim_trace_line(&run->trace, call->node, "calls operation kind %d for %u", (int)kind, subject);
-    const bool patient = sim_random_chance(random_of(run), 700000);
+    const bool patient = sim_random_chance(random_of(run), SIM_PERCENT(70));
     const struct dgraft_replica_call options =
         sim_call_options(call, replica, patient ? 3000 : sim_call_draw_timeout_ms(run));
     (void)sim_call_started(call, dgraft_calls_operate_async(&replica->replica, &operation, &options));
@@ -62,7 +62,7 @@ static void operate(struct sim_replica *replica, enum operation_kind kind, uint3
 /* Makes an operation on any member, instead of the request that an operator was about to give a driver. */
 static bool take_over(struct sim_run *run, enum operation_kind kind, uint32_t subject)
 {
-    if (run->calls == NULL || !sim_random_chance(random_of(run), 800000)) {
+    if (run->calls == NULL || !sim_random_chance(random_of(run), SIM_PERCENT(80))) {
         return false;
     }
     const uint64_t first = sim_random_below(random_of(run), run->plan.nodes);
@@ -129,7 +129,7 @@ void sim_calls_operation_turned(struct sim_run *run, dgraft_node_id id)
     }
     struct sim_replica *replica = sim_replica_of(run, id);
     if (call->end == DGRAFT_REPLICA_UNKNOWN && run->phase == SIM_PHASE_FAULTS && replica != NULL &&
-        call->incarnation == replica->node->incarnation && sim_random_chance(random_of(run), 700000)) {
+        call->incarnation == replica->node->incarnation && sim_random_chance(random_of(run), SIM_PERCENT(70))) {
         operate(replica, call->what, call->subject);
         struct sim_call *again = run->calls->operations[id];
         if (again != NULL && again->address == call->address) {

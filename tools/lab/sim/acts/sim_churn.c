@@ -125,7 +125,8 @@ void sim_change(struct sim_run *run, struct sim_node *node)
     enum dgraft_change_kind kind = DGRAFT_CHANGE_REMOVE;
     dgraft_node_id member = 0;
 
-    const bool careless = wiped != 0 && sim_does(run, SIM_ACT_CARELESS) && sim_random_chance(&run->acts_random, 500000);
+    const bool careless =
+        wiped != 0 && sim_does(run, SIM_ACT_CARELESS) && sim_random_chance(&run->acts_random, SIM_PERCENT(50));
     if (wiped != 0 && comes_back(&run->nodes[wiped]) && drawn < 80 && !careless) {
         return; /* the leader accepts such a disk by itself; now and then an operator is faster */
     }
@@ -194,7 +195,7 @@ bool sim_members_stable_without(const struct sim_run *run, dgraft_node_id node)
 static enum sim_disk_use draw_use(struct sim_run *run, const struct sim_node *node, const struct sim_membership *now)
 {
     const bool initial = node->id <= run->plan.initial_members && run->plan.initial_members >= 3 && !run->reformatted &&
-                         sim_random_chance(&run->random, 500000) &&
+                         sim_random_chance(&run->random, SIM_PERCENT(50)) &&
                          !sim_initial_members_could_begin(run, &now->membership);
     run->reformatted = run->reformatted || initial;
     return initial ? SIM_DISK_INITIAL : SIM_DISK_JOINS;

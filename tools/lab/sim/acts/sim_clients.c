@@ -211,7 +211,8 @@ static uint32_t draw_bytes(struct sim_run *run)
     if (sim_random_chance(random, run->plan.large)) {
         return (uint32_t)sim_random_between(random, 1300, 12000);
     }
-    return SIM_COMMAND_BYTES_MIN + (uint32_t)sim_random_below(random, sim_random_chance(random, 100000) ? 1400 : 120);
+    return SIM_COMMAND_BYTES_MIN +
+           (uint32_t)sim_random_below(random, sim_random_chance(random, SIM_PERCENT(10)) ? 1400 : 120);
 }
 
 /* Chooses a node for a client: most clients know the leader; some do not, or use an old one. */
@@ -219,7 +220,7 @@ struct sim_node *sim_chosen_node(struct sim_run *run)
 {
     const uint32_t drawn = (uint32_t)sim_random_between(&run->random, 1, run->plan.nodes);
 
-    if (sim_random_chance(&run->random, 150000) || sim_forward_at_any_node(run)) {
+    if (sim_random_chance(&run->random, SIM_PERCENT(15)) || sim_forward_at_any_node(run)) {
         return &run->nodes[drawn];
     }
     for (uint32_t i = 0; i < run->plan.nodes; i++) {
@@ -239,7 +240,7 @@ void sim_client(struct sim_run *run)
     if (run->phase != SIM_PHASE_FAULTS) {
         return;
     }
-    if (node->driver != NULL && (!run->storming || sim_random_chance(&run->random, 100000))) {
+    if (node->driver != NULL && (!run->storming || sim_random_chance(&run->random, SIM_PERCENT(10)))) {
         uint64_t count = 1;
         if (sim_random_chance(&run->random, run->plan.bursts)) {
             count = sim_random_between(&run->random, 2, 40);

@@ -37,7 +37,7 @@ void sim_compare_draw(struct sim_run *run)
 {
     if (sim_does(run, SIM_ACT_DIGEST)) {
         const uint64_t some = sim_random_next(&run->program_random);
-        run->plan.digests = sim_random_chance(&run->program_random, 750000) ? UINT64_MAX : some;
+        run->plan.digests = sim_random_chance(&run->program_random, SIM_PERCENT(75)) ? UINT64_MAX : some;
     }
 }
 
@@ -294,7 +294,7 @@ static bool draw_trial(struct sim_run *run, const struct sim_node *leader, struc
                             .flaw = (enum sim_flaw)sim_random_between(random, SIM_FLAW_STATE, SIM_FLAW_LOAD),
                             .members = dgraft_membership_all(&run->check.ghosts[leader->id].seen.membership),
                             .installs = run->counts.of[SIM_COUNT_SNAPSHOT_RECEIVED]};
-    trial->loaded = sim_random_chance(random, 500000);
+    trial->loaded = sim_random_chance(random, SIM_PERCENT(50));
     if (run->plan.durable != 0 || (trial->flaw == SIM_FLAW_LOAD && run->plan.snapshots.every == 0)) {
         trial->flaw = SIM_FLAW_STATE;
     }

@@ -60,7 +60,8 @@ static bool settle(struct sim_crowd *crowd)
 static bool restart_members(struct sim_crowd *crowd)
 {
     struct sim_run *run = crowd->run;
-    run->plan.acts |= sim_random_chance(&run->act_random[SIM_ACT_CROWD], 700000) ? SIM_ACT_BIT(SIM_ACT_FORWARD) : 0;
+    run->plan.acts |=
+        sim_random_chance(&run->act_random[SIM_ACT_CROWD], SIM_PERCENT(70)) ? SIM_ACT_BIT(SIM_ACT_FORWARD) : 0;
     run->plan.digests = UINT64_MAX;
     run->plan.snapshots.every = TABLE_SESSIONS - 100;
     run->plan.snapshots.by_bytes = false;

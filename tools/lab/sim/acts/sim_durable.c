@@ -13,7 +13,8 @@
 void sim_durable_draw(struct sim_run *run)
 {
     run->durable_random.state = run->options.seed ^ DURABLE_SEED;
-    run->plan.durable = sim_random_chance(&run->durable_random, 300000) ? sim_random_next(&run->durable_random) : 0;
+    run->plan.durable =
+        sim_random_chance(&run->durable_random, SIM_PERCENT(30)) ? sim_random_next(&run->durable_random) : 0;
 }
 
 static bool is_durable(const struct sim_node *node)
@@ -42,7 +43,7 @@ void sim_durable_options(struct sim_node *node, struct dgraft_driver_options *op
     if (!is_durable(node)) {
         return;
     }
-    if (node->incarnation > 1 && sim_random_chance(&node->run->durable_random, 200000)) {
+    if (node->incarnation > 1 && sim_random_chance(&node->run->durable_random, SIM_PERCENT(20))) {
         node->stored = node->stored_before;
     }
     node->machine = node->stored.machine;

@@ -48,9 +48,9 @@ static void pause(struct sim_run *run, struct sim_node *node)
     }
     run->counts.of[SIM_COUNT_PAUSE]++;
     /* Datagrams that arrive meanwhile wait, or find the receive buffer full. */
-    node->deaf = sim_random_chance(&run->random, 500000);
+    node->deaf = sim_random_chance(&run->random, SIM_PERCENT(50));
     /* It may be stopped in the middle of a turn, which then continues with the time that it read before. */
-    node->slept_at_ns = sim_random_chance(&run->random, 300000) ? sim_node_clock(node) : 0;
+    node->slept_at_ns = sim_random_chance(&run->random, SIM_PERCENT(30)) ? sim_node_clock(node) : 0;
     node->paused_until_ns = run->now_ns + sim_random_between(&run->random, 10, 1200) * NS_PER_MS;
     node->awake_ns = node->paused_until_ns;
     sim_trace_line(&run->trace, node->id, "paused");
@@ -75,7 +75,7 @@ static void part(struct sim_run *run)
         return;
     }
     dgraft_sim_network_heal(&run->network);
-    if (sim_random_chance(&run->random, 300000)) {
+    if (sim_random_chance(&run->random, SIM_PERCENT(30))) {
         dgraft_sim_network_isolate(&run->network, run->plan.nodes, leading_node(run)->id);
     } else {
         dgraft_sim_network_part(&run->network, run->plan.nodes);
@@ -103,7 +103,7 @@ static void strike(struct sim_run *run, struct sim_node *node, enum fault fault)
         crash_all(run);
         break;
     case FAULT_PAUSE:
-        pause(run, sim_random_chance(&run->random, 400000) ? leading_node(run) : node);
+        pause(run, sim_random_chance(&run->random, SIM_PERCENT(40)) ? leading_node(run) : node);
         break;
     case FAULT_STALL:
         node->slow_until_ns = run->now_ns + sim_random_between(&run->random, 20, 1500) * NS_PER_MS;
@@ -121,10 +121,10 @@ static void strike(struct sim_run *run, struct sim_node *node, enum fault fault)
         break;
     case FAULT_LEADER:
         sim_node_crash(leading_node(run),
-                       sim_random_chance(&run->random, 500000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+                       sim_random_chance(&run->random, SIM_PERCENT(50)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         break;
     case FAULT_TRANSFER:
-        sim_transfer(run, sim_random_chance(&run->random, 800000) ? leading_node(run) : node);
+        sim_transfer(run, sim_random_chance(&run->random, SIM_PERCENT(80)) ? leading_node(run) : node);
         break;
     case FAULT_TOTAL:
         break;
@@ -133,10 +133,10 @@ static void strike(struct sim_run *run, struct sim_node *node, enum fault fault)
 
 static void churn(struct sim_run *run)
 {
-    if (sim_random_chance(&run->random, 150000)) {
+    if (sim_random_chance(&run->random, SIM_PERCENT(15))) {
         sim_wipe(run, any_node(run));
     } else {
-        sim_change(run, sim_random_chance(&run->random, 900000) ? leading_node(run) : any_node(run));
+        sim_change(run, sim_random_chance(&run->random, SIM_PERCENT(90)) ? leading_node(run) : any_node(run));
     }
 }
 

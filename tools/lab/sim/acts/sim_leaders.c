@@ -33,7 +33,8 @@ void sim_leaders_draw(struct sim_run *run)
         for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
             append_leader(&run->nodes[id], next);
         }
-        left = sim_random_chance(&run->act_random[SIM_ACT_LEADERS], 300000) ? 0 : left & ~dgraft_node_set_of(next);
+        left = sim_random_chance(&run->act_random[SIM_ACT_LEADERS], SIM_PERCENT(30)) ? 0
+                                                                                     : left & ~dgraft_node_set_of(next);
     }
 }
 
@@ -168,7 +169,7 @@ bool sim_leaders(struct sim_run *run)
     const dgraft_node_set voters = trial.membership.voters;
     if (dgraft_node_set_count(voters) > 1) {
         const uint64_t kind = sim_random_below(random, 6);
-        const uint64_t duration_ns = (sim_random_chance(random, 20000) ? 600 : 13) * NS_PER_S;
+        const uint64_t duration_ns = (sim_random_chance(random, SIM_PERCENT(2)) ? 600 : 13) * NS_PER_S;
         trial.best = sim_stage_pick(run, SIM_ACT_LEADERS, voters)->id;
         trial.second = sim_stage_pick(run, SIM_ACT_LEADERS, voters & ~dgraft_node_set_of(trial.best))->id;
         trial.opposed = kind == 0 ? trial.best : kind == 1 ? trial.second : 0;

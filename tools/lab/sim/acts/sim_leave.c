@@ -71,7 +71,7 @@ static void try_sessions(struct sim_run *run, dgraft_node_set members)
     if (!await_answer(run, last) || sim_stage_settle(run, members) == NULL) {
         return;
     }
-    const bool cut_off = sim_random_chance(random, 300000);
+    const bool cut_off = sim_random_chance(random, SIM_PERCENT(30));
     if (cut_off) {
         dgraft_sim_network_isolate(&run->network, run->plan.nodes, node->id);
     }

@@ -11,7 +11,7 @@
 void sim_loss_draw(struct sim_run *run)
 {
     run->loss_random.state = run->options.seed ^ LOSS_SEED;
-    run->plan.loses_states = sim_random_chance(&run->loss_random, 200000);
+    run->plan.loses_states = sim_random_chance(&run->loss_random, SIM_PERCENT(20));
 }
 
 static void set_lost(struct sim_node *node, bool lost)

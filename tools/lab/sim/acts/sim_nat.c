@@ -12,7 +12,7 @@
 
 void sim_nat_draw(struct sim_run *run)
 {
-    const bool all_alike = sim_does(run, SIM_ACT_NAT) && sim_random_chance(&run->acts_random, 500000);
+    const bool all_alike = sim_does(run, SIM_ACT_NAT) && sim_random_chance(&run->acts_random, SIM_PERCENT(50));
     for (dgraft_node_id id = 1; id <= run->plan.nodes && sim_does(run, SIM_ACT_NAT); id++) {
         run->nat.kinds[id] =
             all_alike ? SIM_NAT_STATEFUL : (enum sim_nat_kind)sim_random_below(&run->acts_random, SIM_NAT_TOTAL);

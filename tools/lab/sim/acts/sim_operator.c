@@ -49,7 +49,7 @@ static dgraft_node_id pick_non_member(struct sim_run *run)
 /* While a node with an empty disk catches up, the network may be partitioned. */
 static void disturb(struct sim_run *run, dgraft_node_id joiner)
 {
-    if (sim_random_chance(&run->acts_random, 700000)) {
+    if (sim_random_chance(&run->acts_random, SIM_PERCENT(70))) {
         sim_later(run, sim_random_between(&run->acts_random, 1, 60) * NS_PER_MS, SIM_PLAN_PART, joiner, 0, NULL);
     }
 }

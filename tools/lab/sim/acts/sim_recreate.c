@@ -126,8 +126,8 @@ void sim_recreate(struct sim_run *run)
         /* An operator does not format a disk before a leader without followers has stepped down. */
         const bool leads = run->check.ghosts[id].seen.role == DGRAFT_ROLE_LEADER;
         const bool elsewhere = run->nodes[id].address != id;
-        if (!dgraft_node_set_has(left, id) || leads || elsewhere || sim_random_chance(&run->acts_random, 600000) ||
-            has_led(&run->check, id)) {
+        if (!dgraft_node_set_has(left, id) || leads || elsewhere ||
+            sim_random_chance(&run->acts_random, SIM_PERCENT(60)) || has_led(&run->check, id)) {
             sim_node_crash(&run->nodes[id], SIM_CRASH_PROCESS);
         }
     }

@@ -18,13 +18,13 @@
 
 void sim_rot_plan(struct sim_plan *plan, struct sim_random *random)
 {
-    plan->rot = sim_random_chance(random, 300000) ? 0 : (uint32_t)sim_random_below(random, 700000);
+    plan->rot = sim_random_chance(random, SIM_PERCENT(30)) ? 0 : (uint32_t)sim_random_below(random, 700000);
     if (plan->initial_members < 2) {
         plan->rot = 0;
     }
     plan->rotting = (dgraft_node_id)sim_random_between(random, 1, plan->initial_members);
-    plan->rots_by_block = sim_random_chance(random, 400000);
-    if (plan->churn != 0 && sim_random_chance(random, 300000)) {
+    plan->rots_by_block = sim_random_chance(random, SIM_PERCENT(40));
+    if (plan->churn != 0 && sim_random_chance(random, SIM_PERCENT(30))) {
         plan->rot = 0; /* a disk is wiped instead */
     }
     plan->forgets = (plan->churn != 0 || plan->initial_members >= 3) && plan->rot % 3 == 1;
@@ -108,10 +108,10 @@ void sim_forget(struct sim_node *node)
     if (run->phase != SIM_PHASE_FAULTS || !run->plan.forgets || node->id != run->plan.rotting || members == NULL ||
         store == 0 || dgraft_membership_store(&members->membership, node->id) != store ||
         (run->plan.churn != 0 && !sim_members_stable_without(run, node->id)) ||
-        !sim_random_chance(&run->rot_random, 600000)) {
+        !sim_random_chance(&run->rot_random, SIM_PERCENT(60))) {
         return;
     }
-    const bool ends = sim_random_chance(&run->rot_random, 800000) && lose_end(node, &last);
+    const bool ends = sim_random_chance(&run->rot_random, SIM_PERCENT(80)) && lose_end(node, &last);
     if (!ends) {
         lose_state(node);
     }

@@ -156,7 +156,7 @@ static void close_session(struct sim_run *run, struct sim_actor *actor, struct s
     if (try != NULL) {
         begin(run, node, try, dgraft_driver_session_close(node->driver, &try->proposal, actor->session));
         /* Some clients continue as if nothing had happened. */
-        if (sim_random_chance(&run->random, 500000)) {
+        if (sim_random_chance(&run->random, SIM_PERCENT(50))) {
             lose(actor, actor->session);
         }
     }
@@ -216,7 +216,7 @@ void sim_session_client(struct sim_run *run)
     if (run->phase != SIM_PHASE_FAULTS) {
         return;
     }
-    const bool patient = run->storming && !sim_random_chance(&run->random, 100000);
+    const bool patient = run->storming && !sim_random_chance(&run->random, SIM_PERCENT(10));
     if (node->driver != NULL && !patient) {
         if (actor->session == 0) {
             open_session(run, actor, node);

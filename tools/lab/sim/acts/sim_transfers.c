@@ -41,7 +41,7 @@ static struct sim_link draw_link(struct sim_random *random, uint32_t nodes)
     static const uint64_t queues[6] = {0, 4000, 30000, 150000, 1500000, 15000000};
     struct sim_link link = {.bytes_per_s = megabits[sim_random_below(random, 6)] * 125000};
     link.queue_bytes = nodes * UINT64_C(1500) + queues[sim_random_below(random, 6)];
-    link.burst_bytes = sim_random_chance(random, 500000) ? 0 : 16384;
+    link.burst_bytes = sim_random_chance(random, SIM_PERCENT(50)) ? 0 : 16384;
     return link;
 }
 
@@ -265,7 +265,7 @@ bool sim_transfers(struct sim_run *run)
     }
     transfer.link = draw_link(random, run->plan.nodes);
     run->network.rates.delay_min_ns =
-        sim_random_chance(random, 500000) ? 50000 : sim_random_between(random, 1, 10) * NS_PER_MS;
+        sim_random_chance(random, SIM_PERCENT(50)) ? 50000 : sim_random_between(random, 1, 10) * NS_PER_MS;
     run->network.rates.delay_max_ns = run->network.rates.delay_min_ns;
     sim_trace_line(&run->trace, 0, "links get %llu bytes a second, a queue of %llu, bursts of %llu, a delay of %llu us",
                    (unsigned long long)transfer.link.bytes_per_s, (unsigned long long)transfer.link.queue_bytes,

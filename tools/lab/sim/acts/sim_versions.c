@@ -81,7 +81,7 @@ static void ask_for_upgrade(struct sim_run *run, struct sim_node *node)
     }
     struct sim_upgrade_request *request = &run->upgrade_requests[run->upgrade_request_count++];
     request->node = node;
-    request->version = run->release - (run->release > 2 && sim_random_chance(&run->program_random, 300000));
+    request->version = run->release - (run->release > 2 && sim_random_chance(&run->program_random, SIM_PERCENT(30)));
     request->proposal = (struct dgraft_proposal){.context = request, .answered = answered};
     run->version_asked = dgraft_max32(run->version_asked, request->version);
     if (sim_calls_take_upgrade(run, request->version)) {
@@ -133,7 +133,7 @@ void sim_versions_act(struct sim_run *run)
     if (sim_does(run, SIM_ACT_UPGRADE)) {
         upgrade(run, &run->nodes[sim_random_between(random, 1, run->plan.nodes)]);
     }
-    if (sim_does(run, SIM_ACT_CLOCK) && sim_random_chance(random, 100000)) {
+    if (sim_does(run, SIM_ACT_CLOCK) && sim_random_chance(random, SIM_PERCENT(10))) {
         set_clock(run);
     }
     sim_later(run, sim_random_between(random, 10, 300) * NS_PER_MS, SIM_PLAN_VERSIONS, 0, 0, NULL);

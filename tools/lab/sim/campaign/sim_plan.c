@@ -4,12 +4,12 @@
 /* Half of the seeds do not have a given fault at all, because one fault may hide the effects of another. */
 static uint32_t draw_rate(struct sim_random *random, uint32_t most)
 {
-    return sim_random_chance(random, 450000) ? 0 : (uint32_t)sim_random_between(random, most / 50 + 1, most);
+    return sim_random_chance(random, SIM_PERCENT(45)) ? 0 : (uint32_t)sim_random_between(random, most / 50 + 1, most);
 }
 
 static void draw_network(struct sim_network_rates *rates, struct sim_random *random)
 {
-    const uint64_t slowest = sim_random_chance(random, 300000) ? 30 * NS_PER_MS : 4 * NS_PER_MS;
+    const uint64_t slowest = sim_random_chance(random, SIM_PERCENT(30)) ? 30 * NS_PER_MS : 4 * NS_PER_MS;
 
     rates->lost = draw_rate(random, 250000);
     rates->twice = draw_rate(random, 200000);
@@ -26,8 +26,8 @@ static void draw_disk(struct sim_plan *plan, struct sim_random *random)
     plan->disk.short_read = draw_rate(random, 300000);
     plan->disk.short_write = draw_rate(random, 300000);
     plan->disk.eintr = draw_rate(random, 200000);
-    plan->disk.block_bytes = sim_random_chance(random, 500000) ? 512 : 4096;
-    plan->disk.names_in_order = sim_random_chance(random, 500000) ? 1000000 : 0;
+    plan->disk.block_bytes = sim_random_chance(random, SIM_PERCENT(50)) ? 512 : 4096;
+    plan->disk.names_in_order = sim_random_chance(random, SIM_PERCENT(50)) ? 1000000 : 0;
     plan->sync_min_ns = sim_random_between(random, 20000, NS_PER_MS / 5);
     plan->sync_max_ns = plan->sync_min_ns + sim_random_between(random, 10000, 10 * NS_PER_MS);
 }
@@ -41,7 +41,7 @@ void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t no
     if (nodes != 0) {
         plan->initial_members = nodes;
     }
-    plan->churn = sim_random_chance(random, 400000) ? 0 : (uint32_t)sim_random_between(random, 50000, 500000);
+    plan->churn = sim_random_chance(random, SIM_PERCENT(40)) ? 0 : (uint32_t)sim_random_between(random, 50000, 500000);
     plan->nodes =
         plan->churn == 0 ? plan->initial_members : plan->initial_members + (uint32_t)sim_random_between(random, 1, 3);
     if (plan->nodes >= SIM_NODES_MAX) {
@@ -50,25 +50,27 @@ void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t no
     plan->faulty_ns = sim_random_between(random, 2000, 12000) * NS_PER_MS;
     draw_network(&plan->network, random);
     draw_disk(plan, random);
-    plan->turn_slack_ns = sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 1000, 2 * NS_PER_MS);
+    plan->turn_slack_ns =
+        sim_random_chance(random, SIM_PERCENT(50)) ? 0 : sim_random_between(random, 1000, 2 * NS_PER_MS);
     plan->fault_every_ns = sim_random_between(random, 100, 1500) * NS_PER_MS;
     plan->crash_in_write = draw_rate(random, 8000);
     plan->crash_in_open = draw_rate(random, 300000);
     plan->client_every_ns = sim_random_between(random, 2, 60) * NS_PER_MS;
     plan->session_every_ns = sim_random_between(random, 5, 80) * NS_PER_MS;
     plan->wall_skew_ns =
-        sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 1, UINT64_C(400000000000000));
+        sim_random_chance(random, SIM_PERCENT(50)) ? 0 : sim_random_between(random, 1, UINT64_C(400000000000000));
     plan->reads = (uint32_t)sim_random_below(random, 600000);
     plan->large = draw_rate(random, 30000);
     plan->bursts = draw_rate(random, 60000);
     plan->drift_ppm = (uint32_t)sim_random_below(random, 20000);
-    plan->leases = sim_random_chance(random, 300000); /* they rule out early elections */
-    plan->write_stall_ns = sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 50, 800) * NS_PER_MS;
+    plan->leases = sim_random_chance(random, SIM_PERCENT(30)); /* they rule out early elections */
+    plan->write_stall_ns =
+        sim_random_chance(random, SIM_PERCENT(50)) ? 0 : sim_random_between(random, 50, 800) * NS_PER_MS;
     plan->lag_entries = (uint32_t)sim_random_below(random, 20);
     plan->segment_bytes = segments[sim_random_below(random, 3)];
     plan->inflight_max = sim_random_between(random, 1, 16);
     plan->inflight_bytes_max = 65536;
-    plan->small_bytes = sim_random_chance(random, 500000) ? 1024 : 64;
-    plan->cache_bytes = sim_random_chance(random, 500000) ? 0 : 4096;
+    plan->small_bytes = sim_random_chance(random, SIM_PERCENT(50)) ? 1024 : 64;
+    plan->cache_bytes = sim_random_chance(random, SIM_PERCENT(50)) ? 0 : 4096;
     plan->spares = (uint32_t)sim_random_below(random, 4);
 }

@@ -134,7 +134,7 @@ bool sim_health(struct sim_run *run)
     }
     struct trial trial = {.run = run,
                           .membership = sim_stage_status(leader).core.membership,
-                          .loaded = sim_random_chance(&run->act_random[SIM_ACT_HEALTH], 500000)};
+                          .loaded = sim_random_chance(&run->act_random[SIM_ACT_HEALTH], SIM_PERCENT(50))};
     const dgraft_node_set members = dgraft_membership_all(&trial.membership);
     const uint64_t limit_ns = (run->plan.write_stall_ns != 0 ? run->plan.write_stall_ns : STALL_NS) + SILENCE_NS;
     leader = sim_stage_settle(run, members);

@@ -35,15 +35,16 @@ static void draw_world(struct sim_kv *world)
 {
     struct sim_random *random = world->random;
     world->access = (enum sim_kv_access)sim_random_below(random, SIM_KV_ACCESS_TOTAL);
-    world->seats = sim_random_chance(random, 200000) ? 1 : SIM_KV_SEATS;
-    world->given = world->access != SIM_KV_BY_FORWARDING && sim_random_chance(random, 500000) ? 1 : world->seats;
+    world->seats = sim_random_chance(random, SIM_PERCENT(20)) ? 1 : SIM_KV_SEATS;
+    world->given =
+        world->access != SIM_KV_BY_FORWARDING && sim_random_chance(random, SIM_PERCENT(50)) ? 1 : world->seats;
     world->next_id = world->seats + 1;
     world->next_host = SIM_NODES_MAX;
     world->number = sim_random_next(random) | 1;
-    world->store_bytes_max = sim_random_chance(random, 300000) ? sim_random_between(random, 2000, 5000) : 0;
+    world->store_bytes_max = sim_random_chance(random, SIM_PERCENT(30)) ? sim_random_between(random, 2000, 5000) : 0;
     world->call_every_ns = draw_ms(world, 50, 300);
     world->faulty_until_ns = world->now_ns + draw_ms(world, 4000, 14000);
-    if (sim_random_chance(random, 500000)) {
+    if (sim_random_chance(random, SIM_PERCENT(50))) {
         draw_key(world, &world->server_keys[0]);
         dgraft_key_for_clients(&world->server_keys[0], &world->key_file);
     }
@@ -188,7 +189,7 @@ static bool replace_member(struct sim_kv *world, uint32_t seat)
         return false;
     }
     world->seated[seat] = new->slot;
-    if (sim_random_chance(world->random, 700000)) {
+    if (sim_random_chance(world->random, SIM_PERCENT(70))) {
         sim_kv_node_discard(old);
         place_other_cluster(world, old->host);
     }
@@ -214,7 +215,7 @@ static bool change_key(struct sim_kv *world)
     draw_key(world, &new);
     sim_trace_line(&world->run->trace, 0, "kv: the key changes");
     world->key_file = none;
-    if (sim_random_chance(world->random, 300000)) {
+    if (sim_random_chance(world->random, SIM_PERCENT(30))) {
         dgraft_key_for_clients(&new, &world->key_file);
     }
     const bool goes_on =
@@ -227,7 +228,7 @@ static bool change_key(struct sim_kv *world)
 static void block_socket(struct sim_kv *world, uint32_t seat)
 {
     world->stuck_port = world->clients[sim_random_below(world->random, SIM_KV_CLIENTS)].port;
-    world->stuck_slot = sim_random_chance(world->random, 500000) ? world->seated[seat] : 0;
+    world->stuck_slot = sim_random_chance(world->random, SIM_PERCENT(50)) ? world->seated[seat] : 0;
     sim_trace_line(&world->run->trace, world->stuck_slot, "kv: port %u is stuck", world->stuck_port);
 }
 
@@ -246,7 +247,7 @@ static bool operate(struct sim_kv *world)
         return replace_member(world, seat);
     } else if (kind == 2 && world->server_keys[0].kind != 0) {
         return change_key(world);
-    } else if (kind == 3 && sim_random_chance(world->random, 400000)) {
+    } else if (kind == 3 && sim_random_chance(world->random, SIM_PERCENT(40))) {
         block_socket(world, seat);
     } else if (kind == 4 && leader != NULL) {
         return sim_kv_ask_transfer(world, leader, world->nodes[world->seated[seat]].id);
@@ -272,7 +273,8 @@ static bool survive_faults(struct sim_kv *world)
  * too. */
 static bool survive_restore(struct sim_kv *world)
 {
-    const bool has_same_number = world->next_id == world->seats + 1 && sim_random_chance(world->random, 500000);
+    const bool has_same_number =
+        world->next_id == world->seats + 1 && sim_random_chance(world->random, SIM_PERCENT(50));
     sim_trace_line(&world->run->trace, 0, "kv: the cluster is restored");
     for (uint32_t slot = 1; slot < SIM_NODES_MAX; slot++) {
         sim_kv_node_discard(&world->nodes[slot]);

@@ -67,7 +67,7 @@ static void *begin_lookup(void *context, const char *text)
     const bool is_open = client->client != NULL; /* time cannot pass while it opens */
     const uint64_t longest_ns = has_faults(world) ? 1500 * NS_PER_MS : 5 * NS_PER_MS;
     lookup->ends_ns = world->now_ns + (is_open ? sim_random_below(world->random, longest_ns) : 0);
-    const bool fails = is_open && has_faults(world) && sim_random_chance(world->random, 300000);
+    const bool fails = is_open && has_faults(world) && sim_random_chance(world->random, SIM_PERCENT(30));
     if (node->disk == NULL || fails) {
         (void)snprintf(lookup->found.why, NAME_WHY_BYTES, "the host in %.80s is unknown: %s", text,
                        gai_strerror(EAI_AGAIN));
@@ -169,8 +169,8 @@ static struct sim_kv_call *draw_call(struct sim_kv_client *client, uint32_t thre
     if (call == NULL) {
         return NULL;
     }
-    const bool puts = sim_random_chance(world->random, 600000);
-    const bool is_large = has_faults(world) && sim_random_chance(world->random, 400000);
+    const bool puts = sim_random_chance(world->random, SIM_PERCENT(60));
+    const bool is_large = has_faults(world) && sim_random_chance(world->random, SIM_PERCENT(40));
     call->number = world->call_count + 1;
     call->client = (uint32_t)(client - world->clients);
     call->key = puts ? call->client * SIM_KV_THREADS + thread

@@ -226,7 +226,7 @@ static bool survives_crowd(struct sim_life_world *world)
  * go on, so that sessions expire. */
 static bool survives_pause(struct sim_life_world *world)
 {
-    const uint64_t pause_ns = (sim_random_chance(world->random, 500000) ? 290 : 620) * NS_PER_S;
+    const uint64_t pause_ns = (sim_random_chance(world->random, SIM_PERCENT(50)) ? 290 : 620) * NS_PER_S;
     const uint64_t call_every_ns = world->plan.call_every_ns;
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         struct sim_callers_client *client = &world->callers->clients[i];
@@ -246,18 +246,18 @@ static void draw_plan(struct sim_life_world *world, bool has_crowd)
 {
     struct sim_random *random = world->random;
     struct sim_callers *callers = world->callers;
-    world->plan.founders = sim_random_chance(random, 200000) ? 1 : 3;
+    world->plan.founders = sim_random_chance(random, SIM_PERCENT(20)) ? 1 : 3;
     world->plan.has_earlier_data = false;
     world->plan.struck_starts /= 4;
     if (has_crowd) {
         world->plan.snapshot_every = 2000;
         callers->copy_late_ns = 60 * NS_PER_MS;
-    } else if (sim_random_chance(random, 500000)) {
+    } else if (sim_random_chance(random, SIM_PERCENT(50))) {
         callers->copy_late_ns = sim_life_draw_ms(world, 20, 3000);
     }
     callers->call_every_ns = sim_life_draw_ms(world, 50, 300);
-    callers->may_upgrade = sim_random_chance(random, 700000);
-    callers->may_lack = !has_crowd && sim_random_chance(random, 400000);
+    callers->may_upgrade = sim_random_chance(random, SIM_PERCENT(70));
+    callers->may_lack = !has_crowd && sim_random_chance(random, SIM_PERCENT(40));
     if (callers->may_lack) {
         callers->lacking = sim_random_below(random, UINT64_C(1) << world->plan.founders);
     }

@@ -119,7 +119,7 @@ static bool survives_loss(struct sim_callers_client *client)
 {
     struct sim_life_world *world = client->world;
     struct sim_recovery *recovery = world->callers->recovery;
-    const uint32_t kind = sim_random_chance(world->random, 500000) ? CALLER_SUBMIT : CALLER_QUERY;
+    const uint32_t kind = sim_random_chance(world->random, SIM_PERCENT(50)) ? CALLER_SUBMIT : CALLER_QUERY;
     const uint64_t begun_ns = world->now_ns;
     recovery->lose_in = (uint32_t)sim_random_between(world->random, 1, 3);
     if (!make_call(client, kind)) {

@@ -18,7 +18,7 @@ void sim_callers_draw_waiter(const struct sim_callers_client *client, struct sim
     call->size += SIM_CALLERS_WANTED_BYTES;
     call->size = (uint32_t)dgraft_min(call->size, SIM_CALLERS_COMMAND_BYTES_MAX);
     if (!client->is_old) {
-        call->timeout_ns = sim_random_chance(random, 700000) ? PATIENCE_NS : client->timeout_ns;
+        call->timeout_ns = sim_random_chance(random, SIM_PERCENT(70)) ? PATIENCE_NS : client->timeout_ns;
     }
 }
 

@@ -12,19 +12,20 @@
 
 static void draw_plan(struct sim_life_plan *plan, struct sim_random *random)
 {
-    plan->founders = sim_random_chance(random, 400000) ? 1 : (uint32_t)sim_random_between(random, 2, 3);
+    plan->founders = sim_random_chance(random, SIM_PERCENT(40)) ? 1 : (uint32_t)sim_random_between(random, 2, 3);
     plan->joiners = (uint32_t)sim_random_below(random, plan->founders == 1 ? 3 : 2);
-    plan->is_stored = sim_random_chance(random, 600000);
-    plan->has_is_empty = sim_random_chance(random, 750000);
-    plan->has_earlier_data = plan->is_stored && plan->founders == 1 && sim_random_chance(random, 700000);
-    plan->keeps_log = sim_random_chance(random, 500000);
-    plan->disk.block_bytes = sim_random_chance(random, 500000) ? 512 : 4096;
-    plan->disk.names_in_order = sim_random_chance(random, 500000) ? 1000000 : 0;
-    plan->disk.short_read = plan->disk.short_write = plan->disk.eintr = sim_random_chance(random, 300000) ? 50000 : 0;
-    plan->syncs = sim_random_chance(random, 500000) ? 0 : (uint32_t)sim_random_below(random, 1000000);
+    plan->is_stored = sim_random_chance(random, SIM_PERCENT(60));
+    plan->has_is_empty = sim_random_chance(random, SIM_PERCENT(75));
+    plan->has_earlier_data = plan->is_stored && plan->founders == 1 && sim_random_chance(random, SIM_PERCENT(70));
+    plan->keeps_log = sim_random_chance(random, SIM_PERCENT(50));
+    plan->disk.block_bytes = sim_random_chance(random, SIM_PERCENT(50)) ? 512 : 4096;
+    plan->disk.names_in_order = sim_random_chance(random, SIM_PERCENT(50)) ? 1000000 : 0;
+    plan->disk.short_read = plan->disk.short_write = plan->disk.eintr =
+        sim_random_chance(random, SIM_PERCENT(30)) ? 50000 : 0;
+    plan->syncs = sim_random_chance(random, SIM_PERCENT(50)) ? 0 : (uint32_t)sim_random_below(random, 1000000);
     plan->struck_starts = (uint32_t)sim_random_below(random, 800000);
     plan->padding_bytes = (uint32_t)sim_random_below(random, SIM_LIFE_PADDING_MAX);
-    plan->snapshot_every = sim_random_between(random, 10, sim_random_chance(random, 200000) ? 1000 : 60);
+    plan->snapshot_every = sim_random_between(random, 10, sim_random_chance(random, SIM_PERCENT(20)) ? 1000 : 60);
     plan->call_every_ns = sim_random_between(random, 30, 100) * NS_PER_MS;
     plan->fault_every_ns = sim_random_between(random, 200, 1500) * NS_PER_MS;
 }
@@ -166,7 +167,7 @@ static bool grows(struct sim_life_world *world)
     if (!gets_new_disk(&world->members[++world->size])) {
         return false;
     }
-    if (sim_random_chance(world->random, 600000)) {
+    if (sim_random_chance(world->random, SIM_PERCENT(60))) {
         world->adding = world->size;
         start_soon(world, world->size);
     } else {
@@ -203,11 +204,11 @@ static bool lives(struct sim_life_world *world)
     for (uint32_t i = 0; holds && i < world->plan.joiners; i++) {
         holds = grows(world);
     }
-    if (holds && world->size >= 3 && sim_random_chance(world->random, 400000)) {
+    if (holds && world->size >= 3 && sim_random_chance(world->random, SIM_PERCENT(40))) {
         holds = replaces_disk(world);
     }
     holds = holds && survives_its_loss(world);
-    if (holds && sim_random_chance(world->random, 300000)) {
+    if (holds && sim_random_chance(world->random, SIM_PERCENT(30))) {
         holds = grows(world) && survives_its_loss(world);
     }
     return holds;

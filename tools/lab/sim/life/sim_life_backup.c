@@ -152,21 +152,21 @@ void sim_life_back_up(struct sim_life_world *world)
         end_fetch(fetch);
     } else if (fetch->from != 0) {
         ask_for_piece(fetch);
-    } else if (member == NULL || !sim_random_chance(world->random, 100000)) {
+    } else if (member == NULL || !sim_random_chance(world->random, SIM_PERCENT(10))) {
         return;
-    } else if (sim_random_chance(world->random, 400000)) {
+    } else if (sim_random_chance(world->random, SIM_PERCENT(40))) {
         sim_life_strike(member, 30);
         dgraft_sim_task_start(&member->process.task, write_backup, member);
         sim_life_wake(member);
     } else {
-        *fetch = (struct sim_life_fetch){.transport = fetch->transport,
-                                         .from = member->id,
-                                         .method = sim_random_chance(world->random, 500000) ? BACKUP_FROM_DISK
-                                                                                            : BACKUP_FROM_MEMORY,
-                                         .sequence = fetch->sequence + 1,
-                                         .offset = BACKUP_HEADER_BYTES,
-                                         .until_ns = world->now_ns + BACKUP_NS,
-                                         .backup.must = world->done};
+        *fetch = (struct sim_life_fetch){
+            .transport = fetch->transport,
+            .from = member->id,
+            .method = sim_random_chance(world->random, SIM_PERCENT(50)) ? BACKUP_FROM_DISK : BACKUP_FROM_MEMORY,
+            .sequence = fetch->sequence + 1,
+            .offset = BACKUP_HEADER_BYTES,
+            .until_ns = world->now_ns + BACKUP_NS,
+            .backup.must = world->done};
         ask_for_piece(fetch);
     }
 }

@@ -107,7 +107,7 @@ void sim_life_start(struct sim_life_member *member)
         return;
     }
     sim_trace_line(&member->world->run->trace, member->id, "life: starts with a list of %u", member->listed);
-    sim_life_strike(member, sim_random_chance(member->world->random, 500000) ? 20 : 100);
+    sim_life_strike(member, sim_random_chance(member->world->random, SIM_PERCENT(50)) ? 20 : 100);
     sim_life_spawn(member, open_replica);
     plan_steps(member);
 }
@@ -131,7 +131,7 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
     if (how == SIM_CRASH_POWER) {
         dgraft_sim_disk_power_on(member->disk);
         dgraft_sim_disk_drop_orphans(member->disk);
-        if (sim_random_chance(world->random, 500000)) {
+        if (sim_random_chance(world->random, SIM_PERCENT(50))) {
             member->committed = member->synced;
         }
         member->synced = member->committed;

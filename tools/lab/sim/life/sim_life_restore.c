@@ -99,7 +99,7 @@ static void choose_point(struct restoring *restoring)
     if (restoring->may_refuse && world->backup.size > 0) {
         restoring->source.backup = BACKUP_PATH;
     }
-    if (sim_random_chance(world->random, 500000)) {
+    if (sim_random_chance(world->random, SIM_PERCENT(50))) {
         restoring->source.last_index = point.index;
         expected->count -= back;
         return;
@@ -115,7 +115,8 @@ static bool choose_source(struct restoring *restoring, const struct sim_life_mem
     struct sim_life_world *world = restoring->world;
     restoring->expected = world->history;
     restoring->may_refuse = false;
-    restoring->source = (struct dgraft_replica_source){.continue_log = sim_random_chance(world->random, 700000)};
+    restoring->source =
+        (struct dgraft_replica_source){.continue_log = sim_random_chance(world->random, SIM_PERCENT(70))};
     if (kind < 3 && world->backup.size > 0) {
         restoring->kind = SIM_COUNT_LIFE_FROM_BACKUP;
         restoring->source.path = BACKUP_PATH;
@@ -206,7 +207,7 @@ static enum restore_end try_restore(struct restoring *restoring, struct sim_life
     } else if (restoring->is_restored) {
         (void)check_restored(restoring, member);
     }
-    sim_life_crash(member, sim_random_chance(world->random, 500000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+    sim_life_crash(member, sim_random_chance(world->random, SIM_PERCENT(50)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
     if (is_struck) {
         return RESTORE_STRUCK;
     }
@@ -227,7 +228,8 @@ static enum restore_end restore_member(struct restoring *restoring, struct sim_l
         if (is_made && !prepare_member(restoring, member)) {
             return RESTORE_REFUSED;
         }
-        if (!restoring->source.from_state && (!world->plan.has_is_empty || sim_random_chance(world->random, 500000))) {
+        if (!restoring->source.from_state &&
+            (!world->plan.has_is_empty || sim_random_chance(world->random, SIM_PERCENT(50)))) {
             sim_life_empty_state(member);
         }
         end = try_restore(restoring, member);

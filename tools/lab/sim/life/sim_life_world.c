@@ -63,7 +63,7 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
 static void plan_late_copy(struct sim_life_world *world, const struct sim_packet *packet)
 {
     const uint64_t late_ns = world->callers->copy_late_ns;
-    if (!world->is_faulty || late_ns == 0 || !sim_random_chance(world->random, 500000)) {
+    if (!world->is_faulty || late_ns == 0 || !sim_random_chance(world->random, SIM_PERCENT(50))) {
         return;
     }
     struct sim_packet *copy = malloc(sizeof *packet + packet->size);
@@ -112,7 +112,7 @@ static void arrive(struct sim_life_world *world, struct sim_packet *packet)
 static void fill_disk(struct sim_life_member *member)
 {
     struct sim_random *random = member->world->random;
-    const uint64_t most = sim_random_chance(random, 500000) ? 5000 : 100000;
+    const uint64_t most = sim_random_chance(random, SIM_PERCENT(50)) ? 5000 : 100000;
     member->disk_bytes = dgraft_sim_disk_used_bytes(member->disk) + sim_random_below(random, most);
     sim_life_measure(member);
     sim_trace_line(&member->world->run->trace, member->id, "life: has %llu free bytes",
@@ -132,7 +132,7 @@ void sim_life_strike(struct sim_life_member *member, uint64_t operations)
     if (!world->is_faulty || !sim_random_chance(world->random, world->plan.struck_starts)) {
         return;
     }
-    if (sim_random_chance(world->random, 750000)) {
+    if (sim_random_chance(world->random, SIM_PERCENT(75))) {
         member->disk->crash_in = sim_random_between(world->random, 1, operations);
     } else {
         fill_disk(member);
@@ -141,7 +141,7 @@ void sim_life_strike(struct sim_life_member *member, uint64_t operations)
 
 static enum sim_crash draw_crash(struct sim_life_world *world)
 {
-    return sim_random_chance(world->random, 700000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS;
+    return sim_random_chance(world->random, SIM_PERCENT(70)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS;
 }
 
 static void cause_fault(struct sim_life_world *world)
@@ -258,7 +258,7 @@ bool sim_life_world_open(struct sim_life_world *world)
     world->network = (struct sim_network){
         .random = sim_random_fork(world->random), .counts = world->counts.of, .plan = plan_arrival, .context = world};
     world->faulty_rates = (struct sim_network_rates){.delay_min_ns = 100 * NS_PER_US, .delay_max_ns = 2 * NS_PER_MS};
-    if (sim_random_chance(world->random, 700000)) {
+    if (sim_random_chance(world->random, SIM_PERCENT(70))) {
         world->faulty_rates.lost = (uint32_t)sim_random_between(world->random, 1, 200000);
         world->faulty_rates.twice = world->faulty_rates.late = 20000;
         world->faulty_rates.late_max_ns = 2 * NS_PER_S;

@@ -25,14 +25,14 @@ static uint32_t draw_rate(struct sim_random *random, uint32_t seeds, uint32_t mo
 
 static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
 {
-    plan->members = sim_random_chance(random, 200000) ? 1 : SIM_STORED_MEMBERS_MAX;
-    plan->has_digest = sim_random_chance(random, 750000);
-    plan->has_roll_back = sim_random_chance(random, 750000);
-    plan->has_clear = sim_random_chance(random, 750000);
-    plan->has_is_empty = sim_random_chance(random, 750000);
-    plan->has_load_from = sim_random_chance(random, 500000);
-    plan->replaces_in_place = sim_random_chance(random, 250000);
-    plan->has_map = sim_random_chance(random, 600000);
+    plan->members = sim_random_chance(random, SIM_PERCENT(20)) ? 1 : SIM_STORED_MEMBERS_MAX;
+    plan->has_digest = sim_random_chance(random, SIM_PERCENT(75));
+    plan->has_roll_back = sim_random_chance(random, SIM_PERCENT(75));
+    plan->has_clear = sim_random_chance(random, SIM_PERCENT(75));
+    plan->has_is_empty = sim_random_chance(random, SIM_PERCENT(75));
+    plan->has_load_from = sim_random_chance(random, SIM_PERCENT(50));
+    plan->replaces_in_place = sim_random_chance(random, SIM_PERCENT(25));
+    plan->has_map = sim_random_chance(random, SIM_PERCENT(60));
     plan->relief = (uint32_t)sim_random_below(random, 4);
     plan->syncs = draw_rate(random, 500000, 1000000);
     plan->wrong_loads = plan->has_digest ? draw_rate(random, 500000, 1000000) : 0;
@@ -43,15 +43,15 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     plan->late_saves = draw_rate(random, 300000, 800000);
     plan->slow_calls = draw_rate(random, 500000, 100000);
     plan->rotting = plan->members > 1 ? draw_rate(random, 400000, plan->members) : 0;
-    plan->snapshot_every = sim_random_between(random, 5, sim_random_chance(random, 200000) ? 400 : 40);
+    plan->snapshot_every = sim_random_between(random, 5, sim_random_chance(random, SIM_PERCENT(20)) ? 400 : 40);
     plan->command_bytes = sim_random_between(random, 8, 400);
     plan->work_ms = 8 + draw_rate(random, 400000, 150);
     plan->call_every_ns = sim_random_between(random, 25, 80) * NS_PER_MS;
     plan->fault_every_ns = sim_random_between(random, 150, 800) * NS_PER_MS;
-    plan->loads_after_clear = plan->has_clear && !plan->replaces_in_place && sim_random_chance(random, 200000);
-    if (plan->members == 1 && sim_random_chance(random, 500000)) {
+    plan->loads_after_clear = plan->has_clear && !plan->replaces_in_place && sim_random_chance(random, SIM_PERCENT(20));
+    if (plan->members == 1 && sim_random_chance(random, SIM_PERCENT(50))) {
         plan->has_is_empty = false;
-        plan->has_earlier_data = sim_random_chance(random, 600000);
+        plan->has_earlier_data = sim_random_chance(random, SIM_PERCENT(60));
         plan->late_saves = draw_rate(random, 800000, 1000000); /* other faults then come before the first save */
     }
 }
@@ -205,7 +205,7 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     if (full->status.core.durable + 10 < whole->status.core.commit) {
         sim_stored_note(full, SIM_COUNT_STORED_PAUSED);
     }
-    if (sim_random_chance(world->random, 500000)) {
+    if (sim_random_chance(world->random, SIM_PERCENT(50))) {
         sim_stored_crash(other, SIM_CRASH_PROCESS);
     }
     other->map_bytes = 0;
@@ -344,7 +344,7 @@ static bool spread_error(struct sim_stored_world *world)
 
 static bool survives(struct sim_stored_world *world)
 {
-    if (world->plan.has_is_empty && sim_random_chance(world->random, 200000)) {
+    if (world->plan.has_is_empty && sim_random_chance(world->random, SIM_PERCENT(20))) {
         world->members[1].versions[0].damage = SIM_STORED_FOREIGN;
     }
     world->members[1].versions[0].data.earlier = world->plan.has_earlier_data;
@@ -363,9 +363,9 @@ static bool survives(struct sim_stored_world *world)
     }
     sim_stored_end_faults(world);
     return sim_stored_recovers(world) &&
-           (sim_random_chance(world->random, 500000) ? keeps_states(world)
-            : world->plan.members == 1               ? keeps_last_copy(world)
-                                                     : commits_with_full_members(world)) &&
+           (sim_random_chance(world->random, SIM_PERCENT(50)) ? keeps_states(world)
+            : world->plan.members == 1                        ? keeps_last_copy(world)
+                                                              : commits_with_full_members(world)) &&
            sim_stored_try_trust(world);
 }
 

@@ -144,7 +144,8 @@ static void call_member(struct sim_stored_member *member)
         start_call(unknown, draw_timeout_ms(world));
         return;
     }
-    const uint64_t count = sim_random_chance(world->random, 100000) ? sim_random_between(world->random, 2, 12) : 1;
+    const uint64_t count =
+        sim_random_chance(world->random, SIM_PERCENT(10)) ? sim_random_between(world->random, 2, 12) : 1;
     for (uint64_t i = 0; i < count && world->call_count < SIM_STORED_CALLS_MAX; i++) {
         struct sim_stored_call *call = &world->calls[world->call_count++];
         *call = (struct sim_stored_call){

@@ -58,7 +58,7 @@ bool sim_stored_damage_log(struct sim_stored_member *member)
 /* Without rebuilt.mark, a start cannot know a state from before the last rebuild. */
 static void damage_marks(struct sim_stored_member *member)
 {
-    const bool is_rebuilt = sim_random_chance(member->world->random, 300000);
+    const bool is_rebuilt = sim_random_chance(member->world->random, SIM_PERCENT(30));
     const char *path =
         is_rebuilt ? SIM_STORED_DIRECTORY "/" DGRAFT_REBUILT_FILE : SIM_STORED_DIRECTORY "/" DGRAFT_SUSPECT_FILE;
     uint64_t size = 0;
@@ -80,7 +80,7 @@ static void damage_marks(struct sim_stored_member *member)
 static void limit_room(struct sim_stored_member *member, uint64_t kind)
 {
     struct sim_stored_world *world = member->world;
-    const uint64_t most = sim_random_chance(world->random, 500000) ? 2000 : 30000;
+    const uint64_t most = sim_random_chance(world->random, SIM_PERCENT(50)) ? 2000 : 30000;
     if (kind == 0 && world->plan.has_map) {
         member->map_bytes = sim_stored_state_bytes(world, &member->versions[member->newest]) + most / 100;
     } else {
@@ -103,7 +103,7 @@ static void change_room(struct sim_stored_member *chosen)
 {
     struct sim_stored_world *world = chosen->world;
     const uint64_t kind = sim_random_below(world->random, 2 + world->plan.relief);
-    const bool is_for_all = sim_random_chance(world->random, kind < 2 ? 250000 : 600000);
+    const bool is_for_all = sim_random_chance(world->random, kind < 2 ? SIM_PERCENT(25) : SIM_PERCENT(60));
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         if ((is_for_all || member == chosen) && kind < 2) {
             limit_room(member, kind);
@@ -116,14 +116,14 @@ static void change_room(struct sim_stored_member *chosen)
 static void crash_some(struct sim_stored_member *chosen)
 {
     struct sim_stored_world *world = chosen->world;
-    const bool is_for_all = sim_random_chance(world->random, 150000);
-    const enum sim_crash how = sim_random_chance(world->random, 600000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS;
+    const bool is_for_all = sim_random_chance(world->random, SIM_PERCENT(15));
+    const enum sim_crash how = sim_random_chance(world->random, SIM_PERCENT(60)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS;
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         if (is_for_all || member == chosen) {
             sim_stored_crash(member, how);
         }
     }
-    if (chosen->process == NULL && sim_random_chance(world->random, 300000)) {
+    if (chosen->process == NULL && sim_random_chance(world->random, SIM_PERCENT(30))) {
         damage_marks(chosen);
     }
 }
@@ -134,7 +134,7 @@ static void fail_disk(struct sim_stored_member *member)
     if (!sim_stored_damage_log(member)) {
         return;
     }
-    if (sim_random_chance(member->world->random, 500000)) {
+    if (sim_random_chance(member->world->random, SIM_PERCENT(50))) {
         sim_stored_lose_state(member);
     } else {
         sim_stored_crash(member, SIM_CRASH_POWER);
@@ -161,7 +161,7 @@ void sim_stored_cause_fault(struct sim_stored_world *world)
         member->disk->crash_in = sim_random_between(world->random, 1, 30);
     } else if (kind < 15 && runs && world->plan.losses != 0) {
         member->disk->crash_in =
-            sim_random_chance(world->random, 500000) ? sim_random_between(world->random, 1, 30) : 0;
+            sim_random_chance(world->random, SIM_PERCENT(50)) ? sim_random_between(world->random, 1, 30) : 0;
         sim_stored_lose_state(member);
     } else if (kind == 15 && world->plan.rotting != 0) {
         fail_disk(&world->members[world->plan.rotting]);

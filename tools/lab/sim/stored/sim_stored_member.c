@@ -115,7 +115,8 @@ static void reenter_turn(void *context)
         sim_stored_note(member, SIM_COUNT_STORED_SLOW_CALL);
         world->busy = member;
         sim_stored_wake(member, world->now_ns);
-        const uint64_t takes_ns = sim_stored_draw_ms(world, 1, sim_random_chance(world->random, 100000) ? 900 : 30);
+        const uint64_t takes_ns =
+            sim_stored_draw_ms(world, 1, sim_random_chance(world->random, SIM_PERCENT(10)) ? 900 : 30);
         (void)sim_stored_wait(world, takes_ns);
         const uint64_t pause_end_ns = world->now_ns + pause_times * takes_ns;
         world->digests_from_ns = dgraft_max(world->digests_from_ns, pause_end_ns);
@@ -309,7 +310,7 @@ void sim_stored_start(struct sim_stored_member *member)
     }
     if (world->faulty) {
         member->disk->crash_in =
-            sim_random_chance(world->random, 100000) ? sim_random_between(world->random, 1, 30) : 0;
+            sim_random_chance(world->random, SIM_PERCENT(10)) ? sim_random_between(world->random, 1, 30) : 0;
     }
     (void)sim_stored_measure(member);
     sim_trace_line(&world->run->trace, member->id, "stored: starts with %llu commands",
@@ -368,7 +369,7 @@ void sim_stored_crash(struct sim_stored_member *member, enum sim_crash how)
         dgraft_sim_disk_kill(member->disk);
     }
     if (world->faulty) {
-        const uint64_t most_ms = sim_random_chance(world->random, 200000) ? 6000 : 400;
+        const uint64_t most_ms = sim_random_chance(world->random, SIM_PERCENT(20)) ? 6000 : 400;
         sim_stored_later(world, sim_stored_draw_ms(world, 1, most_ms), SIM_STORED_START, member->id);
     }
 }

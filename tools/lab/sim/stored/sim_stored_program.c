@@ -142,7 +142,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     }
     data->count++;
     sim_stored_check_applied(member, dgraft_get_u32(command));
-    if (!has_room(member) && sim_random_chance(member->world->random, 500000)) {
+    if (!has_room(member) && sim_random_chance(member->world->random, SIM_PERCENT(50))) {
         report_no_room(member, SIM_COUNT_STORED_FULL_IN_APPLY);
         return sizeof(uint64_t);
     }
@@ -272,7 +272,7 @@ static bool replace_state(struct sim_stored_member *member, const struct sim_sto
     process->state = (struct sim_stored_state){.data = *data};
     crash_perhaps(member);
     if ((member->world->plan.loads_after_clear && has_commands && data->count > 0) ||
-        (!has_room(member) && sim_random_chance(member->world->random, 500000))) {
+        (!has_room(member) && sim_random_chance(member->world->random, SIM_PERCENT(50)))) {
         report_no_room(member, SIM_COUNT_STORED_FULL_IN_LOAD);
         return false;
     }

@@ -29,9 +29,9 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     const uint64_t volume_bytes = sim_random_between(random, 60, 80) * SIM_STORED_SEGMENT_BYTES;
     *plan = (struct sim_stored_plan){
         .has_roll_back = true, .has_clear = true, .snapshot_every = SIM_STORED_CALLS_MAX, .volume_bytes = volume_bytes};
-    plan->members = sim_random_chance(random, 200000) ? 1 : SIM_STORED_MEMBERS_MAX;
+    plan->members = sim_random_chance(random, SIM_PERCENT(20)) ? 1 : SIM_STORED_MEMBERS_MAX;
     plan->work_ms = sim_random_between(random, 8, 100);
-    plan->late_saves = sim_random_chance(random, 200000) ? 900000 : 0;
+    plan->late_saves = sim_random_chance(random, SIM_PERCENT(20)) ? 900000 : 0;
 
     /* A commit that inserts rows adds as much to the state as to the log. */
     plan->command_bytes = sim_random_between(random, COMMIT_BYTES / 2, COMMIT_BYTES);

@@ -41,7 +41,7 @@ static bool judges_rebuilt_state(struct sim_stored_world *world)
     if (!sim_stored_wait(world, pause_ns + JUDGED_NS) || !has_judged(world, member)) {
         return false;
     }
-    if (!sim_random_chance(world->random, 500000)) {
+    if (!sim_random_chance(world->random, SIM_PERCENT(50))) {
         member->wrong_place = 0;
     }
     sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_REBUILDS);
@@ -138,8 +138,8 @@ bool sim_stored_try_trust(struct sim_stored_world *world)
     if (world->plan.members == 1 || !world->plan.has_digest || world->errors > 0) {
         return true;
     }
-    if (world->plan.snapshot_every <= SAVES_SOON_EVERY && sim_random_chance(world->random, 500000)) {
+    if (world->plan.snapshot_every <= SAVES_SOON_EVERY && sim_random_chance(world->random, SIM_PERCENT(50))) {
         return serves_member_behind(world);
     }
-    return sim_random_chance(world->random, 500000) ? judges_rebuilt_state(world) : keeps_right_member(world);
+    return sim_random_chance(world->random, SIM_PERCENT(50)) ? judges_rebuilt_state(world) : keeps_right_member(world);
 }

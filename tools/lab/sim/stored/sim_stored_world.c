@@ -126,7 +126,8 @@ static void end_dead_processes(struct sim_stored_world *world)
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         if (sim_stored_is_dead(member) && member != world->busy) {
             sim_stored_note(member, SIM_COUNT_STORED_CRASH_WITHIN);
-            sim_stored_crash(member, sim_random_chance(world->random, 700000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+            sim_stored_crash(member,
+                             sim_random_chance(world->random, SIM_PERCENT(70)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         }
     }
 }
@@ -163,7 +164,7 @@ bool sim_stored_world_open(struct sim_stored_world *world)
                                           .counts = world->counts.of,
                                           .plan = plan_arrival,
                                           .context = world};
-    if (sim_random_chance(world->random, 500000)) {
+    if (sim_random_chance(world->random, SIM_PERCENT(50))) {
         world->network.rates.lost = world->network.rates.twice = world->network.rates.late = 20000;
         world->network.rates.late_max_ns = 500 * NS_PER_MS;
     }

@@ -22,8 +22,8 @@ static void restart_with_large_state(struct sim_volume_trial *trial, uint64_t pe
                                        .slow_max = UINT32_MAX,
                                        .chunk_bytes = 8192,
                                        .work_max_ns = NS_PER_MS};
-    plan->tells_size = sim_random_chance(trial->random, 500000);
-    plan->by_bytes = sim_random_chance(trial->random, 500000);
+    plan->tells_size = sim_random_chance(trial->random, SIM_PERCENT(50));
+    plan->by_bytes = sim_random_chance(trial->random, SIM_PERCENT(50));
     if (plan->by_bytes) {
         plan->tail = plan->slow_max = FEW_ENTRIES;
     }
@@ -55,7 +55,7 @@ static bool limit_volumes(struct sim_volume_trial *trial, uint64_t old_segment_b
         return false;
     }
 
-    run->plan.snapshots.keeps_history = sim_random_chance(trial->random, 500000);
+    run->plan.snapshots.keeps_history = sim_random_chance(trial->random, SIM_PERCENT(50));
     for (dgraft_node_set left = trial->members; left != 0; left &= left - 1) {
         struct sim_node *node = sim_volume_first(trial, left);
         while (dgraft_driver_fill(node->driver)) { /* removes the spares that a larger disk had room for */
@@ -111,7 +111,7 @@ bool sim_volume(struct sim_run *run)
     trial.volume_bytes = SEGMENT_BYTES * sim_random_between(trial.random, 64, 72);
     trial.session_bytes = dgraft_driver_sessions_bytes(leader->driver);
     trial.command_bytes = (uint32_t)sim_random_between(trial.random, 1000, 4000);
-    if (sim_random_chance(trial.random, 500000)) {
+    if (sim_random_chance(trial.random, SIM_PERCENT(50))) {
         run->plan.acts |= SIM_ACT_BIT(SIM_ACT_FORWARD);
     }
     run->stages_health = true;

@@ -24,7 +24,7 @@ enum volume_fault {
 /* Returns all members, or some, or none. */
 static dgraft_node_set draw_members(const struct sim_volume_trial *trial)
 {
-    if (sim_random_chance(trial->random, 400000)) {
+    if (sim_random_chance(trial->random, SIM_PERCENT(40))) {
         return trial->members;
     }
     return trial->members & sim_random_next(trial->random);
@@ -68,7 +68,8 @@ static bool remove_foreign_files(struct sim_volume_trial *trial)
 static void abandon_backup(struct sim_volume_trial *trial, struct sim_node *node)
 {
     struct dgraft_why why;
-    const enum backup_method method = sim_random_chance(trial->random, 750000) ? BACKUP_FROM_DISK : BACKUP_FROM_MEMORY;
+    const enum backup_method method =
+        sim_random_chance(trial->random, SIM_PERCENT(75)) ? BACKUP_FROM_DISK : BACKUP_FROM_MEMORY;
     if (node->driver != NULL &&
         dgraft_driver_backup_begin(node->driver, sim_random_next(trial->random), method, &why) == DGRAFT_OK) {
         sim_trace_line(&trial->run->trace, node->id, "begins a backup that nobody reads");
@@ -93,7 +94,7 @@ static bool crash_in_draft(struct sim_volume_trial *trial, struct sim_node *node
             return false;
         }
     }
-    sim_node_crash(node, sim_random_chance(trial->random, 500000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+    sim_node_crash(node, sim_random_chance(trial->random, SIM_PERCENT(50)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
     return true;
 }
 
@@ -154,7 +155,7 @@ bool sim_volume_mix_faults(struct sim_volume_trial *trial)
         return false;
     }
     trial->term = 0;
-    trial->large = sim_random_chance(trial->random, 500000) ? 100000 : 0;
+    trial->large = sim_random_chance(trial->random, SIM_PERCENT(50)) ? 100000 : 0;
     sim_volume_slow_down(trial, 100 * NS_PER_MS);
 
     /* A seed has about half of the kinds, because one fault may hide another. While a program refuses to save, its state

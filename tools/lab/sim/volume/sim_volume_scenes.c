@@ -228,7 +228,7 @@ bool sim_volume_fail_all_saves(struct sim_volume_trial *trial)
     sim_trace_line(&run->trace, 0, "all saves fail");
     trial->term = 0;
     run->plan.snapshots.failing = trial->members;
-    if (sim_random_chance(trial->random, 300000)) {
+    if (sim_random_chance(trial->random, SIM_PERCENT(30))) {
         run->plan.snapshots.deferring = trial->members;
     }
     if (!fill_logs(trial)) {

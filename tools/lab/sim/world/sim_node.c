@@ -542,7 +542,7 @@ static bool waits_for_space(struct sim_node *node, const struct dgraft_driver_st
         run->counts.of[SIM_COUNT_RAN_FULL]++;
         sim_trace_line(&run->trace, node->id, "waits for free space: %s", status->poisoned_why.text);
         node->space_at_ns = run->now_ns + sim_random_between(&run->random, 1, 3000) * NS_PER_MS;
-        node->space_awaited = sim_random_chance(&run->random, 700000);
+        node->space_awaited = sim_random_chance(&run->random, SIM_PERCENT(70));
     }
     if (run->now_ns >= node->space_at_ns) {
         node->disk->free_bytes = UINT64_MAX;
@@ -651,7 +651,7 @@ void sim_node_turn(struct sim_node *node)
                            status.poisoned_why.text);
             return;
         }
-        sim_node_crash(node, sim_random_chance(&run->random, 500000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+        sim_node_crash(node, sim_random_chance(&run->random, SIM_PERCENT(50)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         return;
     }
     if (dgraft_driver_lacks_room(node->driver) && run->now_ns - node->space_checked_at_ns >= run->election_timeout_ns) {
@@ -682,7 +682,7 @@ void sim_node_perform(struct sim_node *node)
     sim_trace_event(&run->trace, node->id, SIM_EVENT_PERFORM, NULL, 0);
     if (disk->crashed) {
         run->counts.of[SIM_COUNT_CRASH_IN_WRITE]++;
-        sim_node_crash(node, sim_random_chance(&run->random, 700000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+        sim_node_crash(node, sim_random_chance(&run->random, SIM_PERCENT(70)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         return;
     }
     prepare(node);

@@ -27,26 +27,28 @@ void sim_snapshots_draw(struct sim_plan *plan, struct sim_random *random)
     struct sim_snapshot_plan *snapshots = &plan->snapshots;
 
     *snapshots = (struct sim_snapshot_plan){.every = 0};
-    if (sim_random_chance(random, 250000)) {
+    if (sim_random_chance(random, SIM_PERCENT(25))) {
         return;
     }
     /* Half of the runs make snapshots all the time, and many keep no log before one: a crash or conflict between two
      * steps is otherwise rare. */
-    snapshots->every = sim_random_between(random, 3, sim_random_chance(random, 500000) ? 8 : 50);
-    snapshots->tail = sim_random_chance(random, 400000) ? 0 : sim_random_below(random, 21);
-    snapshots->slow_max = snapshots->tail + (sim_random_chance(random, 500000) ? 0 : sim_random_below(random, 200));
+    snapshots->every = sim_random_between(random, 3, sim_random_chance(random, SIM_PERCENT(50)) ? 8 : 50);
+    snapshots->tail = sim_random_chance(random, SIM_PERCENT(40)) ? 0 : sim_random_below(random, 21);
+    snapshots->slow_max =
+        snapshots->tail + (sim_random_chance(random, SIM_PERCENT(50)) ? 0 : sim_random_below(random, 200));
     snapshots->filler_bytes = fillers[sim_random_below(random, 5)];
     /* Two parts in two heartbeats are certain, when they overtake each other: a whole snapshot must come within the
      * bound on healing. */
     snapshots->chunk_bytes = chunks[sim_random_below(random, 6)] + snapshots->filler_bytes / 30;
-    snapshots->alike = sim_random_chance(random, 500000);
+    snapshots->alike = sim_random_chance(random, SIM_PERCENT(50));
     snapshots->work_max_ns = sim_random_between(random, 50000, 10 * NS_PER_MS);
-    snapshots->work_late = sim_random_chance(random, 500000) ? 0 : (uint32_t)sim_random_below(random, 100000);
-    snapshots->crash_in_work = sim_random_chance(random, 500000) ? 0 : (uint32_t)sim_random_below(random, 90000);
+    snapshots->work_late = sim_random_chance(random, SIM_PERCENT(50)) ? 0 : (uint32_t)sim_random_below(random, 100000);
+    snapshots->crash_in_work =
+        sim_random_chance(random, SIM_PERCENT(50)) ? 0 : (uint32_t)sim_random_below(random, 90000);
     snapshots->asked = (uint32_t)sim_random_below(random, 200000);
-    snapshots->rot = sim_random_chance(random, 700000) ? 0 : (uint32_t)sim_random_below(random, 50000);
+    snapshots->rot = sim_random_chance(random, SIM_PERCENT(70)) ? 0 : (uint32_t)sim_random_below(random, 50000);
     plan->segment_bytes = segments[sim_random_below(random, 4)];
-    snapshots->by_bytes = sim_random_chance(random, 300000);
+    snapshots->by_bytes = sim_random_chance(random, SIM_PERCENT(30));
 }
 
 static bool save(void *context, struct dgraft_snapshot_writer *writer)
@@ -243,7 +245,8 @@ void sim_snapshots_work(struct sim_node *node)
     sim_trace_event(&run->trace, node->id, SIM_EVENT_FILES, NULL, 0);
     if (disk->crashed) {
         run->counts.of[SIM_COUNT_CRASH_IN_FILES]++;
-        sim_node_crash(node, sim_random_chance(&run->snapshots_random, 700000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+        sim_node_crash(node, sim_random_chance(&run->snapshots_random, SIM_PERCENT(70)) ? SIM_CRASH_POWER
+                                                                                        : SIM_CRASH_PROCESS);
         return;
     }
     disk->crash_in = 0;
