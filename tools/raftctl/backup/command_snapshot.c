@@ -118,6 +118,7 @@ int command_snapshot(int argc, char **argv)
     }
     const unsigned count = dgraft_client_server_count(client);
     struct status_round round = {.client = client, .asks = asks};
+    /* The status comes first, because a request names the server's disk id and applied index. */
     status_round_ask(&round, count, 0);
     while (round.waiting != 0) {
         dgraft_client_turn(client, UINT64_MAX);

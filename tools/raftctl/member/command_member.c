@@ -168,6 +168,7 @@ static int change(const char *program, struct client_engine *client, const struc
     if (already) {
         (void)printf("nothing to change: node %" PRIu64 " is such a member already\n", node);
     }
+    /* Wait even if the change was in force already: the node may still be catching up. */
     if (votes && !arguments->no_wait) {
         return member_report_wait(program, client, node, arguments->patience);
     }

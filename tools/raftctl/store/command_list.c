@@ -197,6 +197,7 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
     if (unreadable || end_lost) {
         return false;
     }
+    /* `stats.applied` is the last command. Other uncommitted entries do not change the list. */
     if (!state->committed && stats.applied > known) {
         (void)fprintf(stderr,
                       "%s: changes after entry %" PRIu64

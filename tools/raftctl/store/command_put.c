@@ -111,6 +111,7 @@ static uint8_t *payload_make(const char *program, const struct arguments *argume
         source = "the argument";
         result = copy_text(arguments->key, value, &payload, bytes);
     }
+    /* A script that forgets the value must not overwrite the old one with its empty standard input. */
     if (result == VALUE_FILE_OK && arguments->value == NULL && *bytes == KV_KEY_HEAD_BYTES + strlen(arguments->key)) {
         (void)fprintf(stderr,
                       "%s: no value: none was given, and standard input has none; to store an empty one, give ''\n",

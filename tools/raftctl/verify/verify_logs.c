@@ -137,6 +137,7 @@ static verify_set holders_of(struct merge *merge)
         verify_set same = 0;
         unsigned count = 0;
         for (unsigned k = 0; k < report->count; k++) {
+            /* By Log Matching, index and term identify an entry. */
             const bool alike = in(merge->entries, k) && term_of(merge, k) == term;
             same |= alike ? bit(k) : 0;
             count += alike ? 1 : 0;
@@ -149,6 +150,8 @@ static verify_set holders_of(struct merge *merge)
             best_term = term;
         }
     }
+    /* Entries of different terms are committed at this index. Either may be wrong, so the finding names all
+     * directories that hold a committed one. */
     if (twice) {
         merge->contradicted = true;
         verify_set who = 0;

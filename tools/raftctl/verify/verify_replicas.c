@@ -176,6 +176,7 @@ static void judge_one(struct verify_report *report, unsigned number)
                store != replica->summary.successor) {
         replica->counts = false;
         finding.kind = VERIFY_DISK_ID;
+        /* A replacement that has not been filled yet is expected to have an unknown disk id. */
         if (replica->summary.joined && replica->summary.last.index == 0) {
             finding.severity = DGRAFT_SEVERITY_NOTE;
             verify_tell(report, finding, "start the node: the leader then fills the directory",
