@@ -1,6 +1,7 @@
 /* Computes the window and the timeouts for fragments to one address (fragment_flow.h). */
 #include "fragment_flow.h"
 
+#include "min_max.h"
 #include "time_units.h"
 
 #include <assert.h>
@@ -29,32 +30,22 @@
 #define LATE_LEAST_NS     NS_PER_MS
 #define LATE_UNMEASURED   NS_PER_S
 
-static size_t larger(size_t a, size_t b)
-{
-    return a > b ? a : b;
-}
-
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 size_t dgraft_flow_most(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
     const uint64_t windows = 1 + WINDOWS_PER_MS * flow->smoothed_ns / NS_PER_MS;
-    return bounds->window_bytes_max * (size_t)(windows < WINDOWS_MAX ? windows : WINDOWS_MAX);
+    return bounds->window_bytes_max * dgraft_min(windows, WINDOWS_MAX);
 }
 
 /* Returns the window in effect. */
 static size_t window_now(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
-    return smaller(flow->window_bytes, larger(flow->limit_bytes, bounds->unit_bytes));
+    return dgraft_min(flow->window_bytes, dgraft_max(flow->limit_bytes, bounds->unit_bytes));
 }
 
 size_t dgraft_flow_available(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
     const size_t window = window_now(flow, bounds);
-    return window > flow->in_flight_bytes ? window - flow->in_flight_bytes : 0;
+    return dgraft_sub_or_zero(window, flow->in_flight_bytes);
 }
 
 /* The mean round trip would not tell: a lost acknowledgement raises it, too. */
@@ -73,7 +64,7 @@ static bool much_queued(const struct dgraft_flow *flow)
 /* 40 KiB: about 32 datagrams, with which other protocols over UDP begin, too. */
 static size_t window_first(const struct dgraft_flow_bounds *bounds)
 {
-    return larger(bounds->window_bytes_max / 8 * 5, UNITS_LEAST * bounds->unit_bytes);
+    return dgraft_max(bounds->window_bytes_max / 8 * 5, UNITS_LEAST * bounds->unit_bytes);
 }
 
 void dgraft_flow_init(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
@@ -90,14 +81,16 @@ void dgraft_flow_init(struct dgraft_flow *flow, const struct dgraft_flow_bounds 
 void dgraft_flow_idle(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
     assert(flow->in_flight_bytes == 0);
-    flow->window_bytes = smaller(flow->window_bytes, window_first(bounds));
+    flow->window_bytes = dgraft_min(flow->window_bytes, window_first(bounds));
     flow->silences = 0;
     flow->reorder_ns = 0;
 }
 
 void dgraft_flow_anew(struct dgraft_flow *flow)
 {
-    flow->threshold_bytes = flow->overflow_bytes == 0 ? SIZE_MAX : flow->threshold_bytes;
+    if (flow->overflow_bytes == 0) {
+        flow->threshold_bytes = SIZE_MAX;
+    }
     flow->peak_bytes = 0;
     flow->silences = 0;
 }
@@ -105,25 +98,25 @@ void dgraft_flow_anew(struct dgraft_flow *flow)
 void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, size_t bytes)
 {
     assert(bytes <= flow->in_flight_bytes);
-    flow->peak_bytes = larger(flow->peak_bytes, flow->in_flight_bytes);
+    flow->peak_bytes = dgraft_max(flow->peak_bytes, flow->in_flight_bytes);
     /* A window that was not used says nothing about the path [RFC 7661]. */
     const bool used =
         flow->in_flight_bytes * (flow->window_bytes < flow->threshold_bytes ? 4 : 2) >= flow->window_bytes;
-    flow->overflow_bytes -= smaller(bytes, flow->overflow_bytes);
-    flow->lossy_bytes -= smaller(bytes, flow->lossy_bytes);
+    flow->overflow_bytes -= dgraft_min(bytes, flow->overflow_bytes);
+    flow->lossy_bytes -= dgraft_min(bytes, flow->lossy_bytes);
     flow->in_flight_bytes -= bytes;
     flow->arrived_bytes =
-        smaller(flow->arrived_bytes + bytes, LOSSES_MAX * ARRIVE_FOR_LOSS * bounds->unit_bytes + flow->window_bytes);
+        dgraft_min(flow->arrived_bytes + bytes, LOSSES_MAX * ARRIVE_FOR_LOSS * bounds->unit_bytes + flow->window_bytes);
     if (!used) {
         return;
     }
     const size_t per_unit =
-        larger(flow->window_bytes, flow->overflow_bytes != 0 ? GROWTH_UNITS * bounds->unit_bytes : 0);
+        dgraft_max(flow->window_bytes, flow->overflow_bytes != 0 ? GROWTH_UNITS * bounds->unit_bytes : 0);
     assert(per_unit > 0);
     const size_t more = flow->window_bytes < flow->threshold_bytes
-                            ? smaller(2 * bytes, flow->threshold_bytes - flow->window_bytes)
-                            : larger(bounds->unit_bytes * bytes / per_unit, 1);
-    flow->window_bytes = smaller(flow->window_bytes + more, dgraft_flow_most(flow, bounds));
+                            ? dgraft_min(2 * bytes, flow->threshold_bytes - flow->window_bytes)
+                            : dgraft_max(bounds->unit_bytes * bytes / per_unit, 1);
+    flow->window_bytes = dgraft_min(flow->window_bytes + more, dgraft_flow_most(flow, bounds));
 }
 
 /* After an overflow it halves what was in flight, which a small message may have kept far below the window. */
@@ -133,7 +126,7 @@ static void shrink(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bo
     const size_t allowed = flow->limit_bytes != 0 ? window_now(flow, bounds) : flow->window_bytes;
     const bool unfilled = flow->peak_bytes != 0 && flow->peak_bytes + bounds->unit_bytes <= allowed;
     const size_t used = unfilled && flow->overflow_bytes != 0 ? flow->peak_bytes : allowed;
-    flow->threshold_bytes = larger(used / 2, least * bounds->unit_bytes);
+    flow->threshold_bytes = dgraft_max(used / 2, least * bounds->unit_bytes);
     flow->window_bytes = flow->threshold_bytes;
     flow->recovery_order = flow->next_order;
     flow->arrived_bytes = 0;
@@ -160,8 +153,8 @@ static bool link_is_at_fault(const struct dgraft_flow *flow, const struct dgraft
  * confirm it. So on a shared path the verdict lapses, and lasts longer each time that it is reached again. */
 static void blame_link(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
 {
-    const size_t longer = larger(LOSSY_FACTOR * flow->lossy_units, LOSSY_UNITS_FIRST);
-    flow->lossy_units = flow->shared ? smaller(longer, OVERFLOW_UNITS) : OVERFLOW_UNITS;
+    const size_t longer = dgraft_max(LOSSY_FACTOR * flow->lossy_units, LOSSY_UNITS_FIRST);
+    flow->lossy_units = flow->shared ? dgraft_min(longer, OVERFLOW_UNITS) : OVERFLOW_UNITS;
     flow->lossy_bytes = flow->lossy_units * bounds->unit_bytes;
     flow->overflow_bytes = 0;
 }
@@ -181,7 +174,9 @@ static void judge_loss(struct dgraft_flow *flow, const struct dgraft_flow_bounds
         blame_link(flow, bounds);
     } else if (flow->lossy_bytes != 0 && !much_queued(flow)) {
         const bool confirmed = frequent && flow->lossy_units == OVERFLOW_UNITS;
-        flow->lossy_bytes = confirmed ? OVERFLOW_UNITS * bounds->unit_bytes : flow->lossy_bytes;
+        if (confirmed) {
+            flow->lossy_bytes = OVERFLOW_UNITS * bounds->unit_bytes;
+        }
         flow->overflow_bytes = 0;
     } else if (much_queued(flow) || frequent) {
         flow->overflow_bytes = OVERFLOW_UNITS * bounds->unit_bytes;
@@ -229,7 +224,7 @@ void dgraft_flow_timed_out(struct dgraft_flow *flow, const struct dgraft_flow_bo
         note_reduction(flow, 0);
     }
     shrink(flow, bounds);
-    flow->window_bytes = smaller(flow->window_bytes, UNITS_UNHEARD * bounds->unit_bytes);
+    flow->window_bytes = dgraft_min(flow->window_bytes, UNITS_UNHEARD * bounds->unit_bytes);
     flow->in_flight_bytes = 0;
     dgraft_flow_probed(flow);
 }
@@ -238,7 +233,7 @@ static void undo_reduction(struct dgraft_flow *flow)
 {
     flow->reduced_order = 0;
     flow->overflow_bytes = 0;
-    flow->window_bytes = larger(flow->window_bytes, flow->window_before);
+    flow->window_bytes = dgraft_max(flow->window_bytes, flow->window_before);
     flow->threshold_bytes = flow->threshold_before;
 }
 
@@ -252,10 +247,10 @@ void dgraft_flow_found(struct dgraft_flow *flow, uint64_t order)
 void dgraft_flow_reordered(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order,
                            dgraft_time_ns trip_ns)
 {
-    const dgraft_time_ns most = flow->smoothed_ns > 0 ? flow->smoothed_ns : 1;
+    const dgraft_time_ns most = dgraft_max(flow->smoothed_ns, 1);
     const dgraft_time_ns beyond = trip_ns > flow->smoothed_ns ? trip_ns - flow->smoothed_ns : 1;
     if (beyond > flow->reorder_ns) {
-        flow->reorder_ns = beyond < most ? beyond : most;
+        flow->reorder_ns = dgraft_min(beyond, most);
     }
     if (order < flow->reduced_order && flow->reduced_losses > 1) {
         flow->reduced_losses--;
@@ -279,7 +274,7 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
     }
     const dgraft_time_ns sure_ns = flow->suspect ? flow->sure_ns : flow->smoothed_ns != 0 ? flow->wait_ns : 0;
     if (flow->smoothed_ns == 0 || (flow->suspect && prompt)) {
-        flow->smoothed_ns = trip_ns > 0 ? trip_ns : 1;
+        flow->smoothed_ns = dgraft_max(trip_ns, 1);
         flow->variation_ns = trip_ns / 2;
     } else {
         const dgraft_time_ns apart =
@@ -290,7 +285,7 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
     /* A receiver that syncs its disk between two turns is silent for milliseconds, so do not ask it again too early. */
     const dgraft_time_ns least = bounds->retry_ns / 4;
     const dgraft_time_ns wait = flow->smoothed_ns + 4 * flow->variation_ns;
-    flow->wait_ns = wait < least ? least : wait;
+    flow->wait_ns = dgraft_max(wait, least);
     flow->suspect = !prompt && (flow->suspect || flow->doublings >= DOUBLINGS_SUSPECT);
     flow->doublings = 0;
     flow->sure_ns = flow->suspect ? sure_ns : 0;
@@ -302,8 +297,8 @@ dgraft_time_ns dgraft_flow_late(const struct dgraft_flow *flow)
         return LATE_UNMEASURED;
     }
     const dgraft_time_ns eighth = flow->smoothed_ns / 8;
-    const dgraft_time_ns late = flow->smoothed_ns + (flow->reorder_ns > eighth ? flow->reorder_ns : eighth);
-    return late > LATE_LEAST_NS ? late : LATE_LEAST_NS;
+    const dgraft_time_ns late = flow->smoothed_ns + dgraft_max(flow->reorder_ns, eighth);
+    return dgraft_max(late, LATE_LEAST_NS);
 }
 
 size_t dgraft_flow_pace(const struct dgraft_flow *flow)
@@ -313,7 +308,7 @@ size_t dgraft_flow_pace(const struct dgraft_flow *flow)
         return SIZE_MAX;
     }
     const uint64_t per_ms = (uint64_t)flow->window_bytes * 1000 / trip_us;
-    return flow->overflow_bytes != 0 ? (size_t)(per_ms + per_ms / 4 + 1) : larger((size_t)(3 * per_ms), PACE_LEAST);
+    return flow->overflow_bytes != 0 ? (size_t)(per_ms + per_ms / 4 + 1) : dgraft_max(3 * per_ms, PACE_LEAST);
 }
 
 bool dgraft_flow_singly(const struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds)
@@ -329,9 +324,9 @@ dgraft_time_ns dgraft_flow_wait(const struct dgraft_flow *flow, const struct dgr
     }
     const dgraft_time_ns most = WAIT_FACTOR_MAX * bounds->retry_ns;
     const dgraft_time_ns doubled = flow->wait_ns << flow->doublings;
-    const dgraft_time_ns wait = doubled < most ? doubled : flow->wait_ns > most ? flow->wait_ns : most;
+    const dgraft_time_ns wait = doubled < most ? doubled : dgraft_max(flow->wait_ns, most);
     /* In a full queue the round trip hardly varies, until a heartbeat gets ahead (RFC 8985 §7.2). */
     const bool full = flow->overflow_bytes != 0 && flow->lossy_bytes == 0;
     const dgraft_time_ns least = full ? 2 * flow->smoothed_ns : 0;
-    return wait > least ? wait : least;
+    return dgraft_max(wait, least);
 }

@@ -2,6 +2,8 @@
  * when these end or are evicted. */
 #include "fragment_lane.h"
 
+#include "min_max.h"
+
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -15,7 +17,7 @@ uint64_t dgraft_fragments_stream_to(const struct dgraft_fragments *fragments, co
     uint64_t stream = 0;
     _Static_assert(sizeof stream == crypto_shorthash_BYTES, "the hash is the number");
     _Static_assert(sizeof fragments->stream_key == crypto_shorthash_KEYBYTES, "of this key");
-    const size_t size = address->size < sizeof address->bytes ? address->size : sizeof address->bytes;
+    const size_t size = dgraft_min(address->size, sizeof address->bytes);
     (void)crypto_shorthash((uint8_t *)&stream, address->bytes, size, fragments->stream_key);
     /* A lane is sealed with the key of its newest message, so clients, monitors and callers must not share one. */
     const bool is_caller = dgraft_fragments_is_caller(fragments, address);
@@ -77,7 +79,9 @@ uint64_t dgraft_fragments_completed(struct dgraft_fragments *fragments, const st
 static void remove_message(struct dgraft_fragments *fragments, struct dgraft_lane *lane, struct outgoing *message)
 {
     struct outgoing **at = &lane->first;
-    lane->round_bytes = message == lane->first ? 0 : lane->round_bytes;
+    if (message == lane->first) {
+        lane->round_bytes = 0;
+    }
     while (*at != message) {
         at = &(*at)->next;
     }

@@ -1,6 +1,7 @@
 /* Keeps the base round trip time of a path current (fragment_path.h). */
 #include "fragment_path.h"
 
+#include "min_max.h"
 #include "time_units.h"
 
 /* A queue that stays may be a path that has become longer, so it is drained once in each period. Periods are the same
@@ -19,7 +20,7 @@ void dgraft_path_measured(struct dgraft_path *path, dgraft_time_ns now_ns, dgraf
     const bool remeasures = path->remeasure_ns != 0 && now_ns - trip_ns >= path->remeasure_ns;
     const bool new_period = now_ns / PERIOD_NS != path->measured_ns / PERIOD_NS;
     if (remeasures || path->delivery.base_ns == 0 || trip_ns < path->delivery.base_ns) {
-        path->delivery.base_ns = trip_ns > 0 ? trip_ns : 1;
+        path->delivery.base_ns = dgraft_max(trip_ns, 1);
         path->remeasure_ns = 0;
         path->draining = false;
     } else if (new_period && path->queued_ns != 0 && now_ns - path->queued_ns < RECENTLY_NS) {

@@ -6,6 +6,7 @@
  *
  * An incomplete burst may never be completed, so it gives way to every message, and replaces only other bursts. */
 #include "fragment_parts.h"
+#include "min_max.h"
 
 #include <dgraft/record.h>
 
@@ -79,7 +80,7 @@ static struct dgraft_source *find_source(struct dgraft_fragments *fragments, con
 
 static bool finished(const struct dgraft_source *source, uint64_t number)
 {
-    const uint32_t count = source->finished_count < FINISHED_MAX ? source->finished_count : FINISHED_MAX;
+    const uint32_t count = dgraft_min32(source->finished_count, FINISHED_MAX);
     for (uint32_t i = 0; i < count; i++) {
         if (source->finished[i] == number) {
             return true;
@@ -232,7 +233,7 @@ static bool make_slot(struct dgraft_fragments *fragments, const struct newcomer 
 static bool make_space(struct dgraft_fragments *fragments, const struct newcomer *newcomer, size_t need_bytes)
 {
     const size_t all = fragments->options.incoming_bytes_max;
-    const size_t share = all / 2 > need_bytes ? all / 2 : need_bytes; /* one message of a non-peer always fits */
+    const size_t share = dgraft_max(all / 2, need_bytes); /* one message of a non-peer always fits */
     if (need_bytes > all || !make_slot(fragments, newcomer)) {
         return false;
     }

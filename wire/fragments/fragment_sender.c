@@ -8,6 +8,7 @@
  * Only late pieces are regarded as lost (RFC 8985) once a piece has arrived that three later ones had overtaken, and on
  * every path that is long enough to be timed. */
 #include "fragment_lane.h"
+#include "min_max.h"
 #include "time_units.h"
 
 #include <assert.h>
@@ -45,7 +46,7 @@ static uint32_t fragment_bytes_to(const struct dgraft_fragments *fragments, bool
     const size_t largest = peer ? dgraft_transport_peer_bytes(transport) : transport->datagram_bytes_max;
     /* A window must hold at least four, or the loss of one could only be detected by a timeout. */
     const size_t quarter = fragments->options.window_bytes / 4;
-    const size_t bytes = ((largest < quarter ? largest : quarter) - DGRAFT_FRAGMENT_HEADER_BYTES) / 8 * 8;
+    const size_t bytes = (dgraft_min(largest, quarter) - DGRAFT_FRAGMENT_HEADER_BYTES) / 8 * 8;
     return bytes < DGRAFT_FRAGMENT_BYTES_MAX ? (uint32_t)bytes : DGRAFT_FRAGMENT_BYTES_MAX;
 }
 
@@ -67,7 +68,7 @@ static void resize_lane(const struct dgraft_fragments *fragments, struct dgraft_
 static uint32_t active_count(const struct dgraft_fragments *fragments, const struct dgraft_lane *lane)
 {
     const uint32_t most = fragments->options.incoming_per_source;
-    return lane->message_count < most ? lane->message_count : most;
+    return dgraft_min32(lane->message_count, most);
 }
 
 static struct outgoing *active_message(const struct dgraft_lane *lane, uint32_t index)
@@ -104,9 +105,11 @@ static struct run next_run(const struct dgraft_fragments *fragments, const struc
         }
     } else {
         const size_t window = dgraft_flow_most(&lane->flow, &lane->bounds);
-        const size_t left = window > lane->unacknowledged_bytes ? window - lane->unacknowledged_bytes : 0;
-        space = space < left ? space : left;
-        end = end - message->base > fragments->span ? message->base + fragments->span : end;
+        const size_t left = dgraft_sub_or_zero(window, lane->unacknowledged_bytes);
+        space = dgraft_min(space, left);
+        if (end - message->base > fragments->span) {
+            end = message->base + fragments->span;
+        }
     }
     for (uint32_t i = run.first; i < end && run.count < RUN_COUNT_MAX; i++) {
         const uint32_t bytes = datagram_bytes(message, i);
@@ -168,7 +171,7 @@ static dgraft_time_ns ack_wait(const struct dgraft_lane *lane)
         return wait_ns;
     }
     const dgraft_time_ns queued_ns = dgraft_delivery_wait(&lane->path.delivery, flow->in_flight_bytes);
-    return wait_ns > queued_ns ? wait_ns : queued_ns;
+    return dgraft_max(wait_ns, queued_ns);
 }
 
 /* Returns how many bytes the window and the pace allow now. */
@@ -180,8 +183,8 @@ static size_t sendable_now(struct dgraft_fragments *fragments, const struct dgra
     }
     const size_t space = dgraft_flow_available(&lane->flow, &lane->bounds);
     const size_t pace = dgraft_flow_singly(&lane->flow, &lane->bounds) ? 0 : dgraft_flow_pace(&lane->flow);
-    const size_t burst = pace > lane->bounds.unit_bytes ? pace : lane->bounds.unit_bytes;
-    return space < burst ? space : burst;
+    const size_t burst = dgraft_max(pace, lane->bounds.unit_bytes);
+    return dgraft_min(space, burst);
 }
 
 /* Counts bytes that were sent against the pace. A sender whose turns come late on a busy host may catch up a little. */
@@ -205,7 +208,7 @@ static void send_window(struct dgraft_fragments *fragments, struct dgraft_lane *
     flow->shared = fragments->stats.outgoing_bytes > lane->memory_bytes;
     flow->limit_bytes = dgraft_path_window(&lane->path);
     const uint32_t active = active_count(fragments, lane);
-    const size_t slice_bytes = SLICE_BYTES > lane->bounds.unit_bytes ? SLICE_BYTES : lane->bounds.unit_bytes;
+    const size_t slice_bytes = dgraft_max(SLICE_BYTES, lane->bounds.unit_bytes);
     bool more = true;
     while (more) {
         const uint32_t first = next_message(lane, active);
@@ -231,7 +234,7 @@ static void send_window(struct dgraft_fragments *fragments, struct dgraft_lane *
     if (flow->in_flight_bytes > 0 && lane->timer_ns == DGRAFT_FRAGMENT_NEVER) {
         lane->timer_ns = now_ns + ack_wait(lane);
     }
-    dgraft_fragments_wake_by(fragments, lane->timer_ns < lane->late_ns ? lane->timer_ns : lane->late_ns);
+    dgraft_fragments_wake_by(fragments, dgraft_min(lane->timer_ns, lane->late_ns));
 }
 
 /* Copies a message into the image of its datagrams, and writes their headers. */
@@ -246,7 +249,7 @@ static void fill_image(const struct dgraft_lane *lane, struct outgoing *message,
         while (left > 0) {
             const size_t within = at % message->fragment_bytes;
             const size_t space = message->fragment_bytes - within;
-            const size_t step = left < space ? left : space;
+            const size_t step = dgraft_min(left, space);
             memcpy(message->image + at / message->fragment_bytes * unit + DGRAFT_FRAGMENT_HEADER_BYTES + within, from,
                    step);
             from += step;
@@ -355,7 +358,9 @@ static void resume_lane(struct dgraft_fragments *fragments, struct dgraft_lane *
     dgraft_delivery_resume(&lane->path.delivery, now_ns);
     lane->path.bounds = dgraft_delivery_bounds_for(fragments->options.queue_delay_ns,
                                                    dgraft_fragments_peer_count(fragments->transport));
-    fragments->quiet_ns = fragments->stats.outgoing_bytes == 0 ? now_ns : fragments->quiet_ns;
+    if (fragments->stats.outgoing_bytes == 0) {
+        fragments->quiet_ns = now_ns;
+    }
     if (fragments->quiet_ns == now_ns) {
         dgraft_path_remeasure(&lane->path, now_ns);
     }
@@ -535,7 +540,7 @@ static void go_on(const struct dgraft_fragments *fragments, struct dgraft_lane *
     const dgraft_time_ns deadline_ns = now_ns + fragments->options.give_up_ns;
     for (struct outgoing *waits = lane->first; waits != NULL; waits = waits->next) {
         if (message == lane->first || waits == message || waits->unsent == 0) {
-            waits->deadline_ns = deadline_ns < waits->latest_ns ? deadline_ns : waits->latest_ns;
+            waits->deadline_ns = dgraft_min(deadline_ns, waits->latest_ns);
         }
     }
 }
@@ -546,7 +551,7 @@ static void complete(struct dgraft_fragments *fragments, struct dgraft_lane *lan
                      dgraft_time_ns now_ns)
 {
     const dgraft_time_ns most_ns = fragments->options.give_up_ns / ACK_WAIT_SHARE;
-    const dgraft_time_ns took_ns = now_ns - message->begun_ns < most_ns ? now_ns - message->begun_ns : most_ns;
+    const dgraft_time_ns took_ns = dgraft_min(now_ns - message->begun_ns, most_ns);
     const dgraft_time_ns write_ns = (dgraft_time_ns)message->message_bytes * WRITE_NS_PER_BYTE;
     const dgraft_time_ns due_ns = now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) + write_ns + took_ns;
     for (uint32_t i = 0; i < DELIVERED_MAX; i++) {
@@ -596,7 +601,9 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     lane->advanced_ns = now_ns;
     if (newly_acked.measured != 0) {
         dgraft_path_measured(&lane->path, now_ns, newly_acked.trip_ns);
-        fragments->queued_until_ns = lane->path.queued_ns == now_ns ? now_ns + CROWDED_NS : fragments->queued_until_ns;
+        if (lane->path.queued_ns == now_ns) {
+            fragments->queued_until_ns = now_ns + CROWDED_NS;
+        }
         /* A short queue never drains while several lanes share it, so a longer base is not believed then. */
         if (!lane->flow.crowded || lane->flow.base_ns == 0 || lane->path.delivery.base_ns < lane->flow.base_ns) {
             lane->flow.base_ns = lane->path.delivery.base_ns;
@@ -606,8 +613,8 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     if (newly_acked.newest != 0) { /* otherwise it may have come for datagrams from before the timeout */
         lane->flow.silences = 0;
     }
-    message->newest = newly_acked.newest > message->newest ? newly_acked.newest : message->newest;
-    lane->newest = newly_acked.newest > lane->newest ? newly_acked.newest : lane->newest;
+    message->newest = dgraft_max(newly_acked.newest, message->newest);
+    lane->newest = dgraft_max(newly_acked.newest, lane->newest);
     find_lost(fragments, lane, now_ns);
     go_on(fragments, lane, message, now_ns);
     if (message->acknowledged_count == message->count) {

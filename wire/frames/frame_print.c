@@ -1,5 +1,6 @@
 /* Prints a frame as one line of text, with the table of messages. */
 #include "frame_table.h"
+#include "min_max.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -15,7 +16,7 @@ struct line {
 __attribute__((format(printf, 2, 3))) static void add(struct line *line, const char *format, ...)
 {
     va_list arguments;
-    const size_t used = (size_t)line->length < line->capacity ? (size_t)line->length : line->capacity;
+    const size_t used = dgraft_min((size_t)line->length, line->capacity);
     va_start(arguments, format);
     const int more = vsnprintf(line->capacity > 0 ? line->text + used : NULL, line->capacity - used, format, arguments);
     va_end(arguments);

@@ -1,4 +1,6 @@
 /* Parses a list of members, and computes the number of the cluster that they found. */
+#include "min_max.h"
+
 #include <dgraft/advice.h>
 #include <dgraft/membership.h>
 #include <dgraft/record.h>
@@ -243,7 +245,7 @@ enum dgraft_status dgraft_members_parse_stored(const char *text, struct dgraft_m
     for (;;) {
         const size_t length = member_length(at);
         const size_t before = strspn(at, SPACES);
-        struct part part = {.text = at + before, .length = length > before ? length - before : 0};
+        struct part part = {.text = at + before, .length = dgraft_sub_or_zero(length, before)};
         part.why = why;
         part.why_bytes = why_bytes;
         while (part.length > 0 && strchr(SPACES, part.text[part.length - 1]) != NULL) {

@@ -26,7 +26,9 @@ static uint32_t version_of(const struct dgraft_members *members)
     uint32_t version = SHORT;
     for (uint32_t i = 0; i < members->count; i++) {
         const size_t length = strnlen(members->items[i].address, DGRAFT_ADDRESS_TEXT_BYTES);
-        version = length < DGRAFT_ADDRESS_SHORT_BYTES ? version : LONG;
+        if (length >= DGRAFT_ADDRESS_SHORT_BYTES) {
+            version = LONG;
+        }
     }
     return version;
 }

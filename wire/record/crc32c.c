@@ -1,6 +1,7 @@
 /* Computes CRC32C: with the processor's instructions for short inputs, where calling ISA-L costs more than the checksum
  * itself, and with ISA-L for longer inputs and for processors without these instructions. */
 #include "crc32c_short.h"
+#include "min_max.h"
 
 /* Debian has no static ISA-L, so the reference is weak: the library uses it only if the program links it. */
 extern unsigned int crc32_iscsi(unsigned char *buffer, int size, unsigned int state) __attribute__((weak));
@@ -13,7 +14,7 @@ extern unsigned int crc32_iscsi(unsigned char *buffer, int size, unsigned int st
 static uint32_t sum_long(uint32_t state, const uint8_t *at, size_t size)
 {
     while (size > 0) {
-        const size_t step = size < CHUNK_BYTES ? size : CHUNK_BYTES;
+        const size_t step = dgraft_min(size, CHUNK_BYTES);
         state = crc32_iscsi((unsigned char *)(uintptr_t)at, (int)step, state);
         at += step;
         size -= step;

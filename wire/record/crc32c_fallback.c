@@ -1,6 +1,7 @@
 /* Computes CRC32C in programs without ISA-L: with the processor's instructions on x86-64 and arm64, and with tables
  * elsewhere. A *state* is an inverted checksum. */
 #include "crc32c_short.h"
+#include "min_max.h"
 
 #include <pthread.h>
 
@@ -75,7 +76,7 @@ __attribute__((target("pclmul"))) static uint32_t sum_by_instructions(uint32_t c
     uint64_t first = (uint32_t)~crc;
     (void)pthread_once(&factors_once, fill_factors);
     while (size >= CRC32C_SHORT_BYTES) {
-        const size_t words = size / 24 < LANE_WORDS_MAX ? size / 24 : LANE_WORDS_MAX;
+        const size_t words = dgraft_min(size / 24, LANE_WORDS_MAX);
         uint64_t second = 0;
         uint64_t third = 0;
         for (const uint8_t *word = at; word < at + 8 * words; word += 8) {

@@ -77,7 +77,9 @@ static struct replays_window *window_for(struct replays_window set[REPLAYS_WAYS]
         if (set[i].sender.id == id) {
             return &set[i];
         }
-        oldest = set[i].heard < oldest->heard ? &set[i] : oldest;
+        if (set[i].heard < oldest->heard) {
+            oldest = &set[i];
+        }
     }
     return oldest;
 }
@@ -87,7 +89,9 @@ static enum dgraft_refusal take_window(struct dgraft_replays *replays, struct re
                                        struct replays_sender sender)
 {
     const struct replays_sender *known = table_find(&replays->newer, sender.id);
-    known = known != NULL ? known : table_find(&replays->older, sender.id);
+    if (known == NULL) {
+        known = table_find(&replays->older, sender.id);
+    }
     if (known != NULL && sender.newest <= known->newest) {
         return DGRAFT_REFUSAL_REPEATED;
     }

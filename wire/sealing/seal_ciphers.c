@@ -18,7 +18,9 @@ static bool set_key_of_start(struct seal_cipher *cipher, const struct dgraft_sea
     if (cipher->aes != NULL && memcmp(cipher->start, start, sizeof cipher->start) == 0) {
         return true;
     }
-    cipher->aes = cipher->aes != NULL ? cipher->aes : dgraft_aes_new();
+    if (cipher->aes == NULL) {
+        cipher->aes = dgraft_aes_new();
+    }
     if (cipher->aes == NULL) {
         return false;
     }
@@ -77,7 +79,9 @@ static void remember_sender(struct seal_senders *senders)
     struct seal_sender *set = senders->known[senders->unknown.start[0] % SEAL_SETS];
     struct seal_sender *oldest = &set[0];
     for (unsigned i = 1; i < SEAL_WAYS; i++) {
-        oldest = set[i].heard < oldest->heard ? &set[i] : oldest;
+        if (set[i].heard < oldest->heard) {
+            oldest = &set[i];
+        }
     }
     const struct seal_cipher displaced = oldest->cipher;
     *oldest = (struct seal_sender){.cipher = senders->unknown, .heard = ++senders->heard};

@@ -1,5 +1,6 @@
 /* The transport within one process. The hub's owner decides in `deliver` what happens to a datagram. Retained pieces
  * are read at flush, so simulations and tests detect a sender that changes them too early. */
+#include "min_max.h"
 #include "pieces.h"
 
 #include <dgraft/transport.h>
@@ -188,7 +189,7 @@ static void send_now(struct endpoint *endpoint, const struct dgraft_outgoing *ou
     }
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     do {
-        size_t size = left < datagram ? left : datagram;
+        size_t size = dgraft_min(left, datagram);
         dgraft_pieces_copy(&pieces, endpoint->gathered, size);
         send_to_all(endpoint, outgoing, endpoint->gathered, size);
         left -= size;

@@ -1,6 +1,7 @@
 /* A transport that seals datagrams before it passes them to another transport (the inner one), and opens those that it
  * receives from there. */
 #include "aes.h"
+#include "min_max.h"
 #include "pieces.h"
 #include "replays.h"
 #include "seal_ciphers.h"
@@ -182,7 +183,7 @@ static enum dgraft_status sealed_send(struct dgraft_transport *transport, const 
                      dgraft_seal_peers_take_aes(&sealed->peers, sealed->inner, outgoing);
     enum dgraft_status status = DGRAFT_OK;
     do {
-        const size_t size = left < unit ? left : unit;
+        const size_t size = dgraft_min(left, unit);
         if (size + DGRAFT_SEAL_BYTES > sealed->arena_bytes - sealed->arena_used) {
             sealed_flush(transport);
         }
@@ -238,7 +239,9 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
         end = &sealed->ends[0];
         key = key_of(end, datagram->bytes, datagram->size);
     }
-    key = key != NULL ? key : &end->keys[0]; /* it gives the reason for the refusal */
+    if (key == NULL) {
+        key = &end->keys[0]; /* it gives the reason for the refusal */
+    }
     const bool caller = key >= &end->keys[KEY_CALLERS];
     const bool monitor = key >= &end->keys[KEY_MONITORS] && !caller;
     struct dgraft_replays *replays = monitor ? &end->monitor_replays : &end->replays;
@@ -485,12 +488,12 @@ enum dgraft_status dgraft_sealed_open(struct dgraft_transport *inner, const stru
         return DGRAFT_STATUS_CONFIG;
     }
     struct sealed *sealed = calloc(1, sizeof *sealed);
-    uint8_t *arena = sparse_malloc(largest > ARENA_BYTES ? largest : ARENA_BYTES);
+    uint8_t *arena = sparse_malloc(dgraft_max(largest, ARENA_BYTES));
     enum dgraft_status status = DGRAFT_STATUS_NO_MEMORY;
     if (sealed != NULL && arena != NULL) {
         sealed->inner = inner;
         sealed->arena = arena;
-        sealed->arena_bytes = largest > ARENA_BYTES ? largest : ARENA_BYTES;
+        sealed->arena_bytes = dgraft_max(largest, ARENA_BYTES);
         status = end_open(sealed, &sealed->ends[0], options);
     }
     if (status != DGRAFT_OK) {

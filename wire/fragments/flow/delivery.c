@@ -2,6 +2,7 @@
  * they are multiplied by bytes. */
 #include "delivery.h"
 
+#include "min_max.h"
 #include "time_units.h"
 
 #define HORIZON_NS        (120 * NS_PER_MS)
@@ -14,27 +15,21 @@
 #define RECENT_BYTES_MAX  (UINT64_C(1) << 32)
 #define WINDOW_BYTES_MAX  (UINT64_C(1) << 30)
 
-static uint64_t least_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static dgraft_time_ns base_of(const struct dgraft_delivery *delivery)
 {
-    return least_of(delivery->base_ns, BASE_NS_MAX);
+    return dgraft_min(delivery->base_ns, BASE_NS_MAX);
 }
 
 static uint64_t horizon_us(const struct dgraft_delivery *delivery)
 {
     const dgraft_time_ns trips_ns = 2 * base_of(delivery);
-    return (trips_ns > HORIZON_NS ? trips_ns : HORIZON_NS) / NS_PER_US;
+    return dgraft_max(trips_ns, HORIZON_NS) / NS_PER_US;
 }
 
 struct dgraft_delivery_bounds dgraft_delivery_bounds_for(dgraft_time_ns delay_ns, uint32_t paths)
 {
-    const size_t bytes =
-        (size_t)least_of((delay_ns != 0 ? delay_ns : HORIZON_NS) / SLOWEST_NS_A_BYTE, WINDOW_BYTES_MAX);
-    return (struct dgraft_delivery_bounds){.first_bytes = bytes / (paths > 0 ? paths : 1),
+    const size_t bytes = dgraft_min((delay_ns != 0 ? delay_ns : HORIZON_NS) / SLOWEST_NS_A_BYTE, WINDOW_BYTES_MAX);
+    return (struct dgraft_delivery_bounds){.first_bytes = bytes / dgraft_max(paths, 1),
                                            .burst_bytes = delay_ns != 0 && bytes < BUCKET_BYTES ? BUCKET_BYTES : 0};
 }
 
@@ -43,14 +38,15 @@ struct dgraft_delivery_bounds dgraft_delivery_bounds_for(dgraft_time_ns delay_ns
 void dgraft_delivery_add(struct dgraft_delivery *delivery, dgraft_time_ns now_ns, uint64_t bytes)
 {
     const uint64_t horizon = horizon_us(delivery);
-    const uint64_t passed = now_ns > delivery->at_ns ? (now_ns - delivery->at_ns) / NS_PER_US : 0;
-    delivery->recent_bytes = least_of(delivery->recent_bytes + bytes, RECENT_BYTES_MAX) * horizon / (horizon + passed);
+    const uint64_t passed = dgraft_sub_or_zero(now_ns, delivery->at_ns) / NS_PER_US;
+    delivery->recent_bytes =
+        dgraft_min(delivery->recent_bytes + bytes, RECENT_BYTES_MAX) * horizon / (horizon + passed);
     delivery->at_ns += passed * NS_PER_US;
 }
 
 void dgraft_delivery_resume(struct dgraft_delivery *delivery, dgraft_time_ns now_ns)
 {
-    if (now_ns > delivery->at_ns + least_of(PAUSE_NS + PAUSE_TRIPS * base_of(delivery), NS_PER_S)) {
+    if (now_ns > delivery->at_ns + dgraft_min(PAUSE_NS + PAUSE_TRIPS * base_of(delivery), NS_PER_S)) {
         delivery->recent_bytes = 0;
     }
     dgraft_delivery_add(delivery, now_ns, 0);
@@ -60,9 +56,9 @@ size_t dgraft_delivery_window(const struct dgraft_delivery *delivery, const stru
                               enum dgraft_delivery_gain gain)
 {
     const dgraft_time_ns trips_ns = gain == DGRAFT_DELIVERY_GROWING ? 6 * base_of(delivery) : base_of(delivery) / 2 * 3;
-    const uint64_t counted = delivery->recent_bytes - least_of(delivery->recent_bytes, bounds->burst_bytes) / 4 * 3;
+    const uint64_t counted = delivery->recent_bytes - dgraft_min(delivery->recent_bytes, bounds->burst_bytes) / 4 * 3;
     const uint64_t bytes = counted * ((trips_ns + QUEUE_NS) / NS_PER_US) / horizon_us(delivery);
-    return (size_t)least_of(bounds->first_bytes + bytes, WINDOW_BYTES_MAX);
+    return dgraft_min(bounds->first_bytes + bytes, WINDOW_BYTES_MAX);
 }
 
 uint64_t dgraft_delivery_rate(const struct dgraft_delivery *delivery)
@@ -73,7 +69,7 @@ uint64_t dgraft_delivery_rate(const struct dgraft_delivery *delivery)
 dgraft_time_ns dgraft_delivery_wait(const struct dgraft_delivery *delivery, size_t bytes)
 {
     /* Twice what the rate suggests, because another path may begin to share the link. */
-    return least_of(2 * (uint64_t)bytes * NS_PER_S / (dgraft_delivery_rate(delivery) + 1), HORIZON_NS);
+    return dgraft_min(2 * (uint64_t)bytes * NS_PER_S / (dgraft_delivery_rate(delivery) + 1), HORIZON_NS);
 }
 
 bool dgraft_delivery_queued(const struct dgraft_delivery *delivery, dgraft_time_ns trip_ns)

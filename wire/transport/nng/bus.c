@@ -16,6 +16,7 @@
  * transport. */
 #include "bus_parts.h"
 #include "library_thread.h"
+#include "min_max.h"
 #include "nng_endpoints.h"
 #include "pieces.h"
 #include "time_units.h"
@@ -190,7 +191,9 @@ static enum dgraft_status bus_peer_add(struct dgraft_transport *transport, dgraf
         status = place(bus, id, url);
     }
     if (status == DGRAFT_OK) {
-        bus->heard_ms[id - 1] = dgraft_node_set_has(bus->added, id) ? bus->heard_ms[id - 1] : dgraft_nng_now_ms();
+        if (!dgraft_node_set_has(bus->added, id)) {
+            bus->heard_ms[id - 1] = dgraft_nng_now_ms();
+        }
         bus->added |= dgraft_node_set_of(id);
     }
     return status;
@@ -224,7 +227,9 @@ static void look_at_silence(struct dgraft_bus *bus, dgraft_node_id id)
     struct bus_silence *silence = &bus->silences[id - 1];
     const bool asked = dgraft_node_set_has(bus->asked & bus->heard, id);
     silence->looks += asked || silence->looks > 0;
-    silence->unanswered = asked ? silence->looks : silence->unanswered;
+    if (asked) {
+        silence->unanswered = silence->looks;
+    }
 }
 
 /* Dials peers that do not answer, or that should have dialed this node and did not; and finds out which addresses of
@@ -369,8 +374,8 @@ static enum dgraft_status bus_send(struct dgraft_transport *transport, const str
     }
     bus->asked |= outgoing->to;
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
-    while (left > 0 && send_message(bus, &pieces, left < unit ? left : unit)) {
-        left -= left < unit ? left : unit;
+    while (left > 0 && send_message(bus, &pieces, dgraft_min(left, unit))) {
+        left -= dgraft_min(left, unit);
     }
     return DGRAFT_OK;
 }
@@ -493,9 +498,15 @@ static int options_set(struct dgraft_bus *bus)
 {
     nng_socket socket = bus->socket;
     int error = dgraft_nng_socket_prepare(socket, &bus->connections);
-    error = error != 0 ? error : buffers_set(socket);
-    error = error != 0 ? error : nng_pipe_notify(socket, NNG_PIPE_EV_ADD_POST, connection_came, bus->drops);
-    error = error != 0 ? error : dgraft_nng_receive_descriptor(socket, &bus->descriptor);
+    if (error == 0) {
+        error = buffers_set(socket);
+    }
+    if (error == 0) {
+        error = nng_pipe_notify(socket, NNG_PIPE_EV_ADD_POST, connection_came, bus->drops);
+    }
+    if (error == 0) {
+        error = dgraft_nng_receive_descriptor(socket, &bus->descriptor);
+    }
     for (unsigned i = 0; i < BUS_QUEUE_MESSAGES && error == 0; i++) {
         bus->sends[i].bus = bus;
         error = nng_aio_alloc(&bus->sends[i].aio, send_done, &bus->sends[i]);
@@ -551,7 +562,9 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
     sigset_t signals;
     dgraft_signals_block(&signals); /* nng starts its threads here */
     int error = dgraft_nng_start();
-    error = error != 0 ? error : nng_bus0_open(&bus->socket);
+    if (error == 0) {
+        error = nng_bus0_open(&bus->socket);
+    }
     dgraft_signals_restore(&signals);
     if (error != 0) {
         snprintf(why, why_bytes, "cannot make a bus: %s", dgraft_nng_error_text(error));

@@ -40,7 +40,9 @@ uint64_t dgraft_bus_drops_count(struct dgraft_bus_drops *drops)
             }
             uint64_t sent = 0;
             for (dgraft_nng_stat *part = nng_stat_child(item); part != NULL; part = nng_stat_next(part)) {
-                sent = strcmp(nng_stat_name(part), "tx_msgs") == 0 ? nng_stat_value(part) : sent;
+                if (strcmp(nng_stat_name(part), "tx_msgs") == 0) {
+                    sent = nng_stat_value(part);
+                }
             }
             compare(drops, (int)nng_stat_value(item), sent);
         }

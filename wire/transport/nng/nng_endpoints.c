@@ -108,9 +108,15 @@ static void connection_changed(nng_pipe pipe, nng_pipe_ev event, void *context)
 int dgraft_nng_socket_prepare(nng_socket socket, struct dgraft_nng_connections *connections)
 {
     int error = nng_socket_set_size(socket, NNG_OPT_RECVMAXSZ, DGRAFT_NNG_MESSAGE_BYTES);
-    error = error != 0 ? error : nng_socket_set_ms(socket, NNG_OPT_RECONNMINT, RECONNECT_MIN_MS);
-    error = error != 0 ? error : nng_socket_set_ms(socket, NNG_OPT_RECONNMAXT, RECONNECT_MAX_MS);
-    error = error != 0 ? error : nng_pipe_notify(socket, NNG_PIPE_EV_ADD_PRE, connection_changed, connections);
+    if (error == 0) {
+        error = nng_socket_set_ms(socket, NNG_OPT_RECONNMINT, RECONNECT_MIN_MS);
+    }
+    if (error == 0) {
+        error = nng_socket_set_ms(socket, NNG_OPT_RECONNMAXT, RECONNECT_MAX_MS);
+    }
+    if (error == 0) {
+        error = nng_pipe_notify(socket, NNG_PIPE_EV_ADD_PRE, connection_changed, connections);
+    }
     return error != 0 ? error : nng_pipe_notify(socket, NNG_PIPE_EV_REM_POST, connection_changed, connections);
 }
 
@@ -129,7 +135,9 @@ enum dgraft_status dgraft_nng_listen(nng_socket socket, const char *url, const s
     if (error == 0 && tls->identity != NULL) {
         error = dgraft_nng_listener_tls(*out, tls->identity, tls->authority);
     }
-    error = error != 0 ? error : nng_listener_start(*out, 0);
+    if (error == 0) {
+        error = nng_listener_start(*out, 0);
+    }
     if (error == NNG_EADDRINUSE) {
         (void)snprintf(why, why_bytes, "%.80s is in use by another program: find out which one, or listen elsewhere",
                        url);
@@ -217,7 +225,9 @@ void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const
                           const struct dgraft_nng_connections *connections, uint32_t unanswered)
 {
     const bool here = dgraft_nng_peer_connected(peer, connections);
-    peer->patience = unanswered == 0 ? DIAL_LOOKS : peer->patience;
+    if (unanswered == 0) {
+        peer->patience = DIAL_LOOKS;
+    }
     const bool silent = unanswered > peer->patience;
     peer->looks = here == peer->connected ? peer->looks + 1 : 0;
     peer->connected = here;

@@ -84,7 +84,9 @@ static inline int dgraft_nng_listener_tls(nng_listener listener, const char *ide
 {
 #if NNG_MAJOR_VERSION < 2
     int error = nng_listener_set_string(listener, NNG_OPT_TLS_CERT_KEY_FILE, identity);
-    error = error != 0 ? error : nng_listener_set_string(listener, NNG_OPT_TLS_CA_FILE, authority);
+    if (error == 0) {
+        error = nng_listener_set_string(listener, NNG_OPT_TLS_CA_FILE, authority);
+    }
     return error != 0 ? error : nng_listener_set_int(listener, NNG_OPT_TLS_AUTH_MODE, NNG_TLS_AUTH_MODE_REQUIRED);
 #else
     (void)listener, (void)identity, (void)authority;
@@ -96,7 +98,9 @@ static inline int dgraft_nng_dialer_tls(nng_dialer dialer, const char *identity,
 {
 #if NNG_MAJOR_VERSION < 2
     int error = nng_dialer_set_string(dialer, NNG_OPT_TLS_CERT_KEY_FILE, identity);
-    error = error != 0 ? error : nng_dialer_set_string(dialer, NNG_OPT_TLS_CA_FILE, authority);
+    if (error == 0) {
+        error = nng_dialer_set_string(dialer, NNG_OPT_TLS_CA_FILE, authority);
+    }
     return error != 0 ? error : nng_dialer_set_int(dialer, NNG_OPT_TLS_AUTH_MODE, NNG_TLS_AUTH_MODE_REQUIRED);
 #else
     (void)dialer, (void)identity, (void)authority;

@@ -373,11 +373,21 @@ static const struct dgraft_transport_ops survey_ops = {.name = "survey",
 static int sockets_open(struct survey *survey)
 {
     int error = nng_surveyor0_open(&survey->surveyor);
-    error = error != 0 ? error : nng_respondent0_open_raw(&survey->respondent);
-    error = error != 0 ? error : dgraft_nng_socket_prepare(survey->surveyor, &survey->respondents);
-    error = error != 0 ? error : dgraft_nng_socket_prepare(survey->respondent, &survey->surveyors);
-    error = error != 0 ? error : nng_socket_set_ms(survey->surveyor, NNG_OPT_SURVEYOR_SURVEYTIME, SURVEY_MS);
-    error = error != 0 ? error : dgraft_nng_receive_unqueued(survey->respondent);
+    if (error == 0) {
+        error = nng_respondent0_open_raw(&survey->respondent);
+    }
+    if (error == 0) {
+        error = dgraft_nng_socket_prepare(survey->surveyor, &survey->respondents);
+    }
+    if (error == 0) {
+        error = dgraft_nng_socket_prepare(survey->respondent, &survey->surveyors);
+    }
+    if (error == 0) {
+        error = nng_socket_set_ms(survey->surveyor, NNG_OPT_SURVEYOR_SURVEYTIME, SURVEY_MS);
+    }
+    if (error == 0) {
+        error = dgraft_nng_receive_unqueued(survey->respondent);
+    }
     return error != 0 ? error : nng_socket_set_int(survey->respondent, NNG_OPT_SENDBUF, (int)ASKED);
 }
 
@@ -387,7 +397,9 @@ static int descriptor_open(struct survey *survey)
     struct epoll_event readable = {.events = EPOLLIN};
     int of[3] = {survey->bus->ops->descriptor(survey->bus), -1, -1};
     int error = dgraft_nng_receive_descriptor(survey->surveyor, &of[1]);
-    error = error != 0 ? error : dgraft_nng_receive_descriptor(survey->respondent, &of[2]);
+    if (error == 0) {
+        error = dgraft_nng_receive_descriptor(survey->respondent, &of[2]);
+    }
     survey->answers = of[1];
     survey->descriptor = epoll_create1(EPOLL_CLOEXEC);
     for (int i = 0; i < 3 && error == 0; i++) {
@@ -415,7 +427,9 @@ static enum dgraft_status open_once(const struct dgraft_bus_options *options, st
     survey->next_token = 1;
     survey->descriptor = -1;
     int error = sockets_open(survey);
-    error = error != 0 ? error : descriptor_open(survey);
+    if (error == 0) {
+        error = descriptor_open(survey);
+    }
     if (error != 0) {
         (void)snprintf(why, why_bytes, "cannot set up surveys: %s", dgraft_nng_error_text(error));
         status = dgraft_nng_status(error);

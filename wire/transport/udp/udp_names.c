@@ -53,7 +53,9 @@ static dgraft_node_id first_due(const struct dgraft_udp_names *names)
 {
     dgraft_node_id first = 0;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        first = names->of[id].looked_up && (first == 0 || names->of[id].due_s < names->of[first].due_s) ? id : first;
+        if (names->of[id].looked_up && (first == 0 || names->of[id].due_s < names->of[first].due_s)) {
+            first = id;
+        }
     }
     return first;
 }
@@ -150,7 +152,9 @@ static struct dgraft_udp_names *names_open(void)
 enum dgraft_status dgraft_udp_names_add(struct dgraft_udp_names **names, dgraft_node_id id, const char *text,
                                         int family)
 {
-    *names = *names != NULL ? *names : names_open();
+    if (*names == NULL) {
+        *names = names_open();
+    }
     if (*names == NULL) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
@@ -215,7 +219,9 @@ static void use_next(struct dgraft_udp_names *names, struct name *name)
 {
     unsigned next = 0;
     for (unsigned i = 0; i < name->found.count; i++) {
-        next = dgraft_address_equal(&name->found.of[i], &name->address) ? (i + 1) % name->found.count : next;
+        if (dgraft_address_equal(&name->found.of[i], &name->address)) {
+            next = (i + 1) % name->found.count;
+        }
     }
     use(names, name, &name->found.of[next]);
 }

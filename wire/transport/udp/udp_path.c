@@ -24,6 +24,7 @@
  *       20      4  id of the sender of this datagram; 0: unknown
  *       24      8  mark of bytes 0 to 23, which nobody can make without the cluster's key; 0: there is no key */
 #include "clock.h"
+#include "min_max.h"
 #include "udp_parts.h"
 
 #include <dgraft/record.h>
@@ -79,7 +80,7 @@ static size_t route_bytes(const struct dgraft_udp *udp, const struct dgraft_addr
         return 0;
     }
     const size_t bytes = (size_t)mtu > head + ROUTE_BYTES_MIN ? (size_t)mtu - head : ROUTE_BYTES_MIN;
-    return bytes < UDP_DATAGRAM_BYTES_MAX ? bytes : UDP_DATAGRAM_BYTES_MAX;
+    return dgraft_min(bytes, UDP_DATAGRAM_BYTES_MAX);
 }
 
 /* Uses the smallest size over all peers, because a message to several peers is encoded once. */
@@ -296,7 +297,7 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
         const size_t route = route_bytes(udp, &udp->peers[id - 1]);
         path->asked = here && udp->follows_paths ? route : 0;
         if (route != 0) {
-            path->bytes = route < path->bytes ? route : path->bytes;
+            path->bytes = dgraft_min(route, path->bytes);
             probe(udp, id, UDP_PROBE_BYTES);
         }
         if (path->asked != 0) {

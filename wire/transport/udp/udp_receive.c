@@ -1,6 +1,7 @@
 /* Receives datagrams. One recvmmsg fills places of a pool, and coalesced messages are split into views that share a
  * buffer. If references to all places are held, datagrams are copied to buffers of their own size, up to a limit.
  * Beyond that they stay in the socket, whose buffer overflows, and the kernel counts the losses. */
+#include "min_max.h"
 #include "sparse_memory.h"
 #include "udp_parts.h"
 
@@ -207,7 +208,7 @@ static bool hand_out(struct dgraft_udp *udp, struct dgraft_datagram *out)
     struct dgraft_udp_inbox *in = &udp->in;
     struct dgraft_udp_arrival *arrival = &in->arrivals[in->first];
     size_t left = arrival->size - arrival->offset;
-    size_t size = left < arrival->segment_bytes ? left : arrival->segment_bytes;
+    size_t size = dgraft_min(left, arrival->segment_bytes);
     *out = (struct dgraft_datagram){.bytes = arrival->buffer->bytes + arrival->offset,
                                     .size = size,
                                     .buffer = arrival->buffer,

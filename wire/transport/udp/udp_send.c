@@ -2,6 +2,7 @@
  * are borrowed for the call are copied if they are small, and flushed at once if they are large.
  *
  * No function here fails: datagrams that the operating system refuses are counted, and are lost. */
+#include "min_max.h"
 #include "udp_parts.h"
 
 #include <assert.h>
@@ -164,7 +165,7 @@ static void send_plainly(struct dgraft_udp *udp, unsigned at)
     unsigned count = 0;
     for (; left > 0 && count < UDP_SEGMENTS_MAX; count++) {
         const size_t first = used;
-        sizes[count] = left < width ? left : width;
+        sizes[count] = dgraft_min(left, width);
         for (size_t rest = sizes[count]; rest > 0; rest -= vectors[used++].iov_len) {
             vectors[used] = dgraft_pieces_next(&pieces, rest);
         }
@@ -409,7 +410,7 @@ enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const str
     const bool copies = !retained && left < UDP_DIRECT_BYTES;
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     do {
-        const size_t size = left < datagram ? left : datagram;
+        const size_t size = dgraft_min(left, datagram);
         queue(udp, &pieces, size, copies, &list);
         left -= size;
     } while (left > 0);

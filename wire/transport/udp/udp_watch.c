@@ -3,6 +3,7 @@
  *
  * A sealed datagram has such bits: the first encrypted ones. Others have none. So if several of them are under way, a
  * marker with random bits goes between them. It looks like a late answer to a probe, which every version ignores. */
+#include "min_max.h"
 #include "time_units.h"
 #include "udp_parts.h"
 
@@ -73,7 +74,7 @@ void dgraft_udp_watch_refused(struct dgraft_udp *udp, dgraft_node_id id, const u
     for (uint64_t i = 0; token != 0 && i < watch->sent_count && i < UDP_WATCHED_MAX; i++) {
         struct dgraft_udp_token *sent = &watch->sent[i];
         if (sent->bits == token) {
-            watch->refused_ns = sent->at_ns > watch->refused_ns ? sent->at_ns : watch->refused_ns;
+            watch->refused_ns = dgraft_max(sent->at_ns, watch->refused_ns);
             sent->bits = 0; /* a copy of the report is no news */
         }
     }
@@ -83,7 +84,9 @@ dgraft_time_ns dgraft_udp_port_watch(struct dgraft_transport *transport, dgraft_
 {
     struct dgraft_udp_watch *watch = &dgraft_udp_of(transport)->watch;
     const dgraft_time_ns refused_ns = id == watch->id ? watch->refused_ns : 0;
-    watch->sent_count = id == watch->id ? watch->sent_count : 0;
+    if (id != watch->id) {
+        watch->sent_count = 0;
+    }
     watch->id = dgraft_node_id_valid(id) ? id : 0;
     watch->now_ns = now_ns;
     watch->is_wanted = true;
