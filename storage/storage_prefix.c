@@ -4,6 +4,7 @@
  * after each. So a crash in between leaves a log that begins earlier, never one with a hole. A log may begin after
  * index 1 only if a snapshot holds the entries before it. Recovery refuses anything else, so that a lost segment is not
  * mistaken for a removed one. */
+#include "min_max.h"
 #include "storage_private.h"
 
 #include <errno.h>
@@ -69,7 +70,7 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
     struct dgraft_log_index *log = &storage->log;
     struct dgraft_dropping *dropping = &storage->dropping;
     const dgraft_index held = storage->snapshot.position.index;
-    const uint64_t kept = dgraft_storage_first_needed(storage, index < held ? index : held);
+    const uint64_t kept = dgraft_storage_first_needed(storage, dgraft_min(index, held));
     if (dropping->segments || storage->planned || kept <= dropping->next) {
         return;
     }
@@ -94,7 +95,7 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
  * snapshot, which may be much larger than the last one. On a small disk there is none beyond the spares. */
 static size_t most_reused(struct dgraft_storage *storage)
 {
-    const size_t count = storage->dropping.count < DGRAFT_SPARES_MAX ? storage->dropping.count : DGRAFT_SPARES_MAX;
+    const size_t count = dgraft_min(storage->dropping.count, DGRAFT_SPARES_MAX);
     const uint64_t bytes = count * storage->writer.pool.segment_bytes + 4 * storage->snapshot.size;
     const uint64_t free_bytes = dgraft_storage_free_bytes(storage);
     if (free_bytes >= bytes) {
@@ -102,7 +103,7 @@ static size_t most_reused(struct dgraft_storage *storage)
     }
     const bool is_short = storage->disk.fs->ops->free_bytes != NULL &&
                           free_bytes < SHORT_SEGMENTS * storage->writer.pool.segment_bytes + 2 * storage->snapshot.size;
-    return is_short ? 0 : count < REUSED_MAX ? count : REUSED_MAX;
+    return is_short ? 0 : dgraft_min(count, REUSED_MAX);
 }
 
 /* Removes a segment's file from the log, durably. A log that goes on growing will need as many segments as are removed
@@ -117,9 +118,8 @@ static int retire_segment(struct dgraft_storage *storage, uint64_t sequence)
     }
     const size_t most = most_reused(storage);
     dgraft_segment_name(sequence, name);
-    const int reused = dgraft_storage_lacks_room(storage)
-                           ? 0
-                           : dgraft_pool_reuse(pool, name, most > pool->wanted ? most : pool->wanted);
+    const int reused =
+        dgraft_storage_lacks_room(storage) ? 0 : dgraft_pool_reuse(pool, name, dgraft_max(most, pool->wanted));
     if (reused != 0) {
         atomic_fetch_add_explicit(&storage->dropping.reused, reused > 0 ? 1 : 0, memory_order_relaxed);
         return reused < 0 ? reused : 0;

@@ -1,4 +1,5 @@
 /* Reads the log: the index in memory leads to a batch, and each record is checked before it is returned. */
+#include "min_max.h"
 #include "storage_private.h"
 
 #include <errno.h>
@@ -196,7 +197,7 @@ static enum dgraft_status copy_batch(struct dgraft_storage *storage, struct dgra
                                      uint8_t *bytes, size_t size, uint32_t *count, size_t *used, struct dgraft_why *why)
 {
     const uint64_t left = at->batch.offset + at->batch.length - at->offset;
-    const size_t wanted = left < size ? (size_t)left : size;
+    const size_t wanted = dgraft_min(left, size);
     const int64_t got = dgraft_disk_read(&storage->disk, storage->reader.window.file, bytes, wanted, at->offset);
     if (got < 0) {
         return failed(storage, (int)got, why);
@@ -250,7 +251,9 @@ enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_in
                               "the entry of index %" PRIu64 " is damaged, and no peer has supplied it yet", first);
     }
     atomic_store_explicit(&storage->writer.log_was_read, true, memory_order_relaxed);
-    last = hole != NULL && hole->first <= last ? hole->first - 1 : last;
+    if (hole != NULL && hole->first <= last) {
+        last = hole->first - 1;
+    }
     while (first <= last) {
         struct dgraft_cursor at = {.valid = false};
         struct dgraft_record record = {0};
@@ -267,7 +270,7 @@ enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_in
         size_t taken = 0;
         if (status == DGRAFT_OK) {
             const struct dgraft_extent *extent = dgraft_log_index_extent(&storage->log, first);
-            const dgraft_index end = extent->last < last ? extent->last : last;
+            const dgraft_index end = dgraft_min(extent->last, last);
             status = copy_batch(storage, &at, end, bytes + *used, size - *used, &copied, &taken, why);
         }
         if (copied > 0) {

@@ -22,7 +22,9 @@ enum dgraft_status dgraft_storage_note_damage(struct dgraft_storage *storage, st
         if (status == DGRAFT_OK && damage->anchor.term == 0) {
             status = DGRAFT_STATUS_DAMAGED;
         }
-        result = result == DGRAFT_OK ? status : result;
+        if (result == DGRAFT_OK) {
+            result = status;
+        }
     }
     return result;
 }

@@ -29,7 +29,9 @@ static bool plan_log(struct dgraft_storage *storage)
 {
     struct dgraft_scrub *scrub = &storage->scrub;
     const struct dgraft_log_index *log = &storage->log;
-    scrub->next = scrub->next > log->base.index ? scrub->next : log->base.index + 1;
+    if (scrub->next <= log->base.index) {
+        scrub->next = log->base.index + 1;
+    }
     const struct dgraft_hole *hole = dgraft_holes_from(&log->holes, scrub->next);
     for (; hole != NULL && hole->first <= scrub->next; hole = dgraft_holes_from(&log->holes, scrub->next)) {
         scrub->next = hole->last + 1; /* skip entries that are known to be damaged */
@@ -216,7 +218,9 @@ static enum dgraft_status check_log(struct dgraft_storage *storage, struct dgraf
         status = find_batch(storage, why);
         if (status == DGRAFT_OK) {
             status = check_record(storage, &used, why);
-            scrub->next = status == DGRAFT_OK ? scrub->cursor.index : scrub->next;
+            if (status == DGRAFT_OK) {
+                scrub->next = scrub->cursor.index;
+            }
         }
         /* After a batch that repaired older entries, the log does not continue with the entry after those. */
         scrub->cursor.valid =

@@ -76,7 +76,9 @@ static int rewrite_header(struct dgraft_disk *disk, const char *name, const stru
     dgraft_backup_file_header(identity, snapshot, trust, block);
     const int file = dgraft_disk_open(disk, name, DGRAFT_FS_WRITE);
     int result = file < 0 ? file : dgraft_disk_write(disk, file, &(struct iovec){block, sizeof block}, 1, 0);
-    result = result < 0 ? result : dgraft_disk_sync(disk, file);
+    if (result >= 0) {
+        result = dgraft_disk_sync(disk, file);
+    }
     dgraft_disk_close(disk, file);
     return result;
 }
@@ -88,9 +90,13 @@ enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const
     struct dgraft_identity stranger = storage->identity;
     stranger.cluster = cluster;
     int result = rewrite_header(&storage->disk, draft->name, &stranger, &draft->header.snapshot, trust);
-    result = result < 0 ? result : dgraft_disk_rename(&storage->disk, draft->name, name);
+    if (result >= 0) {
+        result = dgraft_disk_rename(&storage->disk, draft->name, name);
+    }
     dgraft_draft_end(storage, DGRAFT_SNAPSHOT_OWN, result < 0);
-    result = result < 0 ? result : dgraft_disk_sync_directory(&storage->disk);
+    if (result >= 0) {
+        result = dgraft_disk_sync_directory(&storage->disk);
+    }
     return result < 0 ? dgraft_why_running(why, &storage->disk, "write", name, result) : DGRAFT_OK;
 }
 

@@ -5,6 +5,7 @@
 #include "history_tap.h"
 #include "history_view.h"
 #include "inspect_pass.h"
+#include "min_max.h"
 #include "recovery.h"
 #include "storage_why.h"
 
@@ -34,7 +35,9 @@ static bool list_segments(struct reach *reach, struct dgraft_fs *fs, const char 
         reach->log_begin = reach->oldest = has_log ? sequences[0] : reach->log_end;
         uint64_t oldest = 0;
         const int64_t kept = dgraft_survey_list(&reach->disk, &oldest, reach->log_begin, &reach->stops);
-        reach->oldest = kept > 0 ? oldest : reach->oldest;
+        if (kept > 0) {
+            reach->oldest = oldest;
+        }
         reach->kept_segments = kept > 0 ? (uint64_t)kept : 0;
     }
     free(sequences);
@@ -47,8 +50,7 @@ static struct dgraft_history finish_survey(struct reach *reach)
 {
     const struct dgraft_inspect_summary *summary = reach->summary;
     struct survey *survey = &reach->survey;
-    const dgraft_index last =
-        summary->last.index > summary->snapshot.index ? summary->last.index : summary->snapshot.index;
+    const dgraft_index last = dgraft_max(summary->last.index, summary->snapshot.index);
     const bool is_dropped = summary->first.index == 0 && !summary->refused && survey->last != last;
     if (survey->count == 0) {
         dgraft_survey_restart(survey, summary->first.index != 0 ? summary->first.index : last + 1);
@@ -74,7 +76,9 @@ static uint64_t next_segment(struct reach *reach, uint64_t sequence)
     size_t count = 0;
     next = reach->log_end;
     for (bool listed = dgraft_recover_list(&reach->disk, &sequences, &count) == 0; listed && count > 0; count--) {
-        next = sequences[count - 1] > sequence ? sequences[count - 1] : next;
+        if (sequences[count - 1] > sequence) {
+            next = sequences[count - 1];
+        }
     }
     free(sequences);
     return next;

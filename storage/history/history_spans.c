@@ -1,17 +1,9 @@
 /* Keeps a log's readable entries as a list of ranges (history_spans.h). */
 #include "history_spans.h"
 
+#include "min_max.h"
+
 #include <string.h>
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static void remove_part(struct survey *survey, uint32_t at)
 {
@@ -25,9 +17,9 @@ static void merge_parts(struct survey_part *part, const struct survey_part *next
         part->span.first_wall_ns = next->span.first_wall_ns;
         part->damaged = part->span.first > 1 ? next->damaged : 0;
     }
-    part->span.last = larger(part->span.last, next->span.last);
-    part->span.last_wall_ns = larger(part->span.last_wall_ns, next->span.last_wall_ns);
-    part->end = larger(part->end, next->end);
+    part->span.last = dgraft_max(part->span.last, next->span.last);
+    part->span.last_wall_ns = dgraft_max(part->span.last_wall_ns, next->span.last_wall_ns);
+    part->end = dgraft_max(part->end, next->end);
     part->is_patch = part->is_patch && next->is_patch;
 }
 
@@ -66,10 +58,10 @@ static void truncate_parts(struct survey *survey, dgraft_index keep)
     while (survey->count > 0 && !survey->parts[survey->count - 1].is_sealed) {
         struct survey_part *part = &survey->parts[survey->count - 1];
         if (part->span.first <= keep + 1) {
-            part->end = smaller(part->end, keep);
+            part->end = dgraft_min(part->end, keep);
             return;
         }
-        survey->damaged = larger(survey->damaged, part->damaged);
+        survey->damaged = dgraft_max(survey->damaged, part->damaged);
         survey->is_open = false;
         survey->count--;
     }
@@ -118,7 +110,7 @@ static struct survey_part *begin_batch(struct survey *survey, const struct dgraf
         open_part(survey, batch->keep, batch->wall_clock_ns);
     }
     struct survey_part *part = &survey->parts[survey->count - 1];
-    survey->commit = larger(survey->commit, batch->commit);
+    survey->commit = dgraft_max(survey->commit, batch->commit);
     survey->last_term = batch->floor.index == batch->keep ? batch->floor.term : 0;
     part->span.last = survey->commit;
     part->end = batch->keep;
@@ -226,7 +218,9 @@ void dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *
         part->span.first_wall_ns = batch->wall_clock_ns;
     }
     part->end = survey->last;
-    survey->last_term = batch->count > 0 ? last_term : survey->last_term;
+    if (batch->count > 0) {
+        survey->last_term = last_term;
+    }
     note_time(survey, &part->span, batch);
 }
 
@@ -236,8 +230,8 @@ struct dgraft_history_spans dgraft_survey_earlier(const struct survey *survey)
     struct dgraft_history_spans earlier = {.count = 0};
     for (uint32_t i = 0; i + 1 < survey->count; i++) {
         struct dgraft_history_span span = survey->parts[i].span;
-        span.last = smaller(span.last, survey->parts[i].end);
-        span.last_wall_ns = larger(span.last_wall_ns, span.first_wall_ns);
+        span.last = dgraft_min(span.last, survey->parts[i].end);
+        span.last_wall_ns = dgraft_max(span.last_wall_ns, span.first_wall_ns);
         if (survey->parts[i].is_patch || span.last < span.first || span.last == 1) {
             continue;
         }
@@ -253,7 +247,9 @@ uint64_t dgraft_survey_damaged(const struct survey *survey, uint64_t end)
 {
     uint64_t newest = 0;
     for (uint32_t i = 0; i < survey->count; i++) {
-        newest = survey->parts[i].damaged < end ? larger(newest, survey->parts[i].damaged) : newest;
+        if (survey->parts[i].damaged < end) {
+            newest = dgraft_max(newest, survey->parts[i].damaged);
+        }
     }
     return newest;
 }
@@ -261,15 +257,15 @@ uint64_t dgraft_survey_damaged(const struct survey *survey, uint64_t end)
 uint64_t dgraft_survey_missing_ns(const struct survey *survey, uint64_t keep_ns, uint64_t wall_ns)
 {
     const struct dgraft_history_spans earlier = dgraft_survey_earlier(survey);
-    uint64_t from_ns = wall_ns > keep_ns ? wall_ns - keep_ns : 0;
+    uint64_t from_ns = dgraft_sub_or_zero(wall_ns, keep_ns);
     uint64_t missing_ns = 0;
     for (uint32_t i = 0; i <= earlier.count; i++) {
         const struct dgraft_history_span span =
             i < earlier.count ? earlier.items[i] : dgraft_survey_newest(survey).span;
         const bool is_beginning = span.first == 1 || (survey->is_whole && span.first == survey->parts[0].span.first);
-        const uint64_t begin_ns = smaller(span.first_wall_ns, wall_ns);
+        const uint64_t begin_ns = dgraft_min(span.first_wall_ns, wall_ns);
         missing_ns += begin_ns > from_ns && !is_beginning ? begin_ns - from_ns : 0;
-        from_ns = larger(span.last_wall_ns, from_ns);
+        from_ns = dgraft_max(span.last_wall_ns, from_ns);
     }
     return missing_ns;
 }

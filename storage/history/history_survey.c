@@ -3,6 +3,7 @@
 #include "disk_format.h"
 #include "file_names.h"
 #include "history_view.h"
+#include "min_max.h"
 #include "recovery.h"
 #include "segment_scan.h"
 
@@ -58,7 +59,9 @@ static bool read_batch(struct survey *survey, struct dgraft_scan *scan, uint64_t
         dgraft_survey_note_batch(survey, &batch, plan.last.term);
     } else {
         dgraft_survey_note_broken(survey, &batch);
-        *error = *error != 0 ? *error : dgraft_salvage_batch(scan, &batch, note_intact, survey);
+        if (*error == 0) {
+            *error = dgraft_salvage_batch(scan, &batch, note_intact, survey);
+        }
     }
     dgraft_plan_free(&plan);
     *offset += batch.length;
@@ -97,7 +100,9 @@ static int read_segment(struct survey *survey, struct dgraft_scan *scan, enum su
         dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
     }
     if (header.refusal != DGRAFT_ACCEPT || header.identity.store != scan->store || header.sequence != scan->sequence) {
-        survey->damaged = survey->count == 0 ? scan->sequence : survey->damaged;
+        if (survey->count == 0) {
+            survey->damaged = scan->sequence;
+        }
         return error;
     }
     if (header.made_bytes == DGRAFT_PLACEHOLDER_BYTES) {
@@ -200,7 +205,9 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     dgraft_history_folder(disk, path, &folder);
     *stops = (struct survey_stops){.count = 0};
     int result = dgraft_disk_list(&folder, stop_at_mark, stops);
-    result = result != 0 ? result : dgraft_recover_list(&folder, &sequences, &listed);
+    if (result == 0) {
+        result = dgraft_recover_list(&folder, &sequences, &listed);
+    }
     if (result != 0 && result != -ENOENT) {
         return result;
     }
@@ -210,7 +217,7 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
             add_stop(stops, later);
         }
         count += sequences[i] < later;
-        later = sequences[i] < later ? sequences[i] : later;
+        later = dgraft_min(sequences[i], later);
     }
     free(sequences);
     *oldest = later;
@@ -234,7 +241,7 @@ static void skip_to(struct survey *survey, struct dgraft_disk *disk, uint64_t di
 bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_t disk_id, uint64_t oldest,
                         const struct survey_stops *stops)
 {
-    uint64_t next = oldest > stops->oldest ? oldest : stops->oldest;
+    uint64_t next = dgraft_max(oldest, stops->oldest);
     for (uint32_t i = 0; i < stops->count && next <= survey->sequence; i++) {
         next = stops->items[i];
     }

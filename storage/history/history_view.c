@@ -68,8 +68,12 @@ static int append_sequences(struct dgraft_disk *disk, uint64_t **sequences, size
     size_t added = 0;
     int result = dgraft_recover_list(disk, &more, &added);
     uint64_t *all = result == 0 ? realloc(*sequences, (*count + added + 1) * sizeof *all) : NULL;
-    result = result == 0 && all == NULL ? -ENOMEM : result;
-    *sequences = all != NULL ? all : *sequences;
+    if (result == 0 && all == NULL) {
+        result = -ENOMEM;
+    }
+    if (all != NULL) {
+        *sequences = all;
+    }
     for (size_t i = 0; all != NULL && i < added; i++) {
         all[*count] = more[i];
         *count += *count == 0 || more[i] > all[*count - 1];
@@ -87,7 +91,9 @@ int dgraft_history_list_after(struct dgraft_disk *disk, dgraft_index after, uint
     *sequences = NULL;
     *count = 0;
     int result = append_sequences(&folder, sequences, count);
-    result = result != 0 ? result : append_sequences(disk, sequences, count);
+    if (result == 0) {
+        result = append_sequences(disk, sequences, count);
+    }
     if (result != 0 || *count == 0) {
         free(*sequences);
         *sequences = NULL;

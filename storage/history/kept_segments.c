@@ -24,7 +24,9 @@ static void list_segments(struct dgraft_storage *storage)
     kept->listed = count >= 0;
     kept->count = kept->listed ? (uint64_t)count : 0;
     kept->end = end;
-    kept->stamped = kept->stamped != 0 ? kept->stamped : end;
+    if (kept->stamped == 0) {
+        kept->stamped = end;
+    }
     kept->oldest_at_ns = 0;
     kept->surveyed_from = 0;
 }
@@ -83,10 +85,14 @@ bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence)
     dgraft_segment_name(sequence, from);
     dgraft_kept_name(sequence, to);
     int result = mark_break(storage, sequence);
-    result = result < 0 ? result : dgraft_disk_rename(&storage->disk, from, to);
+    if (result >= 0) {
+        result = dgraft_disk_rename(&storage->disk, from, to);
+    }
     if (result < 0) {
         kept->listed = false;
-        kept->loss = result != -ENOENT ? KEPT_NOT_MOVED : kept->loss;
+        if (result != -ENOENT) {
+            kept->loss = KEPT_NOT_MOVED;
+        }
         return false;
     }
     (void)dgraft_disk_sync_directory(&folder);
@@ -125,7 +131,9 @@ static bool has_expired(struct dgraft_storage *storage, uint64_t wall_ns)
     struct kept_segments *kept = &storage->kept;
     if (kept->oldest_at_ns == 0 || kept->oldest_at_ns > wall_ns) {
         kept->oldest_at_ns = stamp_segment(storage, kept->oldest, wall_ns);
-        kept->stamped = kept->oldest_at_ns == wall_ns ? kept->oldest + 1 : kept->stamped;
+        if (kept->oldest_at_ns == wall_ns) {
+            kept->stamped = kept->oldest + 1;
+        }
     }
     return wall_ns - kept->oldest_at_ns >= kept->keep_ns;
 }
@@ -209,5 +217,7 @@ void dgraft_kept_tend(struct dgraft_storage *storage, const struct kept_limits *
     }
     report->has_more = pruned || kept->stamped < kept->end || survey_history(storage, limits, report);
     report->loss = report->has_more ? KEPT_ALL : kept->loss;
-    kept->loss = report->has_more ? kept->loss : KEPT_ALL;
+    if (!report->has_more) {
+        kept->loss = KEPT_ALL;
+    }
 }

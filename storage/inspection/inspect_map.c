@@ -2,6 +2,8 @@
  * batches. */
 #include "inspect_map.h"
 
+#include "min_max.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,8 +42,7 @@ static struct dgraft_map_extent in_hole(struct dgraft_hole hole, const struct dg
     if (next == NULL || next->first > hole.first) {
         return (struct dgraft_map_extent){hole.first, next == NULL ? hole.last : next->first - 1, 0, 0};
     }
-    return (struct dgraft_map_extent){hole.first, next->last < hole.last ? next->last : hole.last, next->sequence,
-                                      next->batch};
+    return (struct dgraft_map_extent){hole.first, dgraft_min(next->last, hole.last), next->sequence, next->batch};
 }
 
 static bool copy_memberships(struct dgraft_map *map, const struct dgraft_log_index *log, dgraft_index last)
@@ -73,10 +74,10 @@ bool dgraft_map_fill(struct dgraft_map *map, const struct dgraft_log_index *log,
         const struct dgraft_extent *at = extent < log->extent_count ? &log->extents[extent] : NULL;
         struct dgraft_map_extent found = {next, holed - 1, 0, 0};
         if (hole != NULL && hole->first <= next) {
-            const struct dgraft_hole rest = {next, hole->last < last ? hole->last : last};
+            const struct dgraft_hole rest = {next, dgraft_min(hole->last, last)};
             found = in_hole(rest, salvage, salvage_count);
         } else if (at != NULL && at->first <= next) {
-            found.last = at->last < found.last ? at->last : found.last;
+            found.last = dgraft_min(at->last, found.last);
             found.sequence = at->sequence;
             found.offset = at->offset;
         } else { /* entries before the snapshot that the log lacks; a broken batch may still have some */

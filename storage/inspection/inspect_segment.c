@@ -1,6 +1,7 @@
 /* Inspects one segment: shows its header, batches and records, and reports damage with the entries that it may
  * concern. */
 #include "inspect_pass.h"
+#include "min_max.h"
 #include "rebuilt_headers.h"
 
 #include <errno.h>
@@ -303,8 +304,8 @@ static int may_have_held(struct dgraft_inspect_pass *pass, const struct dgraft_s
         return 0;
     }
     /* The batch may have truncated any entry that was not known to be committed. */
-    const dgraft_index sure = summary->commit > summary->snapshot.index ? summary->commit : summary->snapshot.index;
-    *held = (struct dgraft_hole){(sure < summary->last.index ? sure : summary->last.index) + 1, UINT64_MAX};
+    const dgraft_index sure = dgraft_max(summary->commit, summary->snapshot.index);
+    *held = (struct dgraft_hole){dgraft_min(sure, summary->last.index) + 1, UINT64_MAX};
     const int error = later == 0 ? 0 : dgraft_scan_batch(&pass->scan, later, &behind, NULL);
     if (later != 0 && error == 0 && behind.header_good) {
         held->last = behind.batch.floor.index;

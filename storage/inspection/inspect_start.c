@@ -1,6 +1,7 @@
 /* Runs recovery on a directory without changing it, to learn what the next start would find (inspect_start.h). */
 #include "inspect_start.h"
 
+#include "min_max.h"
 #include "recovery_pass.h"
 #include "storage_why.h"
 
@@ -116,8 +117,10 @@ static void note_repair(const struct dgraft_inspect_start *start, struct dgraft_
     const int64_t got = file < 0 ? file : dgraft_disk_read(disk, file, bytes, sizeof bytes, extent->offset);
     dgraft_disk_close(disk, file);
     if (got == (int64_t)sizeof bytes && dgraft_batch_decode(bytes, &place, &batch) == DGRAFT_ACCEPT && batch.mends) {
-        repaired[0] = repaired[0] == 0 || batch.number < repaired[0] ? batch.number : repaired[0];
-        repaired[1] = batch.number > repaired[1] ? batch.number : repaired[1];
+        if (repaired[0] == 0 || batch.number < repaired[0]) {
+            repaired[0] = batch.number;
+        }
+        repaired[1] = dgraft_max(batch.number, repaired[1]);
     }
 }
 

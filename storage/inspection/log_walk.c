@@ -3,6 +3,7 @@
 #include <dgraft/log_walk.h>
 
 #include "inspect_pass.h"
+#include "min_max.h"
 
 #include <dgraft/history.h>
 #include <errno.h>
@@ -116,9 +117,8 @@ enum dgraft_status dgraft_history_walk_open(struct dgraft_history_view *view, co
     struct dgraft_recovery span;
     const struct dgraft_log_index *log = &span.log;
     enum dgraft_status status = dgraft_recover_span(&(*walk)->disk, identity, after, &span, why);
-    if (status == DGRAFT_OK &&
-        !dgraft_map_fill(&(*walk)->map, log, log->commit < log->last.index ? log->commit : log->last.index,
-                         log->base.index, span.salvage, span.salvage_count)) {
+    if (status == DGRAFT_OK && !dgraft_map_fill(&(*walk)->map, log, dgraft_min(log->commit, log->last.index),
+                                                log->base.index, span.salvage, span.salvage_count)) {
         status = dgraft_why_errno(why, &(*walk)->disk, "read", "", -ENOMEM);
     }
     dgraft_recovery_free(&span);
@@ -257,7 +257,7 @@ static bool place(struct dgraft_walk *walk, const struct dgraft_map_extent *exte
         const size_t size = record_size(walk, &record, error);
         if (size == 0) {
             walk->placed = false;
-            *last = batch_last(walk) < *last ? batch_last(walk) : *last;
+            *last = dgraft_min(batch_last(walk), *last);
             return false;
         }
         walk->offset += size;
@@ -273,7 +273,7 @@ static int take(struct dgraft_walk *walk, const struct dgraft_map_extent *extent
     const uint64_t end = walk->batch.offset + walk->batch.length;
     const int error = dgraft_scan_record(&walk->scan, walk->offset, end, &step->record, &size, &refusal);
     if (size == 0) { /* the position of the next record is unknown: the rest of the batch is lost */
-        step->last = batch_last(walk) < extent->last ? batch_last(walk) : extent->last;
+        step->last = dgraft_min(batch_last(walk), extent->last);
         return error;
     }
     if (refusal == DGRAFT_ACCEPT && step->record.entry.index == walk->next) {

@@ -4,6 +4,7 @@
 #include "disk_format.h"
 #include "file_names.h"
 #include "full_io.h"
+#include "min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -40,7 +41,9 @@ static uint64_t find_follows(struct dgraft_disk *disk, struct dgraft_place place
         file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
         for (place.offset = DGRAFT_BLOCK_BYTES; file >= 0 && read_batch(disk, file, &place, &batch);
              place.offset += batch.length) {
-            follows = batch.checksum == first->previous ? batch.number : follows;
+            if (batch.checksum == first->previous) {
+                follows = batch.number;
+            }
         }
         dgraft_disk_close(disk, file);
     }
@@ -154,7 +157,7 @@ static ssize_t view_pread(struct dgraft_fs *fs, int file, void *bytes, size_t si
     if (header == NULL || offset >= DGRAFT_BLOCK_BYTES) {
         return view_of(fs)->below->ops->pread(view_of(fs)->below, file, bytes, size, offset);
     }
-    size = size < DGRAFT_BLOCK_BYTES - offset ? size : (size_t)(DGRAFT_BLOCK_BYTES - offset);
+    size = dgraft_min(size, DGRAFT_BLOCK_BYTES - offset);
     memcpy(bytes, header->block + offset, size);
     return (ssize_t)size;
 }

@@ -1,6 +1,7 @@
 /* Inspects a directory, or one of its files: the slots of `state`, snapshots, segments (inspect_segment.c), and then
  * what a start would do with them (inspect_start.h). */
 #include "inspect_pass.h"
+#include "min_max.h"
 #include "recovery.h"
 #include "segment_pool.h"
 
@@ -92,9 +93,7 @@ static void compare_state(struct dgraft_inspect_pass *pass, struct dgraft_state_
     if (best.refusal != DGRAFT_ACCEPT) {
         return;
     }
-    const dgraft_term last_term = pass->summary->last.term > pass->summary->snapshot.term
-                                      ? pass->summary->last.term
-                                      : pass->summary->snapshot.term;
+    const dgraft_term last_term = dgraft_max(pass->summary->last.term, pass->summary->snapshot.term);
     dgraft_decide_term(&best, pass->saves, pass->saved_term, last_term, &choice);
     if (choice.lost && dgraft_recover_slots(&pass->disk, DGRAFT_STATE_FILE, slots, NULL) == DGRAFT_OK &&
         dgraft_decide_state(slots, &which, &whole) == DGRAFT_STATE_USE) {
@@ -446,7 +445,9 @@ static enum dgraft_status tell_start(struct dgraft_inspect_pass *pass, const cha
         summary->first = (struct dgraft_position){first, dgraft_log_index_term(log, first)};
     }
     summary->last = log->last;
-    summary->floor = first <= log->last.index ? summary->floor : log->last;
+    if (first > log->last.index) {
+        summary->floor = log->last;
+    }
     for (uint32_t i = 0; i < start->lost.count; i++) {
         summary->salvaged += start->lost.items[i].last - start->lost.items[i].first + 1;
     }
@@ -470,7 +471,7 @@ static bool fill_map(struct dgraft_inspect_pass *pass)
         return dgraft_map_fill(pass->map, &recovery->log, recovery->log.last.index, snapshot, recovery->salvage,
                                recovery->salvage_count);
     }
-    const dgraft_index sure = pass->log.commit > snapshot ? pass->log.commit : snapshot;
+    const dgraft_index sure = dgraft_max(pass->log.commit, snapshot);
     const dgraft_index last = pass->log.last.index;
     pass->map->end_unknown = pass->broken || pass->outdated;
     return dgraft_map_fill(pass->map, &pass->log, pass->broken && sure < last ? sure : last, snapshot, NULL, 0);
@@ -594,7 +595,7 @@ static void tell_draft(struct dgraft_inspect_pass *pass, const char *path, const
                             "a snapshot that is not finished: nothing hangs on it");
         return;
     }
-    const uint64_t there = header->file_bytes < DGRAFT_BLOCK_BYTES ? 0 : header->file_bytes - DGRAFT_BLOCK_BYTES;
+    const uint64_t there = dgraft_sub_or_zero(header->file_bytes, DGRAFT_BLOCK_BYTES);
     dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, "nothing: the node goes on with it, or removes it",
                         "a snapshot up to entry %" PRIu64 " that is not finished: %" PRIu64 " of %" PRIu64
                         " bytes are there; nothing hangs on it",
@@ -680,7 +681,9 @@ static enum dgraft_status inspect_file(struct dgraft_inspect_pass *pass, const c
         return status;
     }
     if (segment.header.refusal == DGRAFT_ACCEPT) {
-        segment.sequence = segment.sequence == 0 ? segment.header.sequence : segment.sequence;
+        if (segment.sequence == 0) {
+            segment.sequence = segment.header.sequence;
+        }
         pass->scan.store = segment.header.identity.store;
     }
     if (segment.stored == DGRAFT_ACCEPT) {

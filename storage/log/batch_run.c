@@ -4,6 +4,7 @@
 
 #include "crc32c_short.h"
 #include "disk_format.h"
+#include "min_max.h"
 
 #include <endian.h>
 #include <string.h>
@@ -98,7 +99,7 @@ bool dgraft_scan_run(const struct dgraft_scan *scan, const struct dgraft_plan *b
         }
         if (waiting != NULL) {
             const dgraft_index commit = dgraft_get_u64(waiting + BATCH_AT_COMMIT);
-            out->commit = commit > out->commit ? commit : out->commit;
+            out->commit = dgraft_max(commit, out->commit);
             place.offset = begin + out->bytes;
             out->bytes += dgraft_get_u64(waiting + BATCH_AT_LENGTH);
             newest = waiting;

@@ -2,6 +2,7 @@
 #include "direct_io.h"
 
 #include "disk_format.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -145,7 +146,7 @@ static int write_pieces(const struct dgraft_direct *direct, struct dgraft_disk *
                 at += usable;
                 used = 0;
             }
-            const size_t part = pieces[i].iov_len - done < usable - used ? pieces[i].iov_len - done : usable - used;
+            const size_t part = dgraft_min(pieces[i].iov_len - done, usable - used);
             copy_in(direct->bytes + used, (const uint8_t *)pieces[i].iov_base + done, part);
             used += part;
             done += part;

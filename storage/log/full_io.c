@@ -1,6 +1,7 @@
 /* Reads, writes and other calls of the file system, with retries and counters (full_io.h). */
 #include "full_io.h"
 
+#include "min_max.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -301,7 +302,7 @@ int dgraft_disk_write(struct dgraft_disk *disk, int file, struct iovec *pieces, 
 int dgraft_disk_zero(struct dgraft_disk *disk, int file, uint64_t begin, uint64_t end)
 {
     while (begin < end) {
-        const size_t size = end - begin < sizeof zeros ? (size_t)(end - begin) : sizeof zeros;
+        const size_t size = dgraft_min(end - begin, sizeof zeros);
         struct iovec piece = {(void *)(uintptr_t)zeros, size};
         const int result = dgraft_disk_write(disk, file, &piece, 1, begin);
         if (result < 0) {

@@ -1,6 +1,8 @@
 /* Ranges of damaged entries, kept ascending and limited in number (holes.h). */
 #include "holes.h"
 
+#include "min_max.h"
+
 #include <assert.h>
 #include <stddef.h>
 #include <string.h>
@@ -48,8 +50,8 @@ void dgraft_holes_add(struct dgraft_holes *holes, dgraft_index first, dgraft_ind
         at++;
     }
     while (at < holes->count && holes->items[at].first <= last + 1) { /* the new hole absorbs these */
-        first = first < holes->items[at].first ? first : holes->items[at].first;
-        last = last > holes->items[at].last ? last : holes->items[at].last;
+        first = dgraft_min(first, holes->items[at].first);
+        last = dgraft_max(last, holes->items[at].last);
         erase(holes, at);
     }
     if (holes->count == DGRAFT_DAMAGE_MAX) {

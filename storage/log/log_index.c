@@ -1,6 +1,8 @@
 /* The index of a log's entries in memory, and the plans that change it (log_index.h). */
 #include "log_index.h"
 
+#include "min_max.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -391,6 +393,6 @@ void dgraft_log_index_extend(struct dgraft_log_index *log, const struct dgraft_b
     log->last.index = run->newest.keep + run->newest.count;
     log->extents[log->extent_count - 1].last = log->last.index;
     log->bytes += run->bytes;
-    log->commit = run->commit > log->commit ? run->commit : log->commit;
+    log->commit = dgraft_max(run->commit, log->commit);
     note_batch(log, &run->newest);
 }

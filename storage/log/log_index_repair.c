@@ -1,5 +1,6 @@
 /* Updates the index for entries that replace damaged ones. Their batch is at the log's end, but holds older entries. */
 #include "log_index.h"
+#include "min_max.h"
 
 #include <assert.h>
 #include <string.h>
@@ -66,7 +67,7 @@ static void repair_runs(struct dgraft_log_index *log, const struct dgraft_plan *
     for (; at < log->run_count; at++) {
         scratch_run(log, &count, log->runs[at]);
     }
-    const size_t kept = count < log->runs_max ? count : log->runs_max;
+    const size_t kept = dgraft_min(count, log->runs_max);
     memcpy(log->runs, log->scratch + (count - kept), kept * sizeof *log->runs);
     log->run_count = (uint32_t)kept;
 }
@@ -103,7 +104,9 @@ void dgraft_log_index_repair(struct dgraft_log_index *log, const struct dgraft_p
     if (repaired.last <= log->base.index) {
         return; /* its segment is still there because of other entries */
     }
-    repaired.first = repaired.first > log->base.index ? repaired.first : log->base.index + 1;
+    if (repaired.first <= log->base.index) {
+        repaired.first = log->base.index + 1;
+    }
     for (size_t i = 0; i < log->extent_count; i++) { /* the repairing batch does not count in the log's size */
         if (log->extents[i].last >= repaired.first) {
             repaired.bytes_before = log->extents[i].bytes_before;

@@ -1,6 +1,8 @@
 /* Fills, counts and hands out segments that are prepared ahead of their use (segment_pool.h). */
 #include "segment_pool.h"
 
+#include "min_max.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,7 +70,7 @@ int dgraft_pool_open(struct dgraft_pool *pool, struct dgraft_disk *disk, uint64_
     int tries = 0;
     *pool = (struct dgraft_pool){.disk = disk,
                                  .segment_bytes = segment_bytes,
-                                 .wanted = wanted < DGRAFT_SPARES_MAX ? wanted : DGRAFT_SPARES_MAX,
+                                 .wanted = dgraft_min32(wanted, DGRAFT_SPARES_MAX),
                                  .lock = PTHREAD_MUTEX_INITIALIZER,
                                  .drafting = PTHREAD_MUTEX_INITIALIZER,
                                  .next_number = 1,
@@ -156,7 +158,7 @@ static bool extend_draft(struct dgraft_pool *pool, uint64_t end)
             return give_up(pool);
         }
     }
-    end = end < pool->segment_bytes ? end : pool->segment_bytes;
+    end = dgraft_min(end, pool->segment_bytes);
     if (end <= pool->filled) {
         return true;
     }

@@ -1,6 +1,8 @@
 /* Reads segments and checks their headers, batches and records (segment_scan.h). */
 #include "segment_scan.h"
 
+#include "min_max.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +42,7 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
     if (offset > window->file_bytes || size > window->file_bytes - offset) {
         return NULL;
     }
-    uint64_t wanted = size < window->read_ahead ? window->read_ahead : size;
+    uint64_t wanted = dgraft_max(size, window->read_ahead);
     if (wanted > window->file_bytes - offset) {
         wanted = window->file_bytes - offset;
     }
@@ -83,7 +85,7 @@ int dgraft_scan_zeros(struct dgraft_scan *scan, uint64_t offset, uint64_t *nonze
     *nonzero_end = offset;
     while (offset < scan->window.file_bytes) {
         const uint64_t left = scan->window.file_bytes - offset;
-        const size_t size = left < STEP_BYTES ? (size_t)left : STEP_BYTES;
+        const size_t size = dgraft_min(left, STEP_BYTES);
         const uint8_t *bytes = dgraft_window_view(&scan->window, offset, size, &error);
         if (bytes == NULL) {
             return error; /* the file became shorter: nothing is there */
@@ -110,7 +112,7 @@ static int find_nonzero(struct dgraft_scan *scan, uint64_t offset, bool *found)
     *found = false;
     while (offset < scan->window.file_bytes && !*found && !scan->trusts_ends) {
         const uint64_t left = scan->window.file_bytes - offset;
-        const size_t size = left < STEP_BYTES ? (size_t)left : STEP_BYTES;
+        const size_t size = dgraft_min(left, STEP_BYTES);
         const uint8_t *bytes = dgraft_window_view(&scan->window, offset, size, &error);
         if (bytes == NULL) {
             return error;
@@ -169,7 +171,7 @@ int dgraft_scan_torn(struct dgraft_scan *scan, const struct dgraft_scanned *torn
     const uint64_t offset = torn->batch.offset;
     const uint64_t left = scan->window.file_bytes - offset;
     if (torn->header_good) { /* bytes after it may be from an earlier use of the file */
-        *end = offset + (torn->batch.length < left ? torn->batch.length : left);
+        *end = offset + dgraft_min(torn->batch.length, left);
         return 0;
     }
     return dgraft_scan_zeros(scan, offset, end);
@@ -188,7 +190,7 @@ static int find_batches(struct dgraft_scan *scan, uint64_t older, bool empty, bo
         return error;
     }
     const uint64_t behind = scan->window.file_bytes - DGRAFT_BLOCK_BYTES;
-    const size_t size = behind < DGRAFT_BLOCK_BYTES ? (size_t)behind : DGRAFT_BLOCK_BYTES;
+    const size_t size = dgraft_min(behind, DGRAFT_BLOCK_BYTES);
     const uint8_t *bytes = dgraft_window_view(&scan->window, DGRAFT_BLOCK_BYTES, size, &error);
     const bool none = bytes != NULL && (empty ? size < DGRAFT_BATCH_HEADER_BYTES || !dgraft_batch_begins(bytes)
                                               : dgraft_all_zero(bytes, size));
@@ -205,7 +207,7 @@ int dgraft_scan_header(struct dgraft_scan *scan, uint64_t older, enum dgraft_seg
                        struct dgraft_segment_header *out, bool *behind)
 {
     const uint64_t file_bytes = scan->window.file_bytes;
-    const size_t size = file_bytes < DGRAFT_BLOCK_BYTES ? (size_t)file_bytes : DGRAFT_BLOCK_BYTES;
+    const size_t size = dgraft_min(file_bytes, DGRAFT_BLOCK_BYTES);
     *behind = false;
     for (int look = 0; look < 2; look++) {
         int error = 0;
@@ -300,7 +302,7 @@ static int body_checksum(struct dgraft_scan *scan, const struct dgraft_batch *ba
     int error = 0;
     *out = 0;
     while (at < end) {
-        const size_t size = end - at < STEP_BYTES ? (size_t)(end - at) : STEP_BYTES;
+        const size_t size = dgraft_min(end - at, STEP_BYTES);
         const uint8_t *bytes = dgraft_window_view(&scan->window, at, size, &error);
         if (bytes == NULL) {
             return error != 0 ? error : -EIO;
@@ -336,7 +338,7 @@ static uint32_t walk_commands(const struct dgraft_window *window, uint64_t *at, 
         return 0;
     }
     const uint64_t held = window->size - begin;
-    const size_t size = (size_t)(held < end - *at ? held : end - *at);
+    const size_t size = dgraft_min(held, end - *at);
     size_t passed = 0;
     const uint32_t commands = dgraft_record_pass_covered(window->bytes + begin, size, (uint32_t)count, last, &passed);
     *at += passed;
@@ -471,7 +473,9 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
     }
     error = load_batch(scan, batch);
     uint32_t checksum = 0;
-    error = error != 0 ? error : body_checksum(scan, batch, &checksum);
+    if (error == 0) {
+        error = body_checksum(scan, batch, &checksum);
+    }
     if (error != 0) {
         return error;
     }

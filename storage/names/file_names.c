@@ -1,6 +1,8 @@
 /* Makes and recognizes the names of a directory's files (file_names.h). */
 #include "file_names.h"
 
+#include "min_max.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,8 +36,7 @@ static uint64_t number_after(const char *name, const char *prefix)
 
 void dgraft_segment_name(uint64_t sequence, char name[DGRAFT_SEGMENT_NAME_BYTES])
 {
-    (void)snprintf(name, DGRAFT_SEGMENT_NAME_BYTES, DGRAFT_SEGMENT_FORMAT,
-                   sequence <= DGRAFT_SEQUENCE_MAX ? sequence : DGRAFT_SEQUENCE_MAX);
+    (void)snprintf(name, DGRAFT_SEGMENT_NAME_BYTES, DGRAFT_SEGMENT_FORMAT, dgraft_min(sequence, DGRAFT_SEQUENCE_MAX));
 }
 
 void dgraft_kept_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES])
@@ -48,7 +49,7 @@ void dgraft_kept_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES])
 void dgraft_gap_name(uint64_t sequence, char name[DGRAFT_KEPT_NAME_BYTES])
 {
     (void)snprintf(name, DGRAFT_KEPT_NAME_BYTES, DGRAFT_KEPT_FOLDER "/gap-%016" PRIu64,
-                   sequence <= DGRAFT_SEQUENCE_MAX ? sequence : DGRAFT_SEQUENCE_MAX);
+                   dgraft_min(sequence, DGRAFT_SEQUENCE_MAX));
 }
 
 void dgraft_snapshot_name(struct dgraft_position position, char name[DGRAFT_SNAPSHOT_NAME_BYTES])

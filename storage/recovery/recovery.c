@@ -4,6 +4,7 @@
 #include "recovery_pass.h"
 
 #include "batch_run.h"
+#include "min_max.h"
 #include "storage_why.h"
 
 #include <errno.h>
@@ -212,7 +213,7 @@ enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass)
             status = DGRAFT_OK;
         }
         dgraft_segment_link(&out->segments[i].header, &follows);
-        older = out->segments[i].header.first_batch > older ? out->segments[i].header.first_batch : older;
+        older = dgraft_max(out->segments[i].header.first_batch, older);
     }
     pass->scan.window.read_ahead = RECOVERY_WINDOW_BYTES;
     return status;
@@ -398,7 +399,9 @@ static int walk_to(struct dgraft_pass *pass, const struct dgraft_extent *extent,
         }
         if (scanned.batch.first <= index && found.last.index >= index) {
             for (size_t i = 0; i < found.run_count; i++) {
-                *term = found.runs[i].first <= index ? found.runs[i].term : *term;
+                if (found.runs[i].first <= index) {
+                    *term = found.runs[i].term;
+                }
             }
         }
         offset += scanned.batch.length;

@@ -20,6 +20,7 @@
  * header is lost:
  *   1. Batch 8 wrote entries 5 and 6. Batch 9 truncated them and wrote others.
  *   2. The header of batch 9 is lost. Entry 5 of batch 8 can be read, but nobody knows that it was overwritten. */
+#include "min_max.h"
 #include "recovery_pass.h"
 
 #include <errno.h>
@@ -61,7 +62,7 @@ int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_batch *ba
                          void *context)
 {
     const uint64_t left = scan->window.file_bytes - batch->offset;
-    const uint64_t end = batch->offset + (batch->length < left ? batch->length : left);
+    const uint64_t end = batch->offset + dgraft_min(batch->length, left);
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
     struct dgraft_salvage stretch = {.first = 0};
     for (uint32_t i = 0; i <= batch->count; i++) {
@@ -73,7 +74,9 @@ int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_batch *ba
         if (error != 0) {
             return error;
         }
-        size = size != 0 && record.entry.index == index ? size : 0;
+        if (size != 0 && record.entry.index != index) {
+            size = 0;
+        }
         const bool whole = size != 0 && refusal == DGRAFT_ACCEPT;
         if (whole && stretch.first == 0) {
             stretch = (struct dgraft_salvage){
@@ -157,7 +160,7 @@ static enum dgraft_status lose_batch(struct dgraft_pass *pass, struct dgraft_pos
         dgraft_log_index_lose(&out->log, floor);
     }
     out->log.newest = *batch;
-    out->log.commit = batch->commit > out->log.commit ? batch->commit : out->log.commit;
+    out->log.commit = dgraft_max(batch->commit, out->log.commit);
     return DGRAFT_OK;
 }
 
@@ -174,7 +177,7 @@ static void lose_beginning(struct dgraft_log_index *log, struct dgraft_position 
 /* Returns the index up to which the log read so far is known to be committed. */
 static dgraft_index committed(const struct dgraft_log_index *log)
 {
-    return log->commit > log->base.index ? log->commit : log->base.index;
+    return dgraft_max(log->commit, log->base.index);
 }
 
 /* Gets the table's verdict on what a header after the gap says about the log before it. */
@@ -272,7 +275,7 @@ static void end_damaged(struct dgraft_pass *pass, uint64_t newest)
 {
     struct dgraft_recovery *out = pass->out;
     const uint64_t next_number = newest + NUMBERS_SKIPPED;
-    out->next_number = out->next_number > next_number ? out->next_number : next_number;
+    out->next_number = dgraft_max(out->next_number, next_number);
     pass->last->batch = (struct dgraft_batch){.keep = out->log.last.index};
     out->end_damaged = true;
     out->torn = true;
@@ -282,11 +285,13 @@ bool dgraft_gap_forget(struct dgraft_pass *pass)
 {
     struct dgraft_recovery *out = pass->out;
     struct dgraft_log_index *log = &out->log;
-    const uint64_t newest = pass->required > pass->number ? pass->required : pass->number;
+    const uint64_t newest = dgraft_max(pass->required, pass->number);
     if (log->open || log->last.term == 0) {
         return false;
     }
-    out->salvage_count = pass->gap.lost ? out->salvage_count : pass->gap.salvage_count;
+    if (!pass->gap.lost) {
+        out->salvage_count = pass->gap.salvage_count;
+    }
     pass->gap = (struct dgraft_gap){.open = false};
     log->cut = true;
     end_damaged(pass, newest);
@@ -343,8 +348,8 @@ enum dgraft_status dgraft_gap_pass(struct dgraft_pass *pass, uint64_t *offset, u
         const struct dgraft_batch *batch = &pass->gap.batch;
         pass->out->salvage_count = pass->gap.salvage_count;
         if (!batch->restart && !log->open) { /* the batch's header still says what was committed */
-            const dgraft_index known = batch->commit < batch->keep ? batch->commit : batch->keep;
-            log->commit = known > log->commit ? known : log->commit;
+            const dgraft_index known = dgraft_min(batch->commit, batch->keep);
+            log->commit = dgraft_max(known, log->commit);
         }
     }
     pass->gap.open = true;

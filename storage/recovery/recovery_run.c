@@ -1,4 +1,5 @@
 /* Runs the steps of a recovery, for a start or for a span of the history (recovery.h). */
+#include "min_max.h"
 #include "recovery_pass.h"
 #include "storage_why.h"
 
@@ -33,7 +34,7 @@ static enum dgraft_status finish(struct dgraft_pass *pass)
         return dgraft_pass_damaged(pass, pass->scan.sequence, batch->offset, last.index,
                                    "the log was truncated after a damaged entry, whose term is lost");
     }
-    const dgraft_term term = last.term > snapshot->position.term ? last.term : snapshot->position.term;
+    const dgraft_term term = dgraft_max(last.term, snapshot->position.term);
     dgraft_decide_term(&out->slot, out->saves, out->term, term, &out->choice);
     return DGRAFT_OK;
 }
@@ -102,14 +103,18 @@ enum dgraft_status dgraft_recover_span(struct dgraft_disk *disk, const struct dg
         .disk = disk, .out = out, .why = why, .scan.store = identity->store, .is_span = true, .after = after};
     *out = (struct dgraft_recovery){.identity = *identity, .successor = 1 /* the log's end may be lost */};
     enum dgraft_status status = open_pass(&pass, SPAN_RUNS_MAX, DGRAFT_RECORDS_SUMMED);
-    status = status != DGRAFT_OK ? status : dgraft_pass_read_headers(&pass);
+    if (status == DGRAFT_OK) {
+        status = dgraft_pass_read_headers(&pass);
+    }
     if (status == DGRAFT_OK) {
         size_t top = out->segment_count - 1;
         (void)!dgraft_pass_find_top(&pass, &top);
         status = dgraft_pass_read_log(&pass, top);
     }
     if (status != DGRAFT_STATUS_NO_MEMORY && status != DGRAFT_STATUS_IO) {
-        out->salvage_count = pass.gap.open && !pass.gap.lost ? pass.gap.salvage_count : out->salvage_count;
+        if (pass.gap.open && !pass.gap.lost) {
+            out->salvage_count = pass.gap.salvage_count;
+        }
         status = dgraft_pass_index_last(&pass);
     }
     close_pass(&pass);

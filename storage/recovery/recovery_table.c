@@ -2,6 +2,7 @@
 #include "recovery_table.h"
 
 #include "disk_format.h"
+#include "min_max.h"
 
 enum dgraft_batch_verdict dgraft_decide_batch(const struct dgraft_batch_facts *facts)
 {
@@ -74,7 +75,10 @@ bool dgraft_segment_follows(const struct dgraft_segment_header *header, uint64_t
 void dgraft_segment_link(struct dgraft_segment_header *header, uint64_t *follows)
 {
     if (header->refusal == DGRAFT_ACCEPT && header->made_bytes != DGRAFT_PLACEHOLDER_BYTES) {
-        *follows = header->follows = header->follows == 0 && header->first > 1 ? *follows : header->follows;
+        if (header->follows == 0 && header->first > 1) {
+            header->follows = *follows;
+        }
+        *follows = header->follows;
     }
 }
 
@@ -128,8 +132,8 @@ enum dgraft_state_verdict dgraft_decide_state(const struct dgraft_state_slot slo
 void dgraft_decide_term(const struct dgraft_state_slot *slot, uint64_t saves, dgraft_term term, dgraft_term last_term,
                         struct dgraft_state_choice *out)
 {
-    const dgraft_term proven = term > last_term ? term : last_term;
-    out->version = (saves > slot->version ? saves : slot->version) + 1;
+    const dgraft_term proven = dgraft_max(term, last_term);
+    out->version = dgraft_max(saves, slot->version) + 1;
     if (dgraft_slot_of_version(out->version) == dgraft_slot_of_version(slot->version)) {
         out->version++; /* so that the next save does not overwrite the pair in force */
     }
@@ -137,7 +141,7 @@ void dgraft_decide_term(const struct dgraft_state_slot *slot, uint64_t saves, dg
     out->vote = slot->vote;
     out->lost = saves > slot->version || proven > slot->term;
     if (out->lost && (proven > slot->term || slot->vote == 0)) {
-        out->term = proven > slot->term ? proven : slot->term;
+        out->term = dgraft_max(proven, slot->term);
         out->vote = slot->identity.node;
     }
 }

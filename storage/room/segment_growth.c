@@ -1,6 +1,7 @@
 #include "segment_growth.h"
 
 #include "disk_format.h"
+#include "min_max.h"
 
 /* By default the sizes are 32 KiB, 128 KiB, 512 KiB, 2 MiB and 8 MiB. */
 enum { GROWTH = 4, FIRST_PART = 256 };
@@ -14,5 +15,5 @@ uint64_t dgraft_growing_segment_bytes(uint64_t segment_bytes, uint64_t log_bytes
     while (bytes < segment_bytes && bytes / 2 < log_bytes) {
         bytes *= GROWTH;
     }
-    return bytes < segment_bytes ? bytes : segment_bytes;
+    return dgraft_min(bytes, segment_bytes);
 }

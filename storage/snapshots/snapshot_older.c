@@ -72,7 +72,9 @@ int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position p
     if (result == NAME_TAKEN && verified != DGRAFT_OK) {
         return verified == DGRAFT_STATUS_DAMAGED ? -EALREADY : -EIO;
     }
-    result = result < 0 ? result : dgraft_disk_rename(disk, name, aside);
+    if (result >= 0) {
+        result = dgraft_disk_rename(disk, name, aside);
+    }
     if (result < 0) {
         return result;
     }
@@ -117,7 +119,9 @@ void dgraft_snapshots_clear_older(struct dgraft_storage *storage, const struct d
         if (newest->chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT) {
             result = verify_and_set_aside(disk, oldest, name);
         }
-        result = result == -EALREADY ? dgraft_disk_unlink(disk, name) : result;
+        if (result == -EALREADY) {
+            result = dgraft_disk_unlink(disk, name);
+        }
         if (result < 0) {
             return;
         }
