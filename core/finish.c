@@ -102,6 +102,7 @@ static void notice(struct step *step, enum dgraft_notice_kind kind, uint64_t bef
 void dgraft_core_finish(struct step *step)
 {
     struct dgraft_core *core = step->core;
+    /* These calls may change the role, so each condition reads it again. */
     if (core->role != DGRAFT_ROLE_FOLLOWER && core->role != DGRAFT_ROLE_LEADER) {
         dgraft_core_campaign_progress(step);
     }
@@ -114,6 +115,7 @@ void dgraft_core_finish(struct step *step)
     if (core->transfer.target != 0) {
         dgraft_core_transfer_progress(step);
     }
+    /* The calls above may change the term or append entries, and the WRITE must include that. */
     write_emit(step);
     if (core->repairing) {
         dgraft_core_repair_progress(step);

@@ -289,6 +289,7 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
         result = dgraft_disk_sync_directory(&disk);
     }
     if (result == 0) {
+        /* `state` marks the directory as complete, so it gets its name only after the log's name is durable. */
         what = DGRAFT_STATE_FILE;
         result = dgraft_disk_rename(&disk, DGRAFT_STATE_DRAFT, DGRAFT_STATE_FILE);
     }
@@ -301,6 +302,7 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
         dgraft_disk_close(&disk, lock_file);
         return DGRAFT_OK;
     }
+    /* Remove `state` first: without its log, it would look like a damaged node. */
     (void)dgraft_disk_unlink(&disk, DGRAFT_STATE_FILE);
     (void)dgraft_disk_unlink(&disk, DGRAFT_STATE_DRAFT);
     (void)dgraft_disk_unlink(&disk, name);

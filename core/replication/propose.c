@@ -75,6 +75,8 @@ enum dgraft_status dgraft_core_propose(struct step *step)
         const uint64_t payload = propose->entries[count].payload_bytes;
         too_large = payload > core->config.entry_bytes_max;
         const uint64_t total = used + bytes + payload + DGRAFT_CORE_ENTRY_OVERHEAD;
+        /* If nothing is uncommitted, one entry may exceed uncommitted_bytes_max. Otherwise it could never be
+         * accepted. */
         if (too_large || (total > core->config.uncommitted_bytes_max && used + bytes > 0)) {
             break;
         }
@@ -84,6 +86,8 @@ enum dgraft_status dgraft_core_propose(struct step *step)
         accept(step, count, bytes);
     }
     if (count < propose->count) {
+        /* A WRITE names one contiguous range of the event's entries, so all after the first refused one are refused,
+         * too. */
         uint32_t skip = count;
         if (too_large) {
             refuse_proposals(step, DGRAFT_OUTCOME_TOO_LARGE, skip, 1);

@@ -59,6 +59,7 @@ static enum dgraft_status servers_parse(struct client_engine *client, const char
             return DGRAFT_STATUS_ADDRESS;
         }
         const enum dgraft_status status = dgraft_client_address_read(text, &address, why, why_bytes);
+        /* NOT_FOUND only means that the host is a name, which has yet to be looked up. */
         if (status != DGRAFT_OK && status != DGRAFT_STATUS_NOT_FOUND) {
             return status;
         }

@@ -532,6 +532,7 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
         withdraw_meeting(client, now_ns);
         return CLIENT_SENDER_UNDECIDED;
     }
+    /* The first server's status will list the members' disks. Until then, an unknown sender may still be a member. */
     if (now_ns < client->status_poll.list_until_ns &&
         !dgraft_client_cluster_is_named(&client->cluster, &frame->header, &report)) {
         client->status_poll.has_undecided = true;

@@ -152,6 +152,7 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
         return false;
     }
     if (!dgraft_restore_is_complete_to(fs, &files, state, why)) {
+        /* The state is suspect. accept_loss permits missing writes, not a state that may be wrong. */
         if (why->code == DGRAFT_STATUS_UNSUPPORTED) {
             return false;
         }
@@ -160,6 +161,7 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
                               dgraft_join_words("restore a backup, or set ", dgraft_words()->accept_loss, ""));
             return false;
         }
+        /* The files are read twice, first without a machine. Log the loss only once. */
         if (machine != NULL) {
             dgraft_replica_log(&restoring->replica, "a loss is accepted: %s", why->text);
         }

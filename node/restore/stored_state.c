@@ -267,6 +267,7 @@ static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *w
     } else {
         status = dgraft_stored_load_base(stored, walk, why);
     }
+    /* If `needed` has changed, the caller loads again with the kept segments, and that attempt still needs `gone`. */
     if (stored->needed == needed) {
         stored->gone = 0;
     }

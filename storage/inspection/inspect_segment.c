@@ -228,6 +228,7 @@ static void take(struct dgraft_inspect_pass *pass, const struct dgraft_batch *ba
     if (batch->restart || batch->keep < summary->first.index) {
         summary->first = (struct dgraft_position){0, 0};
     }
+    /* The index lacks this term if the older segments were removed, or only one file is read. */
     if (plan->keep_term == 0 && batch->floor.index == batch->keep) {
         plan->keep_term = batch->floor.term;
     }
@@ -240,6 +241,7 @@ static void take(struct dgraft_inspect_pass *pass, const struct dgraft_batch *ba
     if (!pass->broken && (anew || batch->keep <= pass->log.last.index) && dgraft_log_index_reserve(&pass->log, plan)) {
         dgraft_log_index_apply(&pass->log, plan);
     }
+    /* A repair replaces entries inside the log, so its last entry need not be the log's. */
     summary->last = batch->mends ? batch->floor : plan->last;
     summary->floor = batch->floor.index < summary->last.index ? batch->floor : summary->last;
     if (batch->commit > summary->commit) {

@@ -168,6 +168,7 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
     uint64_t older = 0;
     uint64_t follows = 0;
     pass->scan.store = pass->summary->identity.store;
+    /* A header is one block, so reading further ahead would be wasted. */
     pass->scan.window.read_ahead = DGRAFT_BLOCK_BYTES;
     for (size_t i = 0; i < count && status == DGRAFT_OK; i++) {
         segments[i].sequence = sequences[i];
@@ -180,6 +181,7 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
             older = segments[i].header.first_batch;
         }
     }
+    /* Go from the newest segment to the oldest: a header says where the log ends in the segments before it. */
     uint64_t limit = UINT64_MAX;
     bool top = false;
     for (size_t i = count; i-- > 0 && status == DGRAFT_OK;) {
@@ -189,6 +191,7 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
             !dgraft_identity_equal(&segment->header.identity, &pass->summary->identity)) {
             continue;
         }
+        /* Even a segment without a complete batch shows that the batch before it was synced. */
         if (segment->header.follows > pass->required) {
             pass->required = segment->header.follows;
         }
@@ -607,6 +610,7 @@ static enum dgraft_status inspect_snapshot_file(struct dgraft_inspect_pass *pass
     struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_EMPTY};
     struct dgraft_why why = {.text = ""};
     const enum dgraft_status status = dgraft_snapshot_examine(&pass->disk, "", &header, &why);
+    /* Damage and a newer format are findings. Only other errors make the inspection itself fail. */
     if (status != DGRAFT_OK && status != DGRAFT_STATUS_DAMAGED && status != DGRAFT_STATUS_TOO_NEW) {
         if (pass->why != NULL) {
             *pass->why = why;
@@ -625,6 +629,7 @@ static enum dgraft_status inspect_snapshot_file(struct dgraft_inspect_pass *pass
     } else if (status == DGRAFT_STATUS_TOO_NEW) {
         dgraft_inspect_tell_newer(pass, path, 0);
     } else if (is_draft(path)) {
+        /* A draft is expected to be incomplete, so this is not damage. */
         tell_draft(pass, path, &header);
     } else if (file_bytes < DGRAFT_BLOCK_BYTES ||
                (header.refusal == DGRAFT_ACCEPT && file_bytes - DGRAFT_BLOCK_BYTES < header.snapshot.size)) {
@@ -680,12 +685,15 @@ static enum dgraft_status inspect_file(struct dgraft_inspect_pass *pass, const c
     if (status != DGRAFT_OK) {
         return status;
     }
+    /* A batch's checksum covers the sequence and the disk id. The header supplies them: no state file is read, and a
+     * copy may have any name. */
     if (segment.header.refusal == DGRAFT_ACCEPT) {
         if (segment.sequence == 0) {
             segment.sequence = segment.header.sequence;
         }
         pass->scan.store = segment.header.identity.store;
     }
+    /* The identity in a rebuilt header is only inferred, so it is not reported. */
     if (segment.stored == DGRAFT_ACCEPT) {
         pass->summary->identity = segment.header.identity;
         pass->summary->has_identity = true;

@@ -461,6 +461,7 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
     if (refusal != DGRAFT_ACCEPT && refusal != DGRAFT_REFUSAL_VERSION) {
         return 0;
     }
+    /* The header's checksum is correct, so a torn write cannot explain a bad field: the batch is WRONG, not BROKEN. */
     out->header_good = refusal == DGRAFT_ACCEPT;
     batch->refusal = out->header_good ? dgraft_scan_fields(batch) : refusal;
     if (batch->refusal != DGRAFT_ACCEPT) {
@@ -471,6 +472,8 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
         batch->refusal = DGRAFT_REFUSAL_SHORT;
         return 0;
     }
+    /* Compare the checksum before parsing the records, or a torn batch would look WRONG and recovery would refuse
+     * it. */
     error = load_batch(scan, batch);
     uint32_t checksum = 0;
     if (error == 0) {

@@ -203,16 +203,19 @@ enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass)
         }
     }
     free(sequences);
+    /* A header is one block, so reading further ahead would be wasted. */
     pass->scan.window.read_ahead = DGRAFT_BLOCK_BYTES;
     uint64_t older = 0;
     uint64_t follows = 0;
     for (size_t i = 0; i < out->segment_count && status == DGRAFT_OK; i++) {
         status = read_header(pass, i, older);
+        /* A span only reads history, so one bad segment must not hide the entries in the others. */
         if (pass->is_span && status != DGRAFT_OK && status != DGRAFT_STATUS_NO_MEMORY) {
             out->segments[i].use = DGRAFT_USE_LOST;
             status = DGRAFT_OK;
         }
         dgraft_segment_link(&out->segments[i].header, &follows);
+        /* A reused file may still hold batches of an earlier segment. Their low numbers identify them. */
         older = dgraft_max(out->segments[i].header.first_batch, older);
     }
     pass->scan.window.read_ahead = RECOVERY_WINDOW_BYTES;
@@ -574,9 +577,11 @@ static enum dgraft_status read_batches(struct dgraft_pass *pass, size_t at, uint
             pass->scanned.batch.restart && pass->scanned.batch.keep > pass->after) {
             return DGRAFT_STATUS_GONE;
         }
+        /* After lost headers `number` may be too low, so compare the batch's own number with the limit. */
         const bool behind_limit = pass->gap.lost && pass->scanned.header_good && pass->scanned.batch.number > limit;
         if (pass->scanned.look == DGRAFT_LOOK_GOOD && !behind_limit) {
             status = take_batch(pass, at, &number);
+            /* take_batch changes the look to WRONG if the batch does not follow the previous one. */
             if (status == DGRAFT_OK && pass->scanned.look == DGRAFT_LOOK_GOOD) {
                 status = take_run(pass, limit, &offset, &number);
             }

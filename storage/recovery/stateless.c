@@ -59,6 +59,7 @@ enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_di
         }
         return status;
     }
+    /* This case comes first: a node that has run may have voted, so its owner must not be advised to format again. */
     if (seen.grown) {
         (void)dgraft_why_set(
             why, DGRAFT_STATUS_DAMAGED,

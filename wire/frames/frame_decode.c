@@ -238,6 +238,7 @@ static enum dgraft_refusal get_rest(const uint8_t *at, size_t left, struct dgraf
         return get_entries(out, message->u.append.prev, message->u.append.count, entries, entries_max);
     }
     if (message->type == DGRAFT_MESSAGE_FETCH_ANSWER) {
+        /* The answer does not name the term before its first entry, so 0 sets no lower bound. */
         const struct dgraft_position before = {message->u.fetch_answer.first - 1, 0};
         out->records = at;
         out->records_bytes = left;

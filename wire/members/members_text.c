@@ -118,6 +118,7 @@ static enum dgraft_status check_address(const struct part *part, const char *beg
                      "all of its own with %s",
                      dgraft_advice(dgraft_words()->listen, "raftd --listen"));
     }
+    /* The port follows the last colon, because an IPv6 address has colons of its own. */
     const char *colon = end;
     for (const char *at = begin; at < end; at++) {
         if (*at == ':') {

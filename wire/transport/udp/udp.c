@@ -392,11 +392,13 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
     udp->follows_paths = options->datagram_bytes_max == 0 && options->listen != NULL;
     udp->out.arena = arena;
     udp->out.arena_bytes = UDP_SEND_ARENA_BYTES;
+    /* udp_close cleans up after any later failure, and must not take 0 for an open descriptor. */
     udp->group = (struct dgraft_udp_group){.descriptor = -1, .either = -1};
     dgraft_udp_options_set(udp, options->receive_buffer_bytes, options->send_buffer_bytes);
     if (options->multicast != NULL) {
         status = dgraft_udp_group_open(udp, options->multicast, udp->stats.receive_buffer_bytes, why, why_bytes);
     }
+    /* The pointers differ if the address began with TCP_LISTEN_SCHEME. */
     if (status == DGRAFT_OK && listen != options->listen) {
         status = accept_tcp(udp, listen, why, why_bytes);
     }
