@@ -119,7 +119,9 @@ static void replace_addresses(struct client_server *server, const struct name_re
         server->other_clusters[i] = before >= 0 ? known.other_clusters[before] : 0;
         server->own_at_ns[i] = before >= 0 ? known.own_at_ns[before] : 0;
         server->unanswered_since_ns[i] = before >= 0 ? known.unanswered_since_ns[before] : 0;
-        server->address = before >= 0 && (unsigned)before == known.address ? i : server->address;
+        if (before >= 0 && (unsigned)before == known.address) {
+            server->address = i;
+        }
     }
 }
 
@@ -163,7 +165,9 @@ void dgraft_client_servers_refresh(struct client_engine *client, dgraft_time_ns 
         struct client_server *server = &client->servers.items[i];
         if (server->is_name && now_ns >= server->looked_up_at_ns + CLIENT_NAME_DOUBTED_NS) {
             take_lookup(client, server, server->looked_up_at_ns);
-            client->servers.names_until_ns = server->lookup == NULL ? now_ns + wait_ns : client->servers.names_until_ns;
+            if (server->lookup == NULL) {
+                client->servers.names_until_ns = now_ns + wait_ns;
+            }
             dgraft_client_look_up(client, server, 0, now_ns);
         }
     }

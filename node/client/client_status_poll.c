@@ -36,7 +36,7 @@ static void expect_answer(struct client_engine *client)
     const dgraft_time_ns now_ns = client_now(client);
     const dgraft_time_ns wait_ns = 2 * client->rtt_ns + BUSY_NS;
     status_poll->unanswered = now_ns < status_poll->answered_by_ns ? status_poll->unanswered + 1 : 1;
-    status_poll->answered_by_ns = now_ns + (wait_ns < ANSWER_NS ? wait_ns : ANSWER_NS);
+    status_poll->answered_by_ns = now_ns + dgraft_min(wait_ns, ANSWER_NS);
 }
 
 /* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
@@ -77,7 +77,9 @@ void dgraft_client_status_poll_port(struct client_engine *client, const struct d
 
 static void next_round(struct client_status_poll *status_poll)
 {
-    status_poll->void_round = status_poll->round == ROUNDS_MAX ? 0 : status_poll->void_round;
+    if (status_poll->round == ROUNDS_MAX) {
+        status_poll->void_round = 0;
+    }
     status_poll->round = status_poll->round % ROUNDS_MAX + 1;
     status_poll->judge_at_ns = 0;
 }
@@ -305,7 +307,7 @@ static void note_new_disk(struct client_engine *client, const struct dgraft_fram
     } else if (report->leader != 0 && !dgraft_node_set_has(disks->nodes, sender->from)) {
         disks->nodes |= dgraft_node_set_of(sender->from);
         disks->count++;
-        disks->member_count = report->member_count > disks->member_count ? report->member_count : disks->member_count;
+        disks->member_count = dgraft_max32(report->member_count, disks->member_count);
         disks->sender = *sender;
     }
 }
