@@ -32,20 +32,10 @@ static void report_participation(const struct dgraft_driver *driver, struct dgra
     status->keeps_snapshot = dgraft_quarantine_holds(&driver->quarantine);
 }
 
-void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+static void report_transports(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
 {
     struct dgraft_transport *transport = driver->base.options.transport;
     struct dgraft_transport *clients = driver->base.options.client_transport;
-    const struct dgraft_members *members = &driver->peers.members.now;
-    memset(status, 0, sizeof *status);
-    dgraft_core_status(driver->core, &status->core);
-    dgraft_driver_status_catch_up(driver, status);
-    dgraft_compactor_status(&driver->compactor, status);
-    status->identity = driver->base.identity;
-    status->members.count = members->count; /* each answer may need a status, so only these are copied */
-    memcpy(status->members.items, members->items, members->count * sizeof *members->items);
-    dgraft_peers_report_addresses(&driver->peers, &status->members);
-    status->generation = driver->base.generation;
     memcpy(status->refused, driver->counts.refused, sizeof status->refused);
     status->refused_last = driver->counts.refused_last;
     transport->ops->stats(transport, &status->transport);
@@ -56,6 +46,21 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
         clients->ops->stats(clients, &status->client_transport);
     }
     dgraft_fragments_stats(driver->sender.fragments, &status->fragments);
+}
+
+void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
+{
+    const struct dgraft_members *members = &driver->peers.members.now;
+    memset(status, 0, sizeof *status);
+    dgraft_core_status(driver->core, &status->core);
+    dgraft_driver_status_catch_up(driver, status);
+    dgraft_compactor_status(&driver->compactor, status);
+    status->identity = driver->base.identity;
+    status->members.count = members->count; /* each answer may need a status, so only these are copied */
+    memcpy(status->members.items, members->items, members->count * sizeof *members->items);
+    dgraft_peers_report_addresses(&driver->peers, &status->members);
+    status->generation = driver->base.generation;
+    report_transports(driver, status);
     if (driver->log.storage != NULL) { /* it is closed before the last line is logged */
         dgraft_storage_stats(driver->log.storage, &status->storage);
         status->lacks_room = driver->base.health.reported_full || dgraft_log_lacks_space(&driver->log) ||

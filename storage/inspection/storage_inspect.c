@@ -480,6 +480,17 @@ static bool fill_map(struct dgraft_inspect_pass *pass)
     return dgraft_map_fill(pass->map, &pass->log, pass->broken && sure < last ? sure : last, snapshot, NULL, 0);
 }
 
+static void tell_missing_end(struct dgraft_inspect_pass *pass, const char *path, const struct names *names)
+{
+    if (pass->outdated) {
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, "try again, or stop the node first",
+                            "the end of the log was not checked: the node drops segments faster than they are read");
+    } else if (names->segments && pass->number == 0 && !pass->newer && pass->summary->damages == 0) {
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_DAMAGE,
+                            "no segment holds a batch, but every log begins with one");
+    }
+}
+
 static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
 {
     struct names names = {.pass = pass};
@@ -526,15 +537,8 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
     for (int again = 0; again < 8 && status == DGRAFT_OK && pass->outdated; again++) {
         status = inspect_newer(pass);
     }
-    if (status == DGRAFT_OK && pass->outdated) {
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, "try again, or stop the node first",
-                            "the end of the log was not checked: the node drops segments faster than they are read");
-    } else if (status == DGRAFT_OK && names.segments && pass->number == 0 && !pass->newer &&
-               pass->summary->damages == 0) {
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_DAMAGE,
-                            "no segment holds a batch, but every log begins with one");
-    }
     if (status == DGRAFT_OK) {
+        tell_missing_end(pass, path, &names);
         compare_state(pass, best);
     }
     if (status == DGRAFT_OK && pass->number == 0) {

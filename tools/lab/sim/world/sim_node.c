@@ -597,6 +597,21 @@ void sim_turn(struct sim_run *run, struct dgraft_driver *driver, uint64_t now_ns
     }
 }
 
+/* Ends a node that has stopped taking part, and checks that its disk gave it a reason. */
+static void crash_poisoned(struct sim_node *node, const struct dgraft_driver_status *status)
+{
+    struct sim_run *run = node->run;
+    run->counts.of[SIM_COUNT_POISONED]++;
+    sim_trace_line(&run->trace, node->id, "poisoned: %s", status->poisoned_why.text);
+    const bool has_no_cause = node->disk->full_seen == 0 || (node->disk->refused_opens > 0 && !status->waits_for_room);
+    if (node->disk->sync_failures_seen == 0 && has_no_cause) {
+        sim_check_fail(node->check, "node %u stops taking part, and its disk did nothing wrong: %s", node->id,
+                       status->poisoned_why.text);
+        return;
+    }
+    sim_node_crash(node, sim_random_chance(&run->random, SIM_PERCENT(50)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+}
+
 void sim_node_turn(struct sim_node *node)
 {
     struct sim_run *run = node->run;
@@ -642,16 +657,7 @@ void sim_node_turn(struct sim_node *node)
     sim_health_turned(node, &status);
     const bool too_old = status.too_old && sim_versions_too_old(node); /* it runs until an operator stops it */
     if (status.poisoned && !too_old && !waits_for_space(node, &status) && !sim_check_broken(node->check)) {
-        run->counts.of[SIM_COUNT_POISONED]++;
-        sim_trace_line(&run->trace, node->id, "poisoned: %s", status.poisoned_why.text);
-        const bool has_no_cause =
-            node->disk->full_seen == 0 || (node->disk->refused_opens > 0 && !status.waits_for_room);
-        if (node->disk->sync_failures_seen == 0 && has_no_cause) {
-            sim_check_fail(node->check, "node %u stops taking part, and its disk did nothing wrong: %s", node->id,
-                           status.poisoned_why.text);
-            return;
-        }
-        sim_node_crash(node, sim_random_chance(&run->random, SIM_PERCENT(50)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+        crash_poisoned(node, &status);
         return;
     }
     if (dgraft_driver_lacks_room(node->driver) && run->now_ns - node->space_checked_at_ns >= run->election_timeout_ns) {
