@@ -75,7 +75,7 @@ static int write_log(struct dgraft_disk *disk, const struct dgraft_identity *ide
                                                  .first_batch = 1,
                                                  .first = 1,
                                                  /* the size for an empty log shows that the node joined the cluster
-                                                  * (storage_open.c) */
+                                                  * (storage_start.c) */
                                                  .made_bytes = DGRAFT_BLOCK_BYTES +
                                                                2 * (uint64_t)DGRAFT_BATCH_HEADER_BYTES + size};
     struct dgraft_place place = {identity->store, 1, DGRAFT_BLOCK_BYTES};

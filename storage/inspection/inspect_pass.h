@@ -92,6 +92,14 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_first(struct dgraft_inspect_pa
 DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_segment(struct dgraft_inspect_pass *pass,
                                                           const struct dgraft_inspect_segment *segment);
 
+/* Visits the state file's slots. *best is the one in force; its refusal is ACCEPT if there is one. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_state(struct dgraft_inspect_pass *pass, const char *name,
+                                                        struct dgraft_state_slot *best);
+
+/* Compares the state with what the log knows about it. A running node may have saved it since it was read, so it is
+ * read again. */
+void dgraft_inspect_compare_state(struct dgraft_inspect_pass *pass, struct dgraft_state_slot best);
+
 /* Inspects a directory or file, and fills `map`, which must be empty and may be NULL. With a map, the path must be a
  * directory. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_mapped(struct dgraft_fs *fs, const char *path,

@@ -22,7 +22,7 @@ add_library(simulator STATIC
     stored/sim_stored_world.c
     volume/sim_volume.c volume/sim_volume_faults.c volume/sim_volume_files.c volume/sim_volume_load.c
     volume/sim_volume_scenes.c
-    world/sim_machine.c world/sim_node.c world/sim_program.c world/sim_snapshots.c)
+    world/sim_machine.c world/sim_node.c world/sim_node_disk.c world/sim_program.c world/sim_snapshots.c)
 dgraft_compile_options(simulator)
 target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.

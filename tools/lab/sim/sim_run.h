@@ -1,7 +1,7 @@
 /* One run: a cluster, its disks and network, and its clients, all from one seed and in one thread.
  *
  *   sim_plan.c      what a seed chooses: sizes, rates of faults, durations
- *   sim_node.c      a node: opens it, runs its turns and writes, crashes it
+ *   sim_node.c      a node: opens it, runs its turns and writes, crashes it; sim_node_disk.c formats it
  *   sim_snapshots.c its snapshots: made, received and damaged
  *   sim_durable.c   state machines that are durable by themselves
  *   sim_faults.c    faults of nodes and links
@@ -453,7 +453,8 @@ struct sim_node *sim_only_leader(struct sim_run *run);
 bool sim_begin_history(struct sim_run *run);
 bool sim_later(struct sim_run *run, uint64_t delay_ns, uint32_t kind, dgraft_node_id node, uint64_t number, void *data);
 
-/* sim_node.c */
+/* sim_node_disk.c */
+#define SIM_NODE_DIRECTORY "data"
 bool sim_node_format(struct sim_run *run, dgraft_node_id id);
 /* Puts an empty disk with a new identity into a node that is down. It is formatted for an initial member, for a node
  * that joins, or to replace a member's lost disk. */
@@ -464,6 +465,12 @@ enum sim_disk_use {
     SIM_DISK_REPLACES
 };
 bool sim_node_replace_disk(struct sim_node *node, enum sim_disk_use use);
+/* Callbacks of the disk, whose context is the node. */
+void sim_node_note_unsynced(void *context, const char *path, const uint8_t *bytes, uint64_t size, uint64_t begin,
+                            uint64_t end);
+void sim_node_note_named(void *context, const char *path, const uint8_t *bytes, uint64_t size);
+
+/* sim_node.c */
 /* Returns the text of an address, which is valid for ever. */
 const char *sim_address(uint32_t address);
 void sim_node_open(struct sim_node *node);

@@ -7,9 +7,7 @@
 #include <driver_private.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#define DIRECTORY          "data"
 #define DATAGRAM_BYTES     1400u
 #define INBOX_MAX          512u
 #define RESTLESS_TURNS_MAX 20000u
@@ -100,113 +98,11 @@ static void log_line(void *context, enum dgraft_log_level level, const char *tex
     }
 }
 
-static void disk_synced(void *context, const char *path, const uint8_t *bytes, uint64_t size, uint64_t begin,
-                        uint64_t end)
-{
-    struct sim_node *node = context;
-    if (begin < end && end <= size) {
-        sim_trace_event(&node->run->trace, node->id, SIM_EVENT_SYNC, bytes + begin, (size_t)(end - begin));
-    }
-    sim_check_synced(node->check, node->id, path, bytes, size, begin, end);
-}
-
-static void disk_unsynced(void *context, const char *path, const uint8_t *bytes, uint64_t size, uint64_t begin,
-                          uint64_t end)
-{
-    struct sim_node *node = context;
-    if (strcmp(path, DIRECTORY "/" DGRAFT_STATE_FILE) != 0) {
-        sim_check_unsynced(node->check, node->id, bytes, size, begin, end);
-    }
-}
-
-static void disk_named(void *context, const char *path, const uint8_t *bytes, uint64_t size)
-{
-    const struct sim_node *node = context;
-    sim_check_named(node->check, node->id, path, bytes, size);
-}
-
 const char *sim_address(uint32_t address)
 {
     static const char texts[SIM_ADDRESSES][5] = {"n0:0", "n1:1", "n2:2", "n3:3", "n4:4", "n5:5", "n6:6", "n7:7",
                                                  "n8:8", "n9:9", "na:a", "nb:b", "nc:c", "nd:d", "ne:e", "nf:f"};
     return texts[address % SIM_ADDRESSES];
-}
-
-/* Formats a disk. An initial member's log names the members, the others' logs are empty. */
-static bool format_disk(struct sim_node *node, enum sim_disk_use use)
-{
-    struct sim_run *run = node->run;
-    struct dgraft_identity identity = {.cluster = run->cluster, .node = node->id, .cluster_name = "simulated"};
-    uint8_t bytes[DGRAFT_RECORD_HEADER_BYTES + DGRAFT_MEMBERSHIP_BYTES_MAX + 8] = {0};
-    struct dgraft_record record = {.entry = {.index = 1, .term = 1, .kind = DGRAFT_ENTRY_MEMBERSHIP}};
-    struct dgraft_why why = {.text = ""};
-
-    node->disk = dgraft_sim_disk_open(sim_random_next(&run->random), run->counts.of);
-    if (node->disk == NULL) {
-        return sim_check_fail(node->check, "out of memory");
-    }
-    node->disk->synced = disk_synced;
-    node->disk->named = disk_named;
-    node->disk->context = node;
-    identity.store = sim_random_next(&run->random) | 1;
-    node->check->ghosts[node->id].store = identity.store;
-    record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(&run->members, bytes + DGRAFT_RECORD_HEADER_BYTES);
-    record.entry.checksum = dgraft_crc32c(0, bytes + DGRAFT_RECORD_HEADER_BYTES, record.entry.payload_bytes);
-    dgraft_record_encode_header(&record, bytes);
-    const struct iovec first = {.iov_base = bytes, .iov_len = dgraft_record_bytes(record.entry.payload_bytes)};
-    const enum dgraft_status status =
-        use == SIM_DISK_REPLACES
-            ? dgraft_storage_format_replacement(&node->disk->fs, DIRECTORY, &identity, &why)
-            : dgraft_storage_format(&node->disk->fs, DIRECTORY, &identity, &first, use == SIM_DISK_INITIAL, &why);
-    if (status != DGRAFT_OK) {
-        return sim_check_fail(node->check, "node %u cannot be formatted: %s", node->id, why.text);
-    }
-    node->disk->rates = run->plan.disk;
-    return true;
-}
-
-/* Formats it as on the first day of the cluster. */
-static bool format_first(struct sim_node *node)
-{
-    const bool initial = node->id <= node->run->plan.initial_members;
-    struct sim_ghost *ghost = &node->check->ghosts[node->id];
-    if (!format_disk(node, initial ? SIM_DISK_INITIAL : SIM_DISK_JOINS)) {
-        return false;
-    }
-    ghost->initial_disk_id = initial ? ghost->store : 0;
-    return true;
-}
-
-bool sim_node_format(struct sim_run *run, dgraft_node_id id)
-{
-    struct sim_node *node = &run->nodes[id];
-
-    *node = (struct sim_node){.id = id, .run = run, .check = &run->check, .turn_at_ns = UINT64_MAX};
-    node->address = node->home = id;
-    run->at[id] = id;
-    if (run->options.flights != NULL) {
-        snprintf(node->flight, sizeof node->flight, "%s/n%u.flight", run->options.flights, id);
-        (void)unlink(node->flight); /* of an earlier run */
-    }
-    node->wall_offset_ns = sim_random_below(&run->random, run->plan.wall_skew_ns + 1);
-    node->clock_offset_ns = sim_random_between(&run->random, 1, UINT64_C(1) << 50);
-    node->clock_ppm = (int64_t)sim_random_below(&run->random, 2u * run->plan.drift_ppm + 1) - run->plan.drift_ppm;
-    return format_first(node);
-}
-
-bool sim_node_replace_disk(struct sim_node *node, enum sim_disk_use use)
-{
-    dgraft_sim_disk_close(node->disk);
-    node->stored_elsewhere = true;
-    node->rotted = false;
-    node->successor = 0;
-    node->replaced = use == SIM_DISK_REPLACES;
-    sim_check_wiped(node->check, node->id, 0);
-    if (node->check != &node->run->check) { /* it belonged to the previous cluster */
-        node->check = &node->run->check;
-        sim_check_wiped(node->check, node->id, 0);
-    }
-    return use == SIM_DISK_FIRST ? format_first(node) : format_disk(node, use);
 }
 
 static dgraft_time_ns read_clock(void *context)
@@ -236,7 +132,7 @@ static void fill_options(struct sim_node *node, struct dgraft_driver_options *op
 
     *options = (struct dgraft_driver_options){
         .fs = &node->disk->fs,
-        .directory = DIRECTORY,
+        .directory = SIM_NODE_DIRECTORY,
         .storage = {.segment_bytes = run->plan.segment_bytes, .spares = run->plan.spares},
         .transport = node->transport,
         .machine = {.context = node, .apply = apply},
@@ -330,11 +226,11 @@ static void open_failed(struct sim_node *node, enum dgraft_status status, const 
 
     sim_trace_line(&run->trace, node->id, "does not open: %s", why->text);
     sim_check_down(node->check, node->id);
-    dgraft_sim_disk_each_unsynced(node->disk, disk_unsynced, node);
+    dgraft_sim_disk_each_unsynced(node->disk, sim_node_note_unsynced, node);
     if (node->disk->crashed) {
         run->counts.of[SIM_COUNT_CRASH_IN_OPEN]++;
         dgraft_sim_disk_power_on(node->disk);
-        dgraft_sim_disk_each_named(node->disk, disk_named, node);
+        dgraft_sim_disk_each_named(node->disk, sim_node_note_named, node);
     } else {
         dgraft_sim_disk_kill(node->disk);
     }
@@ -712,18 +608,18 @@ void sim_node_crash(struct sim_node *node, enum sim_crash how)
     sim_trace_event(&run->trace, node->id, SIM_EVENT_CRASH, NULL, 0);
     sim_trace_line(&run->trace, node->id, how == SIM_CRASH_POWER ? "loses power" : "is killed");
     sim_check_down(node->check, node->id);
-    dgraft_sim_disk_each_unsynced(node->disk, disk_unsynced, node);
+    dgraft_sim_disk_each_unsynced(node->disk, sim_node_note_unsynced, node);
     dgraft_sim_disk_power_off(node->disk);
     dgraft_driver_abandon(node->driver);
     node->driver = NULL;
     sim_ports_close(node, how);
     if (how == SIM_CRASH_POWER) {
         dgraft_sim_disk_power_on(node->disk);
-        const uint8_t *state = dgraft_sim_disk_peek(node->disk, DIRECTORY "/" DGRAFT_STATE_FILE, &size);
+        const uint8_t *state = dgraft_sim_disk_peek(node->disk, SIM_NODE_DIRECTORY "/" DGRAFT_STATE_FILE, &size);
         if (state != NULL) {
-            sim_check_synced(node->check, node->id, DIRECTORY "/" DGRAFT_STATE_FILE, state, size, 0, size);
+            sim_check_synced(node->check, node->id, SIM_NODE_DIRECTORY "/" DGRAFT_STATE_FILE, state, size, 0, size);
         }
-        dgraft_sim_disk_each_named(node->disk, disk_named, node);
+        dgraft_sim_disk_each_named(node->disk, sim_node_note_named, node);
     } else {
         dgraft_sim_disk_kill(node->disk);
     }
