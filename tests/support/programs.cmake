@@ -1,5 +1,19 @@
-# dgraft_test_program(NAME ...): the Criterion program test_NAME. It takes every test_FILE.c of its folder that no
-# earlier program has taken. ctest runs each file as unit/FILE, in the tier `quick` unless an option says otherwise.
+# dgraft_find_tests(VARIABLE FOLDER FILE...): sets VARIABLE to the path of each test_FILE.c, in or below FOLDER.
+function(dgraft_find_tests variable folder)
+    set(paths "")
+    foreach(file IN LISTS ARGN)
+        file(GLOB_RECURSE found "${folder}/test_${file}.c")
+        if(NOT found)
+            message(FATAL_ERROR "there is no test_${file}.c in or below ${folder}")
+        endif()
+        list(APPEND paths ${found})
+    endforeach()
+    set(${variable} ${paths} PARENT_SCOPE)
+endfunction()
+
+# dgraft_test_program(NAME ...): the Criterion program test_NAME. It takes every test_FILE.c in or below its folder that
+# no earlier program has taken. ctest runs each file as unit/FILE, in the tier `quick` unless an option says otherwise.
+# A file in a subfolder also has the label unit/SUBFOLDER, and finds the headers of the program's folder.
 #   KIND kind        another kind than `unit`; the files of `sim` run as sim/FILE, in the tier `ci`
 #   FOLDER name      a subfolder instead of the current folder; it is also a label
 #   FILES file...    only these: they replace functions that the folder's other tests need
@@ -13,9 +27,9 @@ function(dgraft_test_program name)
     set(program test_${name})
     get_filename_component(folder "./${TEST_FOLDER}" ABSOLUTE)
     if(TEST_FILES)
-        list(TRANSFORM TEST_FILES REPLACE ".+" "${folder}/test_\\0.c" OUTPUT_VARIABLE paths)
+        dgraft_find_tests(paths "${folder}" ${TEST_FILES})
     else()
-        file(GLOB paths CONFIGURE_DEPENDS "${folder}/test_*.c")
+        file(GLOB_RECURSE paths CONFIGURE_DEPENDS "${folder}/test_*.c")
         get_property(taken GLOBAL PROPERTY DGRAFT_TAKEN_TESTS)
         list(REMOVE_ITEM paths ${taken})
     endif()
@@ -35,9 +49,16 @@ function(dgraft_test_program name)
     set(whole PROPERTIES FAIL_REGULAR_EXPRESSION ": Test is disabled|: Test was skipped")
     # Each part of a file reports the other's tests as disabled.
     set(part PROPERTIES FAIL_REGULAR_EXPRESSION ": Test was skipped|Tested: 0 ")
-    set(labels LABELS criterion unit ${TEST_FOLDER})
     list(POP_FRONT TEST_SPLIT split_file word)
     foreach(path IN LISTS paths)
+        set(labels LABELS criterion unit ${TEST_FOLDER})
+        cmake_path(GET path PARENT_PATH parent)
+        file(RELATIVE_PATH subfolder "${folder}" "${parent}")
+        if(subfolder)
+            list(APPEND labels unit/${subfolder}) # a bare name, such as sqlite, may be the label of other tests
+            target_include_directories(${program} PRIVATE "${folder}")
+        endif()
+
         string(REGEX REPLACE ".*/test_(.+)\\.c$" "\\1" file "${path}")
         set_property(GLOBAL APPEND_STRING PROPERTY DGRAFT_TEST_PROGRAMS "${file} $<TARGET_FILE:${program}>\n")
         set(run COMMAND ${program} --file test_${file}.c --verbose --timeout ${DGRAFT_HANG_SECONDS})
@@ -65,7 +86,7 @@ endfunction()
 
 # dgraft_omit_tests(FILE...): this configuration lacks what these files test.
 function(dgraft_omit_tests)
-    list(TRANSFORM ARGN REPLACE ".+" "${CMAKE_CURRENT_SOURCE_DIR}/test_\\0.c" OUTPUT_VARIABLE paths)
+    dgraft_find_tests(paths "${CMAKE_CURRENT_SOURCE_DIR}" ${ARGN})
     set_property(GLOBAL APPEND PROPERTY DGRAFT_TAKEN_TESTS ${paths})
 endfunction()
 
