@@ -31,7 +31,7 @@ node_folder(driver/requests change_check.c requests.c requests_changes.c request
 node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c forwarder_proposals.c forwarder_sessions.c
     forwarder_stream.c)
 node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c applier_cache.c applier_checkpoints.c
-    applier_entries.c applier_rebuild.c applier_stall.c applier_watchdog.c comparison.c)
+    applier_entries.c applier_rebuild.c applier_unstored.c applier_watchdog.c comparison.c)
 node_folder(driver/compact compactor.c compactor_history.c)
 node_folder(driver/reconcile reconcile.c reconcile_table.c state_backup.c)
 node_folder(driver/quarantine quarantine.c quarantine_markers.c quarantine_peers.c quarantine_publish.c)
@@ -41,7 +41,7 @@ node_folder(driver/snapshot bound_rule.c bound_rule_disk.c
     snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_space.c snapshotter_send.c
     snapshotter_stream.c snapshotter_tail.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)
-node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_standing.c assessor_stop.c
+node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_participation.c assessor_stop.c
     assessor_watch.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_check.c driver_crowd.c driver_fitness.c
     driver_flight.c driver_forward.c driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c
@@ -65,7 +65,7 @@ node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c re
 node_folder(replica/callers callers.c callers_answers.c callers_decisions.c callers_pool.c callers_program.c
     callers_replies.c callers_sessions.c callers_waiting.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c
-    replica_call_apply.c replica_call_patience.c replica_call_wait.c replica_submit.c)
+    replica_call_apply.c replica_call_progress.c replica_call_wait.c replica_submit.c)
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)
 node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_save.c replica_operate_serve.c
     replica_operate_turn.c replica_removed.c)

@@ -76,7 +76,7 @@ struct apply_rebuild {
     struct dgraft_why why;
 };
 
-/* A batch that the state machine could not store (applier_stall.c). */
+/* A batch that the state machine could not store (applier_unstored.c). */
 struct unstored_batch {
     dgraft_index taken_to; /* the sessions and the members include the entries up to here; 0: there is no such batch */
     dgraft_time_ns at_ns;  /* when to apply again; 0: applying goes on */
@@ -214,7 +214,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
  * last batch. Returns false if it cannot store that now; `stall.why` then has the cause. */
 bool dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position);
 
-/* applier_stall.c */
+/* applier_unstored.c */
 
 /* Returns whether a batch was rolled back, and has not been stored since. The state is whole, but behind the sessions. */
 static inline bool dgraft_applier_has_unstored_batch(const struct applier *applier)

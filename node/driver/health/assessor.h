@@ -153,7 +153,7 @@ bool dgraft_assessor_commits_stall(const struct assessor *assessor, dgraft_node_
 /* Returns whether this node leads, and a majority keeps up without this member and others that want to stop storing. */
 bool dgraft_assessor_commits_without(const struct assessor *assessor, dgraft_node_id id);
 
-/* assessor_standing.c */
+/* assessor_participation.c */
 
 bool dgraft_assessor_is_removed(const struct assessor *assessor);
 /* Follows a peer's ABOUT, in which a leader may say that this node is no member. */

@@ -8,7 +8,7 @@
  *   replica_call_apply.c     calls `apply`, `commit` and `query`
  *   replica_call_turn.c      all else that happens on the node's threads
  *   replica_call_wait.c      how callers sleep, and are woken
- *   replica_call_patience.c  lets them wait longer while their member makes progress
+ *   replica_call_progress.c  lets them wait longer while their member makes progress
  *   replica_call_result.c    what the caller is told
  *
  * A caller that waits gives up by itself when its time is over, whatever the node's threads are doing. The state of the
@@ -204,7 +204,7 @@ void dgraft_calls_query(struct caller_request *request);
 /* For a replica without a node: from now on `apply` is told that a caller with this argument waits. */
 void dgraft_calls_pretend_caller(struct dgraft_replica *replica, void *argument);
 
-/* replica_call_patience.c */
+/* replica_call_progress.c */
 
 /* Both return when to look at the progress next. If that is not in the future, the call's time is up. */
 dgraft_time_ns dgraft_progress_first_check(const struct progress_timeout *progress_timeout);
