@@ -4,7 +4,7 @@
  * bounded, files of the log go, and all end up with the same. Prints what each part took, and the longest time in which
  * nothing left the leader for the third node.
  *
- * Without ELECTION_MS no delay causes an election. test_snapshot_pieces.c limits the work of one turn, on its own
+ * Without ELECTION_MS no delay causes an election. test_snapshotter_stream.c limits the work of one turn, on its own
  * clock, and test_kv_snapshot.c the work of one call of the store.
  */
 #include "harness_nodes.h"

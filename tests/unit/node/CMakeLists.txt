@@ -9,7 +9,7 @@ target_link_libraries(driver_rig PUBLIC dgraft::node storage_rig PRIVATE temp_di
 # These replace the driver, getaddrinfo or syncfs.
 dgraft_test_program(admin_fake_driver FOLDER admin FILES admin SOURCES admin/fake_driver.c
                     LINKS dgraft::node PkgConfig::JANSSON)
-dgraft_test_program(client_names FOLDER client FILES kv_client_names SOURCES client/fake_servers.c LINKS dgraft::node)
+dgraft_test_program(client_names FOLDER client FILES client_names SOURCES client/fake_servers.c LINKS dgraft::node)
 dgraft_test_program(runtime_names FOLDER runtime FILES listen_default SOURCES ../wire/fake_names.c
                     LINKS dgraft::node INCLUDES ../wire)
 dgraft_test_program(replica_backup FOLDER replica FILES replica_backup LINKS dgraft::node)
@@ -22,7 +22,7 @@ dgraft_test_program(state FOLDER state LINKS dgraft::node)
 dgraft_test_program(flight FOLDER flight CASES flight_damage SOURCES flight/flight_pilot.c LINKS dgraft::node storage_rig)
 dgraft_test_program(directory FOLDER directory LINKS dgraft::node)
 target_compile_definitions(test_directory PRIVATE STORED="${CMAKE_CURRENT_SOURCE_DIR}/directory/stored")
-dgraft_test_program(driver FOLDER driver CASES placements LINKS driver_rig INCLUDES ${DGRAFT_CORE_FOLDERS})
+dgraft_test_program(driver FOLDER driver CASES log_repair_combinations LINKS driver_rig INCLUDES ${DGRAFT_CORE_FOLDERS})
 dgraft_test_program(restore FOLDER restore SEARCHES stored_model LINKS dgraft::node)
 dgraft_test_program(admin FOLDER admin LINKS dgraft::node PkgConfig::JANSSON)
 dgraft_test_program(client FOLDER client SOURCES client/client_tasks.c client/client_world.c client/fake_servers.c
@@ -42,4 +42,4 @@ foreach(name job_queue_test periodic_job_test)
     dgraft_add_test(unit/${name} TIER ci COMMAND $<TARGET_FILE:example_${name}>)
 endforeach()
 
-dgraft_long_tests(15 unit/driver_spans unit/driver_disk_full unit/snapshot_pieces)
+dgraft_long_tests(15 unit/compactor_history_random unit/assessor_disk_full unit/snapshotter_stream)

@@ -1,4 +1,4 @@
-/* How the file with changed addresses is replaced. test_driver_members.c tests what it means. */
+/* How the file with changed addresses is replaced. test_peers_members.c tests what it means. */
 #include "file_names.h"
 #include "temp_directory.h"
 
