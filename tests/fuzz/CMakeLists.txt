@@ -8,6 +8,7 @@ if(DGRAFT_FUZZ_ENGINE)
     endif()
 endif()
 add_custom_target(fuzz_all)
+include_directories(support)
 
 # dgraft_fuzzer(NAME INPUT_BYTES_MAX n COVERS "text"
 #               SOURCES ... RIG ... LINKS ... INCLUDES ...): the fuzz target fuzz_NAME.

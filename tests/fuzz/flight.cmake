@@ -1,10 +1,10 @@
 set(flight_includes ${DGRAFT_NODE_FOLDERS} "${PROJECT_SOURCE_DIR}/tests/unit/storage")
 dgraft_fuzzer(flight INPUT_BYTES_MAX 4096 COVERS "flight records, read and replayed"
-              SOURCES fuzz_flight.c RIG ../unit/storage/memory_fs.c printable_stream.c
+              SOURCES targets/fuzz_flight.c RIG ../unit/storage/memory_fs.c support/printable_stream.c
               LINKS raftctl_replay PkgConfig::XXHASH INCLUDES ${flight_includes})
 
 # Wrote tests/fuzz/corpus/flight: run it again when the format changes.
-add_executable(make_corpus_flight EXCLUDE_FROM_ALL make_corpus_flight.c)
+add_executable(make_corpus_flight EXCLUDE_FROM_ALL support/make_corpus_flight.c)
 dgraft_compile_options(make_corpus_flight)
 target_compile_definitions(make_corpus_flight PRIVATE _GNU_SOURCE)
 target_include_directories(make_corpus_flight PRIVATE ${flight_includes})
