@@ -8,7 +8,8 @@ dgraft_fuzzer(sql_state INPUT_BYTES_MAX 1280 COVERS "saved states and checkpoint
 dgraft_fuzzer(sql_card INPUT_BYTES_MAX 1100 COVERS "cards and URI settings of replicated SQLite"
               SOURCES targets/fuzz_sql_card.c RIG support/scratch_folder.c LINKS sql_member)
 dgraft_fuzzer(sql_wal INPUT_BYTES_MAX 2400 COVERS "WAL files of plain databases that are imported"
-              SOURCES targets/fuzz_sql_wal.c "${sql_program}/sql_wal.c" RIG support/scratch_folder.c INCLUDES "${sql_program}"
+              SOURCES targets/fuzz_sql_wal.c "${sql_program}/sql_wal.c" RIG support/scratch_folder.c
+              INCLUDES "${sql_program}"
               LINKS dgraft::record)
 dgraft_fuzzer(sql_guest INPUT_BYTES_MAX 768 COVERS "the calls of a guest of replicated SQLite"
               SOURCES targets/fuzz_sql_guest.c RIG support/scratch_folder.c

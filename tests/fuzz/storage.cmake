@@ -1,4 +1,5 @@
-set(storage_fuzz_rig support/storage_input.c support/storage_scenes.c ../unit/storage/memory_fs.c ../unit/storage/memory_crash.c ../unit/storage/storage_rig.c)
+set(storage_fuzz_rig support/storage_input.c support/storage_scenes.c
+    ../unit/storage/memory_fs.c ../unit/storage/memory_crash.c ../unit/storage/storage_rig.c)
 set(storage_fuzz_includes ${DGRAFT_STORAGE_FOLDERS} "${PROJECT_SOURCE_DIR}/tests/unit/storage")
 dgraft_fuzzer(batch INPUT_BYTES_MAX 4096 COVERS "batches in a log segment"
               SOURCES targets/fuzz_batch.c RIG ${storage_fuzz_rig}

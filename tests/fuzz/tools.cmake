@@ -43,7 +43,8 @@ dgraft_fuzzer(verify INPUT_BYTES_MAX 1024 COVERS "raftctl verify on three damage
               RIG support/printable_stream.c ../unit/tools/directory_rig.c ${storage_fuzz_rig}
               LINKS raftctl_verify INCLUDES ${storage_fuzz_includes} "${PROJECT_SOURCE_DIR}/tests/unit/tools")
 dgraft_fuzzer(capture INPUT_BYTES_MAX 2048 COVERS "packet captures and datagrams in raftctl decode"
-              SOURCES targets/fuzz_capture.c RIG support/printable_stream.c support/scratch_folder.c LINKS raftctl_decode -Wl,--wrap=pcap_next_ex)
+              SOURCES targets/fuzz_capture.c RIG support/printable_stream.c support/scratch_folder.c
+              LINKS raftctl_decode -Wl,--wrap=pcap_next_ex)
 dgraft_fuzzer(unpack INPUT_BYTES_MAX 16384 COVERS "compressed files and tar archives that raftctl reads"
               SOURCES targets/fuzz_unpack.c LINKS raftctl_input)
 
@@ -53,7 +54,8 @@ dgraft_compile_options(make_corpus_tools)
 target_link_libraries(make_corpus_tools PRIVATE dgraft_kv)
 target_link_options(make_corpus_tools PRIVATE -fsanitize=fuzzer-no-link)
 
-set(small_cluster_rig support/small_cluster.c support/hostile_message.c ../unit/storage/memory_fs.c ../unit/storage/memory_crash.c)
+set(small_cluster_rig support/small_cluster.c support/hostile_message.c
+    ../unit/storage/memory_fs.c ../unit/storage/memory_crash.c)
 dgraft_fuzzer(service INPUT_BYTES_MAX 384 COVERS "requests to raftd and replica.h, and forwarded commands, in a running cluster"
               SOURCES targets/fuzz_service.c RIG ${small_cluster_rig}
               LINKS dgraft_kv PkgConfig::XXHASH
@@ -69,7 +71,8 @@ dgraft_fuzzer(rescue INPUT_BYTES_MAX 256 COVERS "damaged backups and directories
               RIG ${small_cluster_rig} ${storage_fuzz_rig} support/printable_stream.c support/scratch_folder.c
               LINKS raftctl_format raftctl_backup PkgConfig::XXHASH INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
 dgraft_fuzzer(client INPUT_BYTES_MAX 1024 COVERS "servers' answers to raftctl backup, member, transfer, get, list and others"
-              SOURCES targets/fuzz_client.c RIG support/scripted_client.c support/printable_stream.c support/scratch_folder.c
+              SOURCES targets/fuzz_client.c
+              RIG support/scripted_client.c support/printable_stream.c support/scratch_folder.c
               LINKS raftctl_backup raftctl_status)
 
 get_target_property(raftctl_folders raftctl LINK_LIBRARIES)
