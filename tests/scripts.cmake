@@ -35,7 +35,8 @@ dgraft_add_script(lint/new ci 50 ${gently} tests/checks/lint.sh ${build} NEEDS d
 dgraft_add_script(mutants/apply ci 5 tests/mutants/run --check)
 dgraft_add_script(sim/twice ci 5 tests/protocol/sim/twice $<TARGET_FILE:dgraft_sim>)
 dgraft_add_script(python ci 150 tests/delivery/python/run ${build} NEEDS dgraft_shared raftd raftctl)
-dgraft_add_script(unit/relays ci 15 tests/system/callers/relays.py ${build} OnePort NEEDS dgraft_shared raftd raftctl)
+dgraft_add_test(system/relays SCRIPT TIER ci COMMAND tests/system/callers/relays.py ${build} OnePort
+    NEEDS dgraft_shared raftd raftctl PROPERTIES COST 15)
 dgraft_add_script(compat/last ci 200 tests/delivery/compat/run --last --build ${build}
     NEEDS ${installed} PROPERTIES PROCESSORS 2 TIMEOUT ${DGRAFT_LONG_HANG_SECONDS})
 

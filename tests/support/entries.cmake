@@ -12,7 +12,7 @@ set(DGRAFT_LONG_HANG_SECONDS 10800)
 # dgraft_add_test(NAME TIER tier COMMAND word... [OPTION...]): one entry. It skips itself by printing the reason and
 # exiting with 77.
 #   KIND kind          `unit` by default; it becomes the label kind:KIND
-#   LABELS label...    its subjects, for `ctest -L`; by default, NAME up to the slash
+#   LABELS label...    its subjects, for `ctest -L`; by default, NAME up to the slash, but `unit` for system/...
 #   NEEDS target...    what it runs, besides the targets that COMMAND names
 #   PROPERTIES ...     more properties of the test, such as RUN_SERIAL ON
 #   SCRIPT             it runs at the top of the tree, and only with `ctest -C scripts`: see tests/scripts.cmake
@@ -31,6 +31,9 @@ function(dgraft_add_test name)
     endif()
     if(NOT ENTRY_LABELS)
         string(REGEX REPLACE "/.*" "" ENTRY_LABELS ${name})
+        if(ENTRY_LABELS STREQUAL "system") # that label would also put the entry into the tier `system`
+            set(ENTRY_LABELS unit)
+        endif()
     endif()
 
     set(options "")

@@ -96,6 +96,6 @@ endforeach()
 dgraft_long_tests(8 cluster/drill cluster/locks_upgrade)
 
 if(DGRAFT_BUS)
-    dgraft_add_test(unit/tcp_session TIER ci
+    dgraft_add_test(system/tcp_session TIER ci
         COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tcp_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
 endif()

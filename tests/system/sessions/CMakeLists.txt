@@ -25,27 +25,29 @@ foreach(script raftctl_misuse raftd_session memory_session member_session snapsh
     if(script MATCHES "^(raftd|failover)_session$")
         set(tier quick)
     endif()
-    dgraft_add_test(unit/${script} TIER ${tier}
+    dgraft_add_test(system/${script} TIER ${tier}
         COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> ${more})
 endforeach()
-dgraft_add_test(unit/notify_session TIER ci
+dgraft_add_test(system/notify_session TIER ci
     COMMAND "${PROJECT_SOURCE_DIR}/tests/delivery/packages/notify_session.py" $<TARGET_FILE:raftctl>
             $<TARGET_FILE:raftd>)
-dgraft_add_test(unit/manual_check TIER quick
+dgraft_add_test(system/manual_check TIER quick
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_check.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
-dgraft_add_test(unit/reference_check TIER ci
+dgraft_add_test(system/reference_check TIER ci
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/reference_check.py" $<TARGET_FILE:raftctl>)
 if(DGRAFT_BUS)
     foreach(transport bus survey)
-        dgraft_add_test(unit/transport_session_${transport} TIER ci
+        dgraft_add_test(system/transport_session_${transport} TIER ci
             COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/transport_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>
                     ${transport})
     endforeach()
 endif()
-dgraft_add_test(unit/flood_session TIER ci
+dgraft_add_test(system/flood_session TIER ci
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/flood_session.sh" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>
             $<TARGET_FILE:flood>
     PROPERTIES RUN_SERIAL ON)
 
-dgraft_long_tests(20 unit/lasting_session unit/member_session unit/transport_session_bus unit/transport_session_survey)
-dgraft_long_tests(12 unit/raftd_session unit/restore_session unit/sealed_session unit/status_session unit/upgrade_session)
+dgraft_long_tests(20 system/lasting_session system/member_session system/transport_session_bus
+    system/transport_session_survey)
+dgraft_long_tests(12 system/raftd_session system/restore_session system/sealed_session system/status_session
+    system/upgrade_session)

@@ -5,6 +5,6 @@ target_compile_definitions(faulty_host PRIVATE _GNU_SOURCE)
 target_compile_options(faulty_host PRIVATE -fno-sanitize=all)
 target_link_options(faulty_host PRIVATE -fno-sanitize=all)
 
-dgraft_add_test(unit/http_session TIER ci
+dgraft_add_test(system/http_session TIER ci
     COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/http_session.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
-dgraft_long_tests(12 unit/http_session)
+dgraft_long_tests(12 system/http_session)
