@@ -103,7 +103,7 @@ Test(section_4_1, no_change_begins_before_an_entry_of_the_leaders_term_is_commit
     rig_close(&rig);
 }
 
-Test(section_4_1, requests_are_processed_whoever_sends_them)
+Test(section_4_1, requests_are_processed_from_any_sender)
 {
     struct rig rig;
     struct dgraft_entry entry;

@@ -40,7 +40,7 @@ static struct dgraft_action_outcome outcome(const struct rig *rig)
     return action == NULL ? (struct dgraft_action_outcome){.outcome = 0} : action->u.outcome;
 }
 
-Test(section_6_2, a_server_that_does_not_lead_rejects_a_request_and_says_who_does)
+Test(section_6_2, a_server_that_does_not_lead_rejects_a_request_and_names_the_leader)
 {
     struct rig rig;
     open_follower(&rig);

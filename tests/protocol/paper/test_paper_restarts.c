@@ -60,7 +60,7 @@ Test(section_3_6_3, nothing_that_is_committed_is_overwritten)
     rig_close(&rig);
 }
 
-Test(section_3_7, a_candidate_asks_again_those_who_do_not_answer)
+Test(section_3_7, a_candidate_repeats_unanswered_vote_requests)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1, .voters = 5, .term = 4});

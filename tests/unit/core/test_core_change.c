@@ -680,7 +680,7 @@ Test(disk_ids, are_written_down_by_the_first_leader_that_hears_them)
 
 /* 3 was wiped and started again under its old id; its acknowledgement and its vote are of somebody who forgot.
  */
-Test(disk_ids, that_are_not_the_known_ones_count_for_nothing_and_are_named)
+Test(disk_ids, that_are_unknown_are_ignored_and_reported)
 {
     struct rig rig;
     open_leader(&rig, (struct dgraft_membership){.voters = SET(1, 2, 3), .stores = {0, 200, 300}});

@@ -61,7 +61,7 @@ Test(donors, give_their_snapshot_when_nobody_leads_and_it_holds_what_is_damaged)
     rig_close(&rig);
 }
 
-Test(donors, give_part_after_part_and_know_nothing_of_who_takes_them)
+Test(donors, send_each_chunk_and_keep_no_state_about_the_recipient)
 {
     struct rig rig;
     open_donor(&rig);
@@ -79,7 +79,7 @@ Test(donors, give_part_after_part_and_know_nothing_of_who_takes_them)
     rig_close(&rig);
 }
 
-Test(donors, need_not_know_the_taker_as_a_member)
+Test(donors, need_not_know_the_recipient_as_a_member)
 {
     struct rig rig;
     open_donor(&rig);
@@ -116,7 +116,7 @@ static void open_taker(struct rig *rig)
     rig_wake_at(rig, nobody_leads(rig));
 }
 
-Test(takers, write_part_after_part_and_open_their_storage_again)
+Test(recipients, write_each_chunk_and_reopen_their_storage)
 {
     struct rig rig;
     const struct dgraft_snapshot snapshot = snapshot_at(5, 2);
@@ -139,7 +139,7 @@ Test(takers, write_part_after_part_and_open_their_storage_again)
     rig_close(&rig);
 }
 
-Test(takers, do_not_take_what_does_not_help)
+Test(recipients, ignore_a_snapshot_that_repairs_nothing_or_is_from_a_non_member)
 {
     struct rig rig;
     open_taker(&rig);
@@ -158,7 +158,7 @@ Test(takers, do_not_take_what_does_not_help)
 
 /* 1. The network repeats the second part. 2. If the repeated one was answered, the third would come twice, and so on to
  * the end. */
-Test(takers, answer_no_part_twice_but_the_first)
+Test(recipients, acknowledge_a_repeated_chunk_only_if_it_is_the_first)
 {
     struct rig rig;
     const struct dgraft_snapshot snapshot = snapshot_at(6, 2);
@@ -177,7 +177,7 @@ Test(takers, answer_no_part_twice_but_the_first)
 }
 
 /* A leader sends what is needed by itself, and what it sends takes the place of what was given. */
-Test(takers, leave_it_to_a_leader_when_there_is_one)
+Test(recipients, prefer_the_snapshot_of_a_leader)
 {
     struct rig rig;
     open_taker(&rig);
@@ -193,7 +193,7 @@ Test(takers, leave_it_to_a_leader_when_there_is_one)
 }
 
 /* 1. 2 gives its snapshot. 2. 3 gives another one. 3. If each took the other's place, neither would ever be whole. */
-Test(takers, take_from_one_at_a_time_until_it_is_silent)
+Test(recipients, stay_with_one_donor_until_it_is_silent)
 {
     struct rig rig;
     open_taker(&rig);
@@ -219,7 +219,7 @@ Test(takers, take_from_one_at_a_time_until_it_is_silent)
 }
 
 /* Otherwise an older leader could go on sending what contradicts the snapshot. */
-Test(takers, take_the_donors_term_as_well)
+Test(recipients, adopt_the_donors_term)
 {
     struct rig rig;
     open_taker(&rig);
@@ -234,7 +234,7 @@ Test(takers, take_the_donors_term_as_well)
 
 /* 1. Of two initial members, 1 has the longer log, and all that says who the members are is damaged. 2. 2 asks for
  * votes, and cannot lead without that of 1. 3. If 1 asked nobody, they would wait for ever. */
-Test(takers, that_know_no_members_ask_who_asks_for_votes)
+Test(recipients, that_know_no_members_fetch_from_a_candidate)
 {
     struct rig rig;
     struct rig_start start = {.self = 1,

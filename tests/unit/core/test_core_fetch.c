@@ -22,7 +22,7 @@ static void says(struct dgraft_action_send send, enum dgraft_fetch_verdict verdi
     cr_assert_eq(send.last.index, last);
 }
 
-Test(fetches, are_answered_by_who_holds_the_entry_behind)
+Test(fetches, are_answered_if_the_log_has_the_anchor)
 {
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1,

@@ -82,7 +82,7 @@ Test(forgetting, is_over_for_a_disk_id_that_is_written_down)
 /* 1. 3, which had forgotten and was accepted again, leads {1,3} and removes itself. 2. That is not committed: 1 has
  * only the joint membership, and a shorter log. 3. Only 3 can lead, and 1 needs to be asked by the disk that it knows.
  */
-Test(forgetting, is_over_for_who_removes_itself_until_that_is_committed)
+Test(forgetting, is_over_for_a_member_whose_own_removal_is_uncommitted)
 {
     struct rig rig;
     const struct rig_start start = {

@@ -123,7 +123,7 @@ Test(leaders, need_a_majority_of_every_size)
     }
 }
 
-Test(learners, are_sent_everything_and_count_for_nothing)
+Test(learners, receive_all_entries_and_count_in_no_quorum)
 {
     struct dgraft_config config;
     dgraft_config_defaults(&config, 1);
@@ -386,7 +386,7 @@ Test(acknowledgements, that_come_in_disorder_do_not_lower_match)
     rig_close(&rig);
 }
 
-Test(acknowledgements, of_other_terms_or_of_entries_that_do_not_exist_count_for_nothing)
+Test(acknowledgements, of_other_terms_or_of_entries_that_do_not_exist_are_ignored)
 {
     struct rig rig;
     const dgraft_index last = open_steady(&rig, 3);

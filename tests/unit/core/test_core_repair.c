@@ -57,7 +57,7 @@ static void append(struct rig *rig, dgraft_term leads, struct dgraft_position pr
     }
 }
 
-Test(repair, asks_one_peer_after_the_other_for_what_lies_before_an_entry_that_is_whole)
+Test(repair, asks_each_peer_in_turn_for_the_entries_before_an_intact_one)
 {
     struct rig rig;
     rig_open_damaged(&rig, 4, 6, 9);
@@ -579,7 +579,7 @@ Test(repair, what_a_node_said_before_it_led_shows_nothing)
 
 /* 1. 5 and 6 are damaged, 5 is committed. 2. The leader has it, but no (6, 2), by which others would know that it is
  * the same. 3. What is committed is the same in its log, and comes first; then what contradicts the rest. */
-Test(repair, what_is_committed_is_had_from_a_leader_that_contradicts_the_rest)
+Test(repair, fetches_committed_entries_from_a_leader_that_contradicts_the_rest)
 {
     struct rig rig;
     struct dgraft_message said = answer(2, DGRAFT_FETCH_HAVE_NOT, 5, (struct dgraft_position){6, 2});
@@ -671,7 +671,7 @@ Test(repair, what_is_committed_is_not_overwritten_whatever_comes)
     rig_close(&rig);
 }
 
-Test(repair, who_has_what_is_told)
+Test(repair, reports_the_answer_of_each_peer)
 {
     struct rig rig;
     rig_open_damaged(&rig, 4, 6, 9);

@@ -184,7 +184,7 @@ Test(compaction, leaves_nothing_before_the_snapshot_when_the_disk_is_full)
     rig_close(&rig);
 }
 
-Test(compaction, does_not_wait_for_who_is_silent)
+Test(compaction, does_not_wait_for_a_silent_follower)
 {
     struct rig rig;
     open_leader(&rig, 40, 10, 1000);
@@ -194,7 +194,7 @@ Test(compaction, does_not_wait_for_who_is_silent)
     rig_close(&rig);
 }
 
-Test(who_lags, is_sent_entries_as_long_as_the_one_before_them_is_known)
+Test(lagging_followers, get_entries_while_the_previous_entry_is_known)
 {
     struct rig rig;
     open_leader(&rig, 50, 51, 51);
@@ -208,7 +208,7 @@ Test(who_lags, is_sent_entries_as_long_as_the_one_before_them_is_known)
     rig_close(&rig);
 }
 
-Test(who_lags, by_more_is_sent_the_snapshot_and_no_append_after_an_unknown_entry)
+Test(lagging_followers, get_the_snapshot_if_the_previous_entry_is_unknown)
 {
     struct rig rig;
     open_leader(&rig, 49, 51, 51);

@@ -183,7 +183,7 @@ Test(transfers, that_cannot_be_are_refused_with_a_reason)
     rig_close(&rig);
 }
 
-Test(transfers, without_a_target_go_to_whoever_has_most)
+Test(transfers, without_a_target_go_to_the_voter_with_the_longest_log)
 {
     struct rig rig;
     open_leader(&rig, 4);
@@ -423,7 +423,7 @@ Test(timeout_now, of_another_term_sender_or_log_does_nothing)
     }
 }
 
-Test(timeout_now, waits_for_nothing_that_is_not_durable)
+Test(timeout_now, is_ignored_until_the_log_is_durable)
 {
     struct rig rig;
     struct dgraft_entry entries[1];

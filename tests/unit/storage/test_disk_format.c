@@ -62,7 +62,7 @@ Test(disk_format, any_bit_of_a_batch_header_counts)
     }
 }
 
-Test(disk_format, a_batch_is_none_at_another_place)
+Test(disk_format, a_batch_is_invalid_at_another_offset)
 {
     struct dgraft_batch read;
     struct dgraft_place other = place;

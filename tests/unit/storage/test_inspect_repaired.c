@@ -148,7 +148,7 @@ static unsigned walk_all(struct memory_fs *memory, dgraft_index *membership)
     return whole;
 }
 
-Test(inspect_repaired, a_header_that_rots_takes_its_entries_until_they_are_written_again)
+Test(inspect_repaired, entries_of_a_batch_with_a_damaged_header_are_missing_until_repaired)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;
@@ -261,7 +261,7 @@ Test(inspect_repaired, what_a_snapshot_holds_is_not_missed)
     done(memory);
 }
 
-Test(inspect_repaired, a_segment_whose_header_rots_is_missed_until_its_entries_are_written_again)
+Test(inspect_repaired, entries_of_a_segment_with_a_damaged_header_are_missing_until_repaired)
 {
     struct memory_fs *memory = filled();
     dgraft_index membership;

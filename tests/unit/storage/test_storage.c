@@ -251,7 +251,7 @@ static void behind_is_about(dgraft_index index, uint64_t batches)
                   (unsigned long long)index);
 }
 
-Test(storage, knows_how_many_bytes_lie_behind_an_entry_also_after_a_truncation_and_a_start)
+Test(storage, counts_the_bytes_after_an_entry_across_truncations_and_restarts)
 {
     for (int i = 0; i < 40; i++) {
         append(1, 1, 7000);

@@ -367,7 +367,7 @@ Test(snapshots, that_rotted_leave_damage_where_the_log_began_anew)
     free(store.log);
 }
 
-Test(a_log, that_begins_behind_its_snapshot_lacks_what_lies_between)
+Test(a_log, that_begins_after_its_snapshot_lacks_the_entries_between)
 {
     struct store store;
     struct dgraft_why why = {.text = ""};

@@ -48,7 +48,7 @@ Test(admin_status, a_node_that_is_whole_says_so)
     json_decref(json);
 }
 
-Test(admin_status, who_said_what_of_damaged_entries)
+Test(admin_status, lists_the_answers_of_peers_about_damaged_entries)
 {
     struct dgraft_core_status *core = &driver.core;
     core->self = 2;
@@ -73,7 +73,7 @@ Test(admin_status, who_said_what_of_damaged_entries)
     json_decref(json);
 }
 
-Test(admin_status, who_forgot_what_it_had_promised_is_recovering)
+Test(admin_status, shows_which_members_are_recovering)
 {
     struct dgraft_core_status *core = &driver.core;
     core->self = 2;

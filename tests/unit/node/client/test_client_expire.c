@@ -67,7 +67,7 @@ Test(expire, names_all_servers_that_were_asked)
     SAYS("10.0.0.1:7001, 10.0.0.2:7001, 10.0.0.3:7001");
 }
 
-Test(expire, says_who_answered_what_and_who_did_not)
+Test(expire, names_the_answer_of_each_server_and_the_silent_ones)
 {
     world.servers[2].is_down = true;
     elect(0);

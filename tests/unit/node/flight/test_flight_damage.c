@@ -104,7 +104,7 @@ Test(flight_damage, every_flipped_bit_is_noticed_or_changes_nothing)
     pilot_free(&pilot);
 }
 
-Test(flight_damage, a_block_from_another_place_is_none)
+Test(flight_damage, a_block_is_invalid_at_another_offset)
 {
     struct pilot pilot = {0};
     struct dgraft_flight_summary whole;

@@ -54,7 +54,7 @@ Test(status_tcp, a_member_that_nobody_hears_must_be_started)
     expect(false, "not healthy: node 1 leads term 5, 2 of 3 reachable; node 3 (h:3) does not answer" START FRAGILE);
 }
 
-Test(status_tcp, one_tunnel_to_a_follower_shows_whom_it_hears)
+Test(status_tcp, one_tunnel_to_a_follower_shows_the_members_that_it_hears)
 {
     ask(1, (const char *const[]){SAYS(1, 2, 100, HEARD)});
     look_again();

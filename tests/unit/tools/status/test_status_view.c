@@ -42,7 +42,7 @@ Test(status_verdict, a_healthy_cluster_may_still_change_its_members)
     }
 }
 
-Test(status_verdict, who_is_behind_is_not_healthy)
+Test(status_verdict, a_lagging_member_is_not_healthy)
 {
     row("h:1", LOG(1, 1, 5009, 5009, 5009));
     row("h:2", LOG(2, 1, 9, 9, 9));
@@ -51,7 +51,7 @@ Test(status_verdict, who_is_behind_is_not_healthy)
 }
 
 /* A member that has by now what was committed a moment ago keeps up, however much is written meanwhile. */
-Test(status_verdict, tells_who_keeps_up_from_who_is_behind)
+Test(status_verdict, distinguishes_a_member_that_keeps_up_from_one_that_lags)
 {
     for (int behind = 0; behind < 2; behind++) {
         row("h:1", LOG(1, 1, 100, 100, 120));
@@ -205,7 +205,7 @@ Test(status_verdict, a_member_that_only_its_leader_cannot_hear_is_not_healthy)
                   "which answers here: check the network and firewalls between them, in both directions");
 }
 
-Test(status_verdict, names_who_is_to_be_started)
+Test(status_verdict, names_the_member_to_start)
 {
     row("h:1", NODE(1, "FOLLOWER", 5, 2));
     row("h:2", NODE(2, "LEADER", 5, 2));
@@ -365,7 +365,7 @@ Test(status_verdict, a_node_that_lacks_entries_is_not_well)
 #define FORGOT(id) "node " #id " is recovering: it has forgotten what it had promised, and does not vote yet"
 #define KEEP_ALL   "check its disk, keep all directories as they are, and start any voter that is down"
 
-Test(status_verdict, names_who_may_have_the_entries_that_prevent_an_election)
+Test(status_verdict, names_the_member_that_may_have_the_entries_needed_for_an_election)
 {
     row("h:1", REPAIRS("\"have_not\":[3],\"damaged\":[],\"compacted\":[],\"waiting\":[2]"));
     view.rows[0].leader = 0;
@@ -434,7 +434,7 @@ Test(status_verdict, a_node_that_forgot_is_recovering)
 }
 
 /* The leader knows it of one that does not answer here, and does not call its disk exchanged. */
-Test(status_verdict, a_leader_says_who_is_recovering)
+Test(status_verdict, a_leader_names_a_recovering_member)
 {
     row("h:2", "{\"node\":2,\"role\":\"LEADER\",\"term\":5,\"leader\":2,\"cluster_id\":\"c1\",\"members\":["
                "{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\"},"
@@ -443,7 +443,7 @@ Test(status_verdict, a_leader_says_who_is_recovering)
            "not healthy: node 2 leads term 5, 1 of 2 reachable; " FORGOT(3) "; node 3 (h:3) does not answer" START);
 }
 
-Test(status_verdict, who_is_recovering_elects_nobody)
+Test(status_verdict, recovering_members_cannot_elect_a_leader)
 {
     row("h:1", RECOVERS(1, 5, 0));
     row("h:2", NODE(2, "FOLLOWER", 5, 0));

@@ -222,7 +222,7 @@ Test(frame_refusals, keep_clients_and_peers_apart)
     cr_assert_eq(with(answer(1, 0), 40, 8, 1), DGRAFT_REFUSAL_FIELD);
 }
 
-Test(frame_refusals, name_a_length_that_is_none)
+Test(frame_refusals, name_an_invalid_length)
 {
     struct raw_frame raw = vote_request();
     raw_u64(&raw, 0);
@@ -364,7 +364,7 @@ Test(frame_refusals, bound_a_clients_payload_by_the_bytes)
     cr_assert_eq(sealed(raw), DGRAFT_REFUSAL_PADDING);
 }
 
-Test(frame_check, tells_who_a_frame_concerns)
+Test(frame_check, accepts_only_frames_that_concern_this_node)
 {
     const struct dgraft_frame_expect node = {.cluster = 5, .group = 0, .self = 2, .members = 7};
     const struct dgraft_frame_header from_1 = {.cluster = 5, .from = 1, .type = DGRAFT_MESSAGE_APPEND_ACK};

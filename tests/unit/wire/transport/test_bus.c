@@ -314,7 +314,7 @@ static bool is_hung_up_on(int non_peer)
     return poll(&ended, 1, HANG_MS) == 1;
 }
 
-Test(bus, hands_out_what_a_non_peer_says_and_hangs_up_on_one_who_announces_too_much)
+Test(bus, delivers_messages_of_a_non_peer_and_hangs_up_on_an_oversized_one)
 {
     static const uint64_t lengths[] = {LARGEST_BYTES + 1, UINT32_MAX, UINT64_C(1) << 40, UINT64_MAX};
     struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
@@ -342,7 +342,7 @@ Test(bus, hands_out_what_a_non_peer_says_and_hangs_up_on_one_who_announces_too_m
 }
 
 /* The bound holds for whom we dial, too: an address may be somebody else's by now. */
-Test(bus, hangs_up_on_a_dialed_non_peer_who_announces_too_much)
+Test(bus, hangs_up_on_a_dialed_non_peer_that_announces_an_oversized_message)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof at;
@@ -595,7 +595,7 @@ Test(bus, speaks_over_websockets)
     b->ops->close(b);
 }
 
-Test(bus, speaks_over_tls_with_who_has_a_certificate_and_nobody_else, .init = make_folder, .fini = remove_folder)
+Test(bus, requires_a_certificate_over_tls, .init = make_folder, .fini = remove_folder)
 {
     char text[80];
     char path[40];

@@ -233,7 +233,7 @@ Test(survey, non_peers_may_ask_and_answer_and_disturb_nobody)
 
 /* Its first answer finds nobody, the second ends the connection, while further questions of it wait to be heard: there
  * nng up to 1.9 would crash if a context listened (wire/transport/nng/survey.c says more). */
-Test(survey, who_asks_much_and_leaves_before_all_is_heard_disturbs_nobody)
+Test(survey, a_surveyor_that_leaves_with_open_questions_does_no_harm)
 {
     enum { LEAVERS = 10, QUESTIONS = 6 };
     nng_socket leaver;
@@ -263,7 +263,7 @@ Test(survey, who_asks_much_and_leaves_before_all_is_heard_disturbs_nobody)
     cr_assert(hears(ends[1], "yes", &tokens[1]));
 }
 
-Test(survey, who_listens_nowhere_asks_and_is_answered)
+Test(survey, a_client_that_does_not_listen_gets_answers)
 {
     const struct dgraft_bus_options options = {.datagram_bytes_max = 1000};
     struct dgraft_transport *client = NULL;

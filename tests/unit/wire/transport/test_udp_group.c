@@ -93,7 +93,7 @@ static void send_until(struct dgraft_transport *ends[ENDS], dgraft_node_set to, 
     cr_assert_eq(took, datagrams);
 }
 
-Test(udp_group, one_datagram_reaches_all_who_hear)
+Test(udp_group, one_datagram_reaches_all_peers_in_the_group)
 {
     struct dgraft_transport *ends[ENDS];
     unsigned heard[ENDS];
@@ -113,7 +113,7 @@ Test(udp_group, one_datagram_reaches_all_who_hear)
     close_all(ends);
 }
 
-Test(udp_group, who_does_not_hear_it_is_sent_to_by_itself)
+Test(udp_group, a_peer_without_multicast_gets_unicast)
 {
     struct dgraft_transport *ends[ENDS];
     unsigned heard[ENDS];
@@ -131,7 +131,7 @@ Test(udp_group, who_does_not_hear_it_is_sent_to_by_itself)
     close_all(ends);
 }
 
-Test(udp_group, who_moved_is_asked_anew)
+Test(udp_group, a_peer_that_has_moved_is_probed_again)
 {
     struct dgraft_transport *ends[ENDS];
     unsigned heard[ENDS];
@@ -183,7 +183,7 @@ static int join_group(void)
     return listener;
 }
 
-Test(udp_group, who_listens_to_it_cannot_answer_for_a_peer)
+Test(udp_group, another_listener_cannot_answer_for_a_peer)
 {
     char text[40];
     const int peer = open_bare(text, sizeof text);
@@ -226,7 +226,7 @@ static bool has_answer(int descriptor)
 
 /* Somebody without a key sits at node 3's address, passes the group's question on to node 2, and the answer to that
  * back as if it were his own. */
-Test(udp_group, an_answer_counts_for_who_made_it)
+Test(udp_group, an_answer_counts_only_for_the_peer_that_made_it)
 {
     static const struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "one for all"};
     const struct dgraft_seal_options seal = {.side = DGRAFT_SIDE_PEER, .key = &key, .cluster = 1};

@@ -236,7 +236,7 @@ static void send_to(const struct bare *from, const struct dgraft_transport *to, 
     send_bare(from->socket, text, bytes, PROBE_BYTES);
 }
 
-Test(udp_path, non_peers_get_no_answer_and_forged_answers_count_for_nothing)
+Test(udp_path, non_peers_get_no_answer_and_forged_answers_are_ignored)
 {
     struct dgraft_transport *transport = open_any();
     const struct bare peer = bare_open();
@@ -295,7 +295,7 @@ static void expect_unsealed(struct dgraft_transport *end)
 }
 
 /* It sits at a peer's address, and sees all that goes there. */
-Test(udp_path, who_has_no_key_is_not_answered_and_answers_for_nobody)
+Test(udp_path, probes_and_answers_without_the_key_are_ignored)
 {
     struct dgraft_transport *ends[2];
     struct bare peer = bare_open();

@@ -279,7 +279,7 @@ Test(full_disks, do_not_keep_the_loop_busy_while_files_are_worked_on)
 
 /* The newest entry on a full disk cannot be marked. When it rots meanwhile, it is taken for a write that never
  * finished; the node knows better, and does not take back what it acknowledged. */
-Test(full_disks, on_which_the_newest_entry_rots_end_their_part)
+Test(full_disks, stop_the_node_if_the_newest_entry_is_damaged)
 {
     char path[64];
     uint8_t *bytes = NULL;

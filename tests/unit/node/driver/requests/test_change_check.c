@@ -30,7 +30,7 @@ static dgraft_node_set lacks(const char *voters, const char *heard, const char *
     return dgraft_change_lacks(&status, set(next), 10, 0);
 }
 
-Test(change_check, wants_a_majority_of_those_who_are_left_and_of_those_who_were)
+Test(change_check, needs_a_majority_of_the_new_and_of_the_old_voters)
 {
     static const struct {
         const char *voters, *heard, *next, *lacks;
@@ -64,7 +64,7 @@ Test(change_check, wants_voters_that_have_what_is_committed)
     cr_assert_eq(dgraft_change_lacks(&status, set("12"), 10, 20), set("13"), "the leader's own disk");
 }
 
-Test(change_check, names_who_is_missing)
+Test(change_check, names_the_missing_voters)
 {
     const struct dgraft_members members = {.count = 3, .items = {{1, V, 0, "h:1"}, {2, V, 0, "h:2"}, {3, V, 0, "h:3"}}};
     char why[400];

@@ -269,7 +269,7 @@ static dgraft_node_id leave_third_behind(uint64_t every, uint32_t chunk_bytes)
     return leader;
 }
 
-Test(snapshots, bring_back_who_lags_behind_the_log)
+Test(snapshots, let_a_follower_catch_up_after_compaction)
 {
     const uint32_t chunk_bytes[] = {1000, 64 * 1024}; /* one datagram, and fragments */
     for (int i = 0; i < 2; i++) {
@@ -418,7 +418,7 @@ Test(snapshots, have_a_part_sent_once_in_each_term)
     rig_close(&cluster);
 }
 
-Test(snapshots, do_not_chase_who_is_slow_to_receive_one)
+Test(snapshots, do_not_restart_a_slow_transfer)
 {
     const dgraft_node_id leader = leave_third_behind(50, 100);
     cluster.cut = 0;
@@ -435,7 +435,7 @@ Test(snapshots, do_not_chase_who_is_slow_to_receive_one)
 }
 
 /* So a backup every minute does not keep a slow follower from ever being complete. */
-Test(snapshots, asked_for_again_and_again_do_not_chase_who_is_slow_to_receive_one)
+Test(snapshots, that_are_requested_repeatedly_do_not_restart_a_slow_transfer)
 {
     const dgraft_node_id leader = leave_third_behind(50, 100);
     const uint64_t made = rig_status(&cluster, leader).snapshots.made;
