@@ -26,6 +26,7 @@ put_through() {
     raftctl transfer "$1" || return
     for size in $(seq 100 400 8000); do
         head -c "$size" /dev/urandom >"values/$size"
+        # shellcheck disable=SC2094 # the argument is a key, not a file
         raftctl put "values/$size" - --timeout 60 <"values/$size" || return
     done
 }
