@@ -9,6 +9,7 @@ struct dgraft_action_send *dgraft_core_emit_send(struct step *step, dgraft_node_
     DGRAFT_CORE_ASSERT(dgraft_core_state_durable(core) && !core->poisoned);
     DGRAFT_CORE_ASSERT(receivers != 0 && !dgraft_node_set_has(receivers, core->config.self));
     struct dgraft_action_send *send = &dgraft_core_emit(step, DGRAFT_ACTION_SEND)->u.send;
+
     send->last = (struct dgraft_position){.index = 0, .term = 0};
     send->max_bytes = 0;
     send->message.reserved = 0;

@@ -9,6 +9,7 @@ static void write_emit(struct step *step)
     if ((!state && !step->write_entries) || core->poisoned) {
         return; /* a poisoned node neither saves nor sends its state */
     }
+
     const uint64_t seq = ++core->write_seq;
     const dgraft_index keep = step->write_entries ? step->keep : core->last.index;
     dgraft_core_emit(step, DGRAFT_ACTION_WRITE)->u.write = (struct dgraft_action_write){
@@ -65,6 +66,7 @@ static void replies_emit(struct step *step)
             dgraft_core_emit_send(step, dgraft_node_set_of(core->leader), DGRAFT_MESSAGE_APPEND_REFUSE);
         send->message.u.append_refuse = core->refusal;
     }
+
     const dgraft_index match = dgraft_core_min(core->durable, core->verified);
     if (core->ack_due || match > core->acked) {
         core->ack_due = false;
@@ -102,6 +104,7 @@ static void notice(struct step *step, enum dgraft_notice_kind kind, uint64_t bef
 void dgraft_core_finish(struct step *step)
 {
     struct dgraft_core *core = step->core;
+
     /* These calls may change the role, so each condition reads it again. */
     if (core->role != DGRAFT_ROLE_FOLLOWER && core->role != DGRAFT_ROLE_LEADER) {
         dgraft_core_campaign_progress(step);
@@ -115,11 +118,13 @@ void dgraft_core_finish(struct step *step)
     if (core->transfer.target != 0) {
         dgraft_core_transfer_progress(step);
     }
+
     /* The calls above may change the term or append entries, and the WRITE must include that. */
     write_emit(step);
     if (core->repairing) {
         dgraft_core_repair_progress(step);
     }
+
     unknown_emit(step);
     if (step->drop_reads) {
         dgraft_core_reads_drop(step);
@@ -127,6 +132,7 @@ void dgraft_core_finish(struct step *step)
     if (step->change_unknown) {
         dgraft_core_change_drop(step);
     }
+
     replies_emit(step);
     if (core->role != DGRAFT_ROLE_LEADER && core->reads_count > 0) {
         dgraft_core_follower_reads_progress(step);
@@ -143,6 +149,7 @@ void dgraft_core_finish(struct step *step)
             dgraft_core_peer_lag_tell(step);
         }
     }
+
     apply_emit(step);
     notice(step, DGRAFT_NOTICE_TERM, step->term_before, core->term);
     notice(step, DGRAFT_NOTICE_ROLE, step->role_before, core->role);

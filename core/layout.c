@@ -75,6 +75,7 @@ struct dgraft_core *dgraft_core_init(void *memory, const struct dgraft_config *c
     if (dgraft_config_check(config, NULL) != DGRAFT_OK) {
         return NULL;
     }
+
     struct dgraft_core *core = memory;
     memset(memory, 0, dgraft_core_size(config));
     core->config = *config;

@@ -76,11 +76,13 @@ void dgraft_core_receive(struct step *step)
         core->ignored++;
         return;
     }
+
     const bool counts = peer != NULL && !dgraft_core_disk_foreign(step, peer, message);
     if (counts) {
         peer->heard_at_ns = core->now_ns;
         peer->forgot = false;
     }
+
     switch (message->type) {
     case DGRAFT_MESSAGE_APPEND:
         dgraft_core_recv_append(step, message);

@@ -50,6 +50,7 @@ static bool runs_valid(const struct dgraft_event_start *start)
     if (start->run_count == 0 || start->runs == NULL) {
         return false;
     }
+
     for (uint32_t i = 0; i < start->run_count; i++) {
         const struct dgraft_term_run run = start->runs[i];
         const bool unknown = run.term == 0 && start->damage_count > 0;
@@ -74,6 +75,7 @@ enum dgraft_status dgraft_core_start(struct step *step)
     if (start->recovering) {
         return DGRAFT_STATUS_UNSUPPORTED;
     }
+
     const uint32_t capacity = core->config.runs_max + 2 * start->damage_count;
     const uint32_t kept = start->run_count < capacity ? start->run_count : capacity;
     const struct dgraft_term_run *runs = kept == 0 ? NULL : start->runs + (start->run_count - kept);

@@ -106,20 +106,24 @@ enum dgraft_status dgraft_step(struct dgraft_core *core, const struct dgraft_eve
     if (!core->started && event->kind != DGRAFT_EVENT_START) {
         return DGRAFT_STATUS_MISUSE;
     }
+
     core->now_ns = event->now_ns > time_before ? event->now_ns : time_before;
     const enum dgraft_status status = dispatch(&step);
     if (status != DGRAFT_OK) {
         core->now_ns = time_before;
         return status;
     }
+
     const bool due = core->now_ns >= dgraft_core_wake_at(core);
     if (due) {
         dgraft_core_timers(&step);
     }
+
     /* An APPLIED event needs no actions, unless a snapshot was waiting for entries to be applied. */
     if (due || event->kind != DGRAFT_EVENT_APPLIED || step.consider_compact) {
         dgraft_core_finish(&step);
     }
+
     actions->wake_at_ns = dgraft_core_wake_at(core);
     return DGRAFT_OK;
 }

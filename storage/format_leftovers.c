@@ -46,6 +46,7 @@ static int is_leftover(struct dgraft_disk *disk, const char *name, const char *m
     if (error < 0) {
         return error == -ENOENT ? 1 : error;
     }
+
     const int64_t got = dgraft_disk_read(disk, scan.window.file, begin, sizeof begin, 0);
     error = got < 0 ? (int)got : 0;
     const bool left = error == 0 && scan.window.file_bytes <= most &&

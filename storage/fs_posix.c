@@ -39,13 +39,16 @@ static int find_held(const char **path)
     if (strncmp(*path, prefix, sizeof prefix - 1) != 0 || !isdigit((unsigned char)(*path)[sizeof prefix - 1])) {
         return AT_FDCWD;
     }
+
     const long file = strtol(*path + sizeof prefix - 1, &end, 10);
     if ((*end != '/' && *end != '\0') || file > INT_MAX || fstat((int)file, &facts) != 0 || !S_ISDIR(facts.st_mode)) {
         return AT_FDCWD;
     }
+
     while (*end == '/') {
         end++;
     }
+
     *path = *end == '\0' ? "." : end;
     return (int)file;
 }
@@ -333,10 +336,12 @@ static int posix_sync_directory(struct dgraft_fs *fs, const char *path)
     if (held >= 0 && strcmp(path, ".") == 0) {
         return or_errno(fsync(held)); /* needs no other descriptor, which a busy program may lack */
     }
+
     const int file = openat(held, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (file < 0) {
         return -errno;
     }
+
     const int result = or_errno(fsync(file));
     (void)close(file);
     return result;
@@ -356,6 +361,7 @@ static int posix_list(struct dgraft_fs *fs, const char *path, int (*found)(void 
         }
         return error;
     }
+
     int result = 0;
     while (result == 0) {
         errno = 0;
@@ -368,6 +374,7 @@ static int posix_list(struct dgraft_fs *fs, const char *path, int (*found)(void 
             result = found(context, entry->d_name);
         }
     }
+
     (void)closedir(directory);
     return result;
 }

@@ -21,15 +21,18 @@ static enum dgraft_status gather(const struct iovec *first, size_t first_count, 
     for (size_t i = 0; i < first_count; i++) {
         *size += first[i].iov_len;
     }
+
     *out = malloc(*size == 0 ? 1 : *size);
     if (*out == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "no memory for the first entries");
     }
+
     size_t at = 0;
     for (size_t i = 0; i < first_count; i++) {
         memcpy(*out + at, first[i].iov_base, first[i].iov_len);
         at += first[i].iov_len;
     }
+
     for (at = 0; at < *size;) {
         struct dgraft_record record;
         size_t consumed = 0;
@@ -95,6 +98,7 @@ static int write_log(struct dgraft_disk *disk, const struct dgraft_identity *ide
                                 .membership = membership,
                                 .saves = 2,
                                 .term = 1};
+
     dgraft_segment_encode(&header, block);
     dgraft_batch_encode(&batch, &place, headers[0]);
     mark.previous = batch.checksum;
@@ -134,12 +138,15 @@ static void name_parent(const char *directory, char parent[DIRECTORY_BYTES_MAX +
     while (size > 1 && directory[size - 1] == '/') {
         size--;
     }
+
     while (size > 0 && directory[size - 1] != '/') {
         size--;
     }
+
     while (size > 1 && directory[size - 1] == '/') {
         size--;
     }
+
     if (size == 0) {
         memcpy(parent, ".", 2);
     } else {
@@ -197,6 +204,7 @@ static int lock_directory(struct dgraft_disk *disk)
     if (file == -EEXIST) {
         file = dgraft_disk_open(disk, DGRAFT_LOCK_FILE, DGRAFT_FS_WRITE);
     }
+
     int result = file < 0 ? file : dgraft_disk_lock(disk, file);
     if (result == 0 && dgraft_disk_deleted(disk, file)) {
         result = -EWOULDBLOCK; /* the other process has just failed */
@@ -227,10 +235,12 @@ static enum dgraft_status make_directory(struct dgraft_disk *disk, int *lock_fil
     if (result < 0) {
         return dgraft_why_errno(why, disk, "make", "", result);
     }
+
     *lock_file = lock_directory(disk);
     if (*lock_file < 0) {
         return dgraft_why_errno(why, disk, "lock", "", *lock_file);
     }
+
     const int state = has_state(disk);
     if (state < 0) {
         (void)dgraft_disk_unlink(disk, DGRAFT_LOCK_FILE);
@@ -239,6 +249,7 @@ static enum dgraft_status make_directory(struct dgraft_disk *disk, int *lock_fil
         dgraft_disk_close(disk, *lock_file);
         return state < 0 ? dgraft_why_errno(why, disk, "open", DGRAFT_STATE_FILE, state) : refuse_directory(disk, why);
     }
+
     dgraft_segment_name(1, name);
     (void)dgraft_disk_unlink(disk, DGRAFT_STATE_DRAFT);
     (void)dgraft_disk_unlink(disk, name);
@@ -264,6 +275,7 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
         return dgraft_why_set(why, DGRAFT_STATUS_MISUSE, "node %" PRIu32 " is not between 1 and %u", identity->node,
                               DGRAFT_NODE_ID_MAX);
     }
+
     dgraft_disk_init(&disk, fs, directory);
     dgraft_segment_name(1, name);
     enum dgraft_status status = gather(first, first_count, &records, &size, &count, &membership, why);
@@ -274,6 +286,7 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
         free(records);
         return status;
     }
+
     const char *what = DGRAFT_LOCK_FILE;
     int result = dgraft_disk_sync(&disk, lock_file);
     if (result == 0) {
@@ -297,11 +310,13 @@ static enum dgraft_status format(struct dgraft_fs *fs, const char *directory, co
         what = "";
         result = made ? dgraft_format_sync_names(&disk) : dgraft_disk_sync_directory(&disk);
     }
+
     free(records);
     if (result == 0) {
         dgraft_disk_close(&disk, lock_file);
         return DGRAFT_OK;
     }
+
     /* Remove `state` first: without its log, it would look like a damaged node. */
     (void)dgraft_disk_unlink(&disk, DGRAFT_STATE_FILE);
     (void)dgraft_disk_unlink(&disk, DGRAFT_STATE_DRAFT);

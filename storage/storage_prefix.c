@@ -74,6 +74,7 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
     if (dropping->segments || storage->planned || kept <= dropping->next) {
         return;
     }
+
     const dgraft_index gone = last_gone(log, kept);
     const struct dgraft_position base = {gone, dgraft_storage_term_at(storage, gone)};
     if (base.index > held || base.term == 0) {
@@ -83,6 +84,7 @@ void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index)
         dgraft_log_index_drop(log, kept, base);
         dgraft_reader_restart(&storage->reader);
     }
+
     close_dropped(&storage->reader.window, &storage->reader.sequence, kept);
     close_dropped(&storage->scrub.window, &storage->scrub.sequence, kept);
     dropping->end = kept;
@@ -116,6 +118,7 @@ static int retire_segment(struct dgraft_storage *storage, uint64_t sequence)
     if (dgraft_kept_add(storage, sequence)) {
         return dgraft_disk_sync_directory(&storage->disk);
     }
+
     const size_t most = most_reused(storage);
     dgraft_segment_name(sequence, name);
     const int reused =
@@ -124,6 +127,7 @@ static int retire_segment(struct dgraft_storage *storage, uint64_t sequence)
         atomic_fetch_add_explicit(&storage->dropping.reused, reused > 0 ? 1 : 0, memory_order_relaxed);
         return reused < 0 ? reused : 0;
     }
+
     const int result = dgraft_disk_unlink(&storage->disk, name);
     return result < 0 && result != -ENOENT ? result : dgraft_disk_sync_directory(&storage->disk);
 }
@@ -143,6 +147,7 @@ static void retire_snapshot(struct dgraft_storage *storage)
     struct dgraft_dropping *dropping = &storage->dropping;
     struct dgraft_disk *disk = &storage->disk;
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+
     dgraft_snapshot_name(dropping->snapshot, name);
     dropping->snapshot.index = 0;
     const int file = dropping->snapshot_bytes > FREED_BYTES ? dgraft_disk_open(disk, name, DGRAFT_FS_WRITE) : -1;

@@ -87,6 +87,7 @@ static enum dgraft_status switch_to_segment(struct dgraft_storage *storage, uint
     if (reader->sequence == sequence) {
         return DGRAFT_OK;
     }
+
     dgraft_segment_name(sequence, name);
     const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_READ);
     if (file == -ENOENT) {
@@ -98,6 +99,7 @@ static enum dgraft_status switch_to_segment(struct dgraft_storage *storage, uint
                    ? DGRAFT_STATUS_NO_MEMORY
                    : DGRAFT_STATUS_IO;
     }
+
     dgraft_disk_close(&storage->disk, reader->window.file);
     dgraft_window_switch(&reader->window, file, INT64_MAX);
     reader->sequence = sequence;
@@ -113,10 +115,12 @@ static enum dgraft_status find_batch(struct dgraft_storage *storage, dgraft_inde
     if (extent == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "no entry of index %" PRIu64 " is in the log", index);
     }
+
     const enum dgraft_status status = switch_to_segment(storage, extent->sequence, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const struct dgraft_cursor *cursor = nearest_cursor(reader, extent, index);
     uint64_t offset = extent->offset;
     if (cursor != NULL) {
@@ -126,6 +130,7 @@ static enum dgraft_status find_batch(struct dgraft_storage *storage, dgraft_inde
         }
         offset = cursor->batch.offset + cursor->batch.length;
     }
+
     for (;;) {
         const struct dgraft_place place = {storage->identity.store, extent->sequence, offset};
         int error = 0;
@@ -163,6 +168,7 @@ static enum dgraft_status find_record(struct dgraft_storage *storage, dgraft_ind
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const uint64_t end = at->batch.offset + at->batch.length;
     for (;; at->index++) {
         int error = 0;
@@ -202,6 +208,7 @@ static enum dgraft_status copy_batch(struct dgraft_storage *storage, struct dgra
     if (got < 0) {
         return failed(storage, (int)got, why);
     }
+
     while (at->index <= last && at->index - at->batch.first < at->batch.count) {
         struct dgraft_record record;
         size_t consumed = 0;
@@ -245,15 +252,18 @@ enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_in
     if (first == 0 || first > last) {
         return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "no entry of index %" PRIu64 " is durable here", first);
     }
+
     const struct dgraft_hole *hole = dgraft_holes_from(&storage->log.holes, first);
     if (hole != NULL && hole->first <= first) {
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "the entry of index %" PRIu64 " is damaged, and no peer has supplied it yet", first);
     }
+
     atomic_store_explicit(&storage->writer.log_was_read, true, memory_order_relaxed);
     if (hole != NULL && hole->first <= last) {
         last = hole->first - 1;
     }
+
     while (first <= last) {
         struct dgraft_cursor at = {.valid = false};
         struct dgraft_record record = {0};

@@ -60,6 +60,7 @@ static enum dgraft_status write_again(struct dgraft_storage *storage, struct dgr
     if (!dgraft_writer_append(&storage->writer, &plan->batch, pieces, 3)) {
         return dgraft_storage_failed(storage, why);
     }
+
     plan->sequence = storage->writer.sequence;
     dgraft_log_index_apply(log, plan);
     storage->rewritten += plan->batch.count;
@@ -73,6 +74,7 @@ static enum dgraft_status salvage_records(struct dgraft_storage *storage, const 
     enum dgraft_status status = DGRAFT_OK;
     size_t begin = 0;
     size_t at = 0;
+
     plan->batch.count = 0;
     for (dgraft_index index = salvage->first; status == DGRAFT_OK; index++) {
         struct dgraft_record record;
@@ -111,6 +113,7 @@ enum dgraft_status dgraft_storage_salvage(struct dgraft_storage *storage, const 
     if (!dgraft_storage_salvages(&storage->log, recovery)) {
         return DGRAFT_OK;
     }
+
     for (size_t i = 0; i < recovery->salvage_count && status == DGRAFT_OK; i++) {
         const struct dgraft_salvage *salvage = &recovery->salvage[i];
         char name[DGRAFT_SEGMENT_NAME_BYTES];
@@ -129,6 +132,7 @@ enum dgraft_status dgraft_storage_salvage(struct dgraft_storage *storage, const 
         }
         free(bytes);
     }
+
     dgraft_plan_free(&plan);
     return status;
 }

@@ -32,15 +32,18 @@ static bool plan_log(struct dgraft_storage *storage)
     if (scrub->next <= log->base.index) {
         scrub->next = log->base.index + 1;
     }
+
     const struct dgraft_hole *hole = dgraft_holes_from(&log->holes, scrub->next);
     for (; hole != NULL && hole->first <= scrub->next; hole = dgraft_holes_from(&log->holes, scrub->next)) {
         scrub->next = hole->last + 1; /* skip entries that are known to be damaged */
     }
+
     const struct dgraft_extent *extent =
         scrub->next <= log->last.index ? dgraft_log_index_extent(log, scrub->next) : NULL;
     if (extent == NULL) {
         return false;
     }
+
     const struct dgraft_cursor *cursor = &scrub->cursor;
     scrub->extent = *extent;
     scrub->last = hole != NULL && hole->first <= extent->last ? hole->first - 1 : extent->last;
@@ -74,10 +77,12 @@ bool dgraft_storage_scrub_plan(struct dgraft_storage *storage)
     if (scrub->part == SCRUB_LOG && plan_log(storage)) {
         return true;
     }
+
     scrub->part = SCRUB_SNAPSHOT;
     if (plan_snapshot(storage)) {
         return true;
     }
+
     scrub->part = SCRUB_LOG;
     scrub->next = 1;
     scrub->snapshot = (struct dgraft_snapshot){.size = 0};
@@ -112,15 +117,18 @@ static enum dgraft_status switch_to_segment(struct dgraft_storage *storage, stru
     struct dgraft_scrub *scrub = &storage->scrub;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     int error = 0;
+
     scrub->window.size = 0; /* the file may have grown since */
     if (scrub->sequence == scrub->extent.sequence) {
         return DGRAFT_OK;
     }
+
     dgraft_segment_name(scrub->extent.sequence, name);
     const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_READ);
     if (file < 0) {
         return file == -ENOENT ? damaged(storage, 0, "the file is missing", why) : failed(storage, file, why);
     }
+
     dgraft_disk_close(&storage->disk, scrub->window.file);
     dgraft_window_switch(&scrub->window, file, INT64_MAX);
     scrub->sequence = scrub->extent.sequence;
@@ -133,6 +141,7 @@ static enum dgraft_status switch_to_segment(struct dgraft_storage *storage, stru
     if (error != 0) {
         return failed(storage, error, why);
     }
+
     return header.refusal != DGRAFT_ACCEPT || header.sequence != scrub->sequence
                ? damaged(storage, 0, "the segment's header cannot be read", why)
                : DGRAFT_OK;
@@ -147,6 +156,7 @@ static enum dgraft_status find_batch(struct dgraft_storage *storage, struct dgra
     if (at->valid && scrub->next - at->batch.first < at->batch.count) {
         return DGRAFT_OK;
     }
+
     offset += at->valid ? at->batch.length : 0;
     for (at->valid = false; !at->valid; offset += at->batch.length) {
         const struct dgraft_place place = {storage->identity.store, scrub->sequence, offset};
@@ -169,6 +179,7 @@ static enum dgraft_status find_batch(struct dgraft_storage *storage, struct dgra
         }
         at->batch.offset = offset;
     }
+
     at->sequence = scrub->sequence;
     at->offset = at->batch.offset + DGRAFT_BATCH_HEADER_BYTES;
     at->index = at->batch.first;
@@ -203,6 +214,7 @@ static enum dgraft_status check_record(struct dgraft_storage *storage, uint64_t 
     if (refusal != DGRAFT_ACCEPT) {
         return damaged(storage, at->offset, dgraft_refusal_text(refusal), why);
     }
+
     at->offset += size;
     at->index++;
     *used += size;
@@ -214,6 +226,7 @@ static enum dgraft_status check_log(struct dgraft_storage *storage, struct dgraf
     struct dgraft_scrub *scrub = &storage->scrub;
     uint64_t used = 0;
     enum dgraft_status status = switch_to_segment(storage, why);
+
     while (status == DGRAFT_OK && scrub->next <= scrub->last && used < DGRAFT_SCRUB_BYTES) {
         status = find_batch(storage, why);
         if (status == DGRAFT_OK) {
@@ -227,10 +240,12 @@ static enum dgraft_status check_log(struct dgraft_storage *storage, struct dgraf
             status == DGRAFT_OK &&
             (!scrub->cursor.batch.mends || scrub->next - scrub->cursor.batch.first < scrub->cursor.batch.count);
     }
+
     if (status != DGRAFT_OK) {
         scrub->next = scrub->last + 1;
         scrub->cursor.valid = false;
     }
+
     atomic_fetch_add_explicit(&scrub->bytes, used, memory_order_relaxed);
     return status;
 }

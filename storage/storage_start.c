@@ -31,6 +31,7 @@ static enum dgraft_status open_files(struct dgraft_storage *storage, const struc
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     const struct dgraft_segment *tail = &recovery->segments[recovery->tail];
     const struct dgraft_segment *newest = &recovery->segments[recovery->segment_count - 1];
+
     writer->state_file = dgraft_disk_open(&storage->disk, DGRAFT_STATE_FILE, DGRAFT_FS_WRITE);
     if (writer->state_file == -ENOENT && recovery->forgot) {
         writer->state_file = dgraft_storage_make_state(&storage->disk);
@@ -38,6 +39,7 @@ static enum dgraft_status open_files(struct dgraft_storage *storage, const struc
     if (writer->state_file < 0) {
         return dgraft_why_errno(why, &storage->disk, "open", DGRAFT_STATE_FILE, writer->state_file);
     }
+
     dgraft_storage_hold_state(storage);
     if (newest->use == DGRAFT_USE_SPARE) {
         dgraft_segment_name(newest->sequence, name);
@@ -50,10 +52,12 @@ static enum dgraft_status open_files(struct dgraft_storage *storage, const struc
         atomic_store(&writer->spare_wanted, false);
         newest--;
     }
+
     const int listed = dgraft_pool_open(&writer->pool, &storage->disk, writer->segment_bytes, writer->pool.wanted);
     if (listed < 0) {
         return dgraft_why_errno(why, &storage->disk, "list", "", listed);
     }
+
     writer->sequence = newest->sequence;
     writer->number = recovery->log.newest.number;
     writer->chain = recovery->log.newest.checksum;
@@ -82,11 +86,13 @@ static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dg
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     const uint64_t size = plan->batch.length - DGRAFT_BATCH_HEADER_BYTES;
     const uint32_t checksum = plan->batch.records_checksum;
+
     dgraft_segment_name(plan->sequence, name);
     uint8_t *bytes = malloc(size == 0 ? 1 : (size_t)size);
     if (bytes == NULL) {
         return dgraft_why_errno(why, &storage->disk, "read", name, -ENOMEM);
     }
+
     enum dgraft_status status = DGRAFT_OK;
     const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_READ);
     const int64_t got = file < 0 ? file
@@ -109,6 +115,7 @@ static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dg
             status = dgraft_storage_failed(storage, why);
         }
     }
+
     free(bytes);
     return status;
 }
@@ -134,6 +141,7 @@ static enum dgraft_status mark_floor(struct dgraft_storage *storage, struct dgra
             return status;
         }
     }
+
     struct dgraft_plan mark = {.keep_term = storage->log.last.term, .last = storage->log.last};
     struct iovec pieces[2] = {{NULL, 0}, {NULL, 0}};
     mark.batch = (struct dgraft_batch){.keep = storage->log.last.index,
@@ -149,6 +157,7 @@ static enum dgraft_status mark_floor(struct dgraft_storage *storage, struct dgra
     if (!dgraft_writer_append(&storage->writer, &mark.batch, pieces, 2)) {
         return dgraft_storage_failed(storage, why);
     }
+
     mark.sequence = storage->writer.sequence;
     dgraft_log_index_apply(&storage->log, &mark);
     storage->marked = true;
@@ -198,6 +207,7 @@ static enum dgraft_status goes_on_behind(struct dgraft_storage *storage, struct 
     if (position.index > log->last.index || (log->last.term != 0 && log->last.term < position.term)) {
         return DGRAFT_OK;
     }
+
     const struct dgraft_hole *hole = dgraft_holes_from(&log->holes, position.index);
     const bool there = hole == NULL || hole->first > position.index || position.index == log->last.index;
     const dgraft_index index = there ? position.index : hole->last < log->last.index ? hole->last + 1 : hole->last;
@@ -238,6 +248,7 @@ static enum dgraft_status finish_install(struct dgraft_storage *storage, struct 
     if (position.index == 0) {
         return DGRAFT_OK;
     }
+
     /* Entries before the log's beginning are committed. The log may have had others there before a batch that cannot be
      * read now. */
     const bool begins = log->base.index == position.index;
@@ -247,6 +258,7 @@ static enum dgraft_status finish_install(struct dgraft_storage *storage, struct 
     if (log->last.index == position.index && (begins || log->last.term == 0)) {
         log->last.term = position.term;
     }
+
     bool goes_on;
     const enum dgraft_status status = goes_on_behind(storage, position, &goes_on, why);
     if (status != DGRAFT_OK) {
@@ -256,6 +268,7 @@ static enum dgraft_status finish_install(struct dgraft_storage *storage, struct 
         log->commit = dgraft_max(log->commit, position.index);
         return raise_base(storage, position, why);
     }
+
     struct dgraft_plan restart = {.keep_term = position.term, .last = position};
     struct iovec pieces[2] = {{NULL, 0}, {NULL, 0}};
     restart.batch = (struct dgraft_batch){.restart = true,
@@ -269,6 +282,7 @@ static enum dgraft_status finish_install(struct dgraft_storage *storage, struct 
     if (!dgraft_writer_append(&storage->writer, &restart.batch, pieces, 2)) {
         return dgraft_storage_failed(storage, why);
     }
+
     restart.sequence = storage->writer.sequence;
     dgraft_log_index_apply(log, &restart);
     dgraft_reader_restart(&storage->reader);
@@ -331,6 +345,7 @@ static enum dgraft_status rewrite_mark(struct dgraft_storage *storage, const str
     if (recovery->maybe_unsynced || recovery->end_damaged) {
         return DGRAFT_OK;
     }
+
     dgraft_segment_name(recovery->segments[recovery->tail].sequence, name);
     const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_WRITE);
     int64_t result = file < 0 ? file : dgraft_disk_read(&storage->disk, file, bytes, sizeof bytes, offset);
@@ -340,6 +355,7 @@ static enum dgraft_status rewrite_mark(struct dgraft_storage *storage, const str
     if (result >= 0) {
         result = dgraft_disk_sync(&storage->disk, file);
     }
+
     dgraft_disk_close(&storage->disk, file);
     return result < 0 ? dgraft_why_errno(why, &storage->disk, "sync", name, result) : DGRAFT_OK;
 }
@@ -395,17 +411,20 @@ enum dgraft_status dgraft_storage_take_over(struct dgraft_storage *storage, stru
     storage->vote = recovery->choice.vote;
     storage->saves = recovery->slot.version;
     storage->saved_batch = recovery->slot.batch;
+
     /* The second segment's name was synced together with those that formatting made. */
     const uint64_t newest = recovery->segments[recovery->segment_count - 1].sequence;
     const int named = newest == 1 ? dgraft_format_sync_names(&storage->disk) : 0;
     if (named < 0) {
         return dgraft_why_errno(why, &storage->disk, "sync the directory", "", named);
     }
+
     storage->damage_found = recovery->damage;
     enum dgraft_status status = open_files(storage, recovery, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const bool fresh = storage->writer.fresh;
     storage->log = recovery->log;
     memset(&recovery->log, 0, sizeof recovery->log);
@@ -427,11 +446,13 @@ enum dgraft_status dgraft_storage_take_over(struct dgraft_storage *storage, stru
     if (status != DGRAFT_OK) {
         return status;
     }
+
     storage->dropping.next = recovery->segments[0].sequence;
     recovery->last.batch.offset = old_offset;
     if (fresh) {
         cut(storage, recovery);
     }
+
     storage->torn_bytes = recovery->torn_bytes;
     storage->save_lost = recovery->choice.lost;
     storage->wall_clock_ns = storage->log.newest.wall_clock_ns;

@@ -15,10 +15,12 @@ static int add_file(void *context, const char *name)
     struct dgraft_fs *fs = measuring->disk->fs;
     struct dgraft_fs_stat facts;
     char path[DGRAFT_DISK_PATH_BYTES];
+
     (void)snprintf(path, sizeof path, "%s/%s", measuring->disk->place, name);
     if (fs->ops->describe(fs, path, &facts) < 0) {
         return 0; /* it was deleted or renamed meanwhile */
     }
+
     measuring->usage->used_bytes += facts.allocated_bytes;
     const dgraft_index snapshot = dgraft_snapshot_named(name).index;
     if (snapshot > measuring->snapshot) {

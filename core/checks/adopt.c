@@ -47,6 +47,7 @@ static bool peers_valid(const struct dgraft_core *core)
     if (core->peer_count > core->config.members_max || core->slot_of[0] != 0) {
         return false;
     }
+
     for (uint32_t id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         const uint32_t slot = core->slot_of[id];
         if (slot > core->peer_count || (slot != 0 && core->peers[slot - 1].id != id)) {
@@ -54,6 +55,7 @@ static bool peers_valid(const struct dgraft_core *core)
         }
         found += slot != 0;
     }
+
     for (uint32_t i = 0; i < core->peer_count; i++) {
         if (!peer_valid(core, &core->peers[i])) {
             return false;

@@ -59,6 +59,7 @@ static const char *check_runs(const struct dgraft_core *core)
         least = dgraft_core_max(least, run.term);
         before = run;
     }
+
     if (core->runs_count == 0) {
         return dgraft_position_equal(core->last, core->compacted) ? NULL : "a log without runs is empty";
     }
@@ -77,6 +78,7 @@ static const char *check_repair(const struct dgraft_core *core)
     if (core->durable > core->intact) {
         return "nothing after damage is acknowledged or applied";
     }
+
     for (uint32_t i = 0; i < core->damage_count; i++) {
         const struct dgraft_damage *damage = &core->damage[i].damage;
         if (damage->first <= behind || damage->last < damage->first || damage->last > core->last.index ||
@@ -100,6 +102,7 @@ static const char *check_writes(const struct dgraft_core *core)
         seq = write->seq;
         term = write->term;
     }
+
     return core->writes_count == 0 && core->durable_seq != core->write_seq
                ? "every write that is not durable is under way"
                : NULL;
@@ -148,6 +151,7 @@ static const char *check_membership_state(const struct dgraft_core *core)
     if (core->before.voters != 0 && core->before.index >= core->membership.index) {
         return "the membership before is that of an older entry";
     }
+
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
         if ((i > 0 && peer->id <= core->peers[i - 1].id) || core->slot_of[peer->id] != i + 1) {
@@ -155,6 +159,7 @@ static const char *check_membership_state(const struct dgraft_core *core)
         }
         peers |= dgraft_node_set_of(peer->id);
     }
+
     if (peers != others) {
         return "peers are the other members, and removed ones that are being told so";
     }
@@ -177,9 +182,11 @@ static const char *check_peer(const struct dgraft_core *core, const struct peer 
     if (peer->inflight_count > core->config.inflight_max) {
         return "a window holds at most inflight_max appends";
     }
+
     for (uint32_t i = 0; i < peer->inflight_count; i++) {
         bytes += ring[(peer->inflight_head + i) % core->config.inflight_max].bytes;
     }
+
     if (bytes != peer->inflight_bytes) {
         return "a window's bytes are those of its appends";
     }
@@ -218,6 +225,7 @@ static const char *check_leader(const struct dgraft_core *core)
     if (core->commit == core->last.index && core->bytes_proposed != core->bytes_committed) {
         return "when all is committed, no bytes are uncommitted";
     }
+
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const char *broken = check_peer(core, &core->peers[i]);
         if (broken != NULL) {
@@ -232,6 +240,7 @@ const char *dgraft_core_check(const struct dgraft_core *core)
     if (!core->started) {
         return NULL;
     }
+
     const char *broken = check_state(core);
     broken = broken != NULL ? broken : check_order(core);
     broken = broken != NULL ? broken : dgraft_core_check_snapshot(core);

@@ -42,6 +42,7 @@ const char *dgraft_core_check_snapshot(const struct dgraft_core *core)
     if (core->durable < core->compacted.index || core->last.index < core->compacted.index) {
         return "the log begins where the snapshot ends, or before: no gap";
     }
+
     const dgraft_term known = dgraft_core_term_at(core, snapshot.index);
     if (known != 0 && known != snapshot.term) {
         return "no entry conflicts with the snapshot";
@@ -49,6 +50,7 @@ const char *dgraft_core_check_snapshot(const struct dgraft_core *core)
     if (core->snapshot_ahead.position.index > core->commit && core->role != DGRAFT_ROLE_LEADER) {
         return "what a snapshot holds is committed";
     }
+
     const char *broken = check_receiving(core);
     return broken != NULL || core->role != DGRAFT_ROLE_LEADER ? broken : check_transfers(core);
 }
@@ -75,6 +77,7 @@ const char *dgraft_core_check_install(const struct dgraft_core *before, const st
     if (position.index <= before->commit || before->role == DGRAFT_ROLE_LEADER) {
         return "a log is replaced only by a snapshot that it does not hold";
     }
+
     return dgraft_position_equal(after->last, position) && dgraft_position_equal(after->compacted, position) &&
                    after->applied == position.index && after->runs_count == 0
                ? NULL
@@ -101,6 +104,7 @@ const char *dgraft_core_check_chunk(const struct dgraft_core *after, const struc
         chunk->bytes > chunk->snapshot.size - chunk->offset) {
         return "a chunk is a part of its snapshot";
     }
+
     for (dgraft_node_set left = chunk->given != 0 ? 0 : send->receivers; left != 0; left &= left - 1) {
         const uint8_t slot = after->slot_of[dgraft_node_set_first(left)];
         if (slot == 0 || !dgraft_core_needs_snapshot(after, &after->peers[slot - 1])) {

@@ -147,6 +147,7 @@ static const char *check_commit_event(const struct dgraft_core *before, const st
     if (event->kind != DGRAFT_EVENT_RECEIVE || event->u.receive.type != DGRAFT_MESSAGE_APPEND) {
         return "a follower learns of a commit from an append, a read or a snapshot only";
     }
+
     const struct dgraft_append *append = &event->u.receive.u.append;
     if (after->commit > append->commit || after->commit > append->prev.index + append->count) {
         return "a follower commits no further than leader and append say";
@@ -164,6 +165,7 @@ static const char *check_send(const struct dgraft_core *after, const struct dgra
     if (send->receivers == 0 || dgraft_node_set_has(send->receivers, after->config.self) || after->poisoned) {
         return "a message has receivers, all of them others, and a sound sender";
     }
+
     switch (send->message.type) {
     case DGRAFT_MESSAGE_VOTE_GRANT:
         return after->durable_vote != 0 && send->receivers == dgraft_node_set_of(after->durable_vote)
@@ -224,6 +226,7 @@ static const char *check_quick_answer(const struct dgraft_core *before, const st
         dgraft_node_set_first(send->receivers) != request->from) {
         return NULL;
     }
+
     const struct peer *peer = &after->peers[after->slot_of[request->from] - 1];
     const bool own_disk = request->store == 0 || peer->disk_id == 0 || request->store == peer->disk_id;
     const bool counts = request->term == after->term && peer->acked_round != 0 && own_disk;
@@ -315,6 +318,7 @@ const char *dgraft_core_check_step(const struct dgraft_core *before, const struc
         broken = broken != NULL ? broken : check_commit_event(before, after, event);
         broken = broken != NULL ? broken : dgraft_core_check_snapshot_step(before, after);
     }
+
     for (uint32_t i = 0; broken == NULL && before->started && i < actions->count; i++) {
         broken = check_action(before, after, event, &actions->items[i]);
         broken = broken != NULL ? broken : check_quick_answer(before, after, event, &actions->items[i]);

@@ -30,6 +30,7 @@ void dgraft_core_pre_vote_begin(struct step *step)
         dgraft_core_election_reset(core);
         return;
     }
+
     core->role = DGRAFT_ROLE_PRE_CANDIDATE;
     core->leader = 0;
     core->granted = 0;
@@ -59,6 +60,7 @@ static void requests_send(struct step *step)
     struct dgraft_core *core = step->core;
     const bool pre_vote = core->role == DGRAFT_ROLE_PRE_CANDIDATE;
     const dgraft_node_set others = dgraft_core_voters(core) & ~(pre_vote ? core->granted : core->votes);
+
     core->requests_due = false;
     if (core->election_deadline_ns == DGRAFT_CORE_NEVER) {
         dgraft_core_election_reset(core);
@@ -67,6 +69,7 @@ static void requests_send(struct step *step)
             core->election_deadline_ns = dgraft_core_after(core, interval_ns + core->election_drawn_ns % interval_ns);
         }
     }
+
     core->resend_at_ns = dgraft_core_after(core, dgraft_core_resend_interval(core));
     struct dgraft_action_send *send =
         dgraft_core_emit_send(step, others, pre_vote ? DGRAFT_MESSAGE_PRE_VOTE_REQUEST : DGRAFT_MESSAGE_VOTE_REQUEST);

@@ -9,6 +9,7 @@ uint64_t dgraft_core_majority_value(uint64_t *values, uint32_t count)
         const uint64_t high = values[0] < values[1] ? values[1] : values[0];
         return values[2] <= low ? low : values[2] >= high ? high : values[2];
     }
+
     for (uint32_t i = 1; i < count; i++) { /* insertion sort, largest first: there are only a few values */
         const uint64_t value = values[i];
         uint32_t at = i;
@@ -30,6 +31,7 @@ static uint64_t value_of(const struct dgraft_core *core, dgraft_node_id id, enum
     if (!self && peer == NULL) {
         return 0;
     }
+
     switch (what) {
     case QUORUM_OF_MATCH:
         return self ? core->durable : peer->match;

@@ -22,6 +22,7 @@ void dgraft_core_recv_vote_reply(struct step *step, const struct dgraft_message 
         learn_term(step, message);
         return;
     }
+
     /* A voter answers a pre-vote in its own, older term, and a vote in the candidate's term. */
     const bool pre_grant = message->type == DGRAFT_MESSAGE_PRE_VOTE_GRANT && core->role == DGRAFT_ROLE_PRE_CANDIDATE &&
                            term == core->term + 1;

@@ -85,6 +85,7 @@ void dgraft_core_recv_vote_request(struct step *step, const struct dgraft_messag
         refuse(step, message, DGRAFT_REFUSE_TERM);
         return;
     }
+
     const bool again = message->term == core->term && core->vote == message->from;
     if (!again && !message->u.vote_request.transfer && dgraft_core_leader_alive(core)) {
         refuse(step, message, DGRAFT_REFUSE_LEADER_ALIVE);
@@ -101,6 +102,7 @@ void dgraft_core_recv_vote_request(struct step *step, const struct dgraft_messag
         refuse(step, message, DGRAFT_REFUSE_VOTED);
         return;
     }
+
     /* If this term has a leader, no other node can win it, so a vote for another one would be wasted. */
     if (core->vote == 0 && core->leader != 0) {
         refuse(step, message, DGRAFT_REFUSE_VOTED);
@@ -110,6 +112,7 @@ void dgraft_core_recv_vote_request(struct step *step, const struct dgraft_messag
         refuse(step, message, DGRAFT_REFUSE_LOG);
         return;
     }
+
     core->vote = message->from;
     core->grant_due = true;
     dgraft_core_become_follower(step); /* a pre-candidate gives up its campaign */

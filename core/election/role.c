@@ -33,6 +33,7 @@ static void leave_leadership(struct step *step)
         step->unknown_first = first;
         step->unknown_last = core->last.index;
     }
+
     step->drop_reads = true;
     core->remote_reads = 0;
     step->change_unknown = core->change_pending;
@@ -60,6 +61,7 @@ void dgraft_core_become_follower(struct step *step)
     if (core->role == DGRAFT_ROLE_LEADER) {
         leave_leadership(step);
     }
+
     core->role = DGRAFT_ROLE_FOLLOWER;
     core->granted = 0;
     core->votes = 0;
@@ -103,6 +105,7 @@ void dgraft_core_become_leader(struct step *step)
     struct dgraft_core *core = step->core;
     DGRAFT_CORE_ASSERT(core->vote == core->config.self && dgraft_core_decides(core, core->votes));
     DGRAFT_CORE_ASSERT(dgraft_core_state_durable(core) && dgraft_core_promotable(core));
+
     core->role = DGRAFT_ROLE_LEADER;
     core->leader = core->config.self;
     core->requests_due = false;
@@ -116,9 +119,11 @@ void dgraft_core_become_leader(struct step *step)
         dgraft_core_departing_add(core); /* the previous leader may not have told the removed nodes */
         dgraft_core_peers_build(core, 0);
     }
+
     for (uint32_t i = 0; i < core->peer_count; i++) {
         dgraft_core_peer_begin(core, &core->peers[i]);
     }
+
     core->members_due = true;
     dgraft_core_bytes_reset(core);
     core->heartbeat_due_ns = core->now_ns;

@@ -99,6 +99,7 @@ enum dgraft_status dgraft_core_transfer(struct step *step)
     } else {
         begin_transfer(step, target);
     }
+
     core->transfer.id = event->id;
     core->transfer.asked = true;
     return DGRAFT_OK;
@@ -158,6 +159,7 @@ static bool choose_target(struct dgraft_core *core)
     if (core->now_ns < transfer->next_ns) {
         return true;
     }
+
     const dgraft_node_set ready = ready_voters(core);
     const dgraft_node_set mature = mature_voters(core);
     if (ready == 0 || (mature != 0 && (ready & mature) == 0 && awaits_mature_voter(core))) {
@@ -169,6 +171,7 @@ static bool choose_target(struct dgraft_core *core)
         }
         core->told_to_lead = transfer->told; /* voters that only an earlier transfer has tried come next */
     }
+
     const dgraft_node_set untried = ready & ~core->told_to_lead;
     const dgraft_node_set choice = untried != 0 ? untried : ready;
     transfer->target = dgraft_node_set_first((choice & mature) != 0 ? choice & mature : choice);
@@ -186,10 +189,12 @@ static void tell_target(struct step *step)
     if (core->now_ns < transfer->repeat_ns || (transfer->round != 0 && !choose_target(core))) {
         return;
     }
+
     const struct peer *peer = dgraft_core_peer(core, transfer->target);
     if (peer == NULL || peer->match != core->last.index) {
         return;
     }
+
     struct dgraft_action_send *send =
         dgraft_core_emit_send(step, dgraft_node_set_of(transfer->target), DGRAFT_MESSAGE_TIMEOUT_NOW);
     send->message.u.timeout_now = (struct dgraft_timeout_now){.last = core->last};

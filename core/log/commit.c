@@ -43,6 +43,7 @@ void dgraft_core_commit_advance(struct step *step)
     if (match <= core->commit || match < core->term_start) {
         return;
     }
+
     DGRAFT_CORE_ASSERT(match <= core->last.index);
     core->commit = match;
     core->committed_ns = core->now_ns;

@@ -37,6 +37,7 @@ enum agreement dgraft_core_agreement(const struct dgraft_core *core, struct dgra
     if (core->asked.index == leaders.index && core->asked.here != 0) {
         return core->asked.here == leaders.term ? AGREEMENT_SAME : AGREEMENT_OTHER;
     }
+
     const bool later = dgraft_core_forgotten(core, leaders.index) && dgraft_core_run(core, 0)->term != 0 &&
                        leaders.term > dgraft_core_run(core, 0)->term;
     return later ? AGREEMENT_OTHER : AGREEMENT_UNKNOWN;
@@ -67,6 +68,7 @@ dgraft_index dgraft_core_agreed(struct step *step, const struct dgraft_append *a
         same = agreement == AGREEMENT_SAME ? index : same;
         *parts = agreement == AGREEMENT_OTHER;
     }
+
     if (same < limit && !*parts) {
         ask(step, entry);
     }
@@ -83,6 +85,7 @@ void dgraft_core_agreement_told(struct dgraft_core *core, struct dgraft_position
         asked->index = 0; /* the host could not read it */
         return;
     }
+
     asked->here = position.term;
     if (asked->here == asked->leaders) {
         core->verified = dgraft_core_max(core->verified, asked->index);

@@ -25,6 +25,7 @@ static uint32_t runs_until(const struct dgraft_core *core, dgraft_index index)
     if (end > 0 && dgraft_core_run(core, end - 1)->first <= index) {
         return end;
     }
+
     while (begin < end) {
         const uint32_t middle = begin + (end - begin) / 2;
         if (dgraft_core_run(core, middle)->first <= index) {
@@ -47,6 +48,7 @@ dgraft_term dgraft_core_term_at(const struct dgraft_core *core, dgraft_index ind
     if (index <= core->compacted.index) {
         return index == core->compacted.index ? core->compacted.term : 0;
     }
+
     const uint32_t until = runs_until(core, index);
     if (until > 0) {
         return dgraft_core_run(core, until - 1)->term;

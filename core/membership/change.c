@@ -122,6 +122,7 @@ static uint64_t disk_id_known(struct dgraft_core *core, const struct dgraft_memb
     if (peer != NULL && to_be_replaced(core, peer) && !dgraft_node_set_has(next->voters | next->outgoing, id)) {
         return peer->foreign;
     }
+
     const uint64_t written = dgraft_membership_store(&core->membership, id);
     if (written != 0) {
         return written;
@@ -165,6 +166,7 @@ static void append(struct step *step, struct dgraft_membership *next)
     struct dgraft_core *core = step->core;
     DGRAFT_CORE_ASSERT(may_change(core) && !step->write_entries && core->last.term == core->term);
     DGRAFT_CORE_ASSERT(dgraft_core_membership_valid(core, next));
+
     step->write_entries = true;
     step->made = DGRAFT_ENTRY_MEMBERSHIP;
     step->keep = core->last.index;
@@ -201,11 +203,13 @@ static enum dgraft_outcome judge(struct dgraft_core *core, const struct dgraft_m
     if (!may_change(core) || core->membership.outgoing != 0 || core->leaving_round != 0) {
         return DGRAFT_OUTCOME_CHANGING;
     }
+
     struct dgraft_membership next;
     next_make(core, target, &next);
     if (target->outgoing != 0 || !dgraft_core_membership_valid(core, &next)) {
         return DGRAFT_OUTCOME_INVALID;
     }
+
     const dgraft_node_set new_voters = target->voters & ~core->membership.voters;
     return ready(core, new_voters) == new_voters ? DGRAFT_OUTCOME_DONE : DGRAFT_OUTCOME_BEHIND;
 }
@@ -226,6 +230,7 @@ void dgraft_core_change(struct step *step)
         answer(step, change->id, outcome);
         return;
     }
+
     DGRAFT_CORE_ASSERT(!core->change_pending); /* the previous change ended when its last entry was committed */
     struct dgraft_membership next;
     next_make(core, &change->target, &next);
@@ -273,6 +278,7 @@ static bool next_wanted(struct dgraft_core *core, struct dgraft_membership *next
         disk_ids_fill(core, &target, next);
         return true;
     }
+
     const dgraft_node_set promoted = ready(core, core->membership.promote);
     const dgraft_node_set demoted = forgetful(core) & core->membership.voters;
     target.voters = (target.voters | promoted) & ~demoted;

@@ -94,6 +94,7 @@ bool dgraft_core_disk_foreign(struct step *step, struct peer *peer, const struct
         forget_foreign(step->core, peer);
         return false;
     }
+
     peer->foreign_at_ns = step->core->now_ns;
     peer->forgot = message->generation != 0;
     step->core->members_due = step->core->members_due || (peer->forgot && step->core->role == DGRAFT_ROLE_LEADER);

@@ -71,6 +71,7 @@ static void peers_insert(struct dgraft_core *core, dgraft_node_set others)
     uint32_t old = core->peer_count;
     uint32_t slot = dgraft_node_set_count(others);
     DGRAFT_CORE_ASSERT(slot <= core->config.members_max);
+
     core->peer_count = slot;
     for (dgraft_node_id id = DGRAFT_NODE_ID_MAX; id >= 1; id--) {
         if (!dgraft_node_set_has(others, id)) {

@@ -19,6 +19,7 @@ void dgraft_core_departing_add(struct dgraft_core *core)
     if (core->role != DGRAFT_ROLE_LEADER) {
         return;
     }
+
     const dgraft_node_set all = dgraft_membership_all(&core->membership);
     const dgraft_node_set gone = dgraft_membership_all(&core->before) & ~all & ~dgraft_node_set_of(core->config.self);
     core->departing &= ~all;
@@ -28,6 +29,7 @@ void dgraft_core_departing_add(struct dgraft_core *core)
         core->departing_round = 0;
         deadline_set(core);
     }
+
     while (dgraft_node_set_count(all | core->departing) > core->config.members_max) {
         core->departing &= core->departing - 1;
     }
@@ -58,6 +60,7 @@ void dgraft_core_departing_progress(struct step *step)
     if (core->now_ns >= core->departing_until_ns) {
         told = core->departing;
     }
+
     for (uint32_t i = 0; i < core->peer_count && core->departing_round != 0; i++) {
         const struct peer *peer = &core->peers[i];
         if (!dgraft_node_set_has(core->departing, peer->id) || peer->match < core->departing_index ||
@@ -71,6 +74,7 @@ void dgraft_core_departing_progress(struct step *step)
             step->broadcast = true;
         }
     }
+
     if (told != 0) {
         core->departing &= ~told;
         dgraft_core_peers_build(core, 0);

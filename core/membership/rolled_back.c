@@ -30,6 +30,7 @@ void dgraft_core_check_rollback(struct step *step, struct peer *peer, const stru
     if (core->now_ns - peer->lacks_ns < (core->peer_count + 1) * core->config.election_timeout_ns) {
         return;
     }
+
     dgraft_core_emit(step, DGRAFT_ACTION_NOTICE)->u.notice = (struct dgraft_action_notice){
         .kind = DGRAFT_NOTICE_WENT_BACK, .peer = peer->id, .before = peer->match, .after = refuse->hint.index};
     dgraft_core_peer_begin(core, peer);

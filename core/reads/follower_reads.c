@@ -19,6 +19,7 @@ void dgraft_core_follower_reads_progress(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const bool same = core->term == core->read_term && core->leader == core->read_leader;
+
     /* A removed node never forgets its last leader, although that leader ignores it. */
     if (core->poisoned || core->role != DGRAFT_ROLE_FOLLOWER || core->leader == 0 || (core->read_asked && !same) ||
         (core->read_asked && !dgraft_core_leader_alive(core))) {
@@ -68,6 +69,7 @@ void dgraft_core_recv_read_request(struct step *step, struct peer *peer, const s
     if (peer->read_token == token) {
         return; /* a copy of the request that is waiting */
     }
+
     dgraft_core_thrift_pause(step);
     core->remote_reads += peer->read_token == 0 ? 1 : 0;
     peer->read_token = token;
@@ -91,6 +93,7 @@ void dgraft_core_recv_read_answer(struct step *step, const struct dgraft_message
         core->ignored++; /* late, repeated, or meant for an earlier start of this node */
         return;
     }
+
     core->read_asked = false;
     if (!core->repairing) {
         core->commit = dgraft_core_max(core->commit, dgraft_core_min(answer->index, core->verified));

@@ -128,6 +128,7 @@ static void ask_quorum(struct step *step)
     const dgraft_node_set self = dgraft_node_set_of(core->config.self);
     dgraft_node_set asked = 0;
     dgraft_time_ns trip_ns = 0;
+
     while (!dgraft_core_decides(core, self | asked)) {
         struct peer *peer = find_fastest(core, dgraft_core_voters(core) & ~asked);
         if (peer == NULL) {
@@ -137,6 +138,7 @@ static void ask_quorum(struct step *step)
         asked |= dgraft_node_set_of(peer->id);
         trip_ns = peer->trip_ns;
     }
+
     step->asked = asked;
     core->ask_all_ns = dgraft_core_overdue_at(core, trip_ns);
 }
@@ -151,10 +153,12 @@ void dgraft_core_reads_progress(struct step *step)
         dgraft_core_reads_answer(step, confirmed, 0);
         remote_answer(step, confirmed);
     }
+
     const uint64_t oldest = oldest_round(core);
     if (oldest <= core->round) {
         return;
     }
+
     core->ask_all_ns = DGRAFT_CORE_NEVER;
     if (oldest == DGRAFT_CORE_NOT_ASKED) {
         return;

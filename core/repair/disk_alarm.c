@@ -51,6 +51,7 @@ static void seek_successor(struct step *step)
     if (core->now_ns < step_down->again_ns || dgraft_core_transfer_best(core) == 0) {
         return;
     }
+
     step_down->again_ns = dgraft_core_after(core, timeout_ns + step_down->wait_ns);
     step_down->wait_ns = dgraft_core_min(2 * step_down->wait_ns, WAIT_TIMEOUTS_MOST * timeout_ns);
     dgraft_core_transfer_to_any(step, core->round + 1);

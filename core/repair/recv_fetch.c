@@ -61,6 +61,7 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
         core->ignored++;
         return;
     }
+
     const struct gift gift = gift_for(core, fetch);
     const enum dgraft_fetch_verdict verdict = verdict_of(core, fetch, gift);
     if (peer != NULL) {
@@ -70,6 +71,7 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
             step->consider_sends = true;
         }
     }
+
     struct dgraft_action_send *send =
         dgraft_core_emit_send(step, dgraft_node_set_of(message->from), DGRAFT_MESSAGE_FETCH_ANSWER);
     send->message.u.fetch_answer =

@@ -11,6 +11,7 @@ static bool entries_valid(const struct dgraft_core *core, const struct dgraft_fe
         (splits && core->damage_count == DGRAFT_DAMAGE_MAX)) {
         return false;
     }
+
     for (uint32_t i = 0; i < answer->count; i++) {
         const struct dgraft_entry *entry = &answer->entries[i];
         if (entry->index != answer->first + i || entry->term < term || entry->term > damage->anchor.term) {
@@ -40,6 +41,7 @@ bool dgraft_core_repair_committed(struct step *step, const struct dgraft_fetch_a
     if (core->damage_count == 0 || answer->first != core->damage[0].damage.first) {
         return false;
     }
+
     const struct dgraft_damage damage = core->damage[0].damage;
     const dgraft_index committed =
         dgraft_core_max(answer->here.index, core->commit); /* known to the sender or to this node */
@@ -57,6 +59,7 @@ bool dgraft_core_repair_committed(struct step *step, const struct dgraft_fetch_a
         }
         count++;
     }
+
     if (count > 0) {
         core->fetch_nth = 0;
         write_repair(step, answer, count);
@@ -73,12 +76,14 @@ void dgraft_core_recv_fetch_answer(struct step *step, const struct dgraft_messag
     if (core->repairing && dgraft_core_repair_overwrites(step, message)) {
         return;
     }
+
     struct dgraft_damage_status *asked = core->damage_count == 0 ? NULL : &core->damage[core->fetch_nth];
     if (asked == NULL || core->repair_writing || core->reopen_due || answer->first < asked->damage.first ||
         answer->first > asked->damage.last || !dgraft_core_damage_anchored(core, &asked->damage, answer->anchor)) {
         core->ignored++;
         return;
     }
+
     asked->have_not &= ~from;
     asked->damaged &= ~from;
     asked->compacted &= ~from;

@@ -38,6 +38,7 @@ bool dgraft_core_damage_valid(const struct dgraft_event_start *start)
     if (start->damage_count > DGRAFT_DAMAGE_MAX || (start->damage_count > 0 && start->damage == NULL)) {
         return false;
     }
+
     for (uint32_t i = 0; i < start->damage_count; i++) {
         const struct dgraft_damage *damage = &start->damage[i];
         const bool ends = damage->last == start->last.index;
@@ -85,6 +86,7 @@ void dgraft_core_repair_start(struct dgraft_core *core, const struct dgraft_even
         core->damage[i] = (struct dgraft_damage_status){.damage = start->damage[i]};
         anchor_lower(core, &core->damage[i].damage);
     }
+
     if (core->damage_count > 0) {
         core->repairing = true;
         core->intact = dgraft_core_max(start->damage[0].first - 1, core->applied); /* applied entries are not needed */
@@ -177,6 +179,7 @@ static void look_for_conflict(struct dgraft_core *core, const struct dgraft_appe
     if (core->repair_writing || !joins || core->conflict_term == core->term) {
         return;
     }
+
     bool known = true;
     for (uint32_t i = 0; i < append->count; i++) {
         const struct dgraft_entry *entry = &append->entries[i];
@@ -217,6 +220,7 @@ void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_f
         core->ignored++;
         return;
     }
+
     const dgraft_index intact = core->damage[0].damage.first - 1;
     const dgraft_index first = dgraft_core_min(answer->here.index, intact + 1);
     if (core->repair_writing || core->conflict_term == core->term || answer->here.index <= core->commit ||
@@ -232,6 +236,7 @@ void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_f
         }
         return;
     }
+
     core->conflict = (struct dgraft_fetch){.first = first, .last = answer->here.index, .anchor = answer->here};
     core->conflict_term = core->term;
     core->fetch_at_ns = core->now_ns;
@@ -255,6 +260,7 @@ bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_messag
         !dgraft_position_equal(answer->anchor, core->conflict.anchor)) {
         return false;
     }
+
     const struct dgraft_append append = {
         .prev = {answer->first - 1, 0}, .entries = answer->entries, .count = answer->count};
     for (uint32_t i = 0; i < append.count; i++) {
@@ -264,6 +270,7 @@ bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_messag
             return false;
         }
     }
+
     if (core->repair_writing || core->reopen_due || append.prev.index >= core->last.index) {
         return false;
     }
@@ -287,6 +294,7 @@ bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_messag
         }
         return repaired_since;
     }
+
     reopen(core, 0); /* after the WRITE of this step */
     return true;
 }
@@ -312,11 +320,13 @@ bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *ap
     if (prev <= intact && !known) {
         return true; /* an ordinary mismatch */
     }
+
     look_for_conflict(core, append, intact);
     if (prev > intact) {
         refuse_in_repair(core, append, intact, DGRAFT_REFUSE_MISMATCH); /* shows whether the logs differ there */
         return false;
     }
+
     bool parts = false;
     const dgraft_index known_same = dgraft_core_min(dgraft_core_max(prev, dgraft_core_min(core->commit, end)), intact);
     const dgraft_index same = dgraft_core_agreed(step, append, known_same, dgraft_core_min(end, intact), &parts);
@@ -353,6 +363,7 @@ static void shrink(struct dgraft_core *core)
         core->damage[at + 1] =
             (struct dgraft_damage_status){.damage = {core->repair_last + 1, whole.last, whole.anchor}};
     }
+
     struct dgraft_damage *front = &core->damage[at].damage;
     if (core->repair_first.index > whole.first) {
         front->last = core->repair_first.index - 1;
@@ -371,10 +382,12 @@ static void repaired(struct dgraft_core *core)
     if (core->reopen_due) {
         return; /* the storage is being opened again for another reason, which will report the remaining damage */
     }
+
     shrink(core);
     core->fetch_nth = core->fetch_nth < core->damage_count ? core->fetch_nth : 0;
     core->fetch_at_ns = core->now_ns; /* continue with the same peer */
     core->fetch_slot -= core->fetch_slot > 0 ? 1 : 0;
+
     /* The entries that a peer supplied may be among those that the leader's log contradicts. */
     const bool parts = core->conflict_term == core->term && core->conflict.first == core->repair_first.index;
     if (core->damage_count == 0 || (parts && core->conflict.first < core->damage[0].damage.first)) {
@@ -399,11 +412,13 @@ static void fetch(struct step *step)
     if (!dgraft_core_state_durable(core)) {
         return;
     }
+
     dgraft_core_donor_watch(core);
     if (core->fetch_slot >= core->peer_count + (last != 0 ? 1 : 0)) {
         core->fetch_slot = 0;
         core->fetch_nth = core->fetch_nth + 1 < core->damage_count ? core->fetch_nth + 1 : 0;
     }
+
     const dgraft_node_id asked = core->fetch_slot < core->peer_count ? core->peers[core->fetch_slot].id : last;
     core->fetch_slot++;
     const bool proves = core->conflict_term == core->term && core->leader != 0;
@@ -466,6 +481,7 @@ void dgraft_core_repair_progress(struct step *step)
     if (core->damage_count > 0) {
         remind_leader(step);
     }
+
     dgraft_core_donor_reply(step);
     if (core->reopen_due && core->reopen_seq == 0) {
         core->reopen_seq = core->write_seq;

@@ -31,6 +31,7 @@ enum dgraft_status dgraft_core_sent(struct step *step)
     if (!sent_expected(core, sent)) {
         return DGRAFT_STATUS_MISUSE;
     }
+
     for (dgraft_node_set left = sent->receivers; left != 0; left &= left - 1) {
         struct peer *peer = dgraft_core_peer(core, dgraft_node_set_first(left));
         if (peer == NULL || !sent_fits(peer, sent)) {
@@ -45,6 +46,7 @@ enum dgraft_status dgraft_core_sent(struct step *step)
             peer->progress_at_ns = core->now_ns;
         } /* otherwise a refusal has changed `next` meanwhile */
     }
+
     step->consider_sends = true;
     return DGRAFT_OK;
 }
@@ -60,6 +62,7 @@ void dgraft_core_term_found(struct step *step)
         dgraft_core_agreement_told(core, position);
         return;
     }
+
     for (uint32_t i = 0; i < core->peer_count; i++) {
         struct peer *peer = &core->peers[i];
         if (!peer->lookup_pending || peer->looked_up.index != position.index) {

@@ -33,6 +33,7 @@ static void accept(struct step *step, uint32_t count, uint64_t bytes)
         core->peers[core->slot_of[origin] - 1u].awaited = core->last.index + count;
         core->forwarded_until_ns = dgraft_core_after(core, core->config.election_timeout_ns);
     }
+
     dgraft_core_thrift_note_proposal(step, count, bytes);
     dgraft_core_note_command(core);
     step->write_entries = true;
@@ -40,6 +41,7 @@ static void accept(struct step *step, uint32_t count, uint64_t bytes)
     step->count = count;
     step->skip = 0;
     step->entry_term = core->term;
+
     /* Since its NOOP a leader's log ends with its own term, so these entries extend the newest run. */
     DGRAFT_CORE_ASSERT(core->last.term == core->term);
     if (core->runs_count == 0) {
@@ -48,6 +50,7 @@ static void accept(struct step *step, uint32_t count, uint64_t bytes)
     } else {
         core->last.index += count;
     }
+
     dgraft_core_bytes_add(core, core->last.index, bytes);
     step->consider_sends = true;
 }
@@ -67,6 +70,7 @@ enum dgraft_status dgraft_core_propose(struct step *step)
         refuse_proposals(step, core->poisoned ? DGRAFT_OUTCOME_DISK : DGRAFT_OUTCOME_NOT_LEADER, 0, propose->count);
         return DGRAFT_OK;
     }
+
     const uint64_t used = core->bytes_proposed - core->bytes_committed;
     uint64_t bytes = 0;
     uint32_t count = 0;
@@ -82,6 +86,7 @@ enum dgraft_status dgraft_core_propose(struct step *step)
         }
         bytes += payload + DGRAFT_CORE_ENTRY_OVERHEAD;
     }
+
     if (count > 0) {
         accept(step, count, bytes);
     }

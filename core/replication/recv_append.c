@@ -13,6 +13,7 @@ static bool append_valid(const struct dgraft_core *core, const struct dgraft_mes
         append->prev.index > UINT64_MAX - 1 - append->count || (append->count > 0 && append->entries == NULL)) {
         return false;
     }
+
     for (uint32_t i = 0; i < append->count; i++) {
         const struct dgraft_entry *entry = &append->entries[i];
         if (entry->index != append->prev.index + 1 + i || entry->term < term) {
@@ -55,6 +56,7 @@ static struct dgraft_position contradiction(const struct dgraft_core *core, cons
     if (append->prev.index != 0 && term_differs(core, append->prev.index, append->prev.term)) {
         return append->prev;
     }
+
     const uint32_t committed = committed_count(core, append);
     for (uint32_t i = 0; i < committed; i++) {
         const struct dgraft_entry *entry = &append->entries[i];
@@ -123,6 +125,7 @@ static bool entries_take(struct step *step, const struct dgraft_append *append, 
     const dgraft_index here = dgraft_core_max(committed, dgraft_core_min(end, core->last.index));
     bool parts = false;
     const dgraft_index keep = dgraft_core_agreed(step, append, committed, here, &parts);
+
     *taken = keep;
     if (keep == end || (keep < here && !parts)) {
         return true; /* a repeated or late append must not truncate; or the host is asked for a term */
@@ -133,6 +136,7 @@ static bool entries_take(struct step *step, const struct dgraft_append *append, 
     if (keep < core->last.index) {
         truncate_to(core, keep);
     }
+
     step->write_entries = true;
     step->keep = keep;
     step->skip = (uint32_t)(keep - prev);
@@ -140,9 +144,11 @@ static bool entries_take(struct step *step, const struct dgraft_append *append, 
     if (append->entries[append->count - 1].term == core->last.term && core->runs_count > 0) {
         core->last.index = end; /* terms never fall, so all entries extend the newest run */
     }
+
     for (dgraft_index index = core->last.index + 1; index <= end; index++) {
         dgraft_core_runs_append(core, index, append->entries[index - prev - 1].term);
     }
+
     *taken = end;
     if (append->membership_count > 0) {
         members_take(core, append, keep);
@@ -158,10 +164,12 @@ bool dgraft_core_entries_overwrite(struct step *step, const struct dgraft_append
     if (!dgraft_core_members_can_roll_back(core, keep)) {
         return false;
     }
+
     truncate_to(core, keep);
     for (uint32_t i = 0; i < append->count; i++) {
         dgraft_core_runs_append(core, keep + 1 + i, append->entries[i].term);
     }
+
     step->write_entries = true;
     step->keep = keep;
     step->skip = 0;
@@ -186,11 +194,13 @@ static void append_take(struct step *step, const struct dgraft_append *append)
         refuse_append(core, append, hint_for(core, append->prev), DGRAFT_REFUSE_MISMATCH);
         return;
     }
+
     dgraft_index taken = prev;
     if (append->count > 0 && !entries_take(step, append, &taken)) {
         core->ignored++;
         return;
     }
+
     core->verified = dgraft_core_max(core->verified, taken);
     core->commit = dgraft_core_max(core->commit, dgraft_core_min(append->commit, taken));
     core->refuse_due = false;
@@ -232,11 +242,13 @@ void dgraft_core_recv_append(struct step *step, const struct dgraft_message *mes
         refuse_old_leader(step, message);
         return;
     }
+
     const bool second_leader = message->term == core->term && core->leader != 0 && core->leader != message->from;
     if (second_leader || !append_valid(core, message)) {
         core->ignored++;
         return;
     }
+
     const bool notice = is_commit_notice(core, message);
     dgraft_core_hear_leader(step, message, message->u.append.round);
     append_take(step, &message->u.append);

@@ -16,6 +16,7 @@ bool dgraft_core_answer_counts(struct step *step, struct peer *peer, const struc
         core->ignored++;
         return false;
     }
+
     peer->answered_at_ns = core->now_ns;
     if (peer->disk_id == 0 && message->store != 0) {
         peer->disk_id = message->store; /* the next membership will record it */
@@ -42,6 +43,7 @@ void dgraft_core_recv_ack(struct step *step, struct peer *peer, const struct dgr
     if (!dgraft_core_answer_counts(step, peer, message, message->u.append_ack.round)) {
         return;
     }
+
     peer->lacks_ns = match < peer->match ? peer->lacks_ns : 0;
     if (peer->snapshot_wanted && match >= peer->snapshot_index) {
         peer->snapshot_wanted = false;
@@ -54,10 +56,12 @@ void dgraft_core_recv_ack(struct step *step, struct peer *peer, const struct dgr
         step->consider_commit = match > core->commit; /* an acknowledgement of committed entries commits nothing new */
         step->consider_awaited = peer->commit_told < peer->awaited;
     }
+
     peer->rolled_back = peer->rolled_back && peer->match < core->commit;
     if (peer->probing && peer->match >= peer->next - 1) {
         peer->probing = false;
     }
+
     peer->next = dgraft_core_max(peer->next, peer->match + 1);
     step->consider_compact = core->snapshot.position.index > core->compacted.index;
     dgraft_core_inflight_free(core, peer, peer->match);
@@ -87,6 +91,7 @@ static void step_back(struct step *step, struct peer *peer, const struct dgraft_
     const dgraft_index below = refuse->prev - 1;
     const dgraft_index hint = dgraft_core_min(refuse->hint.index, below);
     dgraft_index at = hint;
+
     peer->probing = true;
     if (hint == refuse->hint.index && (hint == 0 || dgraft_core_term_at(core, hint) == refuse->hint.term)) {
         peer->probing = false; /* both logs have the same entry at this position, and so they are equal up to it */
@@ -99,6 +104,7 @@ static void step_back(struct step *step, struct peer *peer, const struct dgraft_
         at = peer->match;
         peer->probing = false;
     }
+
     peer->next = at + 1;
     peer->probe_due = peer->probing;
     step->probes = peer->probe_due;
@@ -121,6 +127,7 @@ void dgraft_core_recv_refuse(struct step *step, struct peer *peer, const struct 
     if (!dgraft_core_answer_counts(step, peer, message, refuse->round)) {
         return;
     }
+
     dgraft_core_check_rollback(step, peer, refuse);
     const bool stale = refuse->prev <= peer->match || refuse->prev >= core->last.index + 1 ||
                        refuse->round < peer->recover_round || (peer->probing && refuse->prev != peer->next - 1);
@@ -140,8 +147,10 @@ void dgraft_core_recv_refuse(struct step *step, struct peer *peer, const struct 
         core->ignored++;
         return;
     }
+
     step_back(step, peer, refuse);
     dgraft_core_inflight_reset(peer);
+
     /* The appends already under way will be refused as well. Those refusals repeat an older round, and are ignored. */
     dgraft_core_round_begin(core);
     peer->recover_round = core->round;

@@ -102,6 +102,7 @@ static void heartbeats_send(struct step *step)
     struct dgraft_core *core = step->core;
     struct dgraft_position prev[DGRAFT_MEMBERS_MAX];
     dgraft_node_set all = 0;
+
     dgraft_core_round_begin(core);
     core->heartbeat_due_ns =
         core->peer_count == 0 ? DGRAFT_CORE_NEVER : dgraft_core_after(core, core->config.heartbeat_interval_ns);
@@ -145,6 +146,7 @@ static void notifications_send(struct step *step)
     struct dgraft_position prev[DGRAFT_MEMBERS_MAX];
     dgraft_node_set wanted = 0;
     const bool idle = step->notify && core->commit == core->last.index;
+
     for (uint32_t i = 0; i < core->peer_count; i++) {
         struct peer *peer = &core->peers[i];
         if (peer->probe_due) {
@@ -165,6 +167,7 @@ static void notifications_send(struct step *step)
         }
         wanted |= dgraft_node_set_of(peer->id);
     }
+
     if (wanted != 0) {
         empties_emit(step, wanted, prev);
     }
@@ -184,12 +187,14 @@ static void round_begin_by_entries(struct step *step)
     if (!dgraft_core_heartbeat_is_near(core) || (core->round + 1) % PLAIN_ROUND_EVERY == 0) {
         return;
     }
+
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
         if (!wants_entries(core, peer) || peer->acked_round != core->round) {
             return;
         }
     }
+
     dgraft_core_round_begin(core);
     dgraft_core_peer_lag_tell(step);
 }

@@ -79,6 +79,7 @@ void dgraft_core_thrift_note_proposal(struct step *step, uint32_t count, uint64_
         core->config.heartbeat_interval_ns > HEARTBEAT_MAX_NS) {
         pause_for(core, core->config.heartbeat_interval_ns);
     }
+
     thrift->unneeded = unneeded_for(core, step->event->u.propose.origin);
     if (thrift->unneeded == 0 || thrift->last != core->last.index || core->now_ns < thrift->paused_until_ns ||
         thrift->held_bytes + bytes > HELD_BYTES_MAX || dgraft_core_heartbeat_is_near(core)) {
@@ -88,6 +89,7 @@ void dgraft_core_thrift_note_proposal(struct step *step, uint32_t count, uint64_
         thrift->held_bytes += bytes;
         thrift->overdue_ns = dgraft_core_overdue_at(core, core->committed_ns - thrift->proposed_ns);
     }
+
     thrift->unneeded = 0;
     thrift->last = core->last.index + count;
     thrift->proposed_ns = core->now_ns;
@@ -99,6 +101,7 @@ void dgraft_core_thrift_note_commit(struct dgraft_core *core)
     if (core->commit < core->last.index) {
         return;
     }
+
     thrift->overdue_ns = DGRAFT_CORE_NEVER;
     thrift->unneeded = 0;
     for (uint32_t i = 0; i < core->peer_count; i++) {

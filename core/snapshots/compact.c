@@ -19,6 +19,7 @@ enum dgraft_status dgraft_core_snapshot_made(struct step *step)
         dgraft_core_repair_snapshot(core); /* the damaged entries were applied before, and are not needed any more */
         return DGRAFT_OK;
     }
+
     const bool replaces = made->position.index == core->snapshot.position.index && /* the earlier one was damaged */
                           made->digest != core->snapshot.digest;
     const bool changes_tail = made->position.index == core->snapshot.position.index &&
@@ -71,6 +72,7 @@ void dgraft_core_compact(struct step *step)
         }
         core->snapshot_ahead = (struct dgraft_snapshot){.size = 0};
     }
+
     const dgraft_index heavy = too_heavy(core);
     const uint64_t tail = core->keeps_long_tail ? UINT64_MAX : core->config.compact_tail;
     dgraft_index target = dgraft_core_max(less(core->snapshot.position.index, tail), heavy);
@@ -80,6 +82,7 @@ void dgraft_core_compact(struct step *step)
     if (core->role == DGRAFT_ROLE_LEADER) {
         target = dgraft_core_max(dgraft_core_min(target, spared(core)), heavy);
     }
+
     dgraft_term term = dgraft_core_term_at(core, target);
     if (term == 0 && core->runs_count > 0) {
         /* The term at `target` is forgotten: the log then begins with the first entry whose term is known. */
@@ -94,6 +97,7 @@ void dgraft_core_compact(struct step *step)
         step->consider_sends = true;
         return;
     }
+
     core->compacted = (struct dgraft_position){.index = target, .term = term};
     dgraft_core_runs_drop(core, target);
     step->consider_sends = true; /* followers that need a snapshot now should receive it */

@@ -40,6 +40,7 @@ static void install(struct step *step, const struct dgraft_event_snapshot_receiv
         dgraft_core_peers_build(core, 0);
         dgraft_core_election_extend(core); /* the node may be allowed to campaign now, or no longer */
     }
+
     const uint64_t seq = ++core->write_seq;
     dgraft_core_emit(step, DGRAFT_ACTION_INSTALL)->u.install =
         (struct dgraft_action_install){.seq = seq, .position = position};
@@ -69,6 +70,7 @@ enum dgraft_status dgraft_core_snapshot_received(struct step *step)
         core->ignored++;
         return DGRAFT_OK;
     }
+
     const enum agreement agreement = dgraft_core_agreement(core, position);
     const bool leads = core->role == DGRAFT_ROLE_LEADER;
     const bool unknown = agreement == AGREEMENT_UNKNOWN;
@@ -78,6 +80,7 @@ enum dgraft_status dgraft_core_snapshot_received(struct step *step)
         dgraft_core_contradicted(step, core->leader, position);
         return DGRAFT_OK;
     }
+
     const bool mends =
         core->repairing && (!holds || core->damage_count == 0 || position.index >= core->damage[0].damage.first);
     if (mends || (unknown && !leads)) {
@@ -93,6 +96,7 @@ enum dgraft_status dgraft_core_snapshot_received(struct step *step)
         }
         step->consider_compact = true;
     }
+
     core->verified = dgraft_core_max(core->verified, position.index);
     core->ack_due = core->role == DGRAFT_ROLE_FOLLOWER;
     return DGRAFT_OK;

@@ -83,6 +83,7 @@ static void chunk_take(struct step *step, const struct dgraft_message *message)
         }
         dgraft_core_receiving_begin(core, snapshot);
     }
+
     const uint64_t before = core->receiving_term == message->term ? core->receiving_round : 0;
     core->receiving_term = message->term;
     core->receiving_round = dgraft_core_max(before, chunk->round);
@@ -108,11 +109,13 @@ void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_mess
         refuse_old_chunk(step, message);
         return;
     }
+
     const bool second_leader = message->term == core->term && core->leader != 0 && core->leader != message->from;
     if (second_leader || !dgraft_core_chunk_valid(message)) {
         core->ignored++;
         return;
     }
+
     dgraft_core_hear_leader(step, message, message->u.snapshot_chunk.round);
     core->donor = 0;
     const bool mends = core->damage_count > 0 && position.index >= core->damage[0].damage.first;
@@ -120,11 +123,13 @@ void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_mess
         chunk_take(step, message);
         return;
     }
+
     const dgraft_term known = dgraft_core_term_at(core, position.index);
     if (known != 0 && known != position.term) {
         dgraft_core_contradicted(step, message->from, position);
         return;
     }
+
     /* This log has all entries of the snapshot as committed. Every leader's log holds all committed entries [§3.6.3],
      * so the logs are equal up to there. */
     core->verified = dgraft_core_max(core->verified, position.index);
@@ -148,6 +153,7 @@ enum dgraft_status dgraft_core_snapshot_stored(struct step *step)
         core->chunk_writes -= core->chunk_writes > 0 ? 1 : 0;
         ack(core, &core->receiving, stored->offset);
     }
+
     core->received = stored->offset;
     if (core->chunk_writes == 0) {
         core->received_next = stored->offset; /* less than expected if the host could not write a part */

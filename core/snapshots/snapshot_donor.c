@@ -82,6 +82,7 @@ void dgraft_core_recv_donor_chunk(struct step *step, const struct dgraft_message
     if (message->term > core->term) {
         dgraft_core_adopt_term(step, message->term);
     }
+
     core->donor = message->from;
     core->donor_heard_ns = core->now_ns;
     core->fetch_at_ns = dgraft_core_after(core, dgraft_core_resend_interval(core));
@@ -89,6 +90,7 @@ void dgraft_core_recv_donor_chunk(struct step *step, const struct dgraft_message
     if (!goes_on) {
         dgraft_core_receiving_begin(core, snapshot);
     }
+
     /* Among repeated parts only a first one is answered, because it begins the transfer again. If every repeated part
      * were answered, each would cause the next part to be sent twice as well. */
     if (offset == core->received_next || (offset == 0 && core->chunk_writes == 0)) {

@@ -47,6 +47,7 @@ static void look_again(struct step *step, struct peer *peer)
     const struct dgraft_core *core = step->core;
     const uint64_t size = core->snapshot.size;
     const dgraft_time_ns waited = core->now_ns - peer->snapshot_at_ns;
+
     /* A chunk is large, so a silent peer gets one per election timeout, not one per heartbeat. */
     const bool silent = core->now_ns - peer->answered_at_ns > core->config.election_timeout_ns;
     const dgraft_time_ns patience = silent ? core->config.election_timeout_ns : core->config.heartbeat_interval_ns;
@@ -108,6 +109,7 @@ void dgraft_core_recv_snapshot_ack(struct step *step, struct peer *peer, const s
     } else {
         return;
     }
+
     peer->snapshot_round = core->round;
     peer->snapshot_at_ns = core->now_ns;
     step->consider_sends = true;

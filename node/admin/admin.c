@@ -114,6 +114,7 @@ static const char *begin_snapshot(struct dgraft_driver *driver, const struct dgr
     if (dgraft_driver_removal_prevents_save(driver)) {
         return REMOVAL_PREVENTS_SAVE_TEXT;
     }
+
     const enum dgraft_status begun = dgraft_driver_snapshot(driver); /* BUSY: one is being made already */
     if (begun == DGRAFT_STATUS_UNSUPPORTED) {
         return dgraft_remedy(CANNOT_SAVE ": give it `snapshot` and `restore`",
@@ -139,6 +140,7 @@ static void dispatch_request(void *context, struct dgraft_driver *driver, const 
     const struct reply reply = reply_to(driver, request);
     const uint8_t *payload = request->request.payload;
     const size_t size = request->request.payload_bytes;
+
     admin->arrived++;
     switch (request->request.kind) {
     case DGRAFT_ADMIN_STATUS:
@@ -168,6 +170,7 @@ static void dispatch_request(void *context, struct dgraft_driver *driver, const 
     default:
         break;
     }
+
     if (program->request != NULL) {
         program->request(program->context, driver, request);
     } else {

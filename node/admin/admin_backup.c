@@ -39,6 +39,7 @@ static enum dgraft_status take_step(struct dgraft_driver *driver, const struct d
     if (status != DGRAFT_OK) {
         return status;
     }
+
     status = dgraft_driver_backup_read(driver, id, piece, why);
     return status == DGRAFT_STATUS_BUSY ? DGRAFT_OK : status;
 }
@@ -57,6 +58,7 @@ static void answer_kept(struct reply reply, const struct dgraft_client_request *
         refuse_backup(reply, status, why.text);
         return;
     }
+
     dgraft_put_u64(answer, piece.index);
     dgraft_put_u64(answer + 8, piece.file_bytes);
     dgraft_put_u64(answer + 16, piece.progress);

@@ -44,6 +44,7 @@ void dgraft_admin_change(struct admin_operations *admin, struct reply reply, con
         reply_text(reply, DGRAFT_CLIENT_BUSY, "");
         return;
     }
+
     memcpy(admin->address, payload->address, sizeof admin->address);
     admin->change_reply = reply;
     admin->change = (struct dgraft_change){.kind = payload->kind,

@@ -31,6 +31,7 @@ static size_t character_bytes(const uint8_t *from, size_t left)
     if (from[0] < 0xc2 || from[0] > 0xf4 || length > left) {
         return 0;
     }
+
     for (size_t i = 1; i < length; i++) {
         if ((from[i] & 0xc0) != 0x80) {
             return 0;
@@ -56,6 +57,7 @@ static size_t escape_byte(uint8_t byte, char out[4])
         out[0] = (char)byte;
         return 1;
     }
+
     out[0] = '\\';
     out[1] = 'x';
     out[2] = hex[byte >> 4];
@@ -69,6 +71,7 @@ char *dgraft_escape(const void *bytes, size_t size, char *text, size_t text_byte
     size_t used = 0;
     size_t whole = 0; /* end of the last character after which "..." still fits */
     assert(text_bytes >= 8);
+
     for (size_t i = 0; i < size; i++) {
         char piece[4];
         size_t length = character_bytes(from + i, size - i);
@@ -88,6 +91,7 @@ char *dgraft_escape(const void *bytes, size_t size, char *text, size_t text_byte
             whole = used;
         }
     }
+
     text[used] = '\0';
     return text;
 }

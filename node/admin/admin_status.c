@@ -91,6 +91,7 @@ static void add_member(struct dgraft_json *json, const struct admin_status *stat
     const struct dgraft_peer_status *peer = peer_find(core, member->id);
     const bool self = member->id == core->self;
     const bool followed = core->role == DGRAFT_ROLE_LEADER && peer != NULL;
+
     dgraft_json_begin_object(json, NULL);
     dgraft_json_number(json, "id", member->id);
     dgraft_json_text(json, "address", member->address);
@@ -107,6 +108,7 @@ static void add_member(struct dgraft_json *json, const struct admin_status *stat
         add_known(json, "next", followed ? &peer->next : NULL);
         add_age(json, "heard_ms", status, peer != NULL ? peer->heard_at_ns : 0);
     }
+
     add_known(json, "snapshot_bytes", followed && !self && peer->snapshot ? &peer->snapshot_offset : NULL);
     dgraft_json_boolean(json, "outgoing", (member->roles & DGRAFT_MEMBER_OUTGOING) != 0);
     dgraft_json_boolean(json, "silent", dgraft_node_set_has(status->driver->silent, member->id));
@@ -165,6 +167,7 @@ static void add_refused(struct dgraft_json *json, const struct dgraft_driver_sta
             dgraft_json_number(json, dgraft_refusal_name((enum dgraft_refusal)i), driver->refused[i]);
         }
     }
+
     dgraft_json_end_object(json);
     if (driver->refused_last.size != 0) {
         dgraft_address_text(&driver->refused_last, from, sizeof(from));
@@ -201,6 +204,7 @@ static void add_counters(struct dgraft_json *json, const struct dgraft_driver_st
     const struct dgraft_transport_stats *transport = &driver->transport;
     const struct dgraft_fragments_stats *fragments = &driver->fragments;
     const struct dgraft_storage_stats *storage = &driver->storage;
+
     dgraft_json_begin_object(json, "transport");
     NUMBERS(json, {"sent_datagrams", transport->sent_datagrams}, {"sent_bytes", transport->sent_bytes},
             {"received_datagrams", transport->received_datagrams}, {"received_bytes", transport->received_bytes},
@@ -229,6 +233,7 @@ static void add_counters(struct dgraft_json *json, const struct dgraft_driver_st
                 {"error", (uint64_t)flight->error});
         dgraft_json_end_object(json);
     }
+
     NUMBERS(json, {"proposals", driver->proposals}, {"proposals_waiting", driver->proposals_waiting},
             {"cache_bytes", driver->cache_bytes}, {"frames_sent", driver->frames_sent},
             {"frames_received", driver->frames_received}, {"frames_overheard", driver->frames_overheard},
@@ -249,6 +254,7 @@ static void add_disk(struct dgraft_json *json, const struct admin_status *status
     if (driver->waits_for_room && driver->poisoned_why.code != DGRAFT_STATUS_FULL) {
         dgraft_json_boolean(json, "other_shortage", true);
     }
+
     dgraft_json_end_object(json);
     dgraft_json_begin_object(json, "since");
     add_age(json, "leader_ms", status, status->since.leader_ns);
@@ -301,6 +307,7 @@ static void add_repair(struct dgraft_json *json, const struct dgraft_driver_stat
         dgraft_json_nodes(json, "waiting", others & ~answered);
         dgraft_json_end_object(json);
     }
+
     dgraft_json_end_array(json);
     dgraft_json_end_object(json);
 }
@@ -329,6 +336,7 @@ static void add_snapshots(struct dgraft_json *json, const struct dgraft_driver_s
                 {"last_time_ms", span->last_wall_ns / NS_PER_MS});
         dgraft_json_end_object(json);
     }
+
     dgraft_json_end_array(json);
     dgraft_json_end_object(json);
 }
@@ -452,6 +460,7 @@ char *dgraft_admin_brief_json(const struct admin_status *status)
         }
         dgraft_json_end_object(&json);
     }
+
     dgraft_json_end_array(&json);
     return end_status(&json);
 }
@@ -471,6 +480,7 @@ char *dgraft_admin_status_json(const struct admin_status *status)
     add_sessions(&json, status->driver);
     add_program(&json, status);
     add_keys(&json, status->driver);
+
     /* When the process started, by a clock of its own machine: no other process has the same number. */
     add_identifier(&json, "process", status->since.start_ns);
     add_versions(&json, status->driver);

@@ -26,6 +26,7 @@ static void answer_transfer(void *context, enum dgraft_outcome how, dgraft_node_
     struct admin_operations *admin = context;
     struct reply reply = admin_take_reply(&admin->transfer_reply);
     const bool deposed = leader == 0 && (how == DGRAFT_OUTCOME_EXPIRED || how == DGRAFT_OUTCOME_CHANGING);
+
     switch (deposed ? DGRAFT_OUTCOME_UNKNOWN : how) { /* the target may have deposed this node, and lead */
     case DGRAFT_OUTCOME_DONE:
         reply.answer.leader = leader;
@@ -77,6 +78,7 @@ static bool answer_outdated(const struct admin_operations *admin, struct reply r
         (payload->term == status.core.term && payload->transfers == admin->transfers)) {
         return false;
     }
+
     reply.answer.index = status.core.term;
     if (payload->target == status.core.self) {
         reply.answer.leader = status.core.self;
@@ -105,6 +107,7 @@ void dgraft_admin_transfer(struct admin_operations *admin, struct reply reply, c
     if (answer_outdated(admin, reply, payload)) {
         return;
     }
+
     admin->transfers++;
     admin->transfer_reply = reply;
     admin->transfer = (struct dgraft_transfer){.context = admin, .target = payload->target, .ended = answer_transfer};

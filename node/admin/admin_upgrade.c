@@ -31,6 +31,7 @@ static void answer_upgrade(void *context, const struct dgraft_proposal_answer *s
     struct reply reply = admin_take_reply(&admin->upgrade_reply);
     struct dgraft_driver_status status;
     char text[DGRAFT_WHY_BYTES];
+
     dgraft_driver_status(reply.driver, &status);
     reply.answer.leader = said->leader;
     if (said->fate == DGRAFT_PROPOSAL_COMMITTED) {
@@ -62,6 +63,7 @@ void dgraft_admin_upgrade(struct admin_operations *admin, struct reply reply, co
         reply_text(reply, admin->upgrade_reply.driver == NULL ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, "");
         return;
     }
+
     admin->upgrade_reply = reply;
     admin->version = payload->version;
     admin->upgrade = (struct dgraft_proposal){.context = admin, .answered = answer_upgrade};

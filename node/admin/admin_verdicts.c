@@ -24,6 +24,7 @@ bool dgraft_verdicts_repeat(const struct admin_verdicts *verdicts, struct reply 
         under_way->to = reply.to;
         return true;
     }
+
     for (uint32_t i = 0; i < ADMIN_VERDICTS_MAX; i++) {
         const struct admin_verdict *verdict = &verdicts->ring[i];
         if (verdict->kind == named->kind && verdict->client == named->client && verdict->sequence == named->sequence) {

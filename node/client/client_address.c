@@ -16,12 +16,14 @@ static const char *split_host_port(const char *text, char host[DGRAFT_ADDRESS_TE
         strlen(text) >= DGRAFT_ADDRESS_TEXT_BYTES) {
         return NULL;
     }
+
     const bool brackets = text[0] == '[';
     const char *begin = text + (brackets ? 1 : 0);
     const char *end = colon - (brackets ? 1 : 0);
     if (end <= begin || (brackets && *end != ']') || (!brackets && memchr(begin, ':', (size_t)(end - begin)) != NULL)) {
         return NULL;
     }
+
     memcpy(host, begin, (size_t)(end - begin));
     host[end - begin] = '\0';
     return colon + 1;
@@ -51,6 +53,7 @@ enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_ad
         (void)snprintf(why, why_bytes, "%.80s is not an address: an IPv6 address is written [ADDRESS]:PORT", text);
         return DGRAFT_STATUS_ADDRESS;
     }
+
     (void)snprintf(numbers, sizeof numbers, "127.0.0.1:%s", port);
     if (dgraft_udp_resolve(numbers, out, why, why_bytes) != DGRAFT_OK) {
         (void)snprintf(why, why_bytes, "the port in %.80s is not a number from 1 to 65535", text);

@@ -33,6 +33,7 @@ static bool match_attempt(struct client_engine *client, struct client_request *r
     if (request->retried.session != 0 && dgraft_client_server_at(client, source) >= 0) {
         return false; /* to an earlier call for this command, whose attempts are not in the history */
     }
+
     for (unsigned i = 0; i < client->servers.count; i++) {
         const struct client_server *other = &client->servers.items[i];
         if (other != server && (request->history.asked >> i & 1) != 0) {
@@ -42,6 +43,7 @@ static bool match_attempt(struct client_engine *client, struct client_request *r
             certain = certain && other->heard_at_ns != 0; /* otherwise nobody knows from where it answers */
         }
     }
+
     if (certain) {
         dgraft_client_server_learn(server, source, arrival->frame->header.from, arrival->now_ns);
     } else if (request->phase == PHASE_MAIN) {
@@ -57,11 +59,13 @@ static void meet_cluster(struct client_engine *client, const struct client_reque
     if (client->cluster.number != 0 || frame->header.cluster == 0) {
         return;
     }
+
     dgraft_client_cluster_meet(&client->cluster, &frame->header);
     dgraft_client_check_take(client, frame, source, CLIENT_SENDER_OWN, now_ns);
     for (unsigned i = 0; i < client->request_count; i++) {
         dgraft_client_encode(client, client->requests[i]);
     }
+
     if (frame->answer.result == DGRAFT_CLIENT_NOT_LEADER) {
         const int index = dgraft_client_server_at(client, source);
         dgraft_client_status_poll_follower(client, index >= 0 ? (unsigned)index : request->attempt.server, now_ns);
@@ -77,17 +81,20 @@ static void learn_from_answer(struct client_engine *client, struct client_reques
     if (request->server == CLIENT_LEADER && (is_from_leader || frame->answer.leader != 0)) {
         meet_cluster(client, request, frame, source, arrival->now_ns);
     }
+
     for (unsigned i = 0; i < client->servers.count; i++) {
         if (dgraft_client_server_address(&client->servers.items[i], source) >= 0) {
             request->history.silent &= ~(UINT64_C(1) << i);
         }
     }
+
     if (frame->answer.result == DGRAFT_CLIENT_OK) { /* only an entry keeps it open */
         dgraft_client_session_used(client, request);
     }
     if (!is_from_leader) {
         return;
     }
+
     request->outcome.node = frame->header.from;
     if (request->server == CLIENT_LEADER) {
         const int leader = dgraft_client_search_end(client, source);
@@ -135,6 +142,7 @@ static void take_no_session(struct client_engine *client, struct client_request 
         dgraft_client_fail(client, request, ending, "its session had ended: submit the command again");
         return;
     }
+
     dgraft_client_fail(
         client, request, ending,
         "not known to be done: its session had ended when it was answered (the change may have been made "
@@ -153,6 +161,7 @@ static void refuse_attempt(struct client_engine *client, struct client_request *
     if (request->kind == DGRAFT_ADMIN_STATUS) {
         client->status_refused = true;
     }
+
     request->outcome.index = arrival->frame->answer.index;
     request->outcome.leader = arrival->frame->answer.leader;
     dgraft_client_fail(client, request, ENDING_REFUSED, "%s", refusal->why);
@@ -180,6 +189,7 @@ static void take_decline(struct client_engine *client, struct client_request *re
     if (is_first) {
         history->declined_since_ns = now_ns;
     }
+
     dgraft_client_server_declined(client_server_of(client, request), now_ns);
     client->was_declined = true;
     dgraft_client_status_poll_decliner(client, request->attempt.server, now_ns);
@@ -188,6 +198,7 @@ static void take_decline(struct client_engine *client, struct client_request *re
         dgraft_client_fail(client, request, ENDING_DECLINED, "%s", refusal->why);
         return;
     }
+
     memcpy(request->outcome.why, refusal->why, sizeof refusal->why);
     if (is_first && dgraft_client_search_return(client, now_ns)) { /* later, the leader has probably been replaced */
         dgraft_client_attempt_restart(client, request, now_ns);
@@ -267,7 +278,9 @@ static void take_rejection(struct client_engine *client, struct client_request *
                                       leads_on ? now_ns : dgraft_client_search_at(client, request, now_ns));
         return;
     }
+
     dgraft_client_attempt_back_off(client, request, now_ns);
+
     /* A follower that lags answers BUSY, too. If this server leads, the next one says so. */
     if (request->history.rejections % 2 == 0 && request->server == CLIENT_LEADER &&
         request->attempt.server == client->search.target) {
@@ -296,6 +309,7 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
     if (request == NULL) {
         return;
     }
+
     arrival.is_current = match_attempt(client, request, &arrival);
     request->history.answered = true;
     measure_trip(client, request, now_ns);
@@ -307,6 +321,7 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
         take_refusal(client, request, &arrival);
         return;
     }
+
     learn_from_answer(client, request, &arrival, answer->result == DGRAFT_CLIENT_OK);
     if (answer->result == DGRAFT_CLIENT_OK && request->phase == PHASE_OPENING) {
         take_session(client, request, &arrival);
@@ -327,6 +342,7 @@ static void sort_answer(struct client_engine *client, const struct dgraft_frame 
     const bool takes_any = client->mode == CLIENT_BRIEF && request != NULL && request->server != CLIENT_LEADER;
     const enum client_sender sender = dgraft_client_status_poll_take(client, frame, &message->source, now_ns);
     const bool is_own = sender == CLIENT_SENDER_OWN || sender == CLIENT_SENDER_LIKELY;
+
     dgraft_client_check_take(client, frame, &message->source, sender, now_ns);
     if (is_own && client->uses_tcp) {
         dgraft_client_relay_hear(client, &message->source, frame->header.from, now_ns);

@@ -135,16 +135,19 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
     if (attempt->state == ATTEMPT_POSTPONED) {
         request->begun_ns = now_ns;
     }
+
     dgraft_client_attempt_abandon(request);
     if (!choose_address(client, request, now_ns)) {
         dgraft_client_attempt_plan(client, request, now_ns + NAME_WAIT_NS);
         return;
     }
+
     struct client_server *server = client_server_of(client, request);
     dgraft_client_server_asked(server, now_ns);
     request->history.asked |= UINT64_C(1) << attempt->server;
     request->history.tried |= request->history.asked;
     attempt->wait_ns = dgraft_max(attempt->wait_ns, least_wait_ns(client));
+
     /* Another server does not reset the back-off: they may all be overloaded. */
     attempt->wait_ns = dgraft_min(dgraft_max(attempt->wait_ns, age_ns(request, now_ns) / 2), CLIENT_WAIT_MAX_NS);
     dgraft_client_attempt_plan(client, request, now_ns + attempt->wait_ns + transfer_ns(request));
@@ -160,6 +163,7 @@ void dgraft_client_send(struct client_engine *client, struct client_request *req
     if (client_is_command(request) && !request->sent && now_ns >= request->deadline_ns) {
         return; /* as after a late answer to its OPEN: it is about to end, and would then be in doubt */
     }
+
     note_sent(client, request);
     if (dgraft_client_socket_send(client, request, &server->addresses[attempt->address], now_ns)) {
         attempt->state = ATTEMPT_SENT; /* otherwise the next attempt comes anyway */
@@ -187,6 +191,7 @@ static void leave_silent_address(struct client_engine *client, struct client_req
     if (!attempt_awaits_answer(attempt) || server->address_count == 0 || server->heard_at_ns >= attempt->sent_at_ns) {
         return;
     }
+
     dgraft_client_look_up(client, server, CLIENT_NAME_DOUBTED_NS, now_ns);
     if (dgraft_client_server_silent(server, attempt->address, now_ns)) {
         attempt->wait_ns = CLIENT_WAIT_FIRST_NS;

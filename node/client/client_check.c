@@ -50,9 +50,11 @@ static bool note_address(struct client_engine *client, const struct dgraft_frame
             dgraft_client_server_trust(&client->servers.items[i], (unsigned)address, 0, own_at_ns);
         }
     }
+
     if (!dgraft_client_status_poll_asked(client, &frame->answer)) {
         return is_new;
     }
+
     unsigned asked = 0;
     struct client_server *server = dgraft_client_status_poll_server(client, frame->answer.sequence, &asked);
     if (server != NULL) {

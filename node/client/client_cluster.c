@@ -81,7 +81,9 @@ bool dgraft_client_cluster_take_report(struct client_cluster *cluster, const str
     if (cluster->number == 0 || sender->cluster != cluster->number) {
         return cluster->number == 0;
     }
+
     const bool agrees = dgraft_client_cluster_is_named(cluster, sender, report);
+
     /* Without fingerprints, a status that names nothing known may be of members that joined during a pause. */
     const bool could_agree =
         dgraft_client_cluster_has_disks(cluster) && (cluster->fingerprint != 0 || report->fingerprint != 0);
@@ -90,6 +92,7 @@ bool dgraft_client_cluster_take_report(struct client_cluster *cluster, const str
          member++) {
         differs = differs || is_other_disk(cluster, member->id, member->disk);
     }
+
     if (agrees || (!differs && report->leader != 0)) {
         learn_disks(cluster, sender, report);
     }

@@ -53,6 +53,7 @@ const char *dgraft_client_silence(const struct client_engine *client)
                              "is a node running there that answers raftctl, is the address right, do firewalls let UDP "
                              "through, and do the nodes use this key (--key, DGRAFT_KEY), or none?");
     }
+
     return dgraft_advice("is raftd running there, is the address right, and do firewalls let UDP through? If the "
                          "cluster has a key, give the client its file",
                          "is a node running there that answers raftctl, is the address right, and do firewalls let UDP "
@@ -104,6 +105,7 @@ static bool hidden_leader(const struct client_engine *client, const struct clien
     if (leader->node != 0) {
         (void)snprintf(node, sizeof node, "node %u", (unsigned)leader->node);
     }
+
     (void)snprintf(text, bytes, "%s leads according to %s, but %s %s", node, client->servers.items[leader->by].text,
                    found ? "has not answered this client at" : "this client finds no address for", leader->text);
     return true;
@@ -189,6 +191,7 @@ static void describe_answers(const struct client_engine *client, const struct cl
     } else if (request->server == CLIENT_LEADER) {
         (void)snprintf(named, sizeof named, ", and no leader was named lately");
     }
+
     /* Only an answer that does not send the request on to the leader counts as a rejection. */
     const char *answer = "\"not the leader\"";
     if (request->history.rejections > 0) {
@@ -244,6 +247,7 @@ void dgraft_client_expire(struct client_engine *client, struct client_request *r
         dgraft_client_fail(client, request, ENDING_NOT_YET, "the program had no answer yet within %g s", seconds);
         return;
     }
+
     list_servers(client, request->history.tried, asked, sizeof asked);
     const bool stuck = stuck_server(client, request, reason, sizeof reason);
     const bool known = stuck || hidden_leader(client, request, reason, sizeof reason) ||
@@ -254,6 +258,7 @@ void dgraft_client_expire(struct client_engine *client, struct client_request *r
     } else {
         describe_answers(client, request, reason, sizeof reason);
     }
+
     const uint64_t unfound = servers_without_address(client, request);
     const char *doubt = dgraft_client_is_in_doubt(request, ENDING_NO_ANSWER) ? DOUBT_TEXT : "";
     if (request->sent && request->class_ != CLASS_READ) {

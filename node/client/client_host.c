@@ -73,10 +73,12 @@ static char *absolute_path(void *context, const char *path)
         strstr(path, "/proc/self/fd/") == path || strcmp(path, "/dev/stdin") == 0) {
         return NULL;
     }
+
     char *directory = path[0] != '/' ? getcwd(NULL, 0) : NULL;
     if (directory == NULL) {
         return strdup(path);
     }
+
     const int size = asprintf(&absolute, "%s/%s", directory, path);
     free(directory);
     return size >= 0 ? absolute : NULL;

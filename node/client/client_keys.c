@@ -68,6 +68,7 @@ static bool offer_key(struct client_engine *client, const struct dgraft_key *key
     if (is_same_key(key, client->keys.next.kind != 0 ? &client->keys.next : &client->keys.current)) {
         return false;
     }
+
     /* A derived key has the name of its clients' key, so the transport cannot try one beside the other. */
     if (dgraft_key_name(key) == client->socket.transport->keys[0]) {
         const bool has_all_rights =

@@ -40,6 +40,7 @@ static enum dgraft_status servers_parse(struct client_engine *client, const char
         (void)snprintf(why, why_bytes, "the list of servers is empty: give at least one HOST:PORT");
         return DGRAFT_STATUS_ADDRESS;
     }
+
     while (list[0] != '\0') {
         struct dgraft_address address;
         list = next_item(client, list, text, sizeof text);
@@ -92,6 +93,7 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *config, s
         snprintf(why, why_bytes, "out of memory");
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     client->host = config->host;
     client->face = config->face;
     client->mode = config->mode;
@@ -116,6 +118,7 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *config, s
         dgraft_client_close(client);
         return status;
     }
+
     *out = client;
     return DGRAFT_OK;
 }

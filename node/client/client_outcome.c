@@ -24,6 +24,7 @@ enum client_outcome_state dgraft_client_decide(const struct outcome_facts *facts
     if (facts->class_ == CLASS_READ || !facts->sent) {
         return CLIENT_NOT_DONE;
     }
+
     switch (facts->ending) {
     case ENDING_REJECTED:
     case ENDING_OUTDATED:

@@ -52,6 +52,7 @@ static bool next_value(struct span *text, struct span *value)
             return false;
         }
     }
+
     value->end = text->at;
     return depth == 0 && value->at < value->end;
 }
@@ -80,6 +81,7 @@ static uint64_t read_number(struct span value, unsigned base)
     if (value.end - value.at > 16) {
         return 0;
     }
+
     for (; value.at < value.end; value.at++) {
         const char *digit = memchr(digits, *value.at, base);
         if (digit == NULL) {
@@ -110,6 +112,7 @@ static uint64_t read_member(struct span fields, struct report_member *member)
     struct span name;
     struct span value;
     uint64_t heard_ms = 0;
+
     *member = (struct report_member){.address = ""};
     while (next_value(&fields, &name) && next_value(&fields, &value)) {
         if (equals(name, "\"id\"")) {
@@ -150,10 +153,12 @@ bool dgraft_client_report_read(const uint8_t *text, size_t size, struct client_r
     struct span name;
     struct span value;
     dgraft_node_set silent = 0;
+
     *out = (struct client_report){.leader = 0};
     if (!next_value(&all, &fields) || !unwrap(&fields, "{}")) {
         return false;
     }
+
     while (next_value(&fields, &name) && next_value(&fields, &value)) {
         if (equals(name, "\"leader\"")) {
             out->leader = read_id(value);
@@ -165,6 +170,7 @@ bool dgraft_client_report_read(const uint8_t *text, size_t size, struct client_r
             silent |= read_members(value, out);
         }
     }
+
     if (out->leader != 0 && dgraft_node_set_has(silent, out->leader)) {
         out->leader = 0;
     }

@@ -29,6 +29,7 @@ static void reset_request(const struct client_engine *client, struct client_requ
     if (request->deadline_ns == 0) {
         request->deadline_ns = now_ns + client->timeout_ns - client->waited_ns;
     }
+
     const dgraft_time_ns left_ns = dgraft_sub_or_zero(request->deadline_ns, now_ns);
     request->history.probe_at_ns = now_ns + left_ns / 2;
     if (request->history.probe_at_ns + PROBE_NS < request->deadline_ns) {
@@ -49,6 +50,7 @@ void dgraft_client_request_start(struct client_engine *client, struct client_req
     if (request->version_field != NULL) {
         dgraft_put_u32(request->version_field, request->version);
     }
+
     reset_request(client, request, now_ns);
     dgraft_client_encode(client, request);
     dgraft_client_status_poll_resume(client, now_ns);
@@ -56,6 +58,7 @@ void dgraft_client_request_start(struct client_engine *client, struct client_req
     if (request->kind == DGRAFT_ADMIN_STATUS) {
         dgraft_client_status_poll_expect(client, now_ns);
     }
+
     dgraft_client_servers_refresh(client, now_ns);
     dgraft_client_send(client, request, now_ns);
 }

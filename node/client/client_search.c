@@ -10,6 +10,7 @@ void dgraft_client_search_next(struct client_engine *client, dgraft_time_ns now_
     const unsigned left = client->search.target;
     unsigned best = left;
     unsigned best_rank = dgraft_client_server_rank(&client->servers.items[left], now_ns);
+
     for (unsigned i = 1; i <= client->servers.count; i++) {
         const unsigned next = (client->search.last_in_order + i) % client->servers.count;
         const unsigned next_rank = dgraft_client_server_rank(&client->servers.items[next], now_ns);
@@ -18,6 +19,7 @@ void dgraft_client_search_next(struct client_engine *client, dgraft_time_ns now_
             best_rank = next_rank;
         }
     }
+
     client->search.last_in_order = best;
     client->search.target = best;
     client->search.not_leading = 0;
@@ -122,6 +124,7 @@ bool dgraft_client_search_follow(struct client_engine *client, const struct clie
     forgive_silence(client, answer->leader, index, now_ns);
     dgraft_client_look_up(client, client_server_of(client, request), CLIENT_NAME_DOUBTED_NS, now_ns);
     search->not_leading |= UINT64_C(1) << request->attempt.server;
+
     /* Two servers may name each other until a leader is elected, but then the second one does not lead on. */
     const bool leads_on = is_ready(client, index, now_ns) && (search->not_leading >> index & 1) == 0;
     if (search->target != request->attempt.server) {

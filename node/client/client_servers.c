@@ -132,6 +132,7 @@ static void take_lookup(struct client_engine *client, struct client_server *serv
     if (server->lookup == NULL || !client->host->lookup_result(client->host->context, server->lookup, &found)) {
         return;
     }
+
     release_lookup(client, server);
     memcpy(server->lookup_why, found.why, sizeof found.why);
     if (found.count > 0 && has_changed(server, &found)) {
@@ -259,12 +260,14 @@ static int find_or_add(struct client_engine *client, const char *text)
     if (status != DGRAFT_OK && status != DGRAFT_STATUS_NOT_FOUND) {
         return -1;
     }
+
     server.is_name = status == DGRAFT_STATUS_NOT_FOUND;
     server.address_count = server.found_count = server.is_name ? 0 : 1;
     const int known = server.is_name ? server_named(client, text) : server_like(client, &server);
     if (known >= 0 || client->servers.count == CLIENT_SERVERS_MAX) {
         return known;
     }
+
     memcpy(server.text, text, size);
     client->servers.items[client->servers.count] = server;
     return (int)client->servers.count++;
@@ -308,6 +311,7 @@ int dgraft_client_server_add(struct client_engine *client, const char *text)
     if (client->servers.count == count || client->servers.items[index].lookup == NULL) {
         return index;
     }
+
     struct client_server *server = &client->servers.items[index];
     await_name(client, server);
     client->servers.count = count; /* the new one is the last: look for its addresses among the others */
@@ -395,6 +399,7 @@ enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgr
     const struct client_server *first = &client->servers.items[0];
     unsigned found;
     unsigned looking;
+
     while (true) {
         found = 0;
         looking = 0;
@@ -411,6 +416,7 @@ enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgr
         sleep_moment();
         client->waited_ns = client_now(client) - begun_ns;
     }
+
     if (found == 0) {
         (void)snprintf(why, why_bytes,
                        looking == 0 ? "%s" : "the host in %.80s is unknown: the name server does not answer",
@@ -422,6 +428,7 @@ enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgr
         remove_unknown_and_duplicate_servers(client);
         client->servers.patience_ns = PATIENCE_NS;
     }
+
     client->servers.given_count = client->servers.count;
     return DGRAFT_OK;
 }

@@ -54,12 +54,14 @@ void dgraft_client_session_number(struct client_engine *client, struct client_re
     if (idle_ns > client->face->session_idle_ns) {
         client->session = 0; /* it may end at any time, and its answers with it */
     }
+
     const bool has_session = client->session != 0 && dgraft_session_token(client->sequence + 1) == client->token;
     if (client_is_command(request) && !has_session) {
         client->session = 0; /* this request opens one, with a block of sequences of its own */
         client->sequence = dgraft_session_next_block(client->sequence);
         client->token = dgraft_session_token(client->sequence);
     }
+
     request->sequence = ++client->sequence;
     request->version = client->version;
 }

@@ -248,6 +248,7 @@ static void change_cluster(struct client_engine *client, uint64_t number, dgraft
             dgraft_client_search_aim(client, i);
         }
     }
+
     forget_cluster(client);
     const struct dgraft_frame_header *stranger = &client->servers.items[client->search.target].stranger;
     client->cluster.number = stranger->cluster == number ? 0 : number;
@@ -338,6 +339,7 @@ static void judge_round(struct client_engine *client, enum judgement judgement, 
     if (now_ns - status_poll->all_at_ns >= STALE_NS || accept_new_disks(client, now_ns)) {
         return;
     }
+
     const uint64_t number = successor(client);
     if (number != 0 && may_be_astray(client)) {
         change_cluster(client, number, now_ns);
@@ -350,6 +352,7 @@ static void judge_round(struct client_engine *client, enum judgement judgement, 
         status_poll->successor_since_ns = number != 0 ? now_ns : 0;
         return;
     }
+
     /* The members may only have moved, and left their addresses to another cluster: the names must confirm these. */
     const bool is_recent = now_ns - status_poll->successor_since_ns < NAME_STALE_NS;
     const dgraft_time_ns found_since_ns = is_recent ? status_poll->successor_since_ns : now_ns - NAME_STALE_NS;
@@ -405,6 +408,7 @@ dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgra
     if (client->mode == CLIENT_BRIEF || client->request_count == 0) {
         return UINT64_MAX;
     }
+
     dgraft_client_status_poll_resume(client, now_ns);
     if (status_poll->judge_at_ns != 0 && now_ns >= status_poll->judge_at_ns) {
         judge_round(client, JUDGE_EARLY, now_ns);
@@ -419,6 +423,7 @@ dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgra
     if (dgraft_client_key_reread(client, now_ns) || now_ns >= all_due_ns(client)) {
         poll_all(client, now_ns);
     }
+
     const dgraft_time_ns due_ns = all_due_ns(client);
     return status_poll->judge_at_ns != 0 && status_poll->judge_at_ns < due_ns ? status_poll->judge_at_ns : due_ns;
 }
@@ -462,6 +467,7 @@ static void learn_members(struct client_engine *client, const struct client_repo
             dgraft_client_search_pass_decliner(client, (unsigned)index);
         }
     }
+
     if (report->leader == sender && report->member_count > 0) {
         forget_servers(client, listed);
     }
@@ -515,6 +521,7 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     if (answer->client != client->id || answer->kind != DGRAFT_ADMIN_STATUS) {
         return judge_header(client, frame);
     }
+
     const bool is_of_first =
         client->status_poll.list_until_ns != 0 && dgraft_client_cluster_knows(&client->cluster, &frame->header);
     if (is_of_first) {
@@ -534,6 +541,7 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
         withdraw_meeting(client, now_ns);
         return CLIENT_SENDER_UNDECIDED;
     }
+
     /* The first server's status will list the members' disks. Until then, an unknown sender may still be a member. */
     if (now_ns < client->status_poll.list_until_ns &&
         !dgraft_client_cluster_is_named(&client->cluster, &frame->header, &report)) {
@@ -543,6 +551,7 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     if (client->mode == CLIENT_WATCHING && report.leader != 0) {
         dgraft_client_cluster_meet(&client->cluster, &frame->header);
     }
+
     const bool is_own = dgraft_client_cluster_take_report(&client->cluster, &frame->header, &report);
     note_polled(client, frame, is_own);
     if (is_own) {

@@ -39,12 +39,14 @@ void *dgraft_lookup_begin(void *context, const char *text)
     if (lookup == NULL) {
         return NULL;
     }
+
     atomic_init(&lookup->users, 2);
     memcpy(lookup->text, text, strlen(text) + 1);
     if (dgraft_thread_create(&thread, NULL, lookup_main, lookup) != 0) {
         free(lookup);
         return NULL;
     }
+
     (void)pthread_detach(thread);
     return lookup;
 }

@@ -56,6 +56,7 @@ struct apply_interruption dgraft_apply_marker_decode(const struct apply_marker *
     if (!dgraft_apply_marker_is_valid(marker, scope->store)) {
         return (struct apply_interruption){.times = 0};
     }
+
     const struct apply_interruption recorded = {dgraft_get_u64(marker->head + 16), dgraft_get_u64(marker->head + 24),
                                                 dgraft_get_u32(marker->head + 32)};
     const struct apply_interruption under_way = {le64toh(marker->first), le64toh(marker->last), 1};
@@ -118,6 +119,7 @@ char *dgraft_apply_marker_describe(const struct apply_interruption *interruption
                        first, (unsigned long long)interruption->last);
         return text;
     }
+
     (void)snprintf(
         restore, sizeof restore, "with %s%llu`",
         DGRAFT_WORDED("", restore_to, "",

@@ -196,10 +196,12 @@ enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, const char *direct
     if (status != DGRAFT_OK || name == NULL || name[0] == '\0') {
         return status;
     }
+
     status = dgraft_program_read(fs, directory, &owner, why);
     if (status != DGRAFT_OK || owner.name[0] == '\0' || strcmp(owner.name, name) == 0) {
         return status;
     }
+
     (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "%.250s belongs to the program \"%s\", not to \"%s\"", directory,
                          owner.name, name);
     dgraft_why_remedy(why, "; nothing was changed; ", "check the name of the directory");
@@ -233,6 +235,7 @@ static enum dgraft_status replace_marker_file(struct dgraft_fs *fs, const char *
     if (status != DGRAFT_OK) {
         return status;
     }
+
     (void)snprintf(draft, sizeof draft, "%s/%s", directory, draft_name);
     (void)snprintf(path, sizeof path, "%s/%s", directory, name);
     int result = fs->ops->rename(fs, draft, path);
@@ -274,6 +277,7 @@ const char *dgraft_marker_find_damaged(struct dgraft_fs *fs, const char *directo
             return formats[kind].name;
         }
     }
+
     return read_marker_file(fs, directory, DGRAFT_PROGRAM_FILE, &file, NULL) == DGRAFT_OK && file.size > 0 &&
                    !dgraft_program_decode(file.bytes, file.size).marked
                ? DGRAFT_PROGRAM_FILE
@@ -360,6 +364,7 @@ enum dgraft_status dgraft_loss_read(struct dgraft_fs *fs, const char *directory,
     if (status == DGRAFT_OK) {
         status = read_marker_file(fs, directory, DGRAFT_EMPTY_FILE, &empty, why);
     }
+
     *markers = (struct loss_markers){.lost = lost.exists,
                                      .rebuilt = {rebuilt.numbers[0], rebuilt.numbers[1]},
                                      .damaged = rebuilt.damaged,

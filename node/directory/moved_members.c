@@ -74,17 +74,20 @@ enum dgraft_status dgraft_moved_members(struct dgraft_fs *fs, const char *direct
     char path[PATH_MAX];
     uint8_t bytes[FILE_BYTES];
     struct dgraft_members moved;
+
     *in_force = false;
     const int64_t got = members->count > 0 ? read_moved(fs, directory, path, bytes) : 0;
     if (got < 0 && got != -ENOENT) {
         return report_unreadable(path, (int)-got, why);
     }
+
     const size_t size = got < 0 ? 0 : (size_t)got;
     if (!is_intact(bytes, size) || dgraft_get_u64(bytes + 8) != index ||
         dgraft_get_u32(bytes + 16) != dgraft_members_checksum(members) ||
         dgraft_membership_decode(bytes + HEAD_BYTES, size - HEAD_BYTES, &moved) != DGRAFT_ACCEPT) {
         return DGRAFT_OK;
     }
+
     *members = moved;
     *in_force = true;
     return DGRAFT_OK;
@@ -98,12 +101,14 @@ enum dgraft_status dgraft_newest_members(struct dgraft_storage *storage, struct 
     size_t used = 0;
     struct dgraft_record record;
     struct dgraft_found found;
+
     dgraft_storage_found(storage, &found);
     *members = (struct dgraft_members){.count = 0};
     enum dgraft_status status = dgraft_snapshot_members_read(storage, members, index, why);
     if (status != DGRAFT_OK || found.membership_index <= *index) {
         return status;
     }
+
     *index = found.membership_index;
     status = dgraft_storage_read(storage, *index, *index, bytes, sizeof bytes, &count, &used, why);
     if (status == DGRAFT_OK &&
@@ -137,12 +142,14 @@ static int write_file(struct dgraft_fs *fs, const char *directory, const uint8_t
     if (file < 0) {
         return file;
     }
+
     int result = 0;
     if (!copy_access(directory, file) || !dgraft_write_all(file, bytes, size) ||
         dgraft_draft_publish(file, draft, path) != DRAFT_PUBLISHED) {
         result = -errno;
         (void)fs->ops->unlink(fs, draft);
     }
+
     (void)fs->ops->close(fs, file);
     return result;
 }
@@ -167,6 +174,7 @@ static enum dgraft_status put_addresses(const char *directory, const struct dgra
         }
         memcpy(members->items[at].address, to->address, sizeof to->address);
     }
+
     for (uint32_t i = 0; i < members->count; i++) {
         for (uint32_t j = 0; j < i; j++) {
             if (same_address(&members->items[i], &members->items[j])) {
@@ -213,6 +221,7 @@ static enum dgraft_status move_members(struct dgraft_fs *fs, const char *directo
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                               "%s names no members yet: its node learns of them from the leader", directory);
     }
+
     *members = in_log;
     status = dgraft_moved_members(fs, directory, index, members, &moved, why); /* which were changed earlier */
     if (status == DGRAFT_OK) {
@@ -221,6 +230,7 @@ static enum dgraft_status move_members(struct dgraft_fs *fs, const char *directo
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const int result = write_file(fs, directory, bytes, encode_moved(index, &in_log, members, bytes));
     return result < 0 ? dgraft_why_set(why, file_error_status(-result), "%s/moved cannot be written: %s", directory,
                                        strerror(-result))

@@ -24,6 +24,7 @@ static enum dgraft_status read_log_members(struct dgraft_walk *walk, struct dgra
     if (newest <= *index) {
         return DGRAFT_OK;
     }
+
     dgraft_walk_seek(walk, newest);
     const enum dgraft_status status = dgraft_walk_next(walk, &step, why);
     if (status == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY && step.first == newest &&
@@ -73,10 +74,12 @@ enum dgraft_status dgraft_directory_visit_members(struct dgraft_fs *fs, const ch
     if (status != DGRAFT_OK) {
         return status;
     }
+
     status = read_snapshot_members(fs, directory, summary->snapshot, members, index, why);
     if (status == DGRAFT_OK) {
         status = read_log_members(walk, members, index, why);
     }
+
     dgraft_walk_close(walk);
     return status;
 }

@@ -31,6 +31,7 @@ struct dgraft_storage *dgraft_quick_start(struct dgraft_fs *fs, const char *dire
     struct dgraft_why why;
     struct loss_markers loss;
     uint64_t sum = 0;
+
     options.unchecked_to = machine->bookmark.position.index;
     options.complete = true;
     options.successor = 0;
@@ -41,11 +42,13 @@ struct dgraft_storage *dgraft_quick_start(struct dgraft_fs *fs, const char *dire
         sum == 0 || dgraft_storage_open(fs, directory, &options, &storage, &why) != DGRAFT_OK) {
         return NULL;
     }
+
     dgraft_storage_found(storage, &found);
     const dgraft_index index = found.snapshot.position.index;
     if (index == 0 || index > options.unchecked_to || has_members(storage, &found.snapshot, sum)) {
         return storage;
     }
+
     dgraft_storage_abandon(storage);
     return NULL;
 }

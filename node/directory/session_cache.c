@@ -29,6 +29,7 @@ bool dgraft_session_cache_encode(const struct session_cache *cache, struct dgraf
         !dgraft_snapshot_state_begin(writer, state->members_index, &state->members, &state->sessions)) {
         return false;
     }
+
     dgraft_put_u32(writer->bytes + 4, dgraft_crc32c(0, writer->bytes + 8, writer->size - 8));
     return true;
 }
@@ -53,6 +54,7 @@ bool dgraft_session_cache_read(struct dgraft_fs *fs, const char *directory, stru
     if (file < 0) {
         return false;
     }
+
     const int64_t size = fs->ops->size(fs, file);
     const bool is_possible = size > 0 && (uint64_t)size <= HEAD_BYTES + SNAPSHOT_STATE_FRONT_MAX + SESSIONS_ENCODED_MAX;
     uint8_t *bytes = is_possible ? malloc((size_t)size) : NULL;

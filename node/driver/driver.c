@@ -18,6 +18,7 @@ static enum dgraft_status make_core(struct dgraft_driver *driver)
         (driver->base.options.check_invariants && driver->events.before == NULL)) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     dgraft_base_set_core(&driver->base, driver->core);
     return dgraft_core_init(driver->core, config) != NULL && dgraft_actions_init(driver->actions, config) != NULL
                ? DGRAFT_OK
@@ -61,11 +62,13 @@ enum dgraft_status dgraft_driver_open(const struct dgraft_driver_options *option
         dgraft_storage_abandon(options->opened);
         return status;
     }
+
     struct dgraft_driver *driver = sparse_calloc(1, sizeof *driver);
     if (driver == NULL) {
         dgraft_storage_abandon(options->opened);
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
+
     status = open_modules(driver, options, now_ns, why);
     if (status == DGRAFT_OK) {
         status = dgraft_options_read_leaders(options->leaders, &driver->leaders.list, why);
@@ -80,6 +83,7 @@ enum dgraft_status dgraft_driver_open(const struct dgraft_driver_options *option
         dgraft_driver_abandon(driver);
         return status;
     }
+
     *out = driver;
     return DGRAFT_OK;
 }
@@ -89,6 +93,7 @@ void dgraft_driver_abandon(struct dgraft_driver *driver)
     if (driver == NULL) {
         return;
     }
+
     dgraft_driver_drop_early(driver, UINT64_MAX);
     dgraft_snapshotter_close(&driver->snapshotter);
     dgraft_compactor_close(&driver->compactor);
@@ -127,6 +132,7 @@ void dgraft_driver_close(struct dgraft_driver *driver)
     if (driver == NULL) {
         return;
     }
+
     dgraft_base_begin_closing(&driver->base);
     dgraft_inbox_close(&driver->requests);
     write_pending(driver);
@@ -140,6 +146,7 @@ void dgraft_driver_close(struct dgraft_driver *driver)
     if (status != DGRAFT_OK && !driver->base.health.poisoned) {
         dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR, "closing %s: %s", driver->base.options.directory, why.text);
     }
+
     dgraft_flight_close(driver->recorder.flight, driver->core);
     driver->recorder.flight = NULL;
     dgraft_driver_abandon(driver);

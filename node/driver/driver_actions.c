@@ -27,6 +27,7 @@ static void take_write(struct dgraft_driver *driver, const struct dgraft_action_
     if (!dgraft_log_take_write(&driver->log, write)) {
         return;
     }
+
     dgraft_applier_note_truncation(&driver->applier, write->keep);
     dgraft_proposals_overwrite_after(&driver->requests, write->keep);
     if (write->entry_term != 0) {

@@ -38,6 +38,7 @@ const char *dgraft_driver_check(const struct dgraft_driver *driver)
     if (driver->base.health.poisoned || core.poisoned) {
         return NULL; /* the node has stopped in the middle of its work, and may have no storage */
     }
+
     const char *const rules[] = {
         dgraft_base_check(&driver->base, &core),
         dgraft_jobs_check(&driver->jobs),

@@ -49,12 +49,14 @@ static bool leads_heard_majority(const struct dgraft_driver *driver)
     if (core.role != DGRAFT_ROLE_LEADER) {
         return false;
     }
+
     dgraft_node_set heard = dgraft_node_set_of(core.self);
     for (uint32_t i = 0; i < core.peer_count; i++) {
         if (core.peers[i].heard_at_ns + lately_ns > driver->base.now_ns) {
             heard |= dgraft_node_set_of(core.peers[i].id);
         }
     }
+
     return dgraft_node_set_majority(heard, core.membership.voters) &&
            dgraft_node_set_majority(heard, core.membership.outgoing);
 }

@@ -38,6 +38,7 @@ void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
     if (dgraft_snapshotter_long_tail_event(&driver->snapshotter, &event)) {
         dgraft_driver_step(driver, &event);
     }
+
     dgraft_assessor_watch_room(&driver->assessor);
     dgraft_applier_watch_loss(&driver->applier);
     if (dgraft_assessor_reluctance_event(&driver->assessor, &event)) {

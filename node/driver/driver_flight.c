@@ -14,12 +14,14 @@ enum dgraft_status dgraft_driver_flight_open(struct dgraft_driver *driver, struc
     if (options.fs == NULL) {
         options.fs = driver->base.options.fs;
     }
+
     options.cluster = driver->base.identity.cluster;
     const enum dgraft_status status =
         dgraft_flight_open(&options, &driver->base.options.core, &driver->recorder.flight, why);
     if (status != DGRAFT_STATUS_FULL && status != DGRAFT_STATUS_IO) {
         return status;
     }
+
     dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "%s; the node goes on without one", why->text);
     return DGRAFT_OK;
 }
@@ -30,6 +32,7 @@ void dgraft_driver_flight_turn(struct dgraft_driver *driver)
     if (driver->recorder.flight == NULL || driver->recorder.failed) {
         return;
     }
+
     dgraft_flight_wall_clock(driver->recorder.flight, driver->base.wall_ns);
     dgraft_flight_stats(driver->recorder.flight, &stats);
     if (stats.error != 0) {

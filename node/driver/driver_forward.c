@@ -20,6 +20,7 @@ void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget)
     if (caller->collect != NULL) {
         (void)caller->collect(caller->context, driver);
     }
+
     const bool has_commands = driver->forwarder.first != NULL || driver->forwarder.first_waiting != NULL;
     const enum driver_participation participation =
         has_commands ? dgraft_driver_participation(driver) : PARTICIPATION_ACTIVE;
@@ -27,6 +28,7 @@ void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget)
         dgraft_forwarder_give_up(&driver->forwarder, participation == PARTICIPATION_REMOVED ? DGRAFT_OUTCOME_NOT_LEADER
                                                                                             : DGRAFT_OUTCOME_DISK);
     }
+
     while (dgraft_forwarder_send(&driver->forwarder, budget, &own)) {
         append_items(driver, driver->base.identity.node, &own);
         dgraft_forwarder_acknowledge(&driver->forwarder);
@@ -97,10 +99,12 @@ void dgraft_driver_serve_upper_layer(struct dgraft_driver *driver)
     if (caller.collect == NULL) {
         return;
     }
+
     dgraft_reads_answer(&driver->requests, driver->applier.applied);
     if (!caller.collect(caller.context, driver)) {
         return;
     }
+
     dgraft_sender_flush_appends(&driver->sender);
     dgraft_base_before_answer(&driver->base);
     const bool unlocked = dgraft_base_begin_apply(&driver->base);

@@ -106,6 +106,7 @@ static dgraft_node_set find_candidates(const struct dgraft_driver *driver, const
         core->membership.index > core->commit) {
         return 0;
     }
+
     for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
         if (peer->voter && peer->recent && peer->match >= leaders->due &&
             dgraft_leaders_rank(&leaders->list, peer->id) < leaders->list.count) {
@@ -133,6 +134,7 @@ static void accept_offer(struct dgraft_driver *driver, const struct dgraft_core_
     const dgraft_time_ns now_ns = driver->base.now_ns;
     const dgraft_node_set candidates = find_candidates(driver, core);
     const uint32_t own_rank = dgraft_leaders_rank(&leaders->list, core->self);
+
     for (uint32_t rank = 0; rank < own_rank; rank++) {
         const dgraft_node_id id = leaders->list.ids[rank];
         if (!dgraft_node_set_has(candidates, id) ||
@@ -157,12 +159,14 @@ void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
     if (driver->leaders.list.count == 0) {
         return;
     }
+
     struct dgraft_core_status core;
     dgraft_node_set wished = 0;
     dgraft_core_status(driver->core, &core);
     if (core.leader != 0 && core.term != driver->leaders.term) {
         note_leadership(driver, &core);
     }
+
     forget_attempts(driver, core.leader);
     mark_commit(driver, &core);
     if (core.role != DGRAFT_ROLE_LEADER) {
@@ -186,6 +190,7 @@ bool dgraft_driver_awaits_offers(struct dgraft_driver *driver)
     const struct dgraft_leaders *list = &driver->leaders.list;
     const dgraft_time_ns asked_at_ns = driver->leaving.until_ns - driver->base.options.core.election_timeout_ns;
     struct dgraft_core_status core;
+
     dgraft_core_status(driver->core, &core);
     const dgraft_node_set candidates = find_candidates(driver, &core);
     for (uint32_t rank = 0; rank < list->count; rank++) {

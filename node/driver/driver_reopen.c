@@ -72,22 +72,26 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
     struct dgraft_storage_options options = driver->base.options.storage;
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     struct dgraft_found before;
+
     dgraft_storage_found(driver->log.storage, &before);
     if ((members->voters | members->outgoing) == dgraft_node_set_of(driver->base.identity.node) &&
         dgraft_found_means(&before, members)) {
         options.successor = 0; /* no other voter knows what it forgot: then nothing is changed */
     }
+
     reset_modules(driver);
     const enum dgraft_status status = dgraft_log_reopen_storage(&driver->log, &options, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const bool poisoned = driver->base.health.poisoned;
     dgraft_health_resume(&driver->base);
     const enum dgraft_status started = dgraft_driver_start(driver, why);
     if (poisoned && started != DGRAFT_OK) {
         dgraft_health_stop(&driver->base);
     }
+
     dgraft_assessor_note_restart(&driver->assessor);
     return started;
 }
@@ -131,11 +135,13 @@ static void look_through(struct dgraft_driver *driver)
         dgraft_driver_poison(driver, &why);
         return;
     }
+
     driver->reopening.quiet_since_ns = 0; /* this may have taken long, so use the next turn's time */
     dgraft_storage_found(driver->log.storage, &found);
     if (found.damage_found[0] != '\0') {
         driver->reopening.for_nothing = 0;
     }
+
     dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "the directory was opened again: %s",
                     found.damage_count == 0 ? "nothing is damaged" : "some entries are damaged");
 }

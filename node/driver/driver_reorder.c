@@ -95,11 +95,13 @@ void dgraft_driver_take_in_order(struct dgraft_driver *driver, const struct dgra
             return;
         }
     }
+
     step_frame(driver, frame, datagram->buffer);
     follow_leader(driver);
     if (dgraft_early_in_time(early, position_of(driver, from))) {
         driver->reorder.reorders_until_ns[from] = driver->base.now_ns + REORDERS_NS;
     }
+
     for (struct dgraft_buffer *copy; (copy = dgraft_early_take(early, position_of(driver, from))) != NULL;) {
         step_copy(driver, copy);
     }

@@ -67,6 +67,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
                              driver->assessor.room.is_at_bound ||
                              driver->snapshotter.receiving.no_space_at == driver->applier.applied + 1;
     }
+
     status->sessions = driver->applier.sessions.stats;
     status->sessions.open = driver->applier.sessions.count;
     status->snapshots = driver->snapshotter.stats;
@@ -85,6 +86,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     if (driver->recorder.flight != NULL) {
         dgraft_flight_stats(driver->recorder.flight, &status->flight);
     }
+
     status->scrub_found = driver->scrubber.found;
     report_participation(driver, status);
     status->strangers = dgraft_peers_foreign(&driver->peers);
@@ -97,6 +99,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     for (uint32_t i = 0; i < status->members.count; i++) {
         status->versions[i] = dgraft_peers_version_of(&driver->peers, status->members.items[i].id);
     }
+
     status->log_time_ahead_ns = dgraft_log_time_ahead_ns(&driver->log);
     dgraft_applier_report_comparison(&driver->applier, &status->comparison);
     dgraft_peers_report_silence(&driver->peers, status);

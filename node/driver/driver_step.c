@@ -56,6 +56,7 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
     if (driver->recorder.flight != NULL) {
         dgraft_flight_event(driver->recorder.flight, driver->core, event);
     }
+
     stepping = driver;
     enum dgraft_status status = dgraft_step(driver->core, event, driver->actions);
     driver->events.steps++;
@@ -75,7 +76,9 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
             dgraft_driver_broken(driver, rule);
         }
     }
+
     dgraft_driver_carry_out(driver, frame);
+
     /* A node that has stopped while it opened its storage again may have read only a part of its members. */
     if (driver->events.before != NULL && !driver->base.health.poisoned && !dgraft_peers_members_agree(&driver->peers)) {
         dgraft_driver_broken(driver, "the driver goes by the members that the core goes by");

@@ -21,6 +21,7 @@ void dgraft_driver_complete_write(struct dgraft_driver *driver)
     if (dgraft_log_write_state(&driver->log) != WRITE_DONE) {
         return;
     }
+
     struct dgraft_why why = {.text = ""};
     struct dgraft_event event;
     const bool written = dgraft_log_complete_write(&driver->log, &why);
@@ -70,12 +71,14 @@ static void step_proposals(struct dgraft_driver *driver, size_t *budget)
         dgraft_driver_forward(driver, budget);
         return;
     }
+
     const uint32_t waiting = dgraft_proposals_take_in(&driver->requests);
     const uint32_t ahead = dgraft_proposals_ahead(&driver->requests);
     if (ahead > 0) {
         step_next_proposals(driver, ahead, budget);
         dgraft_sender_flush(&driver->sender);
     }
+
     step_next_proposals(driver, waiting - ahead, budget);
     if (driver->forwarder.first != NULL) { /* it makes room in the session table */
         dgraft_driver_forward(driver, budget);
@@ -119,6 +122,7 @@ static void step_requests(struct dgraft_driver *driver, size_t *budget)
     if (dgraft_changes_address_event(requests, &event)) {
         dgraft_driver_step(driver, &event);
     }
+
     /* Changes that wait for voters come first. A leader wakes with each heartbeat, so they do not wait much longer than
      * necessary. */
     step_changes(driver, dgraft_changes_take_held(requests));
@@ -142,6 +146,7 @@ void dgraft_driver_apply(struct dgraft_driver *driver)
     if (dgraft_applier_yields(&driver->applier)) {
         return;
     }
+
     switch (dgraft_applier_run(&driver->applier, driver->snapshotter.making.saving, &why)) {
     case APPLY_OK:
         break;
@@ -152,6 +157,7 @@ void dgraft_driver_apply(struct dgraft_driver *driver)
         dgraft_driver_poison(driver, &why);
         break;
     }
+
     if (driver->applier.applied > before || replays) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_APPLIED, .u.applied.index = driver->applier.applied};
         dgraft_driver_step(driver, &event);
@@ -180,12 +186,14 @@ static void brief_turn(struct dgraft_driver *driver)
         dgraft_base_request_turn(&driver->base);
         return;
     }
+
     dgraft_driver_receive(driver);
     dgraft_sender_wake(&driver->sender);
     wake(driver);
     if (dgraft_applier_watchdog_event(&driver->applier, &event)) {
         dgraft_driver_step(driver, &event);
     }
+
     dgraft_driver_watch_health(driver);
     dgraft_sender_flush_all(&driver->sender);
     dgraft_driver_begin_write(driver);
@@ -215,6 +223,7 @@ static void whole_turn(struct dgraft_driver *driver)
         dgraft_base_request_turn(&driver->base);
         return;
     }
+
     dgraft_driver_watch_fitness(driver);
     dgraft_driver_complete_job(driver);
     dgraft_peers_handshake(&driver->peers);
@@ -224,12 +233,14 @@ static void whole_turn(struct dgraft_driver *driver)
     dgraft_sender_wake(&driver->sender);
     step_requests(driver, &budget);
     wake(driver);
+
     /* Send what other nodes wait for before the checksums of this node's own records are computed, and entries are
      * applied. */
     dgraft_sender_flush(&driver->sender);
     if (!driver->base.leads) {
         dgraft_driver_begin_write(driver); /* a follower that has one may apply later */
     }
+
     write_lines(driver); /* before answers that follow from them, and before `apply` may end the process */
     const uint32_t unanswered = driver->requests.proposals.unanswered;
     dgraft_driver_apply(driver);
@@ -242,6 +253,7 @@ static void whole_turn(struct dgraft_driver *driver)
         step_proposals(driver, &budget);
         dgraft_sender_flush(&driver->sender);
     }
+
     dgraft_driver_begin_write(driver);
     dgraft_reads_answer(&driver->requests, driver->applier.applied);
     dgraft_driver_begin_job(driver);
@@ -271,6 +283,7 @@ static dgraft_time_ns work_due_at(const struct dgraft_driver *driver)
     if (driver->base.calls.machine_runs) {
         return at;
     }
+
     at = dgraft_min(at, dgraft_log_wake_at(&driver->log));
     at = dgraft_min(at, dgraft_log_hold_wake_at(&driver->log));
     at = dgraft_min(at, dgraft_requests_wake_at(&driver->requests));
@@ -283,6 +296,7 @@ static dgraft_time_ns work_due_at(const struct dgraft_driver *driver)
     if (driver->leaving.until_ns > driver->base.now_ns) {
         at = dgraft_min(at, driver->leaving.until_ns);
     }
+
     /* Not while files are being worked on: the end of that work wakes the loop, and until then nothing could be
      * done. */
     const bool resumes = driver->assessor.stop.resume_at_ns != 0 && dgraft_driver_files_idle(driver);
@@ -320,6 +334,7 @@ dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time
     if (rest->work_due_at_ns <= now_ns) {
         return 0;
     }
+
     dgraft_base_set_time(&driver->base, now_ns, wall_ns);
     dgraft_base_begin_turn(&driver->base);
     dgraft_driver_flight_turn(driver);
@@ -330,6 +345,7 @@ dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time
     if (!dgraft_driver_may_idle(driver, now_ns)) {
         return 0; /* more than routine has happened: a whole turn follows */
     }
+
     check_invariants(driver);
     return dgraft_min(dgraft_min(driver->actions->wake_at_ns, traffic_due_at(driver)), rest->work_due_at_ns);
 }

@@ -78,6 +78,7 @@ const char *dgraft_node_options_fault(const struct dgraft_node_options *options)
         return "segment_bytes is more than 1 GiB: a segment is filled with zeros before it is used, and nothing can be "
                "written until then";
     }
+
     return common_fault(&options->machine, options->directory, options->snapshot_every, options->snapshot_log_bytes,
                         options->election_timeout_ns != 0 ? options->election_timeout_ns : ELECTION_TIMEOUT_MIN_NS);
 }

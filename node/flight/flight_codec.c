@@ -25,6 +25,7 @@ uint8_t *dgraft_flight_put(uint8_t *at, const uint8_t *end, uint64_t value)
     if (at == NULL) {
         return NULL;
     }
+
     while (value >= 0x80) {
         if (at == end) {
             return NULL;
@@ -32,9 +33,11 @@ uint8_t *dgraft_flight_put(uint8_t *at, const uint8_t *end, uint64_t value)
         *at++ = (uint8_t)(value | 0x80);
         value >>= 7;
     }
+
     if (at == end) {
         return NULL;
     }
+
     *at++ = (uint8_t)value;
     return at;
 }
@@ -155,6 +158,7 @@ static uint8_t *put_start(uint8_t *at, const uint8_t *end, const struct dgraft_e
         at = dgraft_flight_put(at, end, start->runs[i].term - before.term);
         before = start->runs[i];
     }
+
     for (uint32_t i = 0; i < start->damage_count; i++) {
         at = dgraft_flight_put(at, end, start->damage[i].first - last);
         at = dgraft_flight_put(at, end, start->damage[i].last - start->damage[i].first);
@@ -303,6 +307,7 @@ static void take_entry(struct source *source, const struct dgraft_entry *before,
         out->kind = (enum dgraft_entry_kind)kind;
         out->reserved = (uint32_t)reserved;
     }
+
     const bool shorter = out->index - before->index <= 1 && out->term == before->term && out->kind == before->kind &&
                          out->payload_bytes == before->payload_bytes && out->reserved == before->reserved;
     if (source->at == NULL || source->end - source->at < 4 || form > ENTRY_OTHER || !entry_kind_known(out->kind) ||
@@ -310,6 +315,7 @@ static void take_entry(struct source *source, const struct dgraft_entry *before,
         source->at = NULL; /* so that each entry has only one form */
         return;
     }
+
     out->checksum = dgraft_get_u32(source->at);
     source->at += 4;
 }
@@ -350,6 +356,7 @@ static void take_start(struct source *source, struct flight_decoded *out)
         before.term += take(source);
         runs[i] = before;
     }
+
     struct dgraft_damage *damage = runs == NULL ? NULL : (struct dgraft_damage *)(void *)(runs + start->run_count);
     uint64_t last = 0;
     for (uint32_t i = 0; i < start->damage_count && damage != NULL && source->at != NULL; i++) {
@@ -359,6 +366,7 @@ static void take_start(struct source *source, struct flight_decoded *out)
         damage[i].anchor.index = last + take(source);
         damage[i].anchor.term = take(source);
     }
+
     start->runs = start->run_count > 0 ? runs : NULL;
     start->damage = start->damage_count > 0 ? damage : NULL;
 }
@@ -368,9 +376,11 @@ static void take_message(struct source *source, struct flight_decoded *out)
     struct dgraft_message *message = &out->event.u.receive;
     uint64_t values[DGRAFT_MESSAGE_FIELDS_MAX];
     const uint32_t count = dgraft_message_fields_count(message->type);
+
     for (uint32_t i = 0; count != UINT32_MAX && i < count; i++) {
         values[i] = take(source);
     }
+
     if (count == UINT32_MAX || source->at == NULL || !dgraft_message_fields_set(message, values)) {
         source->at = NULL;
         return;
@@ -431,6 +441,7 @@ enum dgraft_status dgraft_flight_decode(const uint8_t *bytes, size_t size, dgraf
     if (layout == NULL) {
         return DGRAFT_STATUS_DAMAGED;
     }
+
     memset(&out->event, 0, sizeof out->event);
     out->event.kind = (enum dgraft_event_kind)kind;
     out->event.now_ns = before_ns + take(&source);
@@ -438,6 +449,7 @@ enum dgraft_status dgraft_flight_decode(const uint8_t *bytes, size_t size, dgraf
     if (source.at == NULL) {
         return DGRAFT_STATUS_DAMAGED;
     }
+
     take_rest(&source, out);
     return source.at != NULL && source.at == source.end ? DGRAFT_OK : source.status;
 }

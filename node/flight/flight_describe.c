@@ -86,15 +86,18 @@ void dgraft_flight_describe_state(struct replay *replay)
     const unsigned char *here = replay->core_memory;
     const unsigned char *recorded = replay->image;
     size_t at = 0;
+
     while (at < replay->core_bytes && here[at] == recorded[at]) {
         at++;
     }
+
     add(&words, "after event %llu the state is another than was recorded, from byte %zu of %zu on",
         (unsigned long long)replay->number, at, replay->core_bytes);
     const struct dgraft_core *image = dgraft_core_adopt(replay->image, &replay->reader.block_header.config);
     if (image == NULL) {
         return;
     }
+
     struct dgraft_core_status before;
     struct dgraft_core_status after;
     dgraft_core_status(image, &before);
@@ -102,6 +105,7 @@ void dgraft_flight_describe_state(struct replay *replay)
     if (before.role != after.role) {
         add(&words, "; role %s, here %s", dgraft_role_name(before.role), dgraft_role_name(after.role));
     }
+
     add_pair(&words, "term", before.term, after.term);
     add_pair(&words, "vote", before.vote, after.vote);
     add_pair(&words, "leader", before.leader, after.leader);

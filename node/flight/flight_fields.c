@@ -107,6 +107,7 @@ static uint64_t get(const struct flight_field *field, const void *part)
     uint64_t wide;
     uint32_t narrow;
     bool flag;
+
     switch (field->bytes) {
     case sizeof wide:
         memcpy(&wide, at, sizeof wide);
@@ -133,6 +134,7 @@ static bool set(const struct flight_field *field, uint64_t value, void *part)
     char *at = (char *)part + field->offset;
     const uint32_t narrow = (uint32_t)value;
     const bool flag = value != 0;
+
     switch (field->bytes) {
     case sizeof value:
         memcpy(at, &value, sizeof value);

@@ -25,6 +25,7 @@ static uint64_t scripted(void *core_memory, void *actions_memory, const struct d
     struct dgraft_core *core = dgraft_core_init(core_memory, config);
     struct dgraft_actions *actions = dgraft_actions_init(actions_memory, config);
     struct dgraft_event event = {.kind = DGRAFT_EVENT_START, .now_ns = 1000};
+
     event.u.start = (struct dgraft_event_start){
         .term = 9,
         .vote = 4,

@@ -65,6 +65,7 @@ enum dgraft_status dgraft_flight_header_decode(const uint8_t bytes[FLIGHT_HEADER
     if (dgraft_get_u16(bytes + AT_VERSION) != FLIGHT_VERSION) {
         return DGRAFT_STATUS_TOO_NEW;
     }
+
     *out = (struct flight_header){.block_bytes = dgraft_get_u32(bytes + AT_BLOCK_BYTES),
                                   .block_count = dgraft_get_u32(bytes + AT_BLOCK_COUNT),
                                   .cluster = dgraft_get_u64(bytes + AT_CLUSTER),
@@ -121,6 +122,7 @@ bool dgraft_flight_block_decode(const uint8_t bytes[FLIGHT_BLOCK_HEADER_BYTES], 
         count > FLIGHT_CONFIG_FIELDS_MAX || (state != FLIGHT_BLOCK_OPEN && state != FLIGHT_BLOCK_FULL)) {
         return false;
     }
+
     *out = (struct flight_block_header){.state = (enum flight_block_state)state,
                                         .number = dgraft_get_u64(bytes + AT_NUMBER),
                                         .start = dgraft_get_u64(bytes + AT_START),
@@ -138,6 +140,7 @@ bool dgraft_flight_block_decode(const uint8_t bytes[FLIGHT_BLOCK_HEADER_BYTES], 
     for (uint32_t i = 0; i < count; i++) {
         values[i] = dgraft_get_u64(bytes + AT_CONFIG + (size_t)8 * i);
     }
+
     return dgraft_flight_fields_set(layout, values, &out->config) && out->number != 0 && out->start != 0 &&
            out->image_bytes <= block_bytes - FLIGHT_BLOCK_HEADER_BYTES - 8 && out->used >= FLIGHT_BLOCK_HEADER_BYTES &&
            out->used <= block_bytes;

@@ -42,6 +42,7 @@ size_t dgraft_flight_image_encode(const void *core, size_t core_bytes, uint8_t *
     const uint8_t *bytes = core;
     const uint8_t *end = out + size;
     uint8_t *at = out;
+
     for (size_t word = 0; word < words && at != NULL;) {
         const size_t others = skip_zeros(bytes, word, words);
         const size_t next = skip_others(bytes, others, words);
@@ -64,6 +65,7 @@ bool dgraft_flight_image_decode(const uint8_t *bytes, size_t size, void *core, s
     const uint8_t *at = bytes;
     const uint8_t *end = bytes + size;
     uint8_t *out = core;
+
     memset(core, 0, core_bytes);
     for (size_t word = 0; word < words;) {
         uint64_t zeros = 0;

@@ -39,12 +39,14 @@ static enum dgraft_status make(struct dgraft_flight *flight, struct dgraft_why *
     if (bytes == NULL) {
         return refused(flight, why, "make", ENOMEM);
     }
+
     int result = flight->file >= 0 ? flight->file : open_file(flight, DGRAFT_FS_CREATE);
     if (result >= 0) {
         flight->file = result;
         dgraft_flight_header_encode(&flight->header, bytes);
         result = dgraft_flight_file_write(flight, bytes, FLIGHT_HEADER_BYTES, 0);
     }
+
     free(bytes);
     flight->start = 1;
     return result < 0 ? refused(flight, why, "make", -result) : DGRAFT_OK;
@@ -74,6 +76,7 @@ static enum dgraft_status replace(struct dgraft_flight *flight, struct dgraft_wh
     if (old == NULL) {
         return refused(flight, why, "replace", ENOMEM);
     }
+
     name_old(flight, old, capacity);
     (void)fs->ops->close(fs, flight->file);
     flight->file = -1;
@@ -103,6 +106,7 @@ static enum dgraft_status go_on(struct dgraft_flight *flight, struct dgraft_why 
     struct flight_block_header newest = {.number = 0};
     uint8_t *block = flight->buffers[0].bytes; /* it is not in use yet */
     int64_t got = 0;
+
     for (uint32_t i = 0; i < file->block_count && got >= 0; i++) {
         struct flight_block_header header;
         got = dgraft_file_read_at(fs, flight->file, block, FLIGHT_BLOCK_HEADER_BYTES, flight_block_offset(file, i));
@@ -111,11 +115,13 @@ static enum dgraft_status go_on(struct dgraft_flight *flight, struct dgraft_why 
             newest = header;
         }
     }
+
     if (got >= 0 && newest.number != 0) {
         memset(block, 0, file->block_bytes);
         got = dgraft_file_read_at(fs, flight->file, block, file->block_bytes, flight_block_offset(file, newest.number));
         flight->number = newest.first - 1 + count_events(block, file->block_bytes, &newest);
     }
+
     flight->block_number = newest.number;
     flight->start = newest.start + 1;
     return got < 0 ? refused(flight, why, "read", (int)-got) : DGRAFT_OK;
@@ -133,6 +139,7 @@ static enum dgraft_status take_over(struct dgraft_flight *flight, struct dgraft_
     if (got == 0) {
         return make(flight, why);
     }
+
     memset(bytes + got, 0, FLIGHT_HEADER_BYTES - (size_t)got);
     const enum dgraft_status status = dgraft_flight_header_decode(bytes, &found);
     if (status == DGRAFT_STATUS_FOREIGN) {

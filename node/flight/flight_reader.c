@@ -70,6 +70,7 @@ static enum dgraft_status look(struct flight_reader *reader, struct dgraft_why *
         reader->numbers = grown;
         reader->numbers[reader->count++] = found.number;
     }
+
     if (reader->count > 0) {
         qsort(reader->numbers, reader->count, sizeof reader->numbers[0], compare);
     }
@@ -85,14 +86,17 @@ enum dgraft_status dgraft_flight_reader_open(struct flight_reader *reader, struc
     if (reader->file < 0) {
         return fail_errno(reader, -reader->file, why);
     }
+
     const int64_t got = dgraft_file_read_at(fs, reader->file, bytes, sizeof bytes, 0);
     if (got < 0) {
         return fail_errno(reader, (int)-got, why);
     }
+
     enum dgraft_status status = dgraft_flight_header_decode(bytes, &reader->header);
     if (status != DGRAFT_OK) {
         return fail(reader, status, why);
     }
+
     reader->block = malloc(reader->header.block_bytes);
     if (reader->block == NULL) {
         return fail_errno(reader, ENOMEM, why);
@@ -109,6 +113,7 @@ enum dgraft_status dgraft_flight_reader_load(struct flight_reader *reader, uint3
     if (got < 0) {
         return fail_errno(reader, (int)-got, why);
     }
+
     reader->block_bytes = (uint32_t)got;
     if (got < (int64_t)FLIGHT_BLOCK_HEADER_BYTES ||
         !dgraft_flight_block_decode(reader->block, header->block_bytes, &reader->block_header) ||

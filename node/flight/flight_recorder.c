@@ -40,6 +40,7 @@ static enum dgraft_status size_file(struct dgraft_flight *flight, struct dgraft_
                               "a flight record of %llu bytes is too small: %llu are the least here",
                               (unsigned long long)bytes, (unsigned long long)min);
     }
+
     const uint64_t count = (bytes - FLIGHT_HEADER_BYTES) / header->block_bytes;
     header->block_count = (uint32_t)dgraft_min(count, FLIGHT_BLOCKS_MAX);
     return DGRAFT_OK;
@@ -51,6 +52,7 @@ static enum dgraft_status open_all(struct dgraft_flight *flight, struct dgraft_w
     if (status != DGRAFT_OK) {
         return status;
     }
+
     flight->path = strdup(flight->options.path);
     for (uint32_t i = 0; i < FLIGHT_BUFFERS; i++) {
         flight->buffers[i].bytes = calloc(1, flight->header.block_bytes);
@@ -70,10 +72,12 @@ enum dgraft_status dgraft_flight_open(const struct dgraft_flight_options *option
     if (status != DGRAFT_OK) {
         return dgraft_why_set(why, status, "%s", reason);
     }
+
     struct dgraft_flight *flight = calloc(1, sizeof *flight);
     if (flight == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
+
     flight->options = *options;
     flight->config = *config;
     flight->file = -1;
@@ -87,6 +91,7 @@ enum dgraft_status dgraft_flight_open(const struct dgraft_flight_options *option
         dgraft_flight_abandon(flight);
         return status;
     }
+
     flight->options.path = flight->path;
     *out = flight;
     return DGRAFT_OK;
@@ -119,6 +124,7 @@ static bool begin_block(struct dgraft_flight *flight, const struct dgraft_core *
     if (!has_space(flight)) {
         return false;
     }
+
     const uint64_t begun = atomic_load_explicit(&flight->begun, memory_order_relaxed);
     struct flight_buffer *buffer = &flight->buffers[begun % FLIGHT_BUFFERS];
     struct flight_block_header header = {.state = FLIGHT_BLOCK_OPEN,
@@ -143,6 +149,7 @@ static bool begin_block(struct dgraft_flight *flight, const struct dgraft_core *
     for (uint32_t i = FLIGHT_BLOCK_HEADER_BYTES + header.image_bytes; i < begin; i++) {
         buffer->bytes[i] = 0;
     }
+
     buffer->number = header.number;
     buffer->written = 0;
     atomic_store_explicit(&buffer->full, false, memory_order_relaxed);
@@ -167,11 +174,13 @@ static bool put_event(struct dgraft_flight *flight, const struct dgraft_event *e
     if ((size_t)(end - flight->at) <= RESERVE_BYTES + FLIGHT_RECORD_OVERHEAD_MAX + 1) {
         return false;
     }
+
     const size_t room = (size_t)(end - body) - 1 - RESERVE_BYTES;
     const size_t bytes = dgraft_flight_encode(event, flight->now_ns, body + 1, room);
     if (bytes == 0) {
         return false;
     }
+
     body[0] = FLIGHT_RECORD_EVENT;
     put_record(flight, 1 + bytes);
     flight->now_ns = event->now_ns;
@@ -195,6 +204,7 @@ static bool note_event(struct dgraft_flight *flight, const struct dgraft_core *c
     if (put_event(flight, event)) {
         return true;
     }
+
     end_block(flight); /* larger than a block */
     return false;
 }
@@ -218,6 +228,7 @@ void dgraft_flight_event(struct dgraft_flight *flight, const struct dgraft_core 
         count(&flight->lost);
         return;
     }
+
     flight->lost_here = 0;
     publish(flight);
     if (flight->options.write_through) {
@@ -239,6 +250,7 @@ void dgraft_flight_actions(struct dgraft_flight *flight, const struct dgraft_cor
     if (!flight->noted) {
         return;
     }
+
     uint8_t *body = flight->at + FLIGHT_RECORD_OVERHEAD_MAX;
     const uint8_t *end = body + RESERVE_BYTES / 2;
     flight->chain = dgraft_flight_hash_actions(flight->chain, status, actions);
@@ -252,6 +264,7 @@ void dgraft_flight_actions(struct dgraft_flight *flight, const struct dgraft_cor
         put_state(flight, core);
         flight->until_hash = HASH_EVERY - 1;
     }
+
     publish(flight);
     if (flight->options.write_through) {
         dgraft_flight_write(flight);
@@ -286,6 +299,7 @@ void dgraft_flight_close(struct dgraft_flight *flight, const struct dgraft_core 
         publish(flight);
         end_block(flight);
     }
+
     dgraft_flight_write(flight);
     dgraft_flight_abandon(flight);
 }

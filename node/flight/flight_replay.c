@@ -118,6 +118,7 @@ static enum go_on begin_stretch(struct replay *replay)
     if (header->start != replay->start) {
         replay->summary->starts++;
     }
+
     replay->start = header->start;
     if (dgraft_config_check(&header->config, NULL) != DGRAFT_OK ||
         (header->fingerprint == replay->fingerprint && header->core_bytes != dgraft_core_size(&header->config))) {
@@ -125,11 +126,13 @@ static enum go_on begin_stretch(struct replay *replay)
              (unsigned long long)header->number);
         return GO_ON;
     }
+
     replay->same_core = header->fingerprint == replay->fingerprint;
     replay->has_own_stretch = replay->has_own_stretch || replay->same_core;
     if (!allocate_cores(replay, &header->config)) {
         return NO_MEMORY_LEFT;
     }
+
     replay->actions = dgraft_actions_init(replay->actions_memory, &header->config);
     replay->core = make_core(replay);
     replay->chain = header->chain;
@@ -161,6 +164,7 @@ static enum go_on compare_state(struct replay *replay)
     if (memcmp(replay->core_memory, replay->image, replay->core_bytes) == 0) {
         return GO_ON;
     }
+
     dgraft_flight_describe_state(replay);
     return stop_at(replay, DGRAFT_FLIGHT_DIFFERENCE);
 }
@@ -190,6 +194,7 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
     if (replay->number >= replay->until) {
         return stop_at(replay, DGRAFT_FLIGHT_UNTIL);
     }
+
     replay->number++;
     replay->now_ns = event->now_ns;
     if (visitor->event != NULL) {
@@ -198,6 +203,7 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
     if (event->kind == DGRAFT_EVENT_START) { /* a node that opens its storage again begins with a new core */
         replay->core = dgraft_core_init(replay->core_memory, &replay->reader.block_header.config);
     }
+
     replay->status = dgraft_step(replay->core, event, replay->actions);
     replay->chain = dgraft_flight_hash_actions(replay->chain, replay->status, replay->actions);
     replay->pending = true;
@@ -206,6 +212,7 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
     if (visitor->stepped != NULL) {
         visitor->stepped(visitor->context, replay->number, event, replay->actions);
     }
+
     const char *rule = dgraft_core_check(replay->core);
     if (rule != NULL) {
         dgraft_flight_describe_rule(replay, rule);
@@ -227,10 +234,12 @@ static enum go_on compare_actions(struct replay *replay, const uint8_t *bytes, s
         replay->core = NULL;
         return GO_ON;
     }
+
     replay->pending = false;
     if (dgraft_get_u32(bytes) == (uint32_t)replay->chain) {
         return GO_ON;
     }
+
     dgraft_flight_describe_actions(replay, &recorded);
     return stop_at(replay, DGRAFT_FLIGHT_DIFFERENCE);
 }
@@ -307,6 +316,7 @@ static enum go_on replay_block(struct replay *replay)
     const uint8_t *body = NULL;
     enum go_on what = GO_ON;
     size_t size = 0;
+
     replay->now_ns = header->now_ns;
     replay->pending = false;
     replay->closed = false;
@@ -314,6 +324,7 @@ static enum go_on replay_block(struct replay *replay)
            (body = dgraft_flight_record_open(&at, end, reader->block, header->number, &size)) != NULL) {
         what = take_record(replay, body, size);
     }
+
     if (what == GO_ON) {
         replay->goes_on = end_of_block(replay, (uint64_t)(at - reader->block));
     }
@@ -336,6 +347,7 @@ static enum go_on next_block(struct replay *replay)
              (unsigned long long)header->lost, (unsigned long long)header->first);
         replay->summary->lost += header->lost;
     }
+
     const enum go_on what = begin_stretch(replay);
     if (what != GO_ON || replay->core == NULL) {
         return what;
@@ -350,6 +362,7 @@ static enum dgraft_status replay_all(struct replay *replay, struct dgraft_why *w
     if (reader->unreadable > 0) {
         find(replay, DGRAFT_SEVERITY_DAMAGE, "%u blocks cannot be read at all", reader->unreadable);
     }
+
     for (uint32_t i = 0; i < reader->count && what == GO_ON; i++) {
         const enum dgraft_status status = dgraft_flight_reader_load(reader, i, why);
         if (status == DGRAFT_STATUS_DAMAGED) {
@@ -362,6 +375,7 @@ static enum dgraft_status replay_all(struct replay *replay, struct dgraft_why *w
         }
         what = next_block(replay);
     }
+
     if (what == GO_ON && replay->core != NULL && replay->goes_on) {
         find(replay, DGRAFT_SEVERITY_NOTE,
              "the record is incomplete: the block after event %llu is missing; the file was cut short, or the node had "
@@ -402,6 +416,7 @@ enum dgraft_status dgraft_flight_replay(struct dgraft_fs *fs, const char *path, 
         summary->state_hash = dgraft_flight_state_hash(replay.core, replay.core_bytes);
         dgraft_core_status(replay.core, &summary->state);
     }
+
     dgraft_flight_reader_close(&replay.reader);
     dgraft_flight_decoded_free(&replay.decoded);
     free(replay.core_memory);

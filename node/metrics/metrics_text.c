@@ -135,6 +135,7 @@ static void sample_histogram(struct writer *out, const struct histogram *histogr
         }
         put(out, "\"} %" PRIu64 "\n", count);
     }
+
     open_sample(out, "_sum");
     put(out, "} %.0fe-9\n", atomic_load(&histogram->sum_ns));
     open_sample(out, "_count");
@@ -193,6 +194,7 @@ static void write_consensus(struct writer *out, const struct metrics_source *sou
     for (enum health_cause cause = HEALTH_CAUSE_NONE + 1; cause < HEALTH_CAUSE_TOTAL; cause++) {
         sample_with(out, "cause", dgraft_health_cause_name(cause), cause == dgraft_health_cause(status));
     }
+
     begin(out, "commit_wait_seconds", "For how long this leader has committed none of the entries that wait.");
     sample_seconds(out, 0, status->commit_wait_ns);
     begin(out, "snapshot_wait_seconds", "For how long the log has waited for a snapshot to make room on the disk.");
@@ -226,6 +228,7 @@ static void write_contacts(struct writer *out, const struct metrics_source *sour
             sample(out, dgraft_node_set_has(status->silent, id));
         }
     }
+
     begin(out, "peer_last_contact_seconds", "Time since this node last heard a peer, if it ever has.");
     for (uint32_t i = 0; i < status->members.count; i++) {
         if (status->heard_at_ns[i] != 0) {
@@ -240,11 +243,13 @@ static void write_peers(struct writer *out, const struct metrics_source *source)
     const struct dgraft_core_status *core = &source->status->core;
     const struct dgraft_peer_status *const end = core->peers + core->peer_count;
     const bool leads = core->role == DGRAFT_ROLE_LEADER;
+
     begin(out, "peer_lag_entries", "Entries of the leader's log that a peer has not stored. Only on the leader.");
     for (const struct dgraft_peer_status *peer = core->peers; leads && peer < end; peer++) {
         set_peer(out, peer->id);
         sample(out, core->last.index > peer->match ? core->last.index - peer->match : 0);
     }
+
     begin_typed(out, "peer_round_trip_seconds", "histogram",
                 "Time from a heartbeat to its answer, while this node leads.");
     for (const struct dgraft_peer_status *peer = core->peers; peer < end; peer++) {
@@ -264,6 +269,7 @@ static void write_traffic(struct writer *out, const struct metrics_source *sourc
     for (unsigned fate = DGRAFT_PROPOSAL_COMMITTED; fate <= DGRAFT_PROPOSAL_FORGOTTEN; fate++) {
         sample_with(out, "outcome", outcomes[fate], atomic_load(&source->recorded->proposals[fate]));
     }
+
     const uint64_t calls = atomic_load(&source->recorded->calls);
     single(out, "calls_under_way",
            calls != 0 ? calls : source->status->proposals_waiting + source->status->reads_waiting,
@@ -286,6 +292,7 @@ static void write_callers(struct writer *out, const struct metrics *recorded)
             sample(out, atomic_load(&recorded->caller_requests[kind][outcome]));
         }
     }
+
     single(out, "caller_sessions", atomic_load(&recorded->caller_sessions), "Callers' sessions that are open.");
     single(out, "caller_evictions_total", atomic_load(&recorded->caller_evictions),
            "Idle sessions of callers that this node has closed to make room for new ones.");
@@ -304,6 +311,7 @@ static void write_storage(struct writer *out, const struct metrics_source *sourc
         begin(out, "snapshot_age_seconds", "Time since the newest snapshot was stored, if there is one.");
         sample_seconds(out, source->usage.snapshot_wall_ns, source->wall_ns);
     }
+
     begin(out, "disk_wait_seconds", "For how long the write under way has been waiting for the disk.");
     sample_seconds(out, 0, status->disk_wait_ns);
     single(out, "snapshots_total", status->snapshots.made, "Snapshots that this node made.");

@@ -22,6 +22,7 @@ struct change_payload *dgraft_change_payload_decode(const uint8_t *bytes, size_t
     if (size < DGRAFT_ADMIN_CHANGE_HEAD_BYTES) {
         return NULL;
     }
+
     const uint8_t *address = bytes + DGRAFT_ADMIN_CHANGE_HEAD_BYTES;
     const size_t address_bytes = strnlen((const char *)address, size - DGRAFT_ADMIN_CHANGE_HEAD_BYTES);
     const uint8_t *tail = address + address_bytes;
@@ -30,6 +31,7 @@ struct change_payload *dgraft_change_payload_decode(const uint8_t *bytes, size_t
         (kind == DGRAFT_CHANGE_MOVE && address_bytes == 0)) {
         return NULL;
     }
+
     *out = (struct change_payload){.kind = (enum dgraft_change_kind)kind,
                                    .member = dgraft_get_u32(bytes + 4),
                                    .disk_id = dgraft_get_u64(bytes + 8)};
@@ -37,6 +39,7 @@ struct change_payload *dgraft_change_payload_decode(const uint8_t *bytes, size_t
     if (bytes + size - tail != DGRAFT_ADMIN_CHANGE_TAIL_BYTES) {
         return tail == bytes + size ? out : NULL;
     }
+
     out->force = dgraft_get_u32(tail) == DGRAFT_ADMIN_CHANGE_FORCE << 8;
     out->membership_checksum = dgraft_get_u32(tail + 4);
     out->membership = dgraft_get_u64(tail + 8);

@@ -66,6 +66,7 @@ static enum dgraft_status found_with_state(struct dgraft_replica *replica, struc
     if (status != DGRAFT_OK) {
         return status;
     }
+
     machine->bookmark = (struct dgraft_bookmark){
         .cluster = made.identity.cluster, .store = made.identity.store, .position = made.snapshot};
     machine->apply_durably(replica, NULL, 0, &machine->bookmark);
@@ -94,6 +95,7 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
     if (program->commit == NULL) {
         return dgraft_replica_bootstrap(replica, keys, why);
     }
+
     struct reconcile_facts facts = {.source = SOURCE_NO_DIRECTORY,
                                     .bookmark = dgraft_reconcile_bookmark(machine->bookmark.position, 0),
                                     .is_alone = replica->list->count <= 1,
@@ -105,6 +107,7 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
     if (dgraft_reconcile_decide(&facts).verdict == RECONCILE_FOUND) {
         facts.copy = try_founding(replica, machine, why);
     }
+
     const enum reconcile_verdict verdict = dgraft_reconcile_decide(&facts).verdict;
     if (verdict == RECONCILE_REFUSE) {
         explain_missing_directory(replica, &facts, why);

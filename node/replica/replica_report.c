@@ -44,6 +44,7 @@ void dgraft_replica_not_stored(struct dgraft_replica *replica, const char *why)
         (void)fputs("dgraft_replica_not_stored was ignored: call it in the function that has failed\n", stderr);
         return;
     }
+
     struct replica_batch *batch = &running->batch;
     if (!batch->open || batch->replaces || batch->is_final) {
         atomic_store(&batch->lacks_room, true);

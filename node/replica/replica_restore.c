@@ -141,6 +141,7 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
                                                .last_time_ns = source->last_time_ns,
                                                .accept_suspect = source->accept_suspect};
     const enum dgraft_status status = dgraft_stored_state_load_to(fs, &files, machine, state, why);
+
     end_batch(restoring);
     if (status != DGRAFT_OK || !dgraft_machine_understands(&restoring->machine, state->version, why)) {
         return false;
@@ -166,6 +167,7 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
             dgraft_replica_log(&restoring->replica, "a loss is accepted: %s", why->text);
         }
     }
+
     restoring->what.origin = dgraft_restore_origin(&state->summary, &state->applied);
     restoring->what.version = state->version;
     restoring->what.continues = source->continue_log ? state->end : (struct dgraft_log_point){{0, 0}, 0};
@@ -213,6 +215,7 @@ static const char *begin_load(struct restoring *restoring)
         return "the state is not empty, and the restore would erase its data: move it aside, and restore into an empty "
                "state";
     }
+
     restoring->may_be_half_loaded = true;
     return NULL;
 }
@@ -240,6 +243,7 @@ static void warn_of_earlier_data(struct restoring *restoring, const struct dgraf
     if (state->base != 0 || restoring->replica.program.commit == NULL) {
         return; /* a snapshot has such data, and a state in memory never had any */
     }
+
     const enum dgraft_status status =
         dgraft_loss_read(restoring->replica.private_options.system->fs, restoring->source->path,
                          state->summary.identity.store, &markers, NULL);
@@ -264,6 +268,7 @@ static bool restore_from_files(struct restoring *restoring, struct dgraft_why *w
     if (!source->state_only && dgraft_restore_and_finish(system, what, NULL, why) != DGRAFT_OK) {
         return false; /* the directory cannot be made, and the state is still untouched */
     }
+
     const char *fault = state.base == 0 ? begin_empty(restoring) : begin_load(restoring);
     if (fault != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", fault);
@@ -278,6 +283,7 @@ static bool restore_from_files(struct restoring *restoring, struct dgraft_why *w
     if (state.suspect.code != DGRAFT_OK) {
         dgraft_replica_log(&restoring->replica, "%s", state.suspect.text);
     }
+
     warn_of_earlier_data(restoring, &state);
     if (!source->continue_log && !source->state_only) {
         dgraft_replica_log(&restoring->replica, RESTORE_RENUMBERS_TEXT "set `continue_log`");
@@ -298,6 +304,7 @@ static bool restore_from_state(struct restoring *restoring, struct dgraft_why *w
     } else if (source->skip != 0) {
         what->continues = dgraft_restore_beginning(what);
     }
+
     what->version = dgraft_max32(source->version, 1);
     what->fingerprint = restoring->machine.digest != NULL ? compute_digest(restoring, what->version) : 0;
     what->origin = (what->fingerprint << 1 | 1) ^ (uint64_t)(what->version - 1) << 32;
@@ -331,6 +338,7 @@ static bool remove_bookmark(struct restoring *restoring, struct dgraft_why *why)
     if (!dgraft_replica_is_lost(replica, &cause)) {
         return true;
     }
+
     (void)dgraft_why_set(why, cause.code, "the last `commit` has failed: %.300s; %stry again", cause.text,
                          restoring->source->state_only ? "" : "delete the new directory, and ");
     return false;
@@ -374,12 +382,14 @@ bool dgraft_restore_replica(const struct dgraft_replica_options *options, const 
     if (restoring.has_bookmark && !dgraft_replica_bookmark_decode(options->bookmark, &restoring.bookmark)) {
         restoring.bookmark = (struct dgraft_bookmark){.cluster = 0};
     }
+
     restoring.has_bookmark = restoring.has_bookmark && restoring.bookmark.position.term != REPLICA_RESTORED_TERM;
     const char *fault = restore_fault(&restoring);
     if (fault != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%s", fault);
         return false;
     }
+
     int cancel_state;
     *why = (struct dgraft_why){.text = "out of memory"};
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);

@@ -34,10 +34,12 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
     struct dgraft_replica *replica = context;
     const struct dgraft_replica_options *program = &replica->program;
     struct dgraft_replica_writer writer = {.to = to};
+
     replica->save_later = is_cancelled(replica);
     if (replica->save_later || atomic_load(&replica->lost)) {
         return false;
     }
+
     dgraft_replica_enter(replica, "save");
     errno = 0;
     void *view = program->freeze != NULL ? program->freeze(program->state) : program->state;
@@ -145,6 +147,7 @@ size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, si
     if (reader->loader != NULL) {
         return dgraft_loader_read(reader->loader, bytes, size);
     }
+
     size = dgraft_min(size, reader->size);
     if (size > 0) {
         memcpy(bytes, reader->bytes, size);
@@ -200,6 +203,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
     if (program->freeze != NULL) {
         dgraft_replica_use_freeze(replica);
     }
+
     return (struct dgraft_state_machine){.context = replica,
                                          .apply = program->commit == NULL ? dgraft_calls_apply : NULL,
                                          .apply_durably = program->commit != NULL ? dgraft_calls_apply_durably : NULL,

@@ -60,6 +60,7 @@ static void propose_forwarded(struct dgraft_driver *driver, const struct dgraft_
     if (legacy == NULL) {
         return;
     }
+
     legacy->proposal = (struct dgraft_proposal){
         .context = legacy, .answered = proposal_answered, .session_token = dgraft_session_token(asked->sequence)};
     enum dgraft_status status;
@@ -97,6 +98,7 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
         answer_brief_status(reply_to(driver, request));
         return;
     }
+
     switch (request->request.kind) {
     case CALLER_OPEN:
     case CALLER_CLOSE:

@@ -13,6 +13,7 @@ static enum dgraft_status check_name(const char *cluster, struct dgraft_why *why
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "a cluster's name has 1 to %zu characters, this one has %zu",
                               sizeof identity.cluster_name - 1, length);
     }
+
     for (size_t i = 0; i < length; i++) {
         if (cluster[i] <= ' ' || cluster[i] > '~') {
             return dgraft_why_set(
@@ -117,6 +118,7 @@ enum dgraft_status dgraft_format_initial_member(const struct format_target *targ
     if (status != DGRAFT_OK) {
         return status;
     }
+
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
     status = dgraft_members_parse(members_text, members, why->text, sizeof why->text);
     if (status != DGRAFT_OK) {
@@ -125,15 +127,18 @@ enum dgraft_status dgraft_format_initial_member(const struct format_target *targ
     if (dgraft_members_find(members, id) == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "node %u is not among the members %s", id, members_text);
     }
+
     status = draw_disk_id(target->system, &identity.store, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     identity.cluster = cluster_number(cluster, members, origin);
     memcpy(identity.cluster_name, cluster, strlen(cluster));
     if (members->count == 1) {
         members->items[0].store = identity.store; /* there is no other node that could record it */
     }
+
     struct dgraft_record record = {.entry = {.index = 1, .term = 1, .kind = DGRAFT_ENTRY_MEMBERSHIP}};
     record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(members, payload);
     record.entry.checksum = dgraft_crc32c(0, payload, record.entry.payload_bytes);

@@ -70,6 +70,7 @@ static void remove_partial(const struct restore_place *place)
     struct dgraft_fs *fs = place->system->fs;
     char name[NAME_BYTES];
     char path[PATH_MAX + NAME_BYTES];
+
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_STATE_FILE, place->partial);
     (void)fs->ops->unlink(fs, path);
     while (fs->ops->list(fs, place->partial, pick_file, name) > 0) {
@@ -78,6 +79,7 @@ static void remove_partial(const struct restore_place *place)
             return;
         }
     }
+
     (void)snprintf(path, sizeof path, "%s/" DGRAFT_LOCK_FILE, place->partial);
     (void)fs->ops->unlink(fs, path);
     (void)remove_directory(place, place->partial);
@@ -92,6 +94,7 @@ static enum dgraft_status publish_files(const struct restore_place *place, struc
     const char *directory = place->directory;
     char name[NAME_BYTES];
     char parent[PATH_MAX + 4];
+
     (void)snprintf(parent, sizeof parent, "%s/..", directory);
     (void)fs->ops->sync_directory(fs, parent); /* it may belong to another user, or not support syncing */
     int result = move_file(fs, partial, DGRAFT_LOCK_FILE, directory);
@@ -111,6 +114,7 @@ static enum dgraft_status publish_files(const struct restore_place *place, struc
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "the files in %.200s are whole, and cannot be moved to %.200s: %s",
                               partial, directory, strerror(-result));
     }
+
     (void)remove_directory(place, partial);
     return DGRAFT_OK;
 }
@@ -149,11 +153,13 @@ static void move_files_back(const struct restore_place *place)
     if (!dgraft_system_has_file(system, place->partial, DGRAFT_STATE_FILE)) {
         return; /* no restore was interrupted here, so the files are the user's */
     }
+
     while (fs->ops->list(fs, place->directory, pick_restored_file, name) > 0) {
         if (move_file(fs, place->directory, name, place->partial) != 0) {
             return;
         }
     }
+
     (void)move_file(fs, place->directory, DGRAFT_LOCK_FILE, place->partial);
     (void)fs->ops->sync_directory(fs, place->directory);
 }
@@ -165,10 +171,12 @@ static enum dgraft_status prepare_directory(struct restore_place *place, struct 
     struct dgraft_fs *fs = place->system->fs;
     const char *directory = place->directory;
     const int result = fs->ops->make_directory(fs, directory);
+
     place->is_new = result == 0;
     if (result != 0 && result != -EEXIST) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s cannot be made: %s", directory, strerror(-result));
     }
+
     place->lock = place->system->lock_directory(place->system->context, directory);
     if (place->lock == -EWOULDBLOCK) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "another process is restoring %.300s", directory);
@@ -177,6 +185,7 @@ static enum dgraft_status prepare_directory(struct restore_place *place, struct 
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s cannot be opened: %s", directory,
                               strerror(-place->lock));
     }
+
     move_files_back(place);
     if (!place->is_new && fs->ops->list(fs, directory, refuse_name, NULL) != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s is not an empty directory; name another one",
@@ -239,6 +248,7 @@ static enum dgraft_status make_initial_member(const struct dgraft_restore *what,
             return publish_files(place, why);
         }
     }
+
     remove_partial(place);
     if (place->is_new) {
         (void)remove_directory(place, place->directory);
@@ -257,6 +267,7 @@ enum dgraft_status dgraft_restore_on(const struct node_system *system, const str
     if (!dgraft_machine_saves(what->machine)) {
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the state machine does not save its state");
     }
+
     const struct last_load loaded = dgraft_last_load();
     struct dgraft_restore completed = *what;
     if (loaded.context == what->machine->context && loaded.origin == what->origin) {
@@ -269,6 +280,7 @@ enum dgraft_status dgraft_restore_on(const struct node_system *system, const str
         completed.fingerprint = what->fingerprint != 0 ? what->fingerprint : loaded.fingerprint;
         completed.digest = what->digest == 0 && same_version ? loaded.digest : what->digest;
     }
+
     const enum dgraft_status status = dgraft_restore_and_finish(
         system, &completed, &(struct restore_log){.after = dgraft_restore_beginning(what)}, why);
     if (status == DGRAFT_OK && what->continues.position.index == 0) {
@@ -284,6 +296,7 @@ enum dgraft_status dgraft_restore_and_finish(const struct node_system *system, c
     if (snprintf(place.partial, PATH_MAX, "%s/" DGRAFT_RESTORE_FOLDER, what->directory) >= PATH_MAX) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "the directory's name is too long");
     }
+
     const struct dgraft_log_point *old = &what->continues;
     if (what->skip != 0 &&
         (old->position.index == 0 || what->skip > CONTINUED_MAX || old->position.index > CONTINUED_MAX - what->skip)) {
@@ -294,6 +307,7 @@ enum dgraft_status dgraft_restore_and_finish(const struct node_system *system, c
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                               "`continues` is no entry of a log: set it to the loaded state's `end`");
     }
+
     enum dgraft_status status = dgraft_program_check_name(what->program, why);
     if (status == DGRAFT_OK) {
         status = prepare_directory(&place, why);

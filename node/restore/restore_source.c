@@ -69,9 +69,11 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
     dgraft_index index;
     struct dgraft_why unread;
     enum dgraft_status status = DGRAFT_STATUS_IO;
+
     for (int tries = 0; tries < TRIES_MAX && status == DGRAFT_STATUS_IO; tries++) {
         status = dgraft_directory_members(fs, directory, now, &members, &index, &unread);
     }
+
     if (status != DGRAFT_OK || members.count == 0) {
         add_warning(warnings,
                     "it has no readable list of members: what other nodes confirmed after entry %" PRIu64
@@ -82,6 +84,7 @@ static void check_voters(struct dgraft_fs *fs, const char *directory, dgraft_ind
     if (index <= applied && dgraft_votes_alone(now, &members)) {
         return;
     }
+
     dgraft_index known = dgraft_max(now->commit, now->snapshot.index);
     known = dgraft_min(known, applied);
     add_warning(
@@ -128,6 +131,7 @@ bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const stru
          strcmp(name, DGRAFT_ASIDE_TRUSTED_FILE) == 0)) {
         status = dgraft_suspects_read(fs, name != NULL ? directory : path, summary->identity.store, &suspects, &unread);
     }
+
     *why = (struct dgraft_why){.code = DGRAFT_OK};
     if (summary->suspect || dgraft_suspects_have(&suspects, summary->snapshot.index) ||
         (name != NULL && strcmp(name, DGRAFT_ASIDE_LAST_FILE) == 0)) {
@@ -213,6 +217,7 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
         }
         return warnings.text[0] == '\0';
     }
+
     const struct dgraft_inspect_summary *summary = &state->summary;
     const bool lacks_log = summary->segments == 0 || state->end.position.index > summary->last.index;
     if (source->last_time_ns > state->log_time_ns && lacks_log) {

@@ -51,10 +51,12 @@ static enum dgraft_status write_snapshot(struct dgraft_storage *storage, const s
     if (status != DGRAFT_OK) {
         return status;
     }
+
     dgraft_storage_snapshot_adopt(storage, DGRAFT_SNAPSHOT_OWN);
     if (what->version > 1) {
         (void)dgraft_storage_note_upgrade(storage); /* the directory is not valid before the next write */
     }
+
     const struct dgraft_storage_write restart = {.log = true,
                                                  .keep = at->position.index,
                                                  .restart = at->position.term,

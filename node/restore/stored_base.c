@@ -71,12 +71,14 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct start_snap
     if (step == LOADER_TOO_OLD) {
         *why = loader.too_old;
     }
+
     read = read && !loader.unreadable;
     dgraft_loader_end(&loader);
     if (!read) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s cannot be read any more; if its node runs, try again",
                               base->path);
     }
+
     switch (step) {
     case LOADER_DONE:
         return DGRAFT_OK;
@@ -95,6 +97,7 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct start_snap
     case LOADER_MACHINE:
         break;
     }
+
     return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                           "%.300s holds the state of another program, or of a newer one%s", base->path,
                           dgraft_remedy(", or the state machine has failed", ", or `load` has failed", ""));
@@ -148,6 +151,7 @@ static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk 
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                               "%.300s is not an intact backup file; `raftctl inspect` says what it is", source->backup);
     }
+
     dgraft_stored_close_base(stored, backup);
     *backup = (struct start_snapshot){.snapshot = {.position = summary.snapshot, .size = summary.snapshot_bytes},
                                       .file = stored->fs->ops->open(stored->fs, source->backup, DGRAFT_FS_READ)};
@@ -173,16 +177,19 @@ static enum dgraft_status check_digest(struct stored *stored, const struct start
             DGRAFT_OK) {
         saved = extras.saved;
     }
+
     stored->changed = false;
     if (!dgraft_saved_digest_covers(&saved, base->snapshot.position.index)) {
         return DGRAFT_OK;
     }
+
     state->saved_digest = saved.value;
     state->saved_version = dgraft_sessions_version(&stored->sessions);
     if (machine == NULL || machine->digest == NULL ||
         !dgraft_saved_digest_differs(&saved, machine->digest(machine->context, state->saved_version))) {
         return DGRAFT_OK;
     }
+
     const bool is_accepted = stored->source->accept_suspect;
     (void)dgraft_why_set(
         is_accepted ? &state->suspect : why, DGRAFT_STATUS_UNSUPPORTED,
@@ -251,6 +258,7 @@ static enum dgraft_status check_empty_initial_state(const struct stored *stored,
     if (status != DGRAFT_OK || markers.initial_state != INITIAL_STATE_UNSAVED) {
         return status;
     }
+
     (void)dgraft_why_set(
         why, DGRAFT_STATUS_NOT_FOUND,
         "%.200s has no saved state to begin with, and its log may lack data from before the first start", path);
@@ -272,6 +280,7 @@ static enum dgraft_status open_span(struct stored *stored, struct dgraft_walk *w
         (before != 0 && before == stored->source->last_index) || read_entry(walk, before + 1, &step)) {
         return DGRAFT_OK;
     }
+
     (void)dgraft_history_fs(&stored->view, stored->fs, stored->needed);
     const enum dgraft_status status =
         dgraft_history_walk_open(&stored->view, stored->source->path, &summary->identity, before, &stored->span, why);
@@ -294,10 +303,12 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     if (status == DGRAFT_OK && own_index != 0 && has_limit(source)) {
         status = load_snapshot(stored, own, NULL, why); /* for its time */
     }
+
     dgraft_sessions_free(&stored->sessions);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     (void)dgraft_stored_is_suspect(stored->fs, source->path, &stored->state->summary, &own->suspect);
     if (stored->needed == 0 && (stored->needed = find_needed(stored, walk)) != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s has changed while it was read; try again", source->path);
@@ -305,6 +316,7 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     if ((status = open_span(stored, walk, why)) != DGRAFT_OK) {
         return status;
     }
+
     const dgraft_index backup_index = backup->snapshot.position.index;
     struct start_snapshot *base = is_usable(stored, own) ? own : NULL;
     const bool has_log = stored->state->summary.segments != 0 || stored->span != NULL;

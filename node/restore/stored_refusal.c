@@ -21,9 +21,11 @@ static void describe_spans(const struct dgraft_stored_source *source, const stru
     char first[ENTRY_TEXT_BYTES];
     char last[ENTRY_TEXT_BYTES];
     uint32_t begin = 0;
+
     while (begin + 1 < earlier->count && !ends_after(source, &earlier->items[begin + 1])) {
         begin++;
     }
+
     text[0] = '\0';
     for (uint32_t i = begin; i <= earlier->count && i < begin + SPANS_TOLD; i++) {
         const size_t used = strlen(text);
@@ -57,6 +59,7 @@ enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struc
     if (status != DGRAFT_OK) {
         return status;
     }
+
     describe_spans(source, &report, spans);
     return dgraft_why_set(why, report.damaged_segment != 0 ? DGRAFT_STATUS_DAMAGED : DGRAFT_STATUS_NOT_FOUND,
                           "%.100s%s has the log %.220s; %s the other members' directories", source->path,

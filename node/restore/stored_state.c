@@ -72,6 +72,7 @@ static void apply_command(struct stored *stored, const struct dgraft_record *rec
         applied.sequence = head.sequence;
         applied.remembered = &remembered;
     }
+
     stored->changed = true;
     if (stored->machine != NULL) {
         stored->machine->apply(stored->machine->context, &applied, 1);
@@ -175,6 +176,7 @@ static enum dgraft_status check_end(const struct stored *stored, struct dgraft_w
     if (state->applied.index < state->summary.snapshot.index && !state->at_limit) {
         return dgraft_stored_refuse_point(stored, why);
     }
+
     (void)dgraft_stored_entry_text(state->applied.index, state->log_time_ns, text);
     if (state->summary.refused) {
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
@@ -186,6 +188,7 @@ static enum dgraft_status check_end(const struct stored *stored, struct dgraft_w
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "%.200s can be read only up to %s; `raftctl inspect` says more", source->path, text);
     }
+
     return source->last_index == 0
                ? DGRAFT_OK
                : dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "%.200s ends at %s, before entry %llu%s", source->path,
@@ -244,6 +247,7 @@ static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *w
     struct dgraft_walk *walk;
     dgraft_index decisive = 0;
     const dgraft_index needed = stored->needed;
+
     stored->proven = 0;
     *state = (struct dgraft_stored_state){.at_limit = false};
     enum dgraft_status status = open_files(stored, &state->summary, &walk, why);
@@ -267,10 +271,12 @@ static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *w
     } else {
         status = dgraft_stored_load_base(stored, walk, why);
     }
+
     /* If `needed` has changed, the caller loads again with the kept segments, and that attempt still needs `gone`. */
     if (stored->needed == needed) {
         stored->gone = 0;
     }
+
     stored->again = stored->needed != needed;
     if (stored->observer != NULL) {
         stored->observer->base = (struct dgraft_log_point){state->applied, stored->sessions.log_time_ns};
@@ -279,6 +285,7 @@ static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *w
     if (status == DGRAFT_OK) {
         status = apply_log(stored, stored->span != NULL ? stored->span : walk, &decisive, why);
     }
+
     state->log_time_ns = stored->sessions.log_time_ns;
     state->version = dgraft_sessions_version(&stored->sessions);
     state->committed = decisive <= summary->commit || decisive <= summary->snapshot.index || decisive <= stored->proven;
@@ -331,12 +338,15 @@ enum dgraft_status dgraft_stored_state_observe(struct dgraft_fs *fs, const struc
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                               "the machine has no `apply`: one that is durable by itself has its state already");
     }
+
     enum dgraft_status status = load_state(&stored, why);
+
     /* A log of many files is not kept open completely. The snapshot that replaced the missing part replaces the
      * state. */
     for (int tries = 1; (stored.gone != 0 || stored.again) && tries < TRIES_MAX; tries++) {
         status = load_state(&stored, why);
     }
+
     dgraft_stored_close_base(&stored, &stored.own);
     dgraft_stored_close_base(&stored, &stored.backup);
     last_load = (struct last_load){.fingerprint = 0};

@@ -145,6 +145,7 @@ static enum dgraft_status read_files(struct verdict_builder *verdict_builder, st
                                                    .record = note_record,
                                                    .finding = note_place};
     dgraft_index index;
+
     verdict->is_file = verdict_builder->fs->ops->list(verdict_builder->fs, verdict_builder->path, dgraft_stop_listing,
                                                       NULL) == -ENOTDIR;
     if (!verdict->is_file) {
@@ -155,6 +156,7 @@ static enum dgraft_status read_files(struct verdict_builder *verdict_builder, st
             return status;
         }
     }
+
     begin_visit(verdict_builder->visitor);
     return dgraft_inspect(verdict_builder->fs, verdict_builder->path, &visitor, &verdict->summary, why);
 }
@@ -188,6 +190,7 @@ static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAF
     const struct dgraft_inspect_summary *summary = &verdict->summary;
     const bool is_refused = verdict->start == DGRAFT_START_IS_REFUSED;
     const bool lacks_data = summary->missing_count > 0 || summary->recovering || summary->damages == 0;
+
     /* A stored state may have entries that the log has lost. SQLite always has one, which is not read here. */
     const bool is_outrun = summary->end_lost && dgraft_words()->replace != NULL;
     if (verdict->is_file) {
@@ -251,6 +254,7 @@ static void judge_damage(const struct verdict_builder *verdict_builder)
     if (summary->damages == 0) {
         return;
     }
+
     struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_DAMAGE, "", "");
     append(finding->text, "damage in %u place%s", summary->damages, summary->damages == 1 ? "" : "s");
     if (verdict_builder->may_be_intact) {
@@ -351,6 +355,7 @@ static void judge_markers(const struct verdict_builder *verdict_builder)
                 ? "keep that state, which was never saved, and see \"A first start with data\" in docs/state-on-disk.md"
                 : "do not use or copy that state; the node rebuilds it when it runs");
     }
+
     const char *name = dgraft_moved_is_damaged(verdict_builder->fs, verdict_builder->path)
                            ? DGRAFT_MOVED_FILE
                            : dgraft_marker_find_damaged(verdict_builder->fs, verdict_builder->path);
@@ -371,6 +376,7 @@ static void judge_history(const struct verdict_builder *verdict_builder)
     if (history->damaged_segment == 0) {
         return;
     }
+
     struct dgraft_finding *finding =
         add_finding(verdict_builder->verdict, DGRAFT_FINDING_HISTORY, "its history has a gap, because ",
                     "check the disk, and make a backup");

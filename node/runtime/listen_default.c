@@ -63,11 +63,13 @@ static enum where look_up(const char *text, unsigned *families)
     enum where first = UNKNOWN;
     char why[200];
     char plain[DGRAFT_LISTEN_BYTES];
+
     dgraft_address_normalize(text, plain, sizeof plain);
     *families = 0;
     if (dgraft_udp_resolve_all(plain, addresses, &count, why, sizeof why) != DGRAFT_OK) {
         return UNKNOWN;
     }
+
     for (size_t i = 0; i < count; i++) {
         struct sockaddr_storage address = {0};
         memcpy(&address, addresses[i].bytes, addresses[i].size);
@@ -88,6 +90,7 @@ static unsigned host_families(void)
     if (getifaddrs(&list) != 0) {
         return 0;
     }
+
     for (const struct ifaddrs *item = list; item != NULL; item = item->ifa_next) {
         const struct sockaddr *address = item->ifa_addr;
         if (address != NULL && leads_elsewhere(address) &&
@@ -96,6 +99,7 @@ static unsigned host_families(void)
             families |= family_of(address);
         }
     }
+
     freeifaddrs(list);
     return families;
 }
@@ -132,6 +136,7 @@ static void *search_main(void *context)
     unsigned families;
     const struct dgraft_member *self = dgraft_members_find(&search->members, search->self);
     const enum where own = look_up(self->address, &families);
+
     (void)pthread_mutex_lock(&search->lock);
     search->own_families = families;
     search->own = own;
@@ -149,6 +154,7 @@ static void *search_main(void *context)
             }
         }
     }
+
     search->done = true;
     (void)pthread_cond_signal(&search->ended);
     release_search(search);
@@ -164,6 +170,7 @@ static struct search *begin_search(const struct dgraft_members *members, dgraft_
     if (search == NULL) {
         return NULL;
     }
+
     search->users = 2;
     search->members = *members;
     search->self = self;
@@ -177,6 +184,7 @@ static struct search *begin_search(const struct dgraft_members *members, dgraft_
         free(search);
         return NULL;
     }
+
     (void)pthread_detach(thread);
     return search;
 }
@@ -189,6 +197,7 @@ bool dgraft_listen_default(const struct dgraft_members *members, dgraft_node_id 
     if (search == NULL) {
         return false;
     }
+
     const struct timespec limit = clock_deadline(CLOCK_MONOTONIC, TIMEOUT_S * NS_PER_S);
     (void)pthread_mutex_lock(&search->lock);
     while (!search->done && pthread_cond_timedwait(&search->ended, &search->lock, &limit) == 0) {
@@ -201,6 +210,7 @@ bool dgraft_listen_default(const struct dgraft_members *members, dgraft_node_id 
         (void)snprintf(text, DGRAFT_LISTEN_BYTES, "%s%s", families == FAMILY_SIX ? "[::]" : "0.0.0.0",
                        strrchr(own->address, ':'));
     }
+
     release_search(search);
     return apart;
 }

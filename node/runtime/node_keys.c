@@ -53,6 +53,7 @@ enum dgraft_status dgraft_node_seal(struct dgraft_node *node, const struct dgraf
     if (status != DGRAFT_OK) {
         return status;
     }
+
     status = seal_one(&loop->transport, &peers);
     if (status == DGRAFT_OK) {
         status = loop->clients != NULL ? seal_one(&loop->clients, &clients)
@@ -75,6 +76,7 @@ void dgraft_node_take_keys(struct node_loop *loop)
     if (keys[0].kind == 0) {
         return; /* another thread has taken them */
     }
+
     const struct dgraft_seal_options peers = {
         .side = DGRAFT_SIDE_PEER, .key = &keys[0], .cluster = loop->cluster, .other_key = &keys[1]};
     const struct dgraft_seal_options clients = {.side = loop->clients_side,
@@ -86,6 +88,7 @@ void dgraft_node_take_keys(struct node_loop *loop)
     if (status == DGRAFT_OK) {
         status = dgraft_sealed_change_keys(loop->clients, &clients);
     }
+
     explicit_bzero(keys, sizeof keys);
     if (status != DGRAFT_OK) {
         dgraft_driver_log(loop->driver, DGRAFT_LOG_ERROR, "the keys cannot be changed: %s", dgraft_status_text(status));
@@ -100,10 +103,12 @@ enum dgraft_status dgraft_node_change_keys(struct dgraft_node *node, const struc
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                               "this node was started without a key: stop all nodes, and start them with one");
     }
+
     const enum dgraft_status status = check_kinds(key, other_key, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     (void)pthread_mutex_lock(&loop->published_lock);
     loop->new_keys[0] = *key;
     loop->new_keys[1] = other_key != NULL ? *other_key : (struct dgraft_key){.kind = 0};

@@ -85,6 +85,7 @@ void dgraft_loop_wake(struct node_loop *loop)
     if (!atomic_load(&loop->turn_wanted)) {
         atomic_store(&loop->turn_wanted, true);
     }
+
     /* Only the first of many threads makes the system call. */
     if (atomic_load(&loop->asleep) && atomic_exchange(&loop->asleep, false)) {
         int cancel_state; /* a thread that is cancelled here must wake the loop first */
@@ -150,6 +151,7 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
     dgraft_time_ns now = dgraft_loop_now_ns();
     const dgraft_time_ns min = short_waits == SHORT_WAITS_MIN ? now + LOOK_NS : now;
     const dgraft_time_ns look_until = dgraft_max(busy_until, min);
+
     short_waits += short_waits < SHORT_WAITS_MIN ? 1 : 0;
     if (look_until > now && now >= polls_from_ns) {
         if (poll_briefly(polling, files, count, dgraft_min(look_until, until), &polls_from_ns)) {
@@ -157,10 +159,12 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
         }
         now = dgraft_loop_now_ns();
     }
+
     const struct timespec wait = timespec_of_ns(until > now ? until - now : 0);
     if (idle_ended_ns == 0 || now - idle_ended_ns < STEADY_NS) {
         dgraft_stall_timer_stop(&loop->stall);
     }
+
     (void)ppoll(files, count, &wait, NULL);
     const dgraft_time_ns slept_ns = dgraft_loop_now_ns() - now;
     if (slept_ns >= LONG_SLEEP_NS) {
@@ -179,6 +183,7 @@ static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraf
     if (loop->clients != NULL) {
         files[2].fd = loop->clients->ops->descriptor(loop->clients);
     }
+
     wait_for_work(loop, files, loop->clients != NULL ? 3 : 2, busy_until, at);
     if ((files[0].revents & POLLIN) != 0) {
         uint64_t count;
@@ -316,11 +321,13 @@ static bool rest(struct node_loop *loop, dgraft_time_ns now_ns, uint64_t wall_ns
     if (wake_at == 0) {
         return false;
     }
+
     const dgraft_time_ns at = end_turn(loop, now_ns, wake_at);
     atomic_store(&loop->asleep, true); /* from here on a request wakes the loop; `turn_wanted` shows earlier ones */
     if (!atomic_load(&loop->turn_wanted)) {
         sleep_until(loop, 0, at);
     }
+
     atomic_store(&loop->asleep, false);
     return true;
 }
@@ -333,6 +340,7 @@ static void run_loop(struct node_loop *loop, uint32_t self)
     if (atomic_load(&loop->keys_wait)) {
         dgraft_node_take_keys(loop);
     }
+
     const dgraft_time_ns now_ns = dgraft_loop_now_ns();
     const uint64_t wall_ns = dgraft_loop_wall_clock_ns();
     if (rest(loop, now_ns, wall_ns)) {
@@ -342,6 +350,7 @@ static void run_loop(struct node_loop *loop, uint32_t self)
         loop->publish_at_ns = now_ns + PUBLISH_EVERY_NS;
         publish_status(loop);
     }
+
     dgraft_driver_turn(loop->driver, now_ns, wall_ns);
     if (atomic_load(&loop->role) != OWNS(self)) {
         /* The state machine took long, and the standby thread has taken over the loop: it must continue what this turn
@@ -350,8 +359,10 @@ static void run_loop(struct node_loop *loop, uint32_t self)
         dgraft_loop_wake(loop);
         return;
     }
+
     bool write = dgraft_driver_write_ready(loop->driver);
     bool files = dgraft_driver_file_work_ready(loop->driver);
+
     /* From here on a proposal wakes the loop; wake_at notices earlier ones. */
     atomic_store(&loop->asleep, !write);
     const dgraft_time_ns busy_until = dgraft_driver_busy_until(loop->driver);
@@ -426,6 +437,7 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
         (void)close(loop->wake_fd);
         return DGRAFT_STATUS_IO;
     }
+
     /* With these attributes they can fail only for lack of memory, which Linux does not need for them. */
     (void)pthread_mutexattr_init(&recursive);
     (void)pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
@@ -453,6 +465,7 @@ static void end_threads(struct node_loop *loop, uint32_t count)
     for (uint32_t i = 0; i < count; i++) {
         (void)pthread_join(loop->threads[LOOP_THREADS - 1 - i].id, NULL);
     }
+
     if (loop->records) {
         (void)pthread_join(loop->recorder, NULL);
     }
@@ -485,6 +498,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
         dgraft_background_stop(&loop->background);
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     for (uint32_t count = 0; count < LOOP_THREADS; count++) { /* the loop thread last */
         struct loop_thread *thread = &loop->threads[LOOP_THREADS - 1 - count];
         *thread = (struct loop_thread){.loop = loop, .number = LOOP_THREADS - 1 - count};

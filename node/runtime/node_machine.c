@@ -48,6 +48,7 @@ void dgraft_node_machine_apply(void *context, const struct dgraft_applied *entri
         call_program(machine, entries, count, bookmark);
         return;
     }
+
     while (count - done > 1 && goes_alone(machine, entries[done].position.index, entries[count - 1].position.index)) {
         const dgraft_time_ns began_ns = dgraft_loop_now_ns();
         struct dgraft_bookmark own = bookmark != NULL ? *bookmark : (struct dgraft_bookmark){.cluster = 0};
@@ -57,6 +58,7 @@ void dgraft_node_machine_apply(void *context, const struct dgraft_applied *entri
         const dgraft_time_ns took_ns = dgraft_loop_now_ns() - began_ns;
         machine->singles_ns -= dgraft_min(took_ns, machine->singles_ns);
     }
+
     apply_marked(machine, &entries[done], count - done, bookmark);
     dgraft_apply_marker_end(&machine->marker);
     dgraft_apply_marker_write(machine->file, &machine->marker);

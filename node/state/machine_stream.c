@@ -51,10 +51,12 @@ void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint
     if (machine->stream != NULL) {
         return machine->stream->save_begin(machine->context);
     }
+
     struct whole *whole = calloc(1, sizeof *whole);
     if (whole == NULL) {
         return NULL;
     }
+
     whole->writer.version = version;
     if (!machine->snapshot(machine->context, &whole->writer) && !whole->writer.failed) {
         free_whole(whole);
@@ -72,6 +74,7 @@ enum dgraft_save_step dgraft_machine_save_piece(const struct dgraft_state_machin
     if (machine->stream != NULL) {
         return machine->stream->save_piece(machine->context, saving, writer);
     }
+
     struct whole *whole = saving;
     const size_t left = whole->writer.size - whole->at;
     const size_t size = dgraft_min(left, PIECE_BYTES);
@@ -79,6 +82,7 @@ enum dgraft_save_step dgraft_machine_save_piece(const struct dgraft_state_machin
     if (whole->writer.failed || (size > 0 && !dgraft_snapshot_write(writer, whole->writer.bytes + whole->at, size))) {
         return DGRAFT_SAVE_FAILED;
     }
+
     whole->at += size;
     return size == left ? DGRAFT_SAVE_DONE : DGRAFT_SAVE_MORE;
 }
@@ -99,10 +103,12 @@ void *dgraft_machine_load_begin(const struct dgraft_state_machine *machine, uint
     if (machine->stream != NULL) {
         return machine->stream->load_begin(machine->context, size);
     }
+
     struct whole *whole = size <= SIZE_MAX / 2 ? calloc(1, sizeof *whole) : NULL;
     if (whole == NULL) {
         return NULL;
     }
+
     whole->writer.size = (size_t)size;
     whole->writer.bytes = malloc(whole->writer.size + 1); /* so that an empty state is not NULL */
     if (whole->writer.bytes == NULL) {

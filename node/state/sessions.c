@@ -24,15 +24,18 @@ bool dgraft_sessions_grow(struct sessions *sessions, uint32_t count)
     if (count <= sessions->capacity) {
         return true;
     }
+
     uint32_t capacity = sessions->capacity == 0 ? 16 : sessions->capacity;
     while (capacity < count) {
         capacity *= 2;
     }
+
     size_t bytes = capacity * sizeof(struct session *); /* pointers to sessions */
     struct session **items = realloc(sessions->items, bytes);
     if (items == NULL) {
         return false;
     }
+
     sessions->items = items;
     sessions->capacity = capacity;
     return true;
@@ -115,6 +118,7 @@ bool dgraft_sessions_order(struct sessions *sessions)
     if (order == NULL) {
         return false;
     }
+
     for (uint32_t i = 0; i < sessions->count; i++) {
         order[i] = sessions->items[i];
     }
@@ -122,6 +126,7 @@ bool dgraft_sessions_order(struct sessions *sessions)
     for (uint32_t i = 0; i < sessions->count; i++) {
         put_after(sessions, sessions->latest, order[i]);
     }
+
     free(order);
     return true;
 }
@@ -215,6 +220,7 @@ void dgraft_sessions_apply(struct sessions *sessions, dgraft_index index, const 
     if (dgraft_session_entry_decode(payload, size, &entry) != DGRAFT_ACCEPT) {
         return; /* all nodes have the same bytes, so no node applies it */
     }
+
     switch (entry.act) {
     case DGRAFT_SESSION_OPEN:
         dgraft_sessions_open(sessions, index, entry.timeout_ns);
@@ -304,12 +310,14 @@ enum session_verdict dgraft_sessions_take(struct sessions *sessions, const struc
     if (session == NULL) {
         return verdict;
     }
+
     session->heard_ns = sessions->time_ns;
     session->heard = position.index;
     if (session != sessions->latest) {
         take_out(sessions, session);
         put_in_order(sessions, session);
     }
+
     struct session_done *slot = &session->done[head->sequence % SESSION_WINDOW];
     if (verdict == SESSION_FRESH) {
         if (head->sequence > session->newest) {

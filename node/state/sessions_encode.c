@@ -59,6 +59,7 @@ size_t dgraft_sessions_encoded_bytes(const struct sessions *sessions)
         bytes += SESSION_BYTES + DONE_BYTES + sizeof sessions->removed;
         bytes += sessions->saved.index != 0 ? DONE_BYTES + DIGEST_BYTES : 0;
     }
+
     for (uint32_t i = 0; i < sessions->count; i++) {
         bytes += SESSION_BYTES;
         for (uint32_t s = 0; s < SESSION_WINDOW; s++) {
@@ -90,6 +91,7 @@ static uint8_t *encode_session(const struct session *session, uint8_t *at)
             next = encode_done(&session->done[s], next);
         }
     }
+
     dgraft_put_u64(at, session->id);
     dgraft_put_u64(at + 8, session->timeout_ns);
     dgraft_put_u64(at + 16, session->heard_ns);
@@ -154,9 +156,11 @@ void dgraft_sessions_encode(const struct sessions *sessions, uint8_t *out)
     if (has_metadata_session(sessions)) {
         at = encode_metadata_session(sessions, at);
     }
+
     for (uint32_t i = 0; i < sessions->count; i++) {
         at = encode_session(sessions->items[i], at);
     }
+
     dgraft_put_u32(at, dgraft_crc32c(0, out, (size_t)(at - out)));
     dgraft_put_u32(at + 4, 0);
 }
@@ -189,21 +193,25 @@ static enum dgraft_refusal decode_done(struct reader *reader, const struct sessi
     if (at == NULL) {
         return DGRAFT_REFUSAL_LENGTH;
     }
+
     done->position = (struct dgraft_position){dgraft_get_u64(at), dgraft_get_u64(at + 8)};
     const uint32_t size = dgraft_get_u32(at + 16);
     if (size > DGRAFT_SESSION_ANSWER_BYTES_MAX || dgraft_get_u32(at + 20) != 0 || !number_valid(done->position.term) ||
         done->position.index <= session->id || done->position.index > session->heard) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     at = take(reader, padded(size));
     if (at == NULL) {
         return DGRAFT_REFUSAL_LENGTH;
     }
+
     for (size_t i = size; i < padded(size); i++) {
         if (at[i] != 0) {
             return DGRAFT_REFUSAL_PADDING;
         }
     }
+
     done->answer.size = size;
     memcpy(done->answer.bytes, at, size);
     return DGRAFT_ACCEPT;
@@ -220,6 +228,7 @@ static bool session_valid(const struct sessions *sessions, const struct session 
     if (session->newest == 0) {
         return mask == 0;
     }
+
     /* The newest sequence is done, and there are none below 1. */
     const uint64_t possible =
         session->newest >= SESSION_WINDOW ? UINT64_MAX : ((UINT64_C(2) << session->newest) - 1) & ~UINT64_C(1);
@@ -235,6 +244,7 @@ static enum dgraft_refusal decode_session(struct reader *reader, struct sessions
     if (!dgraft_sessions_reserve(out)) {
         return DGRAFT_REFUSAL_MEMORY;
     }
+
     struct session *session = out->spare;
     session->id = dgraft_get_u64(at);
     session->timeout_ns = dgraft_get_u64(at + 8);
@@ -248,6 +258,7 @@ static enum dgraft_refusal decode_session(struct reader *reader, struct sessions
     if (out->count > 0 && out->items[out->count - 1]->id >= session->id) {
         return DGRAFT_REFUSAL_ORDER;
     }
+
     for (uint32_t s = 0; s < SESSION_WINDOW; s++) {
         const enum dgraft_refusal refusal =
             (mask >> s & 1) != 0 ? decode_done(reader, session, &session->done[s]) : DGRAFT_ACCEPT;
@@ -255,6 +266,7 @@ static enum dgraft_refusal decode_session(struct reader *reader, struct sessions
             return refusal;
         }
     }
+
     out->spare = NULL;
     out->items[out->count++] = session;
     return DGRAFT_ACCEPT;
@@ -271,10 +283,12 @@ static enum dgraft_refusal decode(const uint8_t *bytes, size_t size, struct sess
     if (dgraft_get_u32(bytes + size - TAIL_BYTES) != dgraft_crc32c(0, bytes, size - TAIL_BYTES)) {
         return DGRAFT_REFUSAL_CHECKSUM;
     }
+
     const uint32_t version = dgraft_get_u32(bytes + 4);
     if (version != VERSION_FIRST && version != VERSION_UPGRADED) {
         return DGRAFT_REFUSAL_VERSION;
     }
+
     const uint32_t count = dgraft_get_u32(bytes + 24);
     struct reader reader = {.at = bytes + HEAD_BYTES, .left = size - HEAD_BYTES - TAIL_BYTES};
     out->log_time_ns = dgraft_get_u64(bytes + 8);
@@ -288,12 +302,14 @@ static enum dgraft_refusal decode(const uint8_t *bytes, size_t size, struct sess
         dgraft_get_u32(bytes + size - 4) != 0) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     for (uint32_t i = 0; i < count; i++) {
         const enum dgraft_refusal refusal = decode_session(&reader, out);
         if (refusal != DGRAFT_ACCEPT) {
             return refusal;
         }
     }
+
     if (reader.left != 0) {
         return DGRAFT_REFUSAL_LENGTH;
     }

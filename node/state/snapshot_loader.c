@@ -31,10 +31,12 @@ static enum loader_step more_front(struct snapshot_loader *loader, uint64_t fron
         loader->refusal = DGRAFT_REFUSAL_LENGTH;
         return LOADER_REFUSED;
     }
+
     uint8_t *larger = realloc(loader->bytes, (size_t)front);
     if (larger == NULL) {
         return LOADER_NO_MEMORY;
     }
+
     loader->bytes = larger;
     loader->capacity = (size_t)front;
     loader->size = (size_t)front;
@@ -52,15 +54,18 @@ static enum loader_step take_front(struct snapshot_loader *loader)
     const struct dgraft_snapshot *snapshot = &loader->snapshot;
     struct snapshot_state *state = &loader->state;
     assert(loader->at == 0);
+
     loader->refusal = dgraft_snapshot_members_decode(loader->bytes, loader->size, snapshot->position.index,
                                                      &state->members, &state->members_index);
     if (loader->refusal != DGRAFT_ACCEPT) {
         return LOADER_REFUSED;
     }
+
     const uint64_t front = dgraft_snapshot_front_bytes(loader->bytes);
     if (front > loader->size) {
         return more_front(loader, front);
     }
+
     loader->refusal =
         dgraft_snapshot_state_decode(loader->bytes, loader->size, snapshot->size, snapshot->position.index, state);
     if (loader->refusal != DGRAFT_ACCEPT) {
@@ -77,6 +82,7 @@ static enum loader_step take_front(struct snapshot_loader *loader)
         loader->unread = loader->size - state->front_bytes;
         return LOADER_DONE;
     }
+
     loader->loading = dgraft_machine_load_begin(loader->machine, snapshot->size - state->front_bytes);
     if (loader->loading != NULL) {
         return LOADER_DONE;
@@ -107,11 +113,13 @@ enum loader_step dgraft_loader_take(struct snapshot_loader *loader)
         }
         front = loader->state.front_bytes;
     }
+
     const size_t piece = dgraft_min(loader->size - front, loader->piece_max);
     errno = 0;
     if (piece > 0 && !dgraft_machine_load_piece(loader->machine, loader->loading, loader->bytes + front, piece)) {
         return errno == ENOMEM ? LOADER_MACHINE_MEMORY : LOADER_MACHINE;
     }
+
     loader->at += front + piece;
     plan_read(loader);
     return loader->size > 0 ? LOADER_MORE : LOADER_DONE;

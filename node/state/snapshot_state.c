@@ -45,6 +45,7 @@ static uint8_t *extend(struct dgraft_snapshot_writer *writer, size_t size)
         writer->bytes = bytes;
         writer->capacity = capacity;
     }
+
     uint8_t *at = writer->bytes + writer->size;
     writer->size += size;
     return at;
@@ -72,6 +73,7 @@ bool dgraft_snapshot_state_begin(struct dgraft_snapshot_writer *writer, dgraft_i
     if (at == NULL) {
         return false;
     }
+
     dgraft_put_u32(at + AT_MAGIC, MAGIC);
     dgraft_put_u32(at + AT_VERSION, VERSION);
     dgraft_put_u64(at + AT_INDEX, members_index);
@@ -124,6 +126,7 @@ enum dgraft_refusal dgraft_snapshot_members_decode(const uint8_t *bytes, size_t 
     if (dgraft_get_u32(bytes + AT_VERSION) == 0 || dgraft_get_u32(bytes + AT_VERSION) > VERSION) {
         return DGRAFT_REFUSAL_VERSION;
     }
+
     const uint32_t members_bytes = dgraft_get_u32(bytes + AT_MEMBERS);
     *members_index = dgraft_get_u64(bytes + AT_INDEX);
     if (members_bytes > size - SNAPSHOT_STATE_HEAD_BYTES) {
@@ -156,6 +159,7 @@ enum dgraft_refusal dgraft_snapshot_state_decode(const uint8_t *bytes, size_t si
     if (refusal != DGRAFT_ACCEPT) {
         return refusal;
     }
+
     const uint64_t front = dgraft_snapshot_front_bytes(bytes);
     if (front > total) {
         return DGRAFT_REFUSAL_LENGTH;
@@ -163,16 +167,19 @@ enum dgraft_refusal dgraft_snapshot_state_decode(const uint8_t *bytes, size_t si
     if (front > size) {
         return DGRAFT_REFUSAL_SHORT;
     }
+
     const uint64_t stated = dgraft_get_u64(bytes + AT_MACHINE);
     if (stated != (dgraft_get_u32(bytes + AT_VERSION) == 1 ? total - front : 0)) {
         return DGRAFT_REFUSAL_LENGTH;
     }
+
     const uint32_t sessions_bytes = dgraft_get_u32(bytes + AT_SESSIONS);
     refusal = dgraft_sessions_decode(bytes + front - sessions_bytes, sessions_bytes, &out->sessions);
     if (refusal == DGRAFT_ACCEPT && !sessions_within(&out->sessions, index)) {
         dgraft_sessions_free(&out->sessions);
         refusal = DGRAFT_REFUSAL_FIELD;
     }
+
     out->front_bytes = (size_t)front;
     return refusal;
 }
@@ -183,14 +190,17 @@ enum dgraft_status dgraft_snapshot_members_read(struct dgraft_storage *storage, 
     uint8_t front[SNAPSHOT_STATE_FRONT_MAX];
     size_t got = 0;
     const struct dgraft_snapshot snapshot = dgraft_storage_snapshot(storage);
+
     *index = 0;
     if (snapshot.position.index == 0) {
         return DGRAFT_OK;
     }
+
     enum dgraft_status status = dgraft_storage_snapshot_read(storage, 0, front, sizeof front, &got, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const enum dgraft_refusal refusal =
         dgraft_snapshot_members_decode(front, got, snapshot.position.index, members, index);
     if (refusal != DGRAFT_ACCEPT) {

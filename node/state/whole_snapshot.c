@@ -43,17 +43,20 @@ static bool save_machine(const struct dgraft_state_machine *machine, uint32_t ve
     if (machine->stream == NULL) {
         return machine->snapshot(machine->context, &writer);
     }
+
     void *saving = machine->stream->save_begin(machine->context);
     enum dgraft_save_step step = DGRAFT_SAVE_MORE;
     if (saving == NULL) {
         return false;
     }
+
     while ((step == DGRAFT_SAVE_MORE || step == DGRAFT_SAVE_WAIT) && flush_draft(draft, PIECE_BYTES)) {
         step = machine->stream->save_piece(machine->context, saving, &writer);
         if (step == DGRAFT_SAVE_WAIT) {
             (void)nanosleep(&(struct timespec){.tv_nsec = 1000 * 1000}, NULL);
         }
     }
+
     machine->stream->save_end(machine->context, saving);
     return step == DGRAFT_SAVE_DONE;
 }
@@ -86,6 +89,7 @@ enum dgraft_status dgraft_whole_snapshot_draft(struct dgraft_storage *storage,
     if (status == DGRAFT_OK) {
         status = dgraft_storage_snapshot_seal(storage, DGRAFT_SNAPSHOT_OWN, snapshot, why);
     }
+
     while (status == DGRAFT_OK && !done) {
         status = dgraft_storage_snapshot_check(storage, DGRAFT_SNAPSHOT_OWN, &done, why);
     }

@@ -93,6 +93,7 @@ enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage *storage, const
     if (result >= 0) {
         result = dgraft_disk_rename(&storage->disk, draft->name, name);
     }
+
     dgraft_draft_end(storage, DGRAFT_SNAPSHOT_OWN, result < 0);
     if (result >= 0) {
         result = dgraft_disk_sync_directory(&storage->disk);

@@ -58,6 +58,7 @@ static struct dgraft_history finish_survey(struct reach *reach)
         survey->damaged = summary->mended > 0 && !is_dropped ? survey->newest : 0;
         dgraft_survey_restart(survey, last + 1);
     }
+
     const struct dgraft_history_span newest = dgraft_survey_newest(survey).span;
     return (struct dgraft_history){newest.first, newest.first_wall_ns, reach->kept_segments};
 }
@@ -72,6 +73,7 @@ static uint64_t next_segment(struct reach *reach, uint64_t sequence)
     if (next < reach->log_begin) {
         return dgraft_survey_list(&reach->disk, &next, reach->log_begin, &reach->stops) > 0 ? next : reach->log_begin;
     }
+
     uint64_t *sequences = NULL;
     size_t count = 0;
     next = reach->log_end;
@@ -101,6 +103,7 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
     if (depth_for(summary) == SURVEY_CONTENTS) { /* the log's first segment may be lost */
         dgraft_survey_add_break(&reach.stops, reach.log_begin);
     }
+
     while (reach.kept_segments > 0 &&
            dgraft_survey_step(&reach.survey, &reach.disk, disk_id, reach.oldest, &reach.stops)) {
     }
@@ -121,6 +124,7 @@ static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, 
     if (reach->summary->running && before + 1 != sequence && dgraft_history_lacks(&reach->disk, before)) {
         *survey = (struct survey){.sequence = 0};
     }
+
     const int error = dgraft_survey_read(survey, &reach->disk, reach->summary->identity.store, sequence, depth);
     reach->checked = sequence;
     survey->sequence = error == -ENOENT ? before : sequence;

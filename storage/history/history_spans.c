@@ -30,10 +30,12 @@ static void add_part(struct survey *survey, const struct survey_part *part)
         remove_part(survey, 0);
         survey->is_whole = false;
     }
+
     uint32_t at = survey->count;
     while (at > 0 && !parts[at - 1].is_sealed && parts[at - 1].span.first > part->span.first) {
         at--;
     }
+
     memmove(parts + at + 1, parts + at, (survey->count++ - at) * sizeof *parts);
     parts[at] = *part;
     for (at = 0; at + 1 < survey->count;) {
@@ -104,11 +106,13 @@ static struct survey_part *begin_batch(struct survey *survey, const struct dgraf
         truncate_parts(survey, batch->floor.term == survey->last_term ? batch->floor.index : survey->commit);
         survey->is_open = false;
     }
+
     survey->lacks_headers = false;
     truncate_parts(survey, batch->keep);
     if (!survey->is_open) {
         open_part(survey, batch->keep, batch->wall_clock_ns);
     }
+
     struct survey_part *part = &survey->parts[survey->count - 1];
     survey->commit = dgraft_max(survey->commit, batch->commit);
     survey->last_term = batch->floor.index == batch->keep ? batch->floor.term : 0;
@@ -132,6 +136,7 @@ static void note_synced(struct survey *survey, uint64_t number, uint64_t sequenc
         survey->damaged = survey->broken_in;
         survey->number = broken->number;
     }
+
     survey->broken.number = 0;
     if (survey->number != 0 && survey->number < number) {
         survey->lacks_headers = true;
@@ -213,10 +218,12 @@ void dgraft_survey_note_batch(struct survey *survey, const struct dgraft_batch *
         add_patch(survey, batch->first, batch->first + batch->count - 1);
         return;
     }
+
     /* A start gives its own batch the time from before the gap, and entries may be older than the restart before them. */
     if (part->end < part->span.first && (part->damaged != 0 || batch->wall_clock_ns < part->span.first_wall_ns)) {
         part->span.first_wall_ns = batch->wall_clock_ns;
     }
+
     part->end = survey->last;
     if (batch->count > 0) {
         survey->last_term = last_term;
@@ -259,6 +266,7 @@ uint64_t dgraft_survey_missing_ns(const struct survey *survey, uint64_t keep_ns,
     const struct dgraft_history_spans earlier = dgraft_survey_earlier(survey);
     uint64_t from_ns = dgraft_sub_or_zero(wall_ns, keep_ns);
     uint64_t missing_ns = 0;
+
     for (uint32_t i = 0; i <= earlier.count; i++) {
         const struct dgraft_history_span span =
             i < earlier.count ? earlier.items[i] : dgraft_survey_newest(survey).span;

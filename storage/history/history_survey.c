@@ -53,6 +53,7 @@ static bool read_batch(struct survey *survey, struct dgraft_scan *scan, uint64_t
         dgraft_scan_fields(&batch) != DGRAFT_ACCEPT || batch.length > UINT64_MAX - *offset) {
         return false;
     }
+
     take_entry_time(scan, &batch, *offset);
     *error = depth >= SURVEY_CONTENTS ? dgraft_scan_batch_twice(scan, *offset, &scanned, &plan) : 0;
     if (*error == 0 && scanned.look == DGRAFT_LOOK_GOOD) {
@@ -63,6 +64,7 @@ static bool read_batch(struct survey *survey, struct dgraft_scan *scan, uint64_t
             *error = dgraft_salvage_batch(scan, &batch, note_intact, survey);
         }
     }
+
     dgraft_plan_free(&plan);
     *offset += batch.length;
     return true;
@@ -111,6 +113,7 @@ static int read_segment(struct survey *survey, struct dgraft_scan *scan, enum su
     if (header.first_batch == 1) {
         survey->damaged = scan->sequence; /* unless its first batch is read */
     }
+
     dgraft_survey_note_header(survey, &header);
     return depth == SURVEY_NO_BATCH ? 0 : read_batches(survey, scan, DGRAFT_BLOCK_BYTES, depth);
 }
@@ -161,6 +164,7 @@ static void add_stop(struct survey_stops *stops, uint64_t sequence)
     while (at < stops->count && stops->items[at] < sequence) {
         at++;
     }
+
     if (sequence >= stops->oldest && (at == stops->count || stops->items[at] != sequence)) {
         memmove(stops->items + at + 1, stops->items + at, (stops->count++ - at) * sizeof *stops->items);
         stops->items[at] = sequence;
@@ -202,6 +206,7 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     size_t listed = 0;
     int64_t count = 0;
     uint64_t later = end;
+
     dgraft_history_folder(disk, path, &folder);
     *stops = (struct survey_stops){.count = 0};
     int result = dgraft_disk_list(&folder, stop_at_mark, stops);
@@ -211,6 +216,7 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
     if (result != 0 && result != -ENOENT) {
         return result;
     }
+
     for (size_t i = listed; result == 0 && i-- > 0 && sequences[i] >= *oldest;) {
         if (sequences[i] < later - 1) {
             add_stop(stops, sequences[i]);
@@ -219,6 +225,7 @@ int64_t dgraft_survey_list(struct dgraft_disk *disk, uint64_t *oldest, uint64_t 
         count += sequences[i] < later;
         later = dgraft_min(sequences[i], later);
     }
+
     free(sequences);
     *oldest = later;
     return count;
@@ -245,6 +252,7 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
     for (uint32_t i = 0; i < stops->count && next <= survey->sequence; i++) {
         next = stops->items[i];
     }
+
     if (survey->sequence != 0 && (!survey->is_open || survey->header.first_batch != 0) &&
         !dgraft_history_lacks(disk, survey->sequence + 1)) {
         next = survey->sequence + 1; /* that one had no batch */
@@ -252,6 +260,7 @@ bool dgraft_survey_step(struct survey *survey, struct dgraft_disk *disk, uint64_
     if (next <= survey->sequence) {
         return false;
     }
+
     const bool meets_break = survey->sequence != 0 || (stops->count > 0 && next <= stops->items[stops->count - 1]);
     skip_to(survey, disk, disk_id, next, meets_break ? SURVEY_CONTENTS : SURVEY_FIRST_HEADER);
     return true;

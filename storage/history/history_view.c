@@ -36,10 +36,12 @@ static bool begins_by(struct dgraft_disk *disk, uint64_t sequence, dgraft_index 
     struct dgraft_batch batch;
     const int file = index != 0 ? dgraft_history_open(disk, sequence) : -1;
     const bool is_read = file >= 0 && dgraft_disk_read(disk, file, bytes, sizeof bytes, 0) == (int64_t)sizeof bytes;
+
     dgraft_disk_close(disk, file);
     if (!is_read) {
         return false;
     }
+
     dgraft_segment_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
     const struct dgraft_place place = {header.identity.store, sequence, DGRAFT_BLOCK_BYTES};
     return dgraft_batch_decode(bytes + DGRAFT_BLOCK_BYTES, &place, &batch) == DGRAFT_ACCEPT && batch.keep < index;
@@ -74,10 +76,12 @@ static int append_sequences(struct dgraft_disk *disk, uint64_t **sequences, size
     if (all != NULL) {
         *sequences = all;
     }
+
     for (size_t i = 0; all != NULL && i < added; i++) {
         all[*count] = more[i];
         *count += *count == 0 || more[i] > all[*count - 1];
     }
+
     free(more);
     return result == -ENOENT ? 0 : result;
 }
@@ -99,11 +103,13 @@ int dgraft_history_list_after(struct dgraft_disk *disk, dgraft_index after, uint
         *sequences = NULL;
         return result;
     }
+
     uint64_t *all = *sequences;
     size_t first = *count - 1;
     while (first > 0 && !begins_by(disk, all[first], after + 1)) {
         first--;
     }
+
     first -= first > 0 && all[first - 1] + 1 == all[first] && !begins_by(disk, all[first], after);
     *count -= first;
     memmove(all, all + first, *count * sizeof *all);
@@ -141,6 +147,7 @@ static int view_list(struct dgraft_fs *fs, const char *path, int (*found)(void *
     if (result != 0) {
         return result;
     }
+
     dgraft_disk_init(&disk, below_of(fs), path);
     uint64_t sequence = find_oldest(&disk, listing.oldest, ((struct dgraft_history_view *)fs)->needed);
     for (; result == 0 && sequence < listing.oldest; sequence++) {

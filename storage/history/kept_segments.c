@@ -48,12 +48,15 @@ static int mark_break(struct dgraft_storage *storage, uint64_t sequence)
     const struct log_breaks *breaks = &storage->dropping.breaks;
     char name[DGRAFT_KEPT_NAME_BYTES];
     uint32_t at = 0;
+
     while (at < breaks->count && breaks->segments[at] != sequence) {
         at++;
     }
+
     if (at == breaks->count) {
         return 0;
     }
+
     dgraft_gap_name(sequence, name);
     const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_CREATE);
     dgraft_disk_close(&storage->disk, file);
@@ -80,6 +83,7 @@ bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence)
     if (!kept->listed) {
         list_segments(storage);
     }
+
     make_folder(storage);
     dgraft_history_folder(&storage->disk, path, &folder);
     dgraft_segment_name(sequence, from);
@@ -95,6 +99,7 @@ bool dgraft_kept_add(struct dgraft_storage *storage, uint64_t sequence)
         }
         return false;
     }
+
     (void)dgraft_disk_sync_directory(&folder);
     kept->end = sequence + 1;
     kept->count++;
@@ -108,6 +113,7 @@ static uint64_t stamp_segment(struct dgraft_storage *storage, uint64_t sequence,
     uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES + STAMP_BYTES] = {0}; /* the zeros end the batches */
     uint8_t *stamp = bytes + DGRAFT_BATCH_HEADER_BYTES;
     char name[DGRAFT_KEPT_NAME_BYTES];
+
     dgraft_kept_name(sequence, name);
     const int file = dgraft_disk_open(disk, name, DGRAFT_FS_WRITE);
     const int64_t size = file < 0 ? 0 : dgraft_disk_size(disk, file);
@@ -121,6 +127,7 @@ static uint64_t stamp_segment(struct dgraft_storage *storage, uint64_t sequence,
             (void)dgraft_disk_write(disk, file, &(struct iovec){bytes, sizeof bytes}, 1, (uint64_t)size);
         }
     }
+
     dgraft_disk_close(disk, file);
     return dropped_ns;
 }
@@ -169,6 +176,7 @@ static bool prune_oldest(struct dgraft_storage *storage, const struct kept_limit
         }
         kept->loss = loss;
     }
+
     dgraft_kept_name(kept->oldest, name);
     (void)dgraft_disk_unlink(&storage->disk, name);
     dgraft_gap_name(kept->oldest++, name);
@@ -191,12 +199,15 @@ static bool survey_history(struct dgraft_storage *storage, const struct kept_lim
         kept->surveyed_after = storage->snapshot.position.index;
         kept->surveyed_breaks = limits->breaks.noted;
     }
+
     for (uint32_t i = 0; i < limits->breaks.count; i++) {
         dgraft_survey_add_break(&stops, limits->breaks.segments[i]);
     }
+
     if (dgraft_survey_step(&kept->survey, &storage->disk, storage->identity.store, oldest, &stops)) {
         return true;
     }
+
     report->survey = kept->survey;
     report->kept_segments = kept->count;
     return false;
@@ -211,10 +222,12 @@ void dgraft_kept_tend(struct dgraft_storage *storage, const struct kept_limits *
     if (kept->keep_ns != 0 && kept->count == 0) {
         make_folder(storage); /* it tells readers that history is wanted */
     }
+
     const bool pruned = kept->listed && kept->count > 0 && prune_oldest(storage, limits);
     for (unsigned i = 0; i < STAMPS_AT_ONCE && kept->stamped < kept->end; i++) {
         (void)stamp_segment(storage, kept->stamped++, limits->wall_ns);
     }
+
     report->has_more = pruned || kept->stamped < kept->end || survey_history(storage, limits, report);
     report->loss = report->has_more ? KEPT_ALL : kept->loss;
     if (!report->has_more) {

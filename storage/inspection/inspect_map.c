@@ -65,6 +65,7 @@ bool dgraft_map_fill(struct dgraft_map *map, const struct dgraft_log_index *log,
         !push(map, (struct dgraft_map_extent){snapshot + 1, log->base.index, 0, 0})) {
         return false;
     }
+
     while (next <= last) {
         const struct dgraft_hole *hole = dgraft_holes_from(&log->holes, next);
         const dgraft_index holed = hole != NULL && hole->first <= last ? hole->first : last + 1;

@@ -43,6 +43,7 @@ void dgraft_inspect_tell_lost(struct dgraft_inspect_pass *pass, const char *path
                             "%s; the node has all entries that it needs", text);
         return;
     }
+
     const char *remedy = DGRAFT_REMEDY_DAMAGE;
     if (forgot) {
         remedy = dgraft_inspect_forget_remedy(pass);
@@ -119,6 +120,7 @@ enum dgraft_status dgraft_inspect_header(struct dgraft_inspect_pass *pass, uint6
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const int error = dgraft_scan_header(&pass->scan, older, segment->newest ? DGRAFT_RANK_NEWEST : DGRAFT_RANK_OLDER,
                                          &segment->header, &segment->behind);
     pass->newer = pass->newer || segment->header.refusal == DGRAFT_REFUSAL_VERSION;
@@ -126,6 +128,7 @@ enum dgraft_status dgraft_inspect_header(struct dgraft_inspect_pass *pass, uint6
     if (error == 0 && segment->behind) {
         rebuild_header(pass, segment);
     }
+
     dgraft_scan_close(&pass->scan);
     return error == 0 ? DGRAFT_OK : dgraft_why_errno(pass->why, &pass->disk, "read", segment->name, error);
 }
@@ -143,6 +146,7 @@ enum dgraft_status dgraft_inspect_first(struct dgraft_inspect_pass *pass, struct
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const int error = dgraft_scan_batch(&pass->scan, DGRAFT_BLOCK_BYTES, &scanned, NULL);
     dgraft_scan_close(&pass->scan);
     *whole = scanned.look == DGRAFT_LOOK_GOOD || scanned.look == DGRAFT_LOOK_WRONG;
@@ -158,6 +162,7 @@ static void show_good_records(struct dgraft_inspect_pass *pass, const char *path
     if (pass->records != NULL) {
         pass->records(visitor->context, bytes + at, (size_t)batch->length - at, pass->plan.last.term);
     }
+
     for (uint32_t i = 0; pass->records == NULL && i < batch->count; i++) {
         struct dgraft_record record;
         dgraft_record_view(bytes + at, &record);
@@ -174,6 +179,7 @@ static int show_any_records(struct dgraft_inspect_pass *pass, const char *path, 
     uint64_t end = batch->length > pass->scan.window.file_bytes - batch->offset ? pass->scan.window.file_bytes
                                                                                 : batch->offset + batch->length;
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
+
     for (uint32_t i = 0; i < batch->count && at < end; i++) {
         struct dgraft_record record;
         enum dgraft_refusal refusal;
@@ -224,10 +230,12 @@ static void take(struct dgraft_inspect_pass *pass, const struct dgraft_batch *ba
         plan->keep_term =
             batch->keep == pass->log.last.index ? pass->log.last.term : dgraft_log_index_term(&pass->log, batch->keep);
     }
+
     pass->mends = pass->mends || batch->mends;
     if (batch->restart || batch->keep < summary->first.index) {
         summary->first = (struct dgraft_position){0, 0};
     }
+
     /* The index lacks this term if the older segments were removed, or only one file is read. */
     if (plan->keep_term == 0 && batch->floor.index == batch->keep) {
         plan->keep_term = batch->floor.term;
@@ -237,16 +245,19 @@ static void take(struct dgraft_inspect_pass *pass, const struct dgraft_batch *ba
     } else if (summary->first.index == 0 && plan->run_count > 0 && !batch->mends) {
         summary->first = (struct dgraft_position){batch->first, plan->runs[0].term};
     }
+
     const bool anew = batch->restart || pass->log.open;
     if (!pass->broken && (anew || batch->keep <= pass->log.last.index) && dgraft_log_index_reserve(&pass->log, plan)) {
         dgraft_log_index_apply(&pass->log, plan);
     }
+
     /* A repair replaces entries inside the log, so its last entry need not be the log's. */
     summary->last = batch->mends ? batch->floor : plan->last;
     summary->floor = batch->floor.index < summary->last.index ? batch->floor : summary->last;
     if (batch->commit > summary->commit) {
         summary->commit = batch->commit;
     }
+
     pass->number = batch->number;
     pass->chain = batch->checksum;
     pass->outdated = false;
@@ -305,6 +316,7 @@ static int may_have_held(struct dgraft_inspect_pass *pass, const struct dgraft_s
         *held = (struct dgraft_hole){scanned->batch.first, scanned->batch.first + scanned->batch.count - 1};
         return 0;
     }
+
     /* The batch may have truncated any entry that was not known to be committed. */
     const dgraft_index sure = dgraft_max(summary->commit, summary->snapshot.index);
     *held = (struct dgraft_hole){dgraft_min(sure, summary->last.index) + 1, UINT64_MAX};
@@ -351,6 +363,7 @@ static void tell_damaged(struct dgraft_inspect_pass *pass, const char *path, con
             break;
         }
     }
+
     pass->summary->mended += severity == DGRAFT_SEVERITY_NOTE ? 1 : 0;
     dgraft_inspect_tell(pass, path, batch->offset, severity,
                         severity == DGRAFT_SEVERITY_NOTE ? DGRAFT_REMEDY_WATCH : remedy, "%s%s", what, became);
@@ -380,6 +393,7 @@ static int tell_bad(struct dgraft_inspect_pass *pass, const char *path, uint64_t
     struct dgraft_hole held;
     char what[DGRAFT_WHY_BYTES];
     uint64_t end = offset;
+
     *resume = 0;
     batch.offset = offset;
     bool there = false;
@@ -395,6 +409,7 @@ static int tell_bad(struct dgraft_inspect_pass *pass, const char *path, uint64_t
         *resume = there ? offset : 0;
         return error;
     }
+
     switch (dgraft_decide_batch(&facts)) {
     case DGRAFT_BATCH_ACCEPT:
     case DGRAFT_BATCH_END:
@@ -441,6 +456,7 @@ static int show_batches(struct dgraft_inspect_pass *pass, const char *path,
     const struct dgraft_inspect_visitor *visitor = pass->visitor;
     uint64_t offset = DGRAFT_BLOCK_BYTES;
     uint64_t number = segment->header.first_batch;
+
     for (;;) {
         struct dgraft_scanned scanned;
         int error = look(pass, offset, number, &scanned);
@@ -568,6 +584,7 @@ static bool judge_header(struct dgraft_inspect_pass *pass, const char *path,
     case DGRAFT_SEGMENT_TOO_NEW:
         break;
     }
+
     pass->broken = true;
     dgraft_inspect_tell_newer(pass, path, 0);
     return false;
@@ -587,6 +604,7 @@ static bool is_continued(const struct dgraft_inspect_pass *pass, const char *pat
     if (header->sequence == DGRAFT_SEQUENCE_MAX) {
         return false;
     }
+
     dgraft_segment_name(header->sequence + 1, name);
     (void)snprintf(beside, sizeof beside, "%.*s%s", slash == NULL ? 0 : (int)(slash + 1 - path), path, name);
     dgraft_disk_init(&disk, pass->disk.fs, beside);
@@ -618,6 +636,7 @@ static int show_segment(struct dgraft_inspect_pass *pass, const struct dgraft_in
                             "no batch of this segment is part of the log: a later one holds them again");
         return 0;
     }
+
     const bool shorter = segment->limit == UINT64_MAX && header->file_bytes < header->made_bytes;
     if (shorter && !pass->single) {
         char text[160];
@@ -637,11 +656,13 @@ static int show_segment(struct dgraft_inspect_pass *pass, const struct dgraft_in
         pass->broken = true;
         dgraft_inspect_tell_lost(pass, path, text);
     }
+
     pass->number = header->follows;
     pass->chain = header->chain;
     if (is_rebuilt(segment) && !pass->single) {
         return show_lost_batches(pass, path, segment);
     }
+
     const int error = show_batches(pass, path, segment);
     pass->broken = pass->broken || shorter;
     const bool ragged = !is_rebuilt(segment) && header->made_bytes == 0 && header->file_bytes % DGRAFT_BLOCK_BYTES != 0;

@@ -40,6 +40,7 @@ static enum dgraft_status lean_on_snapshot(struct dgraft_inspect_start *start, s
     if (recovery->snapshot.refusal != DGRAFT_ACCEPT || held.index == 0) {
         return DGRAFT_OK;
     }
+
     bool goes_on = held.index <= log->last.index;
     if (goes_on && held.index > log->base.index) {
         struct dgraft_pass pass = {
@@ -77,6 +78,7 @@ void dgraft_start_ask(struct dgraft_inspect_start *start, struct dgraft_disk *di
     if (start->asked) {
         return;
     }
+
     for (int i = 0; i < (running ? TRIES_MAX : 1); i++) {
         dgraft_start_free(start);
         start->asked = true;
@@ -112,6 +114,7 @@ static void note_repair(const struct dgraft_inspect_start *start, struct dgraft_
     uint8_t bytes[DGRAFT_BATCH_HEADER_BYTES];
     struct dgraft_batch batch;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
+
     dgraft_segment_name(extent->sequence, name);
     const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
     const int64_t got = file < 0 ? file : dgraft_disk_read(disk, file, bytes, sizeof bytes, extent->offset);
@@ -142,6 +145,7 @@ enum dgraft_inspect_fate dgraft_start_fate(const struct dgraft_inspect_start *st
     if (touches(&start->lost, first, last)) {
         return DGRAFT_FATE_KEPT;
     }
+
     for (size_t i = 0; i < log->extent_count; i++) {
         if (log->extents[i].last >= first && log->extents[i].first <= last) {
             note_repair(start, disk, &log->extents[i], repaired);

@@ -39,6 +39,7 @@ enum dgraft_status dgraft_inspect_state(struct dgraft_inspect_pass *pass, const 
     uint32_t which;
     bool whole;
     const enum dgraft_status status = dgraft_recover_slots(&pass->disk, name, slots, pass->why);
+
     best->refusal = DGRAFT_REFUSAL_EMPTY;
     dgraft_disk_path(&pass->disk, name, path);
     if (status == DGRAFT_STATUS_NOT_FOUND) {
@@ -48,6 +49,7 @@ enum dgraft_status dgraft_inspect_state(struct dgraft_inspect_pass *pass, const 
     if (status != DGRAFT_OK) {
         return status;
     }
+
     show_slots(pass, path, slots);
     switch (dgraft_decide_state(slots, &which, &whole)) {
     case DGRAFT_STATE_USE:
@@ -83,6 +85,7 @@ void dgraft_inspect_compare_state(struct dgraft_inspect_pass *pass, struct dgraf
     if (best.refusal != DGRAFT_ACCEPT) {
         return;
     }
+
     const dgraft_term last_term = dgraft_max(pass->summary->last.term, pass->summary->snapshot.term);
     dgraft_decide_term(&best, pass->saves, pass->saved_term, last_term, &choice);
     if (choice.lost && dgraft_recover_slots(&pass->disk, DGRAFT_STATE_FILE, slots, NULL) == DGRAFT_OK &&

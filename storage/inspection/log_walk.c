@@ -114,6 +114,7 @@ enum dgraft_status dgraft_history_walk_open(struct dgraft_history_view *view, co
     if ((*walk = new_walk(&view->fs, directory, why)) == NULL) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     struct dgraft_recovery span;
     const struct dgraft_log_index *log = &span.log;
     enum dgraft_status status = dgraft_recover_span(&(*walk)->disk, identity, after, &span, why);
@@ -133,6 +134,7 @@ static bool hold_file(struct dgraft_walk *walk, uint64_t sequence)
     if (walk->held_count == HELD_MAX || find_held(walk, sequence) != NULL) {
         return true;
     }
+
     dgraft_segment_name(sequence, name);
     const int file = dgraft_disk_open(&walk->disk, name, DGRAFT_FS_READ);
     const int64_t bytes = file < 0 ? file : dgraft_disk_size(&walk->disk, file);
@@ -140,6 +142,7 @@ static bool hold_file(struct dgraft_walk *walk, uint64_t sequence)
         dgraft_disk_close(&walk->disk, file);
         return bytes != -ENOENT;
     }
+
     walk->held[walk->held_count++] = (struct held){sequence, file, (uint64_t)bytes};
     return true;
 }
@@ -171,6 +174,7 @@ void dgraft_walk_seek(struct dgraft_walk *walk, dgraft_index index)
             end = middle;
         }
     }
+
     walk->extent = begin;
     walk->next = index;
     walk->placed = false;
@@ -203,6 +207,7 @@ static int open_file(struct dgraft_walk *walk, uint64_t sequence)
     if (walk->scan.sequence == sequence) {
         return 0;
     }
+
     close_file(walk);
     const struct held *held = find_held(walk, sequence);
     if (held != NULL) {
@@ -210,6 +215,7 @@ static int open_file(struct dgraft_walk *walk, uint64_t sequence)
         dgraft_window_switch(&walk->scan.window, held->file, held->bytes);
         return 0;
     }
+
     dgraft_segment_name(sequence, name);
     return dgraft_scan_open(&walk->scan, name, sequence);
 }
@@ -241,6 +247,7 @@ static bool place(struct dgraft_walk *walk, const struct dgraft_map_extent *exte
         at = walk->batch.first;
         walk->placed = true;
     }
+
     while (walk->next > batch_last(walk)) {
         if (!read_batch(walk, walk->batch.offset + walk->batch.length, error)) {
             walk->placed = false;
@@ -248,10 +255,12 @@ static bool place(struct dgraft_walk *walk, const struct dgraft_map_extent *exte
         }
         at = walk->batch.first;
     }
+
     if (at > walk->next) {
         walk->placed = false;
         return false;
     }
+
     for (; at < walk->next; at++) {
         struct dgraft_record record;
         const size_t size = record_size(walk, &record, error);
@@ -283,6 +292,7 @@ static int take(struct dgraft_walk *walk, const struct dgraft_map_extent *extent
         step->sequence = walk->scan.sequence;
         step->offset = walk->offset;
     }
+
     walk->offset += size;
     return error;
 }
@@ -296,6 +306,7 @@ static int step_within(struct dgraft_walk *walk, const struct dgraft_map_extent 
         step->last = extent->last;
         return 0;
     }
+
     step->what = DGRAFT_WALKED_DAMAGED;
     step->last = walk->next;
     dgraft_index last = walk->next;
@@ -314,12 +325,14 @@ enum dgraft_status dgraft_walk_next(struct dgraft_walk *walk, struct dgraft_walk
         walk->extent++;
         walk->placed = false;
     }
+
     step->first = walk->next;
     if (walk->extent == walk->map.extent_count) {
         step->what = walk->map.end_unknown ? DGRAFT_WALKED_UNKNOWN : DGRAFT_WALKED_END;
         step->last = UINT64_MAX;
         return DGRAFT_OK;
     }
+
     const struct dgraft_map_extent *extent = &walk->map.extents[walk->extent];
     if (extent->first > walk->next) {
         walk->next = extent->first;
@@ -336,6 +349,7 @@ enum dgraft_status dgraft_walk_next(struct dgraft_walk *walk, struct dgraft_walk
             return dgraft_why_errno(why, &walk->disk, "read", name, error);
         }
     }
+
     walk->placed = walk->placed && step->first == step->last;
     walk->next = step->last + 1;
     return DGRAFT_OK;

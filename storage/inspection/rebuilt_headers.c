@@ -102,11 +102,13 @@ static bool rebuild_header(const struct rebuilt_headers *view, const char *path,
     if (sequence == 0 || (size_t)(slash - path) >= sizeof directory) {
         return false;
     }
+
     memcpy(directory, path, (size_t)(slash - path));
     dgraft_disk_init(&disk, view->below, directory);
     if (!dgraft_header_rebuild(&disk, file, &view->identity, sequence, &header)) {
         return false;
     }
+
     dgraft_segment_encode(&header, block);
     return true;
 }
@@ -118,11 +120,13 @@ static int view_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open
     if (header == NULL) {
         return -ENOMEM;
     }
+
     const int file = mode == DGRAFT_FS_READ ? view->below->ops->open(view->below, path, mode) : -EROFS;
     if (file < 0 || !rebuild_header(view, path, file, header->block)) {
         free(header);
         return file;
     }
+
     header->file = file;
     header->next = view->open;
     view->open = header;

@@ -66,7 +66,9 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
     enum dgraft_status status = DGRAFT_OK;
     uint64_t older = 0;
     uint64_t follows = 0;
+
     pass->scan.store = pass->summary->identity.store;
+
     /* A header is one block, so reading further ahead would be wasted. */
     pass->scan.window.read_ahead = DGRAFT_BLOCK_BYTES;
     for (size_t i = 0; i < count && status == DGRAFT_OK; i++) {
@@ -80,6 +82,7 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
             older = segments[i].header.first_batch;
         }
     }
+
     /* Go from the newest segment to the oldest: a header says where the log ends in the segments before it. */
     uint64_t limit = UINT64_MAX;
     bool top = false;
@@ -102,6 +105,7 @@ static enum dgraft_status read_headers(struct dgraft_inspect_pass *pass, struct 
             limit = segment->header.follows;
         }
     }
+
     pass->scan.window.read_ahead = WINDOW_BYTES;
     return status;
 }
@@ -174,6 +178,7 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
     if (segments == NULL) {
         return dgraft_why_errno(pass->why, &pass->disk, "read", "", -ENOMEM);
     }
+
     enum dgraft_status status = read_headers(pass, segments, sequences, count);
     for (size_t i = 0; i < count && status == DGRAFT_OK; i++) {
         const bool dropped = i == 0 && (pass->summary->snapshot.index != 0 || pass->log.open); /* it may begin later */
@@ -185,6 +190,7 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
         tell_void(pass, &segments[i]);
         status = dgraft_inspect_segment(pass, &segments[i]);
     }
+
     if (status == DGRAFT_OK && has_hole(pass) && !is_repaired(pass)) {
         char path[DGRAFT_DISK_PATH_BYTES];
         dgraft_disk_path(&pass->disk, "", path);
@@ -194,6 +200,7 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
                             "between them are missing",
                             pass->log.base.index);
     }
+
     free(segments);
     return status;
 }
@@ -236,6 +243,7 @@ static enum dgraft_status inspect_snapshot(struct dgraft_inspect_pass *pass, con
     if (header.refusal == DGRAFT_ACCEPT) {
         dgraft_snapshot_name(header.snapshot.position, name);
     }
+
     dgraft_disk_path(&pass->disk, name, path);
     if (header.refusal == DGRAFT_ACCEPT && pass->visitor->snapshot != NULL) {
         pass->visitor->snapshot(pass->visitor->context, path, &header);
@@ -293,6 +301,7 @@ static void tell_rest(struct dgraft_inspect_pass *pass, const char *path)
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, dgraft_inspect_forget_remedy(pass), "%.300s",
                             start->recovery.damage.text);
     }
+
     for (uint32_t i = 0; start->status == DGRAFT_OK && i < start->lost.count; i++) {
         dgraft_inspect_tell(
             pass, path, 0, DGRAFT_SEVERITY_DAMAGE, running ? DGRAFT_REMEDY_FETCHING : DGRAFT_REMEDY_FETCH,
@@ -323,6 +332,7 @@ static enum dgraft_status tell_start(struct dgraft_inspect_pass *pass, const cha
     if (summary->running) { /* the node has written more since */
         dgraft_start_free(start);
     }
+
     dgraft_start_ask(start, &pass->disk, summary->running);
     if (dgraft_start_unread(start)) {
         if (pass->why != NULL) {
@@ -330,9 +340,11 @@ static enum dgraft_status tell_start(struct dgraft_inspect_pass *pass, const cha
         }
         return start->status;
     }
+
     summary->refused = start->status != DGRAFT_OK;
     summary->recovering = !summary->refused && start->recovery.forgot;
     summary->end_lost = !summary->refused && start->recovery.end_damaged;
+
     /* A running node may have made another snapshot, and removed entries before it. */
     if (summary->damages == 0 && (needed || !summary->running)) {
         tell_rest(pass, path);
@@ -340,24 +352,29 @@ static enum dgraft_status tell_start(struct dgraft_inspect_pass *pass, const cha
     if (summary->refused) {
         return DGRAFT_OK;
     }
+
     const struct dgraft_log_index *log = &start->recovery.log;
     const dgraft_index first = log->base.index + 1;
     summary->first = (struct dgraft_position){0, 0};
     if (first <= log->last.index) {
         summary->first = (struct dgraft_position){first, dgraft_log_index_term(log, first)};
     }
+
     summary->last = log->last;
     if (first > log->last.index) {
         summary->floor = log->last;
     }
+
     for (uint32_t i = 0; i < start->lost.count; i++) {
         summary->salvaged += start->lost.items[i].last - start->lost.items[i].first + 1;
     }
+
     for (uint32_t i = 0; i < start->missing.count; i++) {
         const struct dgraft_hole *hole = &start->missing.items[i];
         summary->missing[i] = (struct dgraft_inspect_stretch){hole->first, hole->last};
         summary->salvaged -= hole->last - hole->first + 1;
     }
+
     summary->missing_count = start->missing.count;
     return DGRAFT_OK;
 }
@@ -397,6 +414,7 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
     char path[DGRAFT_DISK_PATH_BYTES];
     uint64_t *sequences = NULL;
     size_t count = 0;
+
     dgraft_disk_path(&pass->disk, "", path);
     const int error = pass->disk.fs->ops->list(pass->disk.fs, pass->disk.directory, note_name, &names);
     if (error != 0) {
@@ -410,13 +428,16 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
                 : "%.250s is not a node's directory: it has neither `state` nor segments of a log; check the path",
             path);
     }
+
     pass->summary->running = dgraft_inspect_is_running(&pass->disk);
+
     /* This comes before the snapshot is read. If a running node removes segments in between, it is known that they
      * existed. */
     const int listed = dgraft_recover_list(&pass->disk, &sequences, &count);
     if (listed != 0) {
         return dgraft_why_errno(pass->why, &pass->disk, "list", "", listed);
     }
+
     enum dgraft_status status = dgraft_inspect_state(pass, DGRAFT_STATE_FILE, &best);
     if (status == DGRAFT_OK && !names.segments) {
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_DAMAGE, "the log is missing");
@@ -432,10 +453,12 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
     if (status == DGRAFT_OK) {
         status = inspect_segments(pass, sequences, count);
     }
+
     free(sequences);
     for (int again = 0; again < 8 && status == DGRAFT_OK && pass->outdated; again++) {
         status = inspect_newer(pass);
     }
+
     if (status == DGRAFT_OK) {
         tell_missing_end(pass, path, &names);
         dgraft_inspect_compare_state(pass, best);
@@ -473,6 +496,7 @@ static enum dgraft_file_type type_of(struct dgraft_inspect_pass *pass, const cha
     const int file = dgraft_disk_open(&pass->disk, "", DGRAFT_FS_READ);
     const int64_t got = file < 0 ? file : dgraft_disk_read(&pass->disk, file, magic, sizeof magic, 0);
     const int64_t size = got < 0 ? got : dgraft_disk_size(&pass->disk, file);
+
     dgraft_disk_close(&pass->disk, file);
     *error = size < 0 ? (int)size : 0;
     *file_bytes = (uint64_t)size;
@@ -513,6 +537,7 @@ static enum dgraft_status inspect_snapshot_file(struct dgraft_inspect_pass *pass
     struct dgraft_snapshot_header header = {.refusal = DGRAFT_REFUSAL_EMPTY};
     struct dgraft_why why = {.text = ""};
     const enum dgraft_status status = dgraft_snapshot_examine(&pass->disk, "", &header, &why);
+
     /* Damage and a newer format are findings. Only other errors make the inspection itself fail. */
     if (status != DGRAFT_OK && status != DGRAFT_STATUS_DAMAGED && status != DGRAFT_STATUS_TOO_NEW) {
         if (pass->why != NULL) {
@@ -523,6 +548,7 @@ static enum dgraft_status inspect_snapshot_file(struct dgraft_inspect_pass *pass
     if (pass->visitor->snapshot != NULL) {
         pass->visitor->snapshot(pass->visitor->context, path, &header);
     }
+
     pass->summary->has_identity = header.refusal == DGRAFT_ACCEPT;
     pass->summary->identity = header.identity;
     pass->summary->suspect = header.refusal == DGRAFT_ACCEPT && header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT;
@@ -554,6 +580,7 @@ static enum dgraft_status inspect_file(struct dgraft_inspect_pass *pass, const c
     struct dgraft_state_slot best;
     uint64_t file_bytes;
     int error;
+
     pass->single = true;
     const enum dgraft_file_type type = type_of(pass, path, &file_bytes, &error);
     if (error != 0) {
@@ -582,12 +609,14 @@ static enum dgraft_status inspect_file(struct dgraft_inspect_pass *pass, const c
         return dgraft_why_set(pass->why, DGRAFT_STATUS_DAMAGED,
                               "%.250s is neither a backup nor a file of a node's directory; check the path", path);
     }
+
     struct dgraft_inspect_segment segment = {
         .sequence = dgraft_segment_sequence(last_part(path)), .newest = true, .limit = UINT64_MAX};
     const enum dgraft_status status = dgraft_inspect_header(pass, 0, &segment);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     /* A batch's checksum covers the sequence and the disk id. The header supplies them: no state file is read, and a
      * copy may have any name. */
     if (segment.header.refusal == DGRAFT_ACCEPT) {
@@ -596,6 +625,7 @@ static enum dgraft_status inspect_file(struct dgraft_inspect_pass *pass, const c
         }
         pass->scan.store = segment.header.identity.store;
     }
+
     /* The identity in a rebuilt header is only inferred, so it is not reported. */
     if (segment.stored == DGRAFT_ACCEPT) {
         pass->summary->identity = segment.header.identity;
@@ -624,6 +654,7 @@ static enum dgraft_status run_pass(struct dgraft_inspect_pass *pass, struct dgra
     if (!dgraft_log_index_init(&pass->log, 256)) {
         return dgraft_why_errno(pass->why, &pass->disk, "read", "", -ENOMEM);
     }
+
     pass->log.coarse = pass->map == NULL;
     const int listed = fs->ops->list(fs, path, stop, NULL);
     enum dgraft_status status;
@@ -634,6 +665,7 @@ static enum dgraft_status run_pass(struct dgraft_inspect_pass *pass, struct dgra
     } else {
         status = dgraft_why_errno(pass->why, &pass->disk, "open", "", listed);
     }
+
     dgraft_window_free(&pass->scan.window);
     dgraft_plan_free(&pass->plan);
     dgraft_log_index_free(&pass->log);

@@ -53,11 +53,13 @@ static inline const uint8_t *read_ordinary(const struct dgraft_scan *scan, const
     if (at > window->size || window->size - at < DGRAFT_BATCH_HEADER_BYTES) {
         return NULL;
     }
+
     const uint8_t *header = window->bytes + at;
     const uint64_t length = dgraft_get_u64(header + BATCH_AT_LENGTH);
     if (length < DGRAFT_BATCH_HEADER_BYTES || length > window->size - at) {
         return NULL;
     }
+
     const uint8_t *records = header + DGRAFT_BATCH_HEADER_BYTES;
     const size_t size = (size_t)length - DGRAFT_BATCH_HEADER_BYTES;
     const uint32_t checksum = dgraft_get_u32(header + BATCH_AT_CHECKSUM);
@@ -71,6 +73,7 @@ static inline const uint8_t *read_ordinary(const struct dgraft_scan *scan, const
         next->last.term != term) {
         return NULL;
     }
+
     next->offset += length;
     next->number++;
     next->previous = checksum;
@@ -85,12 +88,15 @@ bool dgraft_scan_run(const struct dgraft_scan *scan, const struct dgraft_plan *b
     struct expected next = {begin, first->number + 1, first->checksum, before->last};
     struct dgraft_place place = {scan->store, scan->sequence, 0};
     const uint8_t *newest = NULL;
+
     out->bytes = 0;
     out->commit = 0;
+
     /* The last batch that is read here is read again by the caller, which pays only if batches are small. */
     if (scan->records != DGRAFT_RECORDS_COVERED || first->length > (end - first->offset) / 8) {
         return false;
     }
+
     /* A batch joins the run when the one after it has turned out to be ordinary, too. */
     for (const uint8_t *waiting = NULL; waiting == NULL || (begin + out->bytes < end && next.number <= limit);) {
         const uint8_t *header = read_ordinary(scan, first, &next);

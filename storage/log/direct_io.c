@@ -37,6 +37,7 @@ static uint8_t *map_buffer(size_t size)
         (void)munmap(bytes + size, slack - front);
         (void)madvise(bytes, size, MADV_HUGEPAGE);
     }
+
     /* A fork during a direct transfer could otherwise corrupt data in either process: see O_DIRECT in open(2). */
     if (madvise(bytes, size, MADV_DONTFORK) != 0) {
         (void)munmap(bytes, size);
@@ -59,6 +60,7 @@ void dgraft_direct_begin(struct dgraft_direct *direct, struct dgraft_disk *disk,
         free_buffer(direct);
         return;
     }
+
     direct->file = file;
     if (direct->bytes == NULL) {
         direct->capacity = bytes < DGRAFT_DIRECT_BYTES_MAX ? (size_t)dgraft_block_end(bytes) : DGRAFT_DIRECT_BYTES_MAX;
@@ -136,6 +138,7 @@ static int write_pieces(const struct dgraft_direct *direct, struct dgraft_disk *
     const size_t usable = direct->capacity - DGRAFT_BLOCK_BYTES; /* the zeros may need another block */
     size_t used = (size_t)(offset % DGRAFT_BLOCK_BYTES);
     uint64_t at = offset - used;
+
     for (size_t i = 0; i < piece_count; i++) {
         for (size_t done = 0; done < pieces[i].iov_len;) {
             if (used == usable) {

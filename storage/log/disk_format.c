@@ -131,9 +131,11 @@ void dgraft_slot_decode(const uint8_t *bytes, size_t size, uint32_t number, stru
         format--;
         out->refusal = block_check(bytes, size, state_magic, format, slot_used_bytes[format]);
     }
+
     if (out->refusal != DGRAFT_ACCEPT) {
         return;
     }
+
     out->version = dgraft_get_u64(bytes + 16);
     out->term = dgraft_get_u64(bytes + 24);
     out->vote = dgraft_get_u32(bytes + 32);
@@ -185,6 +187,7 @@ void dgraft_segment_decode(const uint8_t *bytes, size_t size, struct dgraft_segm
     if (out->refusal != DGRAFT_ACCEPT) {
         return;
     }
+
     out->sequence = dgraft_get_u64(bytes + 16);
     out->first_batch = dgraft_get_u64(bytes + 24);
     out->follows = dgraft_get_u64(bytes + 32);
@@ -226,6 +229,7 @@ void dgraft_snapshot_decode(const uint8_t *bytes, size_t size, struct dgraft_sna
     if (out->refusal != DGRAFT_ACCEPT) {
         return;
     }
+
     out->snapshot.position.index = dgraft_get_u64(bytes + 16);
     out->snapshot.position.term = dgraft_get_u64(bytes + 24);
     out->snapshot.size = dgraft_get_u64(bytes + 32);
@@ -310,6 +314,7 @@ enum dgraft_refusal dgraft_batch_decode(const uint8_t bytes[DGRAFT_BATCH_HEADER_
         out->checksum = refusal == DGRAFT_REFUSAL_CHECKSUM ? dgraft_get_u32(bytes + BATCH_AT_CHECKSUM) : 0;
         return refusal;
     }
+
     /* Every field is set one by one: clearing the struct first would take as long as everything else here. */
     out->offset = place->offset;
     out->refusal = DGRAFT_ACCEPT;

@@ -255,6 +255,7 @@ int64_t dgraft_disk_read(struct dgraft_disk *disk, int file, void *bytes, size_t
     size_t done = 0;
     int interruptions = 0;
     bool failed = false;
+
     while (done < size) {
         const int64_t result = disk->fs->ops->pread(disk->fs, file, at + done, size - done, offset + done);
         if (interrupted(disk, &interruptions, result)) {

@@ -49,16 +49,19 @@ void dgraft_holes_add(struct dgraft_holes *holes, dgraft_index first, dgraft_ind
     while (at < holes->count && holes->items[at].last + 1 < first) {
         at++;
     }
+
     while (at < holes->count && holes->items[at].first <= last + 1) { /* the new hole absorbs these */
         first = dgraft_min(first, holes->items[at].first);
         last = dgraft_max(last, holes->items[at].last);
         erase(holes, at);
     }
+
     if (holes->count == DGRAFT_DAMAGE_MAX) {
         join_nearest(holes);
         dgraft_holes_add(holes, first, last); /* there is space now, and the range may be inside the joined hole */
         return;
     }
+
     memmove(&holes->items[at + 1], &holes->items[at], (holes->count - at) * sizeof holes->items[0]);
     holes->items[at] = (struct dgraft_hole){first, last};
     holes->count++;

@@ -37,6 +37,7 @@ dgraft_term dgraft_log_index_term(const struct dgraft_log_index *log, dgraft_ind
     if (index == log->last.index) {
         return log->last.term;
     }
+
     uint32_t begin = 0;
     uint32_t end = log->run_count;
     while (begin < end) { /* finds the first run that begins after index */
@@ -62,6 +63,7 @@ const struct dgraft_extent *dgraft_log_index_extent(const struct dgraft_log_inde
             end = middle;
         }
     }
+
     if (begin == log->extent_count || log->extents[begin].first > index) {
         return NULL;
     }
@@ -76,10 +78,12 @@ uint64_t dgraft_log_index_bytes_after(const struct dgraft_log_index *log, dgraft
     if (index + 1 < log->extents[0].first) {
         return log->bytes - log->extents[0].bytes_before;
     }
+
     const struct dgraft_extent *extent = dgraft_log_index_extent(log, index + 1);
     if (extent == NULL) {
         return 0;
     }
+
     const bool newest = extent == &log->extents[log->extent_count - 1];
     const uint64_t end = newest ? log->bytes : extent[1].bytes_before;
     const uint64_t entries = extent->last - extent->first + 1;
@@ -94,6 +98,7 @@ static void *grown(void *array, size_t *capacity, size_t wanted, size_t item)
     if (wanted <= *capacity) {
         return array;
     }
+
     size_t larger = *capacity == 0 ? 16 : *capacity;
     while (larger < wanted) {
         if (larger > SIZE_MAX / 2 / item) {
@@ -101,6 +106,7 @@ static void *grown(void *array, size_t *capacity, size_t wanted, size_t item)
         }
         larger *= 2;
     }
+
     void *moved = realloc(array, larger * item);
     if (moved != NULL) {
         *capacity = larger;
@@ -147,6 +153,7 @@ bool dgraft_plan_note(struct dgraft_plan *plan, const struct dgraft_entry *entry
         plan->memberships = memberships;
         plan->memberships[plan->membership_count++] = entry->index;
     }
+
     plan->last = (struct dgraft_position){entry->index, entry->term};
     return true;
 }
@@ -165,6 +172,7 @@ bool dgraft_log_index_reserve(struct dgraft_log_index *log, const struct dgraft_
     if (extents == NULL) {
         return false;
     }
+
     log->extents = extents;
     if (plan->batch.mends) {
         struct dgraft_term_run *scratch =
@@ -174,11 +182,13 @@ bool dgraft_log_index_reserve(struct dgraft_log_index *log, const struct dgraft_
         }
         log->scratch = scratch;
     }
+
     dgraft_index *memberships = grown(log->memberships, &log->membership_capacity,
                                       log->membership_count + plan->membership_count + 1, sizeof *log->memberships);
     if (memberships == NULL) {
         return false;
     }
+
     log->memberships = memberships;
     return true;
 }
@@ -217,6 +227,7 @@ void dgraft_log_index_drop(struct dgraft_log_index *log, uint64_t sequence, stru
             log->extents[kept++] = log->extents[i];
         }
     }
+
     log->extent_count = kept;
     dgraft_holes_raise(&log->holes, base.index);
     for (gone = 0; gone < log->membership_count && log->memberships[gone] <= base.index; gone++) {
@@ -237,22 +248,28 @@ void dgraft_log_index_truncate(struct dgraft_log_index *log, dgraft_index keep, 
         dgraft_log_index_begin(log, (struct dgraft_position){keep, keep_term});
         return;
     }
+
     while (log->extent_count > 0 && log->extents[log->extent_count - 1].first > keep) {
         log->extent_count--;
     }
+
     if (log->extent_count > 0 && log->extents[log->extent_count - 1].last > keep) {
         log->extents[log->extent_count - 1].last = keep;
     }
+
     while (log->run_count > 0 && log->runs[log->run_count - 1].first > keep) {
         log->run_count--;
     }
+
     if (log->run_count == 0 && keep > log->base.index) {
         /* The log is truncated before every known run, so the known terms begin with `keep` itself. */
         log->runs[log->run_count++] = (struct dgraft_term_run){keep, keep_term};
     }
+
     while (log->membership_count > 0 && log->memberships[log->membership_count - 1] > keep) {
         log->membership_count--;
     }
+
     dgraft_holes_clip(&log->holes, keep);
     log->last = (struct dgraft_position){keep, keep_term};
     log->cut = true;

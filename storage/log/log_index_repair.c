@@ -13,21 +13,25 @@ static void repair_extents(struct dgraft_log_index *log, const struct dgraft_ext
     while (at < log->extent_count && log->extents[at].last < repaired->first) {
         at++;
     }
+
     size_t end = at; /* end of the extents that it touches */
     while (end < log->extent_count && log->extents[end].first <= repaired->last) {
         end++;
     }
+
     struct dgraft_extent around[3];
     size_t count = 0;
     if (at < end && log->extents[at].first < repaired->first) {
         around[count] = log->extents[at];
         around[count++].last = repaired->first - 1;
     }
+
     around[count++] = *repaired;
     if (at < end && log->extents[end - 1].last > repaired->last) {
         around[count] = log->extents[end - 1];
         around[count++].first = repaired->last + 1;
     }
+
     assert(log->extent_count - (end - at) + count <= log->extent_capacity);
     memmove(log->extents + at + count, log->extents + end, (log->extent_count - end) * sizeof *log->extents);
     memcpy(log->extents + at, around, count * sizeof around[0]);
@@ -52,21 +56,26 @@ static void repair_runs(struct dgraft_log_index *log, const struct dgraft_plan *
     if (log->run_count == 0 || last + 1 < log->runs[0].first) {
         return; /* before the known runs */
     }
+
     for (; at < log->run_count && log->runs[at].first <= last + 1; at++) {
         behind.term = log->runs[at].term;
         if (log->runs[at].first < plan->batch.first) {
             scratch_run(log, &count, log->runs[at]);
         }
     }
+
     for (size_t i = 0; i < plan->run_count; i++) {
         scratch_run(log, &count, plan->runs[i]);
     }
+
     if (last < log->last.index) {
         scratch_run(log, &count, behind);
     }
+
     for (; at < log->run_count; at++) {
         scratch_run(log, &count, log->runs[at]);
     }
+
     const size_t kept = dgraft_min(count, log->runs_max);
     memcpy(log->runs, log->scratch + (count - kept), kept * sizeof *log->runs);
     log->run_count = (uint32_t)kept;
@@ -81,6 +90,7 @@ static void repair_memberships(struct dgraft_log_index *log, const struct dgraft
             log->memberships[kept++] = log->memberships[i];
         }
     }
+
     log->membership_count = kept;
     for (size_t i = 0; i < plan->membership_count; i++) {
         size_t at = log->membership_count;
@@ -107,12 +117,14 @@ void dgraft_log_index_repair(struct dgraft_log_index *log, const struct dgraft_p
     if (repaired.first <= log->base.index) {
         repaired.first = log->base.index + 1;
     }
+
     for (size_t i = 0; i < log->extent_count; i++) { /* the repairing batch does not count in the log's size */
         if (log->extents[i].last >= repaired.first) {
             repaired.bytes_before = log->extents[i].bytes_before;
             break;
         }
     }
+
     repair_extents(log, &repaired);
     repair_runs(log, plan);
     dgraft_log_index_raise_runs(log, log->base.index); /* it may begin before the log does */

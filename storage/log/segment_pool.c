@@ -48,6 +48,7 @@ static int rename_old_spares(struct dgraft_pool *pool)
     char old[DGRAFT_SPARE_NAME_BYTES];
     char name[DGRAFT_SPARE_NAME_BYTES];
     bool found = false;
+
     for (size_t i = pool->count; i-- > 0;) {
         if ((pool->numbers[i] & DGRAFT_SPARE_OLD) == 0) {
             continue;
@@ -141,6 +142,7 @@ static bool finish(struct dgraft_pool *pool)
         pool->left_over = true;
         return give_up(pool);
     }
+
     (void)pthread_mutex_lock(&pool->lock);
     const bool added = add(pool, pool->next_number);
     (void)pthread_mutex_unlock(&pool->lock);
@@ -158,6 +160,7 @@ static bool extend_draft(struct dgraft_pool *pool, uint64_t end)
             return give_up(pool);
         }
     }
+
     end = dgraft_min(end, pool->segment_bytes);
     if (end <= pool->filled) {
         return true;
@@ -166,6 +169,7 @@ static bool extend_draft(struct dgraft_pool *pool, uint64_t end)
         dgraft_disk_sync(pool->disk, pool->draft) != 0) {
         return give_up(pool);
     }
+
     pool->filled = end;
     return true;
 }
@@ -197,6 +201,7 @@ static bool fill(struct dgraft_pool *pool, uint64_t reserve)
     if (pool->left_over) {
         return remove_left_over(pool) && dgraft_pool_lacks(pool);
     }
+
     const uint64_t surplus = pop(pool, pool->wanted);
     if (surplus != 0) {
         dgraft_spare_name(surplus, name);
@@ -316,6 +321,7 @@ int dgraft_pool_probe(struct dgraft_pool *pool, uint64_t bytes)
     if (result >= 0) { /* a file system may accept a write, and fail its sync */
         result = dgraft_disk_sync(disk, file);
     }
+
     dgraft_disk_close(disk, file);
     if (file >= 0 || file == -EEXIST) { /* an earlier process has left one, which takes space */
         (void)dgraft_disk_unlink(disk, DGRAFT_SPARE_DRAFT);
@@ -352,6 +358,7 @@ int dgraft_pool_take(struct dgraft_pool *pool, const struct dgraft_segment_heade
     if (dgraft_pool_count(pool) == 0) {
         complete_draft(pool);
     }
+
     atomic_store(&pool->given_up, false);
     for (uint64_t number = pop(pool, 0); number != 0; number = pop(pool, 0)) {
         dgraft_spare_name(number, spare);

@@ -42,10 +42,12 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
     if (offset > window->file_bytes || size > window->file_bytes - offset) {
         return NULL;
     }
+
     uint64_t wanted = dgraft_max(size, window->read_ahead);
     if (wanted > window->file_bytes - offset) {
         wanted = window->file_bytes - offset;
     }
+
     size_t kept = 0;
     size_t kept_at = 0; /* in `memory` */
     if (window->slides && offset - window->begin < window->size) {
@@ -64,6 +66,7 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
     if (window->memory == NULL) { /* the file is empty */
         return NULL;
     }
+
     /* The kernel copies faster if the bytes keep their places within the lines of the processor's cache. */
     window->bytes = window->memory + (offset - (uintptr_t)window->memory) % LINE_BYTES;
     window->size = 0;
@@ -74,6 +77,7 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
         *error = (int)got;
         return NULL;
     }
+
     window->begin = offset;
     window->size = kept + (size_t)got;
     return window->size >= size ? window->bytes : NULL;
@@ -128,6 +132,7 @@ int dgraft_scan_later(struct dgraft_scan *scan, uint64_t offset, uint64_t number
     struct dgraft_place place = {scan->store, scan->sequence, 0};
     struct dgraft_batch batch;
     int error = 0;
+
     *found = 0;
     for (offset = (offset + 7) / 8 * 8;; offset += 8) {
         const uint8_t *bytes = dgraft_window_view(&scan->window, offset, DGRAFT_BATCH_HEADER_BYTES, &error);
@@ -185,10 +190,12 @@ static int find_batches(struct dgraft_scan *scan, uint64_t older, bool empty, bo
     bool written;
     uint64_t later = 0;
     int error = find_nonzero(scan, DGRAFT_BLOCK_BYTES, &written);
+
     *found = false;
     if (error != 0 || !written) {
         return error;
     }
+
     const uint64_t behind = scan->window.file_bytes - DGRAFT_BLOCK_BYTES;
     const size_t size = dgraft_min(behind, DGRAFT_BLOCK_BYTES);
     const uint8_t *bytes = dgraft_window_view(&scan->window, DGRAFT_BLOCK_BYTES, size, &error);
@@ -251,6 +258,7 @@ int dgraft_scan_record(struct dgraft_scan *scan, uint64_t at, uint64_t end, stru
     if (bytes == NULL) {
         return error;
     }
+
     *refusal = dgraft_record_decode_header(bytes, DGRAFT_RECORD_HEADER_BYTES, out);
     if (*refusal != DGRAFT_ACCEPT) {
         return 0;
@@ -259,6 +267,7 @@ int dgraft_scan_record(struct dgraft_scan *scan, uint64_t at, uint64_t end, stru
         *refusal = DGRAFT_REFUSAL_SHORT;
         return 0;
     }
+
     *size = dgraft_record_bytes(out->entry.payload_bytes);
     bytes = dgraft_window_view(&scan->window, at, *size, &error);
     *refusal = bytes == NULL ? DGRAFT_REFUSAL_SHORT : dgraft_record_decode(bytes, *size, &whole, NULL);
@@ -279,6 +288,7 @@ enum dgraft_refusal dgraft_scan_fields(const struct dgraft_batch *batch)
     if (batch->number == 0 || batch->number > INT64_MAX || batch->saves > INT64_MAX || batch->keep > INT64_MAX) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     const bool valid_repair = batch->first > 0 && batch->count > 0 && batch->first <= batch->keep &&
                               batch->count - 1 <= batch->keep - batch->first;
     if (batch->mends ? !valid_repair : batch->first != batch->keep + 1) {
@@ -287,6 +297,7 @@ enum dgraft_refusal dgraft_scan_fields(const struct dgraft_batch *batch)
     if (batch->restart && (batch->floor.index != batch->keep || batch->keep == 0 || batch->floor.term == 0)) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     const dgraft_index last = batch->mends ? batch->keep : batch->keep + batch->count;
     if (batch->commit > last || batch->membership > last) {
         return DGRAFT_REFUSAL_FIELD;
@@ -300,6 +311,7 @@ static int body_checksum(struct dgraft_scan *scan, const struct dgraft_batch *ba
     const uint64_t end = batch->offset + batch->length;
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
     int error = 0;
+
     *out = 0;
     while (at < end) {
         const size_t size = dgraft_min(end - at, STEP_BYTES);
@@ -363,6 +375,7 @@ static int walk_record(struct dgraft_scan *scan, struct dgraft_batch *batch, uin
         batch->refusal = DGRAFT_REFUSAL_COUNT;
         return error;
     }
+
     batch->refusal = scan->records == DGRAFT_RECORDS_SUMMED ? dgraft_record_check(bytes, size, entry, &size)
                                                             : dgraft_record_check_covered(bytes, size, entry, &size);
     if (batch->refusal == DGRAFT_REFUSAL_SHORT) {
@@ -373,6 +386,7 @@ static int walk_record(struct dgraft_scan *scan, struct dgraft_batch *batch, uin
     } else if (batch->refusal == DGRAFT_ACCEPT && (entry->index != last->index + 1 || entry->term < last->term)) {
         batch->refusal = DGRAFT_REFUSAL_ORDER;
     }
+
     *last = (struct dgraft_position){entry->index, entry->term};
     *at += size;
     return 0;
@@ -385,6 +399,7 @@ static int walk_records(struct dgraft_scan *scan, struct dgraft_batch *batch, st
     const dgraft_index behind = batch->first + batch->count;
     struct dgraft_position last = {batch->first - 1, 0};
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
+
     while (last.index + 1 < behind) {
         struct dgraft_entry entry = {.index = last.index + 1, .kind = DGRAFT_ENTRY_COMMAND};
         if (scan->records == DGRAFT_RECORDS_COVERED &&
@@ -403,6 +418,7 @@ static int walk_records(struct dgraft_scan *scan, struct dgraft_batch *batch, st
             plan->last = last;
         }
     }
+
     if (at != end) {
         batch->refusal = DGRAFT_REFUSAL_LENGTH;
     }
@@ -441,6 +457,7 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
     const struct dgraft_place place = {scan->store, scan->sequence, offset};
     struct dgraft_batch *batch = &out->batch;
     int error = 0;
+
     out->header_good = false;
     out->behind = false;
     out->look = DGRAFT_LOOK_BROKEN;
@@ -451,6 +468,7 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
     if (error != 0) {
         return error;
     }
+
     batch->offset = offset;
     const enum dgraft_refusal refusal =
         bytes == NULL ? DGRAFT_REFUSAL_SHORT : dgraft_batch_decode(bytes, &place, batch);
@@ -461,6 +479,7 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
     if (refusal != DGRAFT_ACCEPT && refusal != DGRAFT_REFUSAL_VERSION) {
         return 0;
     }
+
     /* The header's checksum is correct, so a torn write cannot explain a bad field: the batch is WRONG, not BROKEN. */
     out->header_good = refusal == DGRAFT_ACCEPT;
     batch->refusal = out->header_good ? dgraft_scan_fields(batch) : refusal;
@@ -472,6 +491,7 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
         batch->refusal = DGRAFT_REFUSAL_SHORT;
         return 0;
     }
+
     /* Compare the checksum before parsing the records, or a torn batch would look WRONG and recovery would refuse
      * it. */
     error = load_batch(scan, batch);
@@ -489,6 +509,7 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
     if (plan != NULL) {
         dgraft_plan_read(plan, batch, scan->sequence);
     }
+
     error = walk_records(scan, batch, plan);
     out->look = batch->refusal == DGRAFT_ACCEPT ? DGRAFT_LOOK_GOOD : DGRAFT_LOOK_WRONG;
     return error;
@@ -539,10 +560,12 @@ enum dgraft_refusal dgraft_scan_follows(const struct dgraft_log_index *log, cons
     if (batch->mends && !log->open) {
         return repair_fits(log, batch, plan);
     }
+
     const bool anew = batch->restart || log->open; /* the earlier log does not matter */
     if (!anew && (batch->keep > log->last.index || batch->floor.index > log->last.index)) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     const dgraft_term before = batch->restart ? batch->floor.term : log->open ? 0 : term_beside(log, batch->keep);
     if (batch->count > 0 && plan->runs[0].term < before) {
         return DGRAFT_REFUSAL_ORDER;

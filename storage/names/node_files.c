@@ -17,6 +17,7 @@ bool dgraft_path_is_reserved(const char *path)
         snprintf(state, sizeof state, "%.*s" DGRAFT_STATE_FILE, parent, path) >= (int)sizeof state) {
         return false;
     }
+
     const int file = open(state, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     const bool found = file >= 0 && pread(file, magic, sizeof magic, 0) == (ssize_t)sizeof magic &&
                        memcmp(magic, "dgst", sizeof magic) == 0;

@@ -78,6 +78,7 @@ static int list_name(void *context, const char *name)
         listing->sequences = larger;
         listing->capacity = capacity;
     }
+
     listing->sequences[listing->count++] = sequence;
     return 0;
 }
@@ -94,6 +95,7 @@ int dgraft_recover_list(struct dgraft_disk *disk, uint64_t **out, size_t *count)
     struct listing listing = {NULL, 0, 0};
     int result;
     int tries = 0;
+
     do {
         listing.count = 0;
         result = disk->fs->ops->list(disk->fs, disk->place, list_name, &listing);
@@ -107,6 +109,7 @@ int dgraft_recover_list(struct dgraft_disk *disk, uint64_t **out, size_t *count)
     if (listing.count > 0) {
         qsort(listing.sequences, listing.count, sizeof *listing.sequences, compare_sequences);
     }
+
     *out = listing.sequences;
     *count = listing.count;
     return 0;
@@ -131,6 +134,7 @@ static enum dgraft_status read_header(struct dgraft_pass *pass, size_t at, uint6
     if (status != DGRAFT_OK) {
         return status;
     }
+
     bool behind = false;
     const bool newest = at + 1 == out->segment_count;
     const int error = dgraft_scan_header(&pass->scan, older, newest ? DGRAFT_RANK_NEWEST : DGRAFT_RANK_OLDER,
@@ -139,6 +143,7 @@ static enum dgraft_status read_header(struct dgraft_pass *pass, size_t at, uint6
     if (error != 0) {
         return dgraft_pass_failed(pass, segment->sequence, error);
     }
+
     const struct dgraft_segment_facts facts = {
         .header = segment->header.refusal,
         .newest = newest,
@@ -187,6 +192,7 @@ enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass)
     if (error != 0) {
         return dgraft_why_errno(pass->why, pass->disk, "list", "", error);
     }
+
     enum dgraft_status status = DGRAFT_OK;
     out->segments = calloc(count == 0 ? 1 : count, sizeof *out->segments);
     out->segment_count = out->segments == NULL ? 0 : count;
@@ -195,6 +201,7 @@ enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass)
     } else if (count == 0) {
         status = dgraft_pass_damaged(pass, 1, 0, 1, "the log is missing");
     }
+
     for (size_t i = 0; i < out->segment_count && status == DGRAFT_OK; i++) {
         out->segments[i].sequence = sequences[i];
         if (i > 0 && sequences[i] != sequences[i - 1] + 1) {
@@ -202,7 +209,9 @@ enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass)
             dgraft_pass_note(pass, 0, 0, "this segment is missing, but a later one is there");
         }
     }
+
     free(sequences);
+
     /* A header is one block, so reading further ahead would be wasted. */
     pass->scan.window.read_ahead = DGRAFT_BLOCK_BYTES;
     uint64_t older = 0;
@@ -218,6 +227,7 @@ enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *pass)
         /* A reused file may still hold batches of an earlier segment. Their low numbers identify them. */
         older = dgraft_max(out->segments[i].header.first_batch, older);
     }
+
     pass->scan.window.read_ahead = RECOVERY_WINDOW_BYTES;
     return status;
 }
@@ -236,6 +246,7 @@ static enum dgraft_status judge(struct dgraft_pass *pass, uint64_t offset, uint6
         }
         out->facts.later = later != 0;
     }
+
     out->verdict = dgraft_decide_batch(&out->facts);
     return DGRAFT_OK;
 }
@@ -278,6 +289,7 @@ static bool lose_end(struct dgraft_pass *pass, const struct dgraft_segment *segm
         (void)dgraft_pass_damaged(pass, sequence, offset, segment->header.first, what);
         return false;
     }
+
     pass->scan.sequence = sequence;
     dgraft_pass_note(pass, offset, segment->header.first, what); /* only segments before the newest are shortened */
     pass->end_lost = true;
@@ -353,6 +365,7 @@ enum dgraft_status dgraft_pass_find_top(struct dgraft_pass *pass, size_t *top)
             out->next_number = segment->header.first_batch + 1;
         }
     }
+
     return dgraft_pass_damaged(pass, 1, DGRAFT_BLOCK_BYTES, 1,
                                "no segment holds a batch, but every log begins with one");
 }
@@ -370,6 +383,7 @@ enum dgraft_status dgraft_pass_index_last(struct dgraft_pass *pass)
     if (pass->last->batch.keep < out->log.last.index || pass->last->batch.restart) {
         dgraft_salvage_clip(out, pass->last->batch.restart ? 0 : pass->last->batch.keep);
     }
+
     struct dgraft_plan plan = *pass->last;
     const struct dgraft_position held = out->snapshot.snapshot.position;
     if (plan.batch.restart && plan.batch.floor.index > held.index) { /* its snapshot is damaged, or missing */
@@ -378,6 +392,7 @@ enum dgraft_status dgraft_pass_index_last(struct dgraft_pass *pass)
         dgraft_log_index_note_break(&out->log, plan.sequence);
         plan.batch.restart = false;
     }
+
     dgraft_log_index_apply(&out->log, &plan);
     pass->has_last = false;
     return DGRAFT_OK;
@@ -390,6 +405,7 @@ static int walk_to(struct dgraft_pass *pass, const struct dgraft_extent *extent,
     struct dgraft_plan found;
     uint64_t offset = extent->offset;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
+
     memset(&found, 0, sizeof found);
     dgraft_segment_name(extent->sequence, name);
     dgraft_window_init(&scan.window, pass->disk, RECOVERY_WINDOW_BYTES);
@@ -409,6 +425,7 @@ static int walk_to(struct dgraft_pass *pass, const struct dgraft_extent *extent,
         }
         offset += scanned.batch.length;
     }
+
     dgraft_scan_close(&scan);
     dgraft_window_free(&scan.window);
     dgraft_plan_free(&found);
@@ -419,10 +436,12 @@ enum dgraft_status dgraft_pass_term(struct dgraft_pass *pass, dgraft_index index
 {
     const struct dgraft_log_index *log = &pass->out->log;
     *term = dgraft_log_index_term(log, index);
+
     /* Entries before the log's beginning are in a snapshot, and their terms are not needed. */
     if (*term != 0 || index <= log->base.index || index > log->last.index || dgraft_holes_have(&log->holes, index)) {
         return DGRAFT_OK;
     }
+
     const struct dgraft_extent *extent = dgraft_log_index_extent(log, index);
     const int error = extent == NULL ? 0 : walk_to(pass, extent, index, term);
     if (error != 0) {
@@ -461,6 +480,7 @@ static enum dgraft_status accept(struct dgraft_pass *pass, size_t at)
     if (status != DGRAFT_OK) {
         return status;
     }
+
     struct dgraft_plan *const old = pass->last;
     pass->last = pass->plan;
     pass->plan = old;
@@ -486,6 +506,7 @@ static enum dgraft_status take_batch(struct dgraft_pass *pass, size_t at, uint64
     if (status != DGRAFT_OK) {
         return status;
     }
+
     dgraft_pass_begin(pass, batch);
     batch->refusal = dgraft_scan_follows(&pass->out->log, batch, pass->plan, *number, pass->chain);
     if (batch->refusal != DGRAFT_ACCEPT) {
@@ -501,11 +522,13 @@ static enum dgraft_status take_run(struct dgraft_pass *pass, uint64_t limit, uin
     struct dgraft_log_index *log = &pass->out->log;
     struct dgraft_batch_run run;
     const uint64_t end = dgraft_log_index_extent_end(log, pass->last);
+
     *offset += pass->scanned.batch.length;
     (*number)++;
     if (end == 0 || pass->gap.open || !dgraft_scan_run(&pass->scan, pass->last, end, limit, &run)) {
         return DGRAFT_OK;
     }
+
     const enum dgraft_status status = dgraft_pass_index_last(pass);
     if (status == DGRAFT_OK) {
         dgraft_log_index_extend(log, &run);
@@ -563,6 +586,7 @@ static enum dgraft_status read_batches(struct dgraft_pass *pass, size_t at, uint
     uint64_t offset = DGRAFT_BLOCK_BYTES;
     uint64_t number = out->segments[at].header.first_batch;
     enum dgraft_status status = DGRAFT_OK;
+
     for (;;) {
         int error = 0;
         if (number > limit) {
@@ -638,6 +662,7 @@ static enum dgraft_status end_log(struct dgraft_pass *pass)
     if (status != DGRAFT_OK || !pass->gap.open || (out->successor != 0 && dgraft_gap_forget(pass))) {
         return status;
     }
+
     (void)dgraft_why_set(pass->why, DGRAFT_STATUS_DAMAGED,
                          "%.300s, and nothing readable after it says where the log ended", out->damage.text);
     dgraft_why_remedy(pass->why, DGRAFT_WHY_UNCHANGED, DGRAFT_REMEDY_DAMAGE);
@@ -653,6 +678,7 @@ enum dgraft_status dgraft_pass_read_log(struct dgraft_pass *pass, size_t top)
     if (limits == NULL) {
         return dgraft_why_errno(pass->why, pass->disk, "read", "", -ENOMEM);
     }
+
     uint64_t limit = UINT64_MAX;
     for (size_t i = top + 1; i-- > 0;) {
         struct dgraft_segment *segment = &out->segments[i];
@@ -668,6 +694,7 @@ enum dgraft_status dgraft_pass_read_log(struct dgraft_pass *pass, size_t top)
             limit = segment->header.follows;
         }
     }
+
     enum dgraft_status status = DGRAFT_OK;
     bool dropped = out->segments[0].sequence != 1;
     out->log.open = dropped;
@@ -707,6 +734,7 @@ enum dgraft_status dgraft_pass_read_log(struct dgraft_pass *pass, size_t top)
             dgraft_scan_close(&pass->scan);
         }
     }
+
     free(limits);
     return status == DGRAFT_OK && !pass->is_span ? end_log(pass) : status;
 }

@@ -54,6 +54,7 @@ static bool salvage_add(void *context, const struct dgraft_salvage *salvage)
         recovery->salvage = larger;
         recovery->salvage_capacity = capacity;
     }
+
     recovery->salvage[recovery->salvage_count++] = *salvage;
     return true;
 }
@@ -65,6 +66,7 @@ int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_batch *ba
     const uint64_t end = batch->offset + dgraft_min(batch->length, left);
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
     struct dgraft_salvage stretch = {.first = 0};
+
     for (uint32_t i = 0; i <= batch->count; i++) {
         struct dgraft_record record;
         enum dgraft_refusal refusal = DGRAFT_REFUSAL_SHORT;
@@ -142,6 +144,7 @@ static enum dgraft_status lose_batch(struct dgraft_pass *pass, struct dgraft_pos
     struct dgraft_recovery *out = pass->out;
     const struct dgraft_batch *batch = &pass->gap.batch;
     enum dgraft_status status = DGRAFT_OK;
+
     dgraft_pass_begin(pass, batch);
     if (batch->restart) {
         dgraft_salvage_clip(out, 0);
@@ -159,6 +162,7 @@ static enum dgraft_status lose_batch(struct dgraft_pass *pass, struct dgraft_pos
     } else {
         dgraft_log_index_lose(&out->log, floor);
     }
+
     out->log.newest = *batch;
     out->log.commit = dgraft_max(batch->commit, out->log.commit);
     return DGRAFT_OK;
@@ -203,6 +207,7 @@ static enum dgraft_status ask(struct dgraft_pass *pass, const struct dgraft_batc
         .uncommitted = floor.index > committed(log) && (floor.term != 0 || (log->open && floor.index <= held)),
         .covered = compared && floor.term != 0 && floor.index <= held,
     };
+
     *verdict = dgraft_decide_gap(&facts);
     return status;
 }
@@ -227,6 +232,7 @@ enum dgraft_status dgraft_gap_close(struct dgraft_pass *pass, const struct dgraf
         pass->number = behind->number - 1;
         pass->chain = behind->previous;
     }
+
     pass->gap.open = false;
     pass->gap.lost = false;
     log->cut = true; /* even if no entry is lost, because reading cannot continue across a broken batch */
@@ -238,6 +244,7 @@ enum dgraft_status dgraft_gap_close(struct dgraft_pass *pass, const struct dgraf
         log->newest.number = pass->number;
         log->newest.checksum = pass->chain;
     }
+
     switch (verdict) {
     case DGRAFT_GAP_RESTART:
         return DGRAFT_OK;
@@ -265,6 +272,7 @@ enum dgraft_status dgraft_gap_close(struct dgraft_pass *pass, const struct dgraf
     case DGRAFT_GAP_UNKNOWN:
         break;
     }
+
     return dgraft_pass_damaged(pass, pass->scan.sequence, behind->offset, behind->floor.index,
                                "what this batch says of the log before it cannot be, so far as that can be read");
 }
@@ -292,6 +300,7 @@ bool dgraft_gap_forget(struct dgraft_pass *pass)
     if (!pass->gap.lost) {
         out->salvage_count = pass->gap.salvage_count;
     }
+
     pass->gap = (struct dgraft_gap){.open = false};
     log->cut = true;
     end_damaged(pass, newest);
@@ -326,6 +335,7 @@ static enum dgraft_status pass_batch(struct dgraft_pass *pass, uint64_t *offset,
         return dgraft_pass_damaged(pass, pass->scan.sequence, *offset, batch->first,
                                    "a batch is damaged, and its header does not follow the batch before it");
     }
+
     const bool fits = batch->length <= pass->scan.window.file_bytes - *offset;
     pass->gap = (struct dgraft_gap){.open = true, .batch = *batch, .salvage_count = pass->out->salvage_count};
     const int error = dgraft_salvage_batch(&pass->scan, batch, salvage_add, pass->out);
@@ -352,6 +362,7 @@ enum dgraft_status dgraft_gap_pass(struct dgraft_pass *pass, uint64_t *offset, u
             log->commit = dgraft_max(known, log->commit);
         }
     }
+
     pass->gap.open = true;
     pass->gap.lost = true;
     const int error = dgraft_scan_later(&pass->scan, *offset + 8, *number, offset);

@@ -20,6 +20,7 @@ static enum dgraft_status finish(struct dgraft_pass *pass)
             return status;
         }
     }
+
     const struct dgraft_position last = out->maybe_unsynced && !batch->mends ? pass->last->last : out->log.last;
     const bool whole_log =
         out->maybe_unsynced && (batch->restart || out->log.open || batch->keep < out->log.base.index);
@@ -34,6 +35,7 @@ static enum dgraft_status finish(struct dgraft_pass *pass)
         return dgraft_pass_damaged(pass, pass->scan.sequence, batch->offset, last.index,
                                    "the log was truncated after a damaged entry, whose term is lost");
     }
+
     const dgraft_term term = dgraft_max(last.term, snapshot->position.term);
     dgraft_decide_term(&out->slot, out->saves, out->term, term, &out->choice);
     return DGRAFT_OK;
@@ -91,6 +93,7 @@ enum dgraft_status dgraft_recover(struct dgraft_disk *disk, const struct dgraft_
     if (status == DGRAFT_OK) {
         status = finish(&pass);
     }
+
     close_pass(&pass);
     return status;
 }
@@ -117,6 +120,7 @@ enum dgraft_status dgraft_recover_span(struct dgraft_disk *disk, const struct dg
         }
         status = dgraft_pass_index_last(&pass);
     }
+
     close_pass(&pass);
     return status;
 }

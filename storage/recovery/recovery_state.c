@@ -17,6 +17,7 @@ enum dgraft_status dgraft_recover_slots(struct dgraft_disk *disk, const char *na
     if (file < 0) {
         return dgraft_why_errno(why, disk, "open", name, file);
     }
+
     for (uint32_t i = 0; i < DGRAFT_STATE_SLOTS; i++) {
         const int64_t got = dgraft_disk_read(disk, file, block, sizeof block, (uint64_t)i * sizeof block);
         if (got < 0) {
@@ -25,6 +26,7 @@ enum dgraft_status dgraft_recover_slots(struct dgraft_disk *disk, const char *na
         }
         dgraft_slot_decode(block, (size_t)got, i, &slots[i]);
     }
+
     dgraft_disk_close(disk, file);
     return DGRAFT_OK;
 }
@@ -34,6 +36,7 @@ int dgraft_recover_identity(struct dgraft_disk *disk, struct dgraft_identity *id
     uint64_t *sequences;
     size_t count;
     int result = dgraft_recover_list(disk, &sequences, &count);
+
     for (size_t i = count; i-- > 0 && result <= 0;) {
         struct dgraft_segment_header header;
         uint8_t block[DGRAFT_BLOCK_BYTES];
@@ -50,6 +53,7 @@ int dgraft_recover_identity(struct dgraft_disk *disk, struct dgraft_identity *id
             result = (int)got;
         }
     }
+
     free(sequences);
     return result;
 }
@@ -88,10 +92,12 @@ static enum dgraft_status forget_state(struct dgraft_pass *pass,
     if (status != DGRAFT_STATUS_DAMAGED || out->successor == 0) {
         return status;
     }
+
     const int found = dgraft_recover_identity(pass->disk, &out->identity);
     if (found <= 0) {
         return found == 0 ? status : dgraft_why_errno(pass->why, pass->disk, "read", "", found);
     }
+
     refusal.text[refusal.cause_bytes] = '\0'; /* the remedy applies only if a start is refused */
     refusal.remedy = NULL;
     out->damage = refusal;
@@ -115,6 +121,7 @@ enum dgraft_status dgraft_pass_state(struct dgraft_pass *pass)
     char path[DGRAFT_DISK_PATH_BYTES];
     uint32_t best;
     const enum dgraft_status status = dgraft_recover_slots(pass->disk, DGRAFT_STATE_FILE, slots, pass->why);
+
     dgraft_disk_path(pass->disk, DGRAFT_STATE_FILE, path);
     if (status == DGRAFT_STATUS_NOT_FOUND) {
         return forget_state(pass, slots, dgraft_why_stateless(pass->why, pass->disk));
@@ -122,6 +129,7 @@ enum dgraft_status dgraft_pass_state(struct dgraft_pass *pass)
     if (status != DGRAFT_OK) {
         return status;
     }
+
     switch (dgraft_decide_state(slots, &best, &pass->out->state_whole)) {
     case DGRAFT_STATE_USE:
         break;
@@ -137,6 +145,7 @@ enum dgraft_status dgraft_pass_state(struct dgraft_pass *pass)
     case DGRAFT_STATE_TOO_NEW:
         return dgraft_why_newer(pass->why, path, 0);
     }
+
     pass->out->slot = slots[best];
     pass->out->identity = slots[best].identity;
     pass->required = slots[best].batch;

@@ -9,6 +9,7 @@ enum dgraft_batch_verdict dgraft_decide_batch(const struct dgraft_batch_facts *f
     if (facts->fenced) {
         return DGRAFT_BATCH_END;
     }
+
     switch (facts->look) {
     case DGRAFT_LOOK_GOOD:
         return DGRAFT_BATCH_ACCEPT;
@@ -62,6 +63,7 @@ enum dgraft_segment_verdict dgraft_decide_segment(const struct dgraft_segment_fa
     if (facts->newest && facts->only) {
         return DGRAFT_SEGMENT_DAMAGED; /* nothing is left of the log */
     }
+
     /* A header is synced before its first batch is written. If bytes follow an unreadable header, it was intact
      * once. */
     return facts->newest && !facts->behind ? DGRAFT_SEGMENT_SPARE : DGRAFT_SEGMENT_LOST;
@@ -104,9 +106,11 @@ enum dgraft_state_verdict dgraft_decide_state(const struct dgraft_state_slot slo
             *best = i;
         }
     }
+
     if (!found) {
         return DGRAFT_STATE_LOST;
     }
+
     *whole = true;
     for (uint32_t i = 0; i < DGRAFT_STATE_SLOTS; i++) {
         const struct dgraft_state_slot *slot = &slots[i];
@@ -137,6 +141,7 @@ void dgraft_decide_term(const struct dgraft_state_slot *slot, uint64_t saves, dg
     if (dgraft_slot_of_version(out->version) == dgraft_slot_of_version(slot->version)) {
         out->version++; /* so that the next save does not overwrite the pair in force */
     }
+
     out->term = slot->term;
     out->vote = slot->vote;
     out->lost = saves > slot->version || proven > slot->term;

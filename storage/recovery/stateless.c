@@ -59,6 +59,7 @@ enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_di
         }
         return status;
     }
+
     /* This case comes first: a node that has run may have voted, so its owner must not be advised to format again. */
     if (seen.grown) {
         (void)dgraft_why_set(
@@ -81,6 +82,7 @@ enum dgraft_status dgraft_why_stateless(struct dgraft_why *why, struct dgraft_di
             "%.200s is empty: check the path, or prepare it for a node with `raftctl format`, " INITIAL_MEMBERS_ONCE,
             disk->directory);
     }
+
     return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
                           "%.200s has only what a format leaves that never finished (no `state`); if no node has ever "
                           "run on it, prepare it again with `raftctl format`",

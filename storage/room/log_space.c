@@ -13,6 +13,7 @@ static size_t find_segment(const struct log_space *space, uint64_t sequence)
     assert(space->count > 0);
     size_t from = 0;
     size_t to = space->count - 1;
+
     while (from < to) {
         const size_t middle = from + (to - from) / 2;
         if (space->segments[middle].sequence < sequence) {

@@ -20,14 +20,17 @@ static int examine(struct dgraft_disk *disk, const char *name, dgraft_index *ind
     struct dgraft_snapshot_header header;
     const int file = dgraft_disk_open(disk, name, DGRAFT_FS_READ);
     const int64_t got = file < 0 ? file : dgraft_disk_read(disk, file, block, sizeof block, 0);
+
     dgraft_disk_close(disk, file);
     if (got < 0) {
         return file == -ENOENT ? MISSING : (int)got;
     }
+
     dgraft_snapshot_decode(block, (size_t)got, &header);
     if (header.refusal != DGRAFT_ACCEPT) {
         return DAMAGED;
     }
+
     *index = header.snapshot.position.index;
     return header.chunk_bytes == DGRAFT_SNAPSHOT_SUSPECT ? SUSPECT : TRUSTED;
 }
@@ -43,10 +46,12 @@ static int choose_name(struct dgraft_disk *disk, const char *name, const char **
     if (examine(disk, *aside, &index) == MISSING) {
         return NAME_FREE;
     }
+
     const int condition = examine(disk, name, &index);
     if (condition <= MISSING) {
         return condition == MISSING ? -ENOENT : condition;
     }
+
     *aside = condition == TRUSTED ? DGRAFT_ASIDE_TRUSTED_FILE : DGRAFT_ASIDE_LAST_FILE;
     const int held = examine(disk, *aside, &held_index); /* version 0.3.0 may have left a right aside.last */
     if (held <= MISSING) {
@@ -78,6 +83,7 @@ int dgraft_snapshot_set_aside(struct dgraft_disk *disk, struct dgraft_position p
     if (result < 0) {
         return result;
     }
+
     (void)dgraft_disk_sync_directory(disk); /* a start repeats a rename that was lost */
     (void)snprintf(name, DGRAFT_SNAPSHOT_NAME_BYTES, "%s", aside);
     return 0;

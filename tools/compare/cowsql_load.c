@@ -97,11 +97,13 @@ static void answered(struct raft_apply *request, int status, void *result)
     struct command *command = (struct command *)(void *)request;
     const uint64_t now = now_ns();
     (void)result;
+
     must(status == 0, "a command");
     if (now >= load.measured_from_ns && now < load.measured_from_ns + load.seconds * 1000000000u) {
         load.latencies_ns[load.count % LATENCIES_MAX] = now - command->begun_ns;
         load.count++;
     }
+
     load.answers++;
     if (load.rate == 0) {
         propose(command);
@@ -195,11 +197,13 @@ static void serve(unsigned node, const char *directory, unsigned port)
     struct raft_configuration members;
     char path[512];
     char address[32];
+
     raft_configuration_init(&members);
     for (unsigned id = 1; id <= NODES; id++) {
         (void)snprintf(address, sizeof address, "127.0.0.1:%u", port + id);
         must(raft_configuration_add(&members, id, address, RAFT_VOTER) == 0, "raft_configuration_add");
     }
+
     (void)snprintf(path, sizeof path, "%s/%u", directory, node);
     (void)snprintf(address, sizeof address, "127.0.0.1:%u", port + node);
     must(mkdir(path, 0700) == 0, "mkdir");
@@ -228,6 +232,7 @@ int main(int count, char **arguments)
                       "usage: cowsql_load DIRECTORY PORT BYTES OUTSTANDING SECONDS [RATE [SPREAD (0 to 99)]]\n");
         return 2;
     }
+
     const unsigned port = (unsigned)strtoul(arguments[2], NULL, 10);
     const uint32_t bytes = (uint32_t)strtoul(arguments[3], NULL, 10);
     load.outstanding = strtoul(arguments[4], NULL, 10);
@@ -249,6 +254,7 @@ int main(int count, char **arguments)
             return 1;
         }
     }
+
     (void)close(ends[1]);
     struct bench_cpu cpu = {0};
     ssize_t size = 0;
@@ -256,10 +262,12 @@ int main(int count, char **arguments)
         cpu = bench_cpu_measure(nodes, NODES, (uint64_t)WARM_MS * 1000000u, load.seconds * 1000000000u);
         size = read(ends[0], line, sizeof line - 1);
     }
+
     for (unsigned i = 0; i < NODES; i++) {
         (void)kill(nodes[i], SIGKILL);
         (void)waitpid(nodes[i], NULL, 0);
     }
+
     must(size > 0 && strchr(line, '!') == NULL, "the cluster"); /* a second leader announces a load of its own */
     (void)printf("%s %.5f %.5f\n", line, cpu.processes, cpu.kernel);
     return 0;

@@ -110,6 +110,7 @@ static void print_help(FILE *stream)
             (void)fprintf(stream, "  %-10s %s\n", commands[i].name, commands[i].help);
         }
     }
+
     (void)fputs("\n`raftctl help COMMAND` describes a command; --version prints the version.\n"
                 "Exit code: 0 done and healthy, 1 refused, damaged or unreachable, 2 misuse.\n\n"
                 "Examples:\n"
@@ -147,6 +148,7 @@ static int finish(int code, enum output output)
         (void)signal(SIGPIPE, SIG_DFL);
         (void)raise(SIGPIPE);
     }
+
     (void)fprintf(stderr, "raftctl: %snot all output was written: is the disk full?\n", done ? "done, but " : "");
     return code == EXIT_SUCCESS && !done ? EXIT_FAILURE : code;
 }
@@ -172,6 +174,7 @@ static const struct command *find_command(int argc, char **argv, int *at)
         }
         understood = end > understood ? end : understood;
     }
+
     if (found == NULL) {
         *at = understood;
     }
@@ -226,15 +229,18 @@ static int run_without_command(const char *word)
         version(stdout, NULL);
         return finish(EXIT_SUCCESS, PRINTS);
     }
+
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
         names[i] = commands[i].help != NULL ? commands[i].name : NULL;
     }
+
     const char *meant = raftctl_hint(word);
     if (meant != NULL) {
         (void)snprintf(nearest, sizeof(nearest), "; did you mean %s?", meant);
     } else {
         (void)cli_nearest(word, names, COMMAND_COUNT, "", nearest);
     }
+
     (void)fprintf(stderr, "raftctl: there is no command '%s'%s `raftctl --help` lists all\n",
                   cli_escape_text(word, escaped, sizeof(escaped)), nearest[0] != '\0' ? nearest : ";");
     return CLI_EXIT_MISUSE;
@@ -251,6 +257,7 @@ int main(int argc, char **argv)
     if (argc > 1 && strcasecmp(argv[1], "help") == 0) {
         argv[1] = help;
     }
+
     const struct command *command = find_command(argc, argv, &at);
     if (command == NULL && (at >= argc || raftctl_hint(argv[at]) == NULL)) {
         command = find_after_other_option(argc, argv, &at);
@@ -258,6 +265,7 @@ int main(int argc, char **argv)
     if (command != NULL) {
         return run(command, argc, argv, at);
     }
+
     const int code = run_without_command(at < argc ? argv[at] : NULL);
     if (argc > 2 && argv[1] == help && argv[2][0] != '-' && strcasecmp(argv[2], "help") != 0) {
         (void)run_without_command(argv[2]); /* says why `help WORD` printed the general help */

@@ -61,18 +61,22 @@ static uint64_t limit_by_search(const char *point, const char *ups, const char *
     glob_t found;
     uint64_t least = RAFTD_NO_FIGURE;
     size_t length = (size_t)snprintf(path, sizeof(path), "%s", point);
+
     for (; begins_with(ups, UP, strlen(UP)) && length < sizeof(path); ups += strlen(UP)) {
         length += (size_t)snprintf(path + length, sizeof(path) - length, "/*");
     }
+
     if (*ups != '\0' || glob(path, GLOB_NOSORT | GLOB_ONLYDIR | GLOB_NOESCAPE, NULL, &found) != 0) {
         return least;
     }
+
     for (size_t i = 0; i < found.gl_pathc; i++) {
         if (snprintf(path, sizeof(path), "%s%s", found.gl_pathv[i], group) < (int)sizeof(path) &&
             has_this_process(path)) {
             least = dgraft_min(least, limit_upwards(path, strlen(point)));
         }
     }
+
     globfree(&found);
     return least;
 }
@@ -82,6 +86,7 @@ static uint64_t limit_through(const char *root, struct mount mount, const char *
     char point[PATH_MAX];
     char folder[PATH_MAX];
     const char *top = strcmp(mount.top, "/") == 0 ? "" : mount.top;
+
     while (*top != '\0') { /* skips what both paths have in common */
         const size_t length = 1 + strcspn(top + 1, "/");
         if (!begins_with(group, top, length)) {
@@ -90,6 +95,7 @@ static uint64_t limit_through(const char *root, struct mount mount, const char *
         top += length;
         group += length;
     }
+
     if (begins_with(group, UP, strlen(UP)) ||
         snprintf(point, sizeof(point), "%s%s", root, mount.point) >= (int)sizeof(point) ||
         snprintf(folder, sizeof(folder), "%s%s", point, group) >= (int)sizeof(folder)) {
@@ -130,14 +136,17 @@ static bool parse_mount(char *line, const char *type, struct mount *out)
     if (tail == NULL) {
         return false;
     }
+
     *tail = '\0';
     tail += strlen(" - ");
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         fields[i] = strsep(&line, " ");
     }
+
     if (fields[4] == NULL || strcmp(strsep(&tail, " "), type) != 0) {
         return false;
     }
+
     (void)strsep(&tail, " ");
     *out = (struct mount){.top = unescape(fields[3]), .point = unescape(fields[4])};
     return strcmp(type, "cgroup2") == 0 || names_memory(tail);
@@ -155,11 +164,13 @@ static uint64_t group_bytes(const char *root, const char *type, const char *usua
     if (mounts == NULL) {
         return least;
     }
+
     while (getline(&line, &capacity, mounts) > 0) {
         if (parse_mount(line, type, &mount)) {
             least = dgraft_min(least, limit_through(root, mount, group));
         }
     }
+
     free(line);
     (void)fclose(mounts);
     return least;
@@ -173,6 +184,7 @@ uint64_t raftd_cgroups_bytes(const char *root)
     if (groups == NULL) {
         return least;
     }
+
     while (fgets(line, sizeof(line), groups) != NULL) { /* "NUMBER:CONTROLLERS:GROUP" */
         char *group = line;
         line[strcspn(line, "\n")] = '\0';
@@ -184,6 +196,7 @@ uint64_t raftd_cgroups_bytes(const char *root)
             least = dgraft_min(least, group_bytes(root, "cgroup", "/sys/fs/cgroup/memory", group));
         }
     }
+
     (void)fclose(groups);
     return least;
 }

@@ -19,9 +19,11 @@ bool raftd_line(const char *folder, const char *file, const char *label, char re
     if (stream == NULL) {
         return false;
     }
+
     while (!found && fgets(rest, RAFTD_LINE_BYTES, stream) != NULL) {
         found = strncmp(rest, label, length) == 0;
     }
+
     (void)fclose(stream);
     if (found) {
         memmove(rest, rest + length, strlen(rest) - length + 1);

@@ -68,6 +68,7 @@ static void format_line(const struct raftd_log *log, enum dgraft_log_level level
     if (node != 0) {
         (void)snprintf(from, sizeof(from), "node %u ", node);
     }
+
     (void)snprintf(line, RAFTD_OUTPUT_LINE_BYTES, "%s%sraftd: %s: %s\n", stamp, from, names[level],
                    cli_escape_text(text, escaped, sizeof(escaped)));
 }

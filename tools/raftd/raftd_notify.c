@@ -14,6 +14,7 @@ bool raftd_notify(struct raftd_log *log, const char *state)
     if (name == NULL || name[0] == '\0') {
         return false;
     }
+
     const int error = cli_notify(name, state, 0);
     if (error != 0) {
         char text[256];
@@ -31,6 +32,7 @@ void raftd_notify_verdict(struct dgraft_node *node)
     char why[2 * DGRAFT_WHY_BYTES];
     struct dgraft_driver_status status;
     const char *name = getenv("NOTIFY_SOCKET");
+
     dgraft_node_status(node, &status);
     if (status.healthy) {
         (void)snprintf(state, sizeof state, "STATUS=node %u is healthy, and node %u leads", status.identity.node,

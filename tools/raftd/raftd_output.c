@@ -88,6 +88,7 @@ void raftd_output_add(struct raftd_output *output, const char *line)
         output->dropped += write_line(output->file, line) ? 0 : 1;
         return;
     }
+
     (void)pthread_mutex_lock(&output->lock);
     if (output->gap == 0 && output->queued - output->written + size <= RAFTD_OUTPUT_BYTES) {
         put_line(output, line);

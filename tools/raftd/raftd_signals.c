@@ -49,6 +49,7 @@ static void reload_keys(const struct raftd_life *life)
         (void)snprintf(text, sizeof(text), "encrypts with the key %08x from now on, and accepts no other",
                        dgraft_key_name(&keys[0]));
     }
+
     raftd_log_line(life->log, status == DGRAFT_OK ? DGRAFT_LOG_INFO : DGRAFT_LOG_WARNING, text);
     explicit_bzero(keys, sizeof(keys));
 }
@@ -90,6 +91,7 @@ void raftd_signals_wait(const struct raftd_life *life)
     const sigset_t signals = taken();
     const struct timespec second = {.tv_sec = 1};
     const bool managed = raftd_notify(life->log, "READY=1");
+
     for (int number = 0; number != SIGTERM && number != SIGINT;) {
         if (managed) {
             raftd_notify_verdict(life->node);
@@ -99,6 +101,7 @@ void raftd_signals_wait(const struct raftd_life *life)
             reload_keys(life);
         }
     }
+
     if (raftd_notify(life->log, "STOPPING=1")) {
         (void)raftd_notify(life->log, "STATUS=");
     }

@@ -48,14 +48,17 @@ enum dgraft_status dgraft_fragments_open(const struct dgraft_fragments_options *
     if (transport->datagram_bytes_max < DGRAFT_FRAGMENT_HEADER_BYTES + DGRAFT_FRAGMENT_BYTES_MIN) {
         return DGRAFT_STATUS_CONFIG;
     }
+
     size_t words = (transport->datagram_bytes_max - DGRAFT_FRAGMENT_HEADER_BYTES) / 8;
     if (words > DGRAFT_FRAGMENT_WORDS_MAX) {
         words = DGRAFT_FRAGMENT_WORDS_MAX;
     }
+
     struct dgraft_fragments *fragments = malloc(sizeof *fragments);
     if (fragments == NULL) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     *fragments = (struct dgraft_fragments){.options = filled,
                                            .transport = transport,
                                            .span = (uint32_t)words * 64,

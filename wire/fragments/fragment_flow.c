@@ -99,6 +99,7 @@ void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow
 {
     assert(bytes <= flow->in_flight_bytes);
     flow->peak_bytes = dgraft_max(flow->peak_bytes, flow->in_flight_bytes);
+
     /* A window that was not used says nothing about the path [RFC 7661]. */
     const bool used =
         flow->in_flight_bytes * (flow->window_bytes < flow->threshold_bytes ? 4 : 2) >= flow->window_bytes;
@@ -110,6 +111,7 @@ void dgraft_flow_acknowledged(struct dgraft_flow *flow, const struct dgraft_flow
     if (!used) {
         return;
     }
+
     const size_t per_unit =
         dgraft_max(flow->window_bytes, flow->overflow_bytes != 0 ? GROWTH_UNITS * bounds->unit_bytes : 0);
     assert(per_unit > 0);
@@ -256,6 +258,7 @@ void dgraft_flow_reordered(struct dgraft_flow *flow, const struct dgraft_flow_bo
         flow->reduced_losses--;
         return;
     }
+
     flow->arrived_bytes += ARRIVE_FOR_LOSS * bounds->unit_bytes;
     if (order < flow->reduced_order) {
         undo_reduction(flow);
@@ -272,6 +275,7 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
     } else {
         flow->queued_trips -= flow->queued_trips > 0 ? 1 : 0;
     }
+
     const dgraft_time_ns sure_ns = flow->suspect ? flow->sure_ns : flow->smoothed_ns != 0 ? flow->wait_ns : 0;
     if (flow->smoothed_ns == 0 || (flow->suspect && prompt)) {
         flow->smoothed_ns = dgraft_max(trip_ns, 1);
@@ -282,6 +286,7 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
         flow->variation_ns = (3 * flow->variation_ns + apart) / 4;
         flow->smoothed_ns = (7 * flow->smoothed_ns + trip_ns) / 8;
     }
+
     /* A receiver that syncs its disk between two turns is silent for milliseconds, so do not ask it again too early. */
     const dgraft_time_ns least = bounds->retry_ns / 4;
     const dgraft_time_ns wait = flow->smoothed_ns + 4 * flow->variation_ns;

@@ -102,6 +102,7 @@ static enum dgraft_refusal check_ack(const struct dgraft_fragment *fragment)
     if (fragment->number > fragment->count) {
         return DGRAFT_REFUSAL_COUNT;
     }
+
     /* Bits for fragments that the message does not have must be 0. */
     for (size_t bit = fragment->count - fragment->number; bit < fragment->payload_bytes * 8; bit++) {
         if (dgraft_fragment_bit(fragment, bit)) {
@@ -121,6 +122,7 @@ enum dgraft_refusal dgraft_fragment_decode(const uint8_t *bytes, size_t size, si
     if (bytes[AT_VERSION] != VERSION) {
         return bytes[AT_VERSION] > VERSION ? DGRAFT_REFUSAL_VERSION : DGRAFT_REFUSAL_FIELD;
     }
+
     *out = (struct dgraft_fragment){.kind = bytes[AT_KIND],
                                     .number = dgraft_get_u16(bytes + AT_NUMBER),
                                     .message_bytes = dgraft_get_u32(bytes + AT_MESSAGE_BYTES),
@@ -140,6 +142,7 @@ enum dgraft_refusal dgraft_fragment_decode(const uint8_t *bytes, size_t size, si
         out->fragment_bytes % 8 != 0) {
         return DGRAFT_REFUSAL_LENGTH;
     }
+
     out->count = dgraft_fragment_count(out->message_bytes, out->fragment_bytes);
     if (out->count > DGRAFT_FRAGMENT_COUNT_MAX) {
         return DGRAFT_REFUSAL_COUNT;

@@ -19,6 +19,7 @@ uint64_t dgraft_fragments_stream_to(const struct dgraft_fragments *fragments, co
     _Static_assert(sizeof fragments->stream_key == crypto_shorthash_KEYBYTES, "of this key");
     const size_t size = dgraft_min(address->size, sizeof address->bytes);
     (void)crypto_shorthash((uint8_t *)&stream, address->bytes, size, fragments->stream_key);
+
     /* A lane is sealed with the key of its newest message, so clients, monitors and callers must not share one. */
     const bool is_caller = dgraft_fragments_is_caller(fragments, address);
     if (is_caller || dgraft_fragments_is_monitor(fragments, address)) {
@@ -82,9 +83,11 @@ static void remove_message(struct dgraft_fragments *fragments, struct dgraft_lan
     if (message == lane->first) {
         lane->round_bytes = 0;
     }
+
     while (*at != message) {
         at = &(*at)->next;
     }
+
     *at = message->next;
     lane->message_count--;
     for (uint32_t i = message->base; i < message->unsent; i++) {
@@ -96,6 +99,7 @@ static void remove_message(struct dgraft_fragments *fragments, struct dgraft_lan
             lane->flow.in_flight_bytes -= bytes;
         }
     }
+
     lane->memory_bytes -= message->memory_bytes;
     fragments->stats.outgoing_bytes -= message->memory_bytes;
     fragments->non_peer_outgoing_bytes -= lane->peer ? 0 : message->memory_bytes;
@@ -158,10 +162,12 @@ static bool forget_lane(struct dgraft_fragments *fragments, bool for_peer)
             non_peer = at;
         }
     }
+
     struct dgraft_lane **victim = idle != NULL ? idle : for_peer ? non_peer : NULL;
     if (victim == NULL) {
         return false;
     }
+
     struct dgraft_lane *lane = *victim;
     dgraft_lane_give_up(fragments, lane);
     *victim = lane->next;
@@ -176,10 +182,12 @@ enum dgraft_status dgraft_lane_add(struct dgraft_fragments *fragments, dgraft_ti
     if (fragments->lane_count >= LANES_MAX && !forget_lane(fragments, peer)) {
         return DGRAFT_STATUS_BUSY;
     }
+
     struct dgraft_lane *lane = malloc(sizeof *lane);
     if (lane == NULL) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     *lane = (struct dgraft_lane){.next = fragments->lanes,
                                  .address = *address,
                                  .stream = dgraft_fragments_stream_to(fragments, address),

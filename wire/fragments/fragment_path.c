@@ -27,6 +27,7 @@ void dgraft_path_measured(struct dgraft_path *path, dgraft_time_ns now_ns, dgraf
         path->remeasure_ns = now_ns + 1;
         path->draining = true;
     }
+
     path->measured_ns = now_ns;
     if (dgraft_delivery_queued(&path->delivery, trip_ns)) {
         path->queued_ns = now_ns;

@@ -99,9 +99,11 @@ static bool forget_source(struct dgraft_fragments *fragments)
             victim = at;
         }
     }
+
     if (victim == NULL) {
         return false;
     }
+
     struct dgraft_source *source = *victim;
     *victim = source->next;
     fragments->source_count--;
@@ -116,6 +118,7 @@ static void remove_incoming(struct dgraft_fragments *fragments, struct dgraft_in
     while (*at != incoming) {
         at = &(*at)->next;
     }
+
     *at = incoming->next;
     incoming->source->incoming_count--;
     fragments->stats.incoming_bytes -= incoming->memory_bytes;
@@ -129,6 +132,7 @@ static void remove_incoming(struct dgraft_fragments *fragments, struct dgraft_in
         fragments->burst_count--;
         fragments->stats.bursts_broken += incoming->received < incoming->count;
     }
+
     dgraft_buffer_release(incoming->buffer);
     free(incoming);
 }
@@ -261,10 +265,12 @@ static struct dgraft_source *add_source(struct dgraft_fragments *fragments, cons
             return NULL;
         }
     }
+
     struct dgraft_source *source = calloc(1, sizeof *source);
     if (source == NULL) {
         return NULL;
     }
+
     source->address = *newcomer->address;
     source->stream = stream;
     source->peer = newcomer->peer;
@@ -311,6 +317,7 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
     if (!make_space(fragments, &newcomer, memory_bytes)) {
         return NULL;
     }
+
     struct dgraft_source *source = find_source(fragments, address, piece->stream);
     if (source == NULL) {
         source = add_source(fragments, &newcomer, piece->stream);
@@ -321,6 +328,7 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
     if (source->incoming_count == 0) {
         source->peer = peer; /* it may have become a peer, or ceased to be one */
     }
+
     struct dgraft_incoming *incoming = calloc(1, struct_bytes);
     struct dgraft_buffer *buffer = dgraft_buffer_new(piece->message_bytes);
     if (incoming == NULL || buffer == NULL) {
@@ -328,6 +336,7 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
         dgraft_buffer_release(buffer);
         return NULL;
     }
+
     source->heard_ns = now_ns;
     incoming->source = source;
     incoming->number = piece->message;
@@ -345,6 +354,7 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
     if (!source->peer) {
         fragments->non_peer_bytes += memory_bytes;
     }
+
     dgraft_fragments_wake_by(fragments, dropped_at_ns(fragments, incoming));
     return incoming;
 }
@@ -369,6 +379,7 @@ static void acknowledge(struct dgraft_fragments *fragments, struct dgraft_incomi
     if (end - incoming->base > fragments->span) {
         end = incoming->base + fragments->span;
     }
+
     for (uint32_t i = incoming->base; i < end; i++) {
         const uint32_t bit = i - incoming->base;
         const uint8_t mask = (uint8_t)(1u << (bit % 8));
@@ -376,6 +387,7 @@ static void acknowledge(struct dgraft_fragments *fragments, struct dgraft_incomi
             bytes[DGRAFT_FRAGMENT_HEADER_BYTES + bit / 8] |= mask;
         }
     }
+
     struct dgraft_fragment ack = {.number = (uint16_t)incoming->base,
                                   .message_bytes = incoming->message_bytes,
                                   .stream = incoming->source->stream,
@@ -407,6 +419,7 @@ static bool place(struct dgraft_incoming *incoming, const struct dgraft_fragment
     if (bit_get(incoming->bits, piece->number)) {
         return false;
     }
+
     const size_t at = (size_t)piece->number * incoming->fragment_bytes;
     assert(at + piece->payload_bytes <= incoming->message_bytes);
     memcpy(incoming->buffer->bytes + at, piece->payload, piece->payload_bytes);
@@ -416,6 +429,7 @@ static bool place(struct dgraft_incoming *incoming, const struct dgraft_fragment
     if (piece->number >= incoming->highest) {
         incoming->highest = piece->number + 1u;
     }
+
     while (incoming->base < incoming->count && bit_get(incoming->bits, incoming->base)) {
         incoming->base++;
     }
@@ -496,6 +510,7 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
         incoming->source->heard_ns = now_ns;
         incoming->heard_ns = now_ns;
     }
+
     /* A gap or a repeated piece is reported at once, so that the sender learns what to send again and what not. */
     if (!missing || incoming->base < incoming->highest || incoming->fresh_bytes >= ACK_EACH_BYTES) {
         acknowledge(fragments, incoming);

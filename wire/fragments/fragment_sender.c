@@ -111,6 +111,7 @@ static struct run next_run(const struct dgraft_fragments *fragments, const struc
             end = message->base + fragments->span;
         }
     }
+
     for (uint32_t i = run.first; i < end && run.count < RUN_COUNT_MAX; i++) {
         const uint32_t bytes = datagram_bytes(message, i);
         if (bytes > space - run.bytes || (run.count > 0 && run.bytes + bytes > RUN_BYTES_MAX) ||
@@ -144,6 +145,7 @@ static void send_run(struct dgraft_fragments *fragments, struct dgraft_lane *lan
         piece->sent_at_ns = now_ns;
         piece->order = lane->flow.next_order++;
     }
+
     fragments->stats.pieces_sent += run->count;
     lane->flow.in_flight_bytes += run->bytes;
     const struct iovec span = {.iov_base = message->image + run->first * unit, .iov_len = run->bytes};
@@ -153,6 +155,7 @@ static void send_run(struct dgraft_fragments *fragments, struct dgraft_lane *lan
                                              .piece_count = 1,
                                              .life = DGRAFT_PIECES_UNTIL_FLUSH,
                                              .segment_bytes = run->count > 1 ? unit : 0};
+
     /* If the transport refuses a datagram, it counts as lost, and is sent again. */
     (void)fragments->transport->ops->send(fragments->transport, &outgoing);
     if (dgraft_flow_singly(&lane->flow, &lane->bounds)) {
@@ -204,6 +207,7 @@ static void send_window(struct dgraft_fragments *fragments, struct dgraft_lane *
     if (flow->in_flight_bytes == 0 && now_ns - lane->used_ns > IDLE_NS) {
         dgraft_flow_idle(flow, &lane->bounds);
     }
+
     lane->path.beside_queue = now_ns < fragments->queued_until_ns;
     flow->shared = fragments->stats.outgoing_bytes > lane->memory_bytes;
     flow->limit_bytes = dgraft_path_window(&lane->path);
@@ -231,6 +235,7 @@ static void send_window(struct dgraft_fragments *fragments, struct dgraft_lane *
             message = first + i + 1 == active ? lane->first : message->next;
         }
     }
+
     if (flow->in_flight_bytes > 0 && lane->timer_ns == DGRAFT_FRAGMENT_NEVER) {
         lane->timer_ns = now_ns + ack_wait(lane);
     }
@@ -257,6 +262,7 @@ static void fill_image(const struct dgraft_lane *lane, struct outgoing *message,
             left -= step;
         }
     }
+
     for (uint32_t i = 0; i < message->count; i++) {
         const struct dgraft_fragment fragment = {
             .kind = DGRAFT_FRAGMENT_PIECE,
@@ -290,6 +296,7 @@ static enum dgraft_status new_message(struct dgraft_fragments *fragments, const 
     if (count > DGRAFT_FRAGMENT_COUNT_MAX) {
         return DGRAFT_STATUS_TOO_LARGE;
     }
+
     const size_t image_bytes = message_bytes + (size_t)count * DGRAFT_FRAGMENT_HEADER_BYTES;
     const size_t struct_bytes = sizeof(struct outgoing) + count * sizeof(struct piece);
     const size_t memory_bytes = image_bytes + struct_bytes;
@@ -297,11 +304,13 @@ static enum dgraft_status new_message(struct dgraft_fragments *fragments, const 
         lane->memory_bytes + memory_bytes > fragments->options.outgoing_bytes_max / 4) {
         return DGRAFT_STATUS_BUSY;
     }
+
     while (!has_space(fragments, peer, memory_bytes)) {
         if (!dgraft_lane_evict_gone(fragments)) {
             return DGRAFT_STATUS_BUSY;
         }
     }
+
     struct outgoing *message = calloc(1, struct_bytes);
     uint8_t *image = malloc(image_bytes);
     if (message == NULL || image == NULL) {
@@ -309,6 +318,7 @@ static enum dgraft_status new_message(struct dgraft_fragments *fragments, const 
         free(image);
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     message->message_bytes = (uint32_t)message_bytes;
     message->fragment_bytes = fragment_bytes;
     message->count = count;
@@ -377,13 +387,16 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
         }
         message_bytes += pieces[i].iov_len;
     }
+
     if (message_bytes == 0 || address->size == 0) {
         return DGRAFT_STATUS_MISUSE;
     }
+
     struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
     if (lane != NULL && key != 0 && key_in_flight(lane, key, now_ns)) {
         return DGRAFT_OK;
     }
+
     const bool peer =
         lane != NULL && lane->first != NULL ? lane->peer : dgraft_fragments_is_peer(fragments->transport, address);
     struct outgoing *message = NULL;
@@ -398,6 +411,7 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
         }
         return status;
     }
+
     assert(message != NULL);
     message->key = key;
     message->begun_ns = now_ns;
@@ -410,6 +424,7 @@ enum dgraft_status dgraft_fragments_send(struct dgraft_fragments *fragments, dgr
     if (lane->first == NULL) {
         resume_lane(fragments, lane, now_ns);
     }
+
     lane->memory_bytes += message->memory_bytes;
     fragments->non_peer_outgoing_bytes += peer ? 0 : message->memory_bytes;
     fragments->stats.outgoing_bytes += message->memory_bytes;
@@ -444,6 +459,7 @@ static void acknowledge(struct dgraft_lane *lane, struct outgoing *message, uint
     if (piece->state == ACKNOWLEDGED) {
         return;
     }
+
     const uint32_t bytes = datagram_bytes(message, number);
     const bool first_sending = !piece->again || !of_last_sending(lane, piece, now_ns);
     if (piece->overtaken && first_sending) {
@@ -461,6 +477,7 @@ static void acknowledge(struct dgraft_lane *lane, struct outgoing *message, uint
     } else {
         newly_acked->bytes += bytes;
     }
+
     piece->state = ACKNOWLEDGED;
     message->acknowledged_count++;
     lane->unacknowledged_bytes -= bytes;
@@ -554,12 +571,14 @@ static void complete(struct dgraft_fragments *fragments, struct dgraft_lane *lan
     const dgraft_time_ns took_ns = dgraft_min(now_ns - message->begun_ns, most_ns);
     const dgraft_time_ns write_ns = (dgraft_time_ns)message->message_bytes * WRITE_NS_PER_BYTE;
     const dgraft_time_ns due_ns = now_ns + dgraft_flow_wait(&lane->flow, &lane->bounds) + write_ns + took_ns;
+
     for (uint32_t i = 0; i < DELIVERED_MAX; i++) {
         struct delivered *other = &lane->delivered[i];
         if (other->number > message->number && other->ack_due_ns < due_ns + DELIVERED_MAX * write_ns) {
             other->ack_due_ns = due_ns + DELIVERED_MAX * write_ns;
         }
     }
+
     lane->delivered[lane->delivered_count++ % DELIVERED_MAX] =
         (struct delivered){.key = message->key, .number = message->number, .ack_due_ns = due_ns};
     fragments->stats.messages_sent++;
@@ -581,6 +600,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     if (lane->flow.overflow_bytes != 0 && dgraft_flow_queued(&lane->flow)) {
         fragments->crowded_until_ns = now_ns + CROWDED_NS;
     }
+
     lane->flow.crowded = now_ns < fragments->crowded_until_ns;
     struct newly_acked newly_acked = {.bytes = 0};
     for (uint32_t i = message->base; i < message->unsent; i++) {
@@ -588,12 +608,15 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
             acknowledge(lane, message, i, now_ns, &newly_acked);
         }
     }
+
     if (newly_acked.pieces == 0) {
         return DGRAFT_ACCEPT;
     }
+
     while (message->base < message->count && message->pieces[message->base].state == ACKNOWLEDGED) {
         message->base++;
     }
+
     fragments->stats.pieces_reordered += newly_acked.reordered;
     fragments->stats.peer_bytes += lane->peer ? newly_acked.bytes : 0;
     dgraft_flow_acknowledged(&lane->flow, &lane->bounds, newly_acked.bytes);
@@ -613,6 +636,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     if (newly_acked.newest != 0) { /* otherwise it may have come for datagrams from before the timeout */
         lane->flow.silences = 0;
     }
+
     message->newest = dgraft_max(newly_acked.newest, message->newest);
     lane->newest = dgraft_max(newly_acked.newest, lane->newest);
     find_lost(fragments, lane, now_ns);
@@ -621,6 +645,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
         lane->completed++;
         complete(fragments, lane, message, now_ns);
     }
+
     lane->timer_ns = DGRAFT_FRAGMENT_NEVER; /* send_window starts it again */
     lane->used_ns = now_ns;
     send_window(fragments, lane, now_ns);
@@ -641,6 +666,7 @@ static void time_out(struct dgraft_lane *lane)
             }
         }
     }
+
     if (first) {
         dgraft_flow_probed(&lane->flow);
     } else {

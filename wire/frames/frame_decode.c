@@ -28,6 +28,7 @@ static enum dgraft_refusal check_header(const struct dgraft_frame_header *header
         const bool unused = header->from == 0 && header->store == 0 && header->generation == 0 && header->term == 0;
         return unused ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_FIELD;
     }
+
     const bool notice = header->type == DGRAFT_FRAME_ABOUT || header->type == DGRAFT_FRAME_REPORT ||
                         header->type == DGRAFT_FRAME_EXTRAS || header->type == DGRAFT_FRAME_CONSENT;
     if (notice && header->term != 0) {
@@ -62,6 +63,7 @@ static enum dgraft_refusal get_entries(const struct dgraft_frame *frame, struct 
     if (count > entries_max || count > frame->records_bytes / DGRAFT_RECORD_HEADER_BYTES) {
         return DGRAFT_REFUSAL_COUNT;
     }
+
     const uint8_t *at = frame->records;
     size_t left = frame->records_bytes;
     for (uint32_t i = 0; i < count; i++) {
@@ -169,6 +171,7 @@ static enum dgraft_refusal check_item(struct dgraft_forward_item item, size_t le
     if (item.payload_bytes > DGRAFT_RECORD_PAYLOAD_MAX || dgraft_forward_item_bytes(item.payload_bytes) > left) {
         return DGRAFT_REFUSAL_LENGTH;
     }
+
     const size_t padded = dgraft_forward_item_bytes(item.payload_bytes) - DGRAFT_FORWARD_ITEM_HEAD_BYTES;
     const enum dgraft_refusal refusal = get_payload(item.payload, padded, item.payload_bytes, &payload);
     if (refusal != DGRAFT_ACCEPT) {
@@ -180,7 +183,9 @@ static enum dgraft_refusal check_item(struct dgraft_forward_item item, size_t le
     if (item.kind != DGRAFT_ENTRY_SESSION || item.tag != 0) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     const enum dgraft_refusal decoded = dgraft_session_entry_decode(item.payload, item.payload_bytes, &entry);
+
     /* A leader checks an upgrade before it appends it, and checks no items. */
     return decoded == DGRAFT_ACCEPT && entry.act == DGRAFT_SESSION_UPGRADE ? DGRAFT_REFUSAL_FIELD : decoded;
 }
@@ -191,6 +196,7 @@ static enum dgraft_refusal get_items(const uint8_t *at, size_t left, struct dgra
     if (forward->after > forward->offset) {
         return DGRAFT_REFUSAL_ORDER;
     }
+
     forward->items = at;
     forward->items_bytes = (uint32_t)left;
     while (left > 0) {
@@ -221,6 +227,7 @@ static enum dgraft_refusal get_rest(const uint8_t *at, size_t left, struct dgraf
     if (!dgraft_frame_is_message(out->header.type)) {
         return left == 0 ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_LENGTH;
     }
+
     struct dgraft_message *message = &out->message;
     message->type = (enum dgraft_message_type)out->header.type;
     message->from = out->header.from;
@@ -261,6 +268,7 @@ static enum dgraft_refusal check_envelope(const uint8_t *bytes, size_t size, siz
     if (size < DGRAFT_FRAME_HEADER_BYTES) {
         return DGRAFT_REFUSAL_SHORT;
     }
+
     *length = dgraft_get_u32(bytes + DGRAFT_AT_LENGTH);
     if (*length < DGRAFT_FRAME_HEADER_BYTES || *length > DGRAFT_FRAME_BYTES_MAX || *length % 8 != 0) {
         return DGRAFT_REFUSAL_LENGTH;
@@ -268,6 +276,7 @@ static enum dgraft_refusal check_envelope(const uint8_t *bytes, size_t size, siz
     if (*length > size) {
         return DGRAFT_REFUSAL_SHORT;
     }
+
     return dgraft_get_u64(bytes + DGRAFT_AT_DIGEST) == dgraft_digest(bytes, *length) ? DGRAFT_ACCEPT
                                                                                      : DGRAFT_REFUSAL_CHECKSUM;
 }
@@ -287,23 +296,28 @@ enum dgraft_refusal dgraft_frame_decode(const uint8_t *bytes, size_t size, struc
     if (bytes[DGRAFT_AT_VERSION] != DGRAFT_FRAME_VERSION || bytes[DGRAFT_AT_FLAGS] != 0) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     get_header(bytes, &out->header);
     const struct dgraft_frame_layout *layout = dgraft_frame_layout(out->header.type);
     if (layout == NULL) {
         return DGRAFT_REFUSAL_TYPE;
     }
+
     refusal = check_header(&out->header);
     if (refusal != DGRAFT_ACCEPT) {
         return refusal;
     }
+
     const size_t head_bytes = DGRAFT_FRAME_HEADER_BYTES + layout->body_bytes;
     if (length < head_bytes) {
         return DGRAFT_REFUSAL_LENGTH;
     }
+
     refusal = get_body(bytes + DGRAFT_FRAME_HEADER_BYTES, layout, dgraft_frame_part(out, out->header.type));
     if (refusal != DGRAFT_ACCEPT) {
         return refusal;
     }
+
     out->frame_bytes = length;
     return get_rest(bytes + head_bytes, length - head_bytes, entries, entries_max, out);
 }
@@ -312,6 +326,7 @@ enum dgraft_refusal dgraft_frame_check(const struct dgraft_frame *frame, const s
 {
     const struct dgraft_frame_header *header = &frame->header;
     const bool client = dgraft_frame_is_client(header->type);
+
     /* A client, or the node that it asks, may not know the cluster's number yet. */
     const bool unknown = client && (header->cluster == 0 || expect->cluster == 0);
     if (header->cluster != expect->cluster && !unknown) {

@@ -56,6 +56,7 @@ size_t dgraft_frame_encode(const struct dgraft_frame_header *header, const struc
     if (layout == NULL || !dgraft_frame_is_message(type)) {
         return 0;
     }
+
     assert(dgraft_node_id_valid(message->from));
     assert(tail_count == 0 || message->type == DGRAFT_MESSAGE_APPEND ||
            message->type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK || message->type == DGRAFT_MESSAGE_FETCH_ANSWER);

@@ -44,6 +44,7 @@ int dgraft_frame_print(const struct dgraft_frame *frame, char *text, size_t text
         add(&line, "unknown type %u", (unsigned)header->type);
         return line.length;
     }
+
     struct dgraft_frame copy = *frame; /* it is only read */
     const void *part = dgraft_frame_part(&copy, header->type);
     add(&line, "%s from=%" PRIu32 " to=", layout->name, header->from);
@@ -57,6 +58,7 @@ int dgraft_frame_print(const struct dgraft_frame *frame, char *text, size_t text
             add(&line, " %s=%" PRIu64, field->name, dgraft_frame_field_get(field, part));
         }
     }
+
     add(&line, " bytes=%zu", frame->frame_bytes);
     return line.length;
 }

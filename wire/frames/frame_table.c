@@ -81,6 +81,7 @@ uint64_t dgraft_frame_field_get(const struct dgraft_frame_field *field, const vo
     uint64_t wide;
     uint32_t narrow;
     bool flag;
+
     switch (field->member_bytes) {
     case sizeof wide:
         memcpy(&wide, at, sizeof wide);
@@ -100,6 +101,7 @@ void dgraft_frame_field_set(const struct dgraft_frame_field *field, uint64_t val
     char *at = (char *)part + field->offset;
     const uint32_t narrow = (uint32_t)value;
     const bool flag = value != 0;
+
     switch (field->member_bytes) {
     case sizeof value:
         memcpy(at, &value, sizeof value);

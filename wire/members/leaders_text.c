@@ -54,6 +54,7 @@ enum dgraft_status dgraft_leaders_parse(const char *text, struct dgraft_leaders 
         leaders.ids[leaders.count++] = id;
         text += size + strspn(text + size, SEPARATORS);
     }
+
     *out = leaders;
     return DGRAFT_OK;
 }

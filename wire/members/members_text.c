@@ -33,6 +33,7 @@ __attribute__((format(printf, 2, 3))) static enum dgraft_status wrong(const stru
     if (part->why == NULL || part->why_bytes == 0) {
         return DGRAFT_STATUS_CONFIG;
     }
+
     char shown[81] = ""; /* without control characters, which a terminal would obey */
     for (size_t i = 0; i < part->length && i < sizeof shown - 1; i++) {
         shown[i] = part->text[i];
@@ -40,6 +41,7 @@ __attribute__((format(printf, 2, 3))) static enum dgraft_status wrong(const stru
             shown[i] = '?';
         }
     }
+
     const int used = snprintf(part->why, part->why_bytes, "members: \"%s\" ", shown);
     if (used > 0 && (size_t)used < part->why_bytes) {
         va_start(arguments, format);
@@ -104,6 +106,7 @@ static enum dgraft_status check_address(const struct part *part, const char *beg
             return wrong(part, "has a character in its address that cannot stand there");
         }
     }
+
     const unsigned space = path ? DGRAFT_ADDRESS_SHORT_BYTES : DGRAFT_ADDRESS_TEXT_BYTES;
     if ((size_t)(end - begin) >= space) {
         return wrong(part, "has an address of more than %u characters", space - 1);
@@ -118,6 +121,7 @@ static enum dgraft_status check_address(const struct part *part, const char *beg
                      "all of its own with %s",
                      dgraft_advice(dgraft_words()->listen, "raftd --listen"));
     }
+
     /* The port follows the last colon, because an IPv6 address has colons of its own. */
     const char *colon = end;
     for (const char *at = begin; at < end; at++) {
@@ -125,6 +129,7 @@ static enum dgraft_status check_address(const struct part *part, const char *beg
             colon = at;
         }
     }
+
     if (begin < end && *begin == '[') {
         const char *bracket = memchr(begin, ']', (size_t)(end - begin));
         if (bracket == NULL || bracket == begin + 1) {
@@ -156,14 +161,17 @@ static enum dgraft_status parse_member(const struct part *part, struct dgraft_me
     if (part->length == 0) {
         return wrong(part, "is empty: write ID=HOST:PORT, with a comma between members");
     }
+
     const char *equals = memchr(at, '=', part->length);
     if (equals == NULL) {
         return wrong(part, "has no '=': write ID=HOST:PORT");
     }
+
     const long id = digits(&at, equals);
     if (at != equals || id < 1 || id > (long)DGRAFT_NODE_ID_MAX) {
         return wrong(part, "has a node id that is not a number from 1 to %u", DGRAFT_NODE_ID_MAX);
     }
+
     *out = (struct dgraft_member){.id = (dgraft_node_id)id, .roles = DGRAFT_MEMBER_VOTER};
     const char *address = equals + 1;
     const char *slash = memchr(address, '/', (size_t)(end - address));
@@ -183,6 +191,7 @@ static enum dgraft_status parse_member(const struct part *part, struct dgraft_me
         out->roles = DGRAFT_MEMBER_LEARNER;
         end = slash;
     }
+
     const enum dgraft_status status = check_address(part, address, end);
     if (status == DGRAFT_OK) {
         memcpy(out->address, address, (size_t)(end - address));
@@ -276,6 +285,7 @@ enum dgraft_status dgraft_members_parse_stored(const char *text, struct dgraft_m
         }
         at += at[length] == ',' ? length + 1 : length;
     }
+
     if (!has_voter(out)) {
         const struct part whole = {.text = text, .length = strlen(text), .why = why, .why_bytes = why_bytes};
         return wrong(&whole, "has no voter: at least one member must not be a learner");
@@ -304,6 +314,7 @@ uint64_t dgraft_cluster_id(const char *name, const struct dgraft_members *founde
     for (uint32_t i = 0; i < known.count; i++) {
         known.items[i].store = 0;
     }
+
     uint8_t payload[DGRAFT_MEMBERSHIP_BYTES_MAX];
     const size_t payload_bytes = dgraft_membership_encode(&known, payload);
     uint8_t name_bytes[8];

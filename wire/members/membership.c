@@ -39,6 +39,7 @@ size_t dgraft_membership_encode(const struct dgraft_members *members, uint8_t *o
     const uint32_t version = version_of(members);
     const size_t member_bytes = AT_ADDRESS + address_bytes(version);
     const size_t whole = HEAD_BYTES + members->count * member_bytes;
+
     memset(out, 0, whole);
     out[0] = (uint8_t)version;
     out[1] = (uint8_t)members->count;
@@ -111,6 +112,7 @@ static enum dgraft_refusal get_member(const uint8_t *at, size_t space, dgraft_no
         !all_zero(at + AT_RESERVED, AT_ADDRESS - AT_RESERVED)) {
         return DGRAFT_REFUSAL_PADDING;
     }
+
     memcpy(out->address, at + AT_ADDRESS, space);
     return check_address(at + AT_ADDRESS, space);
 }
@@ -120,14 +122,17 @@ enum dgraft_refusal dgraft_membership_decode(const uint8_t *bytes, size_t size, 
     if (size < HEAD_BYTES) {
         return DGRAFT_REFUSAL_SHORT;
     }
+
     const uint32_t version = bytes[0];
     if (version < SHORT || version > LONG) {
         return version > LONG ? DGRAFT_REFUSAL_VERSION : DGRAFT_REFUSAL_FIELD;
     }
+
     const uint32_t count = bytes[1];
     if (count == 0 || count > DGRAFT_MEMBERS_MAX) {
         return DGRAFT_REFUSAL_COUNT;
     }
+
     const size_t space = address_bytes(version);
     const size_t whole = HEAD_BYTES + count * (AT_ADDRESS + space);
     if (size != whole) {
@@ -136,6 +141,7 @@ enum dgraft_refusal dgraft_membership_decode(const uint8_t *bytes, size_t size, 
     if (!all_zero(bytes + 2, HEAD_BYTES - 2)) {
         return DGRAFT_REFUSAL_PADDING;
     }
+
     memset(out, 0, sizeof *out);
     out->count = count;
     dgraft_node_id before = 0;

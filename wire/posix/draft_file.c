@@ -62,6 +62,7 @@ bool dgraft_draft_sync_name(int file, const char *path)
     if (directory < 0) {
         return false;
     }
+
     const bool synced = fsync(directory) == 0 || errno == EINVAL; /* some file systems cannot sync a directory */
     const int error = errno;
     (void)close(directory);

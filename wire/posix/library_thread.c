@@ -23,10 +23,12 @@ int dgraft_thread_create(pthread_t *thread, const pthread_attr_t *attributes, vo
     sigset_t before;
     pthread_attr_t standard;
     size_t stack_bytes = 0;
+
     (void)pthread_attr_init(&standard);
     if (pthread_attr_getstacksize(&standard, &stack_bytes) == 0 && stack_bytes < STACK_BYTES_MIN) {
         (void)pthread_attr_setstacksize(&standard, STACK_BYTES_MIN);
     }
+
     dgraft_signals_block(&before);
     const int error = pthread_create(thread, attributes != NULL ? attributes : &standard, run, context);
     dgraft_signals_restore(&before);

@@ -76,11 +76,13 @@ const char *dgraft_join_words(const char *before, const char *word, const char *
             return known->text;
         }
     }
+
     const size_t size = strlen(before) + strlen(word) + strlen(after) + 1;
     struct joined *made = malloc(sizeof *made + size);
     if (made == NULL) {
         return word;
     }
+
     *made = (struct joined){atomic_load(&all_joined), {before, word, after}};
     (void)snprintf(made->text, size, "%s%s%s", before, word, after);
     while (!atomic_compare_exchange_weak(&all_joined, &made->next, made)) {

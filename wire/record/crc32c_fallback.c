@@ -32,6 +32,7 @@ uint32_t dgraft_crc32c_by_tables(uint32_t crc, const uint8_t *at, size_t size)
             state ^= tables[7 - n][word >> 8 * n & 255];
         }
     }
+
     for (; size > 0; size--, at++) {
         state = state >> 8 ^ tables[0][(state ^ *at) & 255];
     }

@@ -28,6 +28,7 @@ static inline void put_header(const struct dgraft_record *record, uint32_t check
     const struct dgraft_entry *entry = &record->entry;
     assert(entry->payload_bytes <= DGRAFT_RECORD_PAYLOAD_MAX);
     assert(entry->index > 0 && entry->term > 0);
+
     /* Writes four fields at once, because the checksum reads them back eight bytes at a time. */
     dgraft_put_u64(out + AT_PAYLOAD_BYTES, (uint64_t)entry->payload_bytes | (uint64_t)entry->kind << (8 * AT_KIND) |
                                                (uint64_t)record->flags << (8 * AT_FLAGS) |
@@ -118,6 +119,7 @@ static enum dgraft_refusal check_header(const uint8_t *bytes, size_t size, struc
     if (dgraft_get_u32(bytes + AT_HEADER_CHECKSUM) != crc32c_of(bytes, AT_HEADER_CHECKSUM)) {
         return DGRAFT_REFUSAL_CHECKSUM;
     }
+
     const uint32_t payload_bytes = dgraft_get_u32(bytes + AT_PAYLOAD_BYTES);
     if (payload_bytes > DGRAFT_RECORD_PAYLOAD_MAX) {
         return DGRAFT_REFUSAL_LENGTH;
@@ -125,12 +127,14 @@ static enum dgraft_refusal check_header(const uint8_t *bytes, size_t size, struc
     if (!kind_known(bytes[AT_KIND])) {
         return DGRAFT_REFUSAL_TYPE;
     }
+
     const dgraft_index index = dgraft_get_u64(bytes + AT_INDEX);
     const dgraft_term term = dgraft_get_u64(bytes + AT_TERM);
     if (index == 0 || index > DGRAFT_RECORD_NUMBER_MAX || term == 0 || term > DGRAFT_RECORD_NUMBER_MAX ||
         dgraft_record_log_time_ns(bytes) > DGRAFT_RECORD_NUMBER_MAX) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     fill_entry(bytes, out);
     return check_session_header(bytes[AT_KIND], bytes[AT_FLAGS], payload_bytes);
 }
@@ -171,6 +175,7 @@ enum dgraft_refusal dgraft_record_check(const uint8_t *bytes, size_t size, struc
     if (refusal != DGRAFT_ACCEPT) {
         return refusal;
     }
+
     const uint32_t payload_bytes = out->payload_bytes;
     const size_t whole = dgraft_record_bytes(payload_bytes);
     if (size < whole) {
@@ -179,6 +184,7 @@ enum dgraft_refusal dgraft_record_check(const uint8_t *bytes, size_t size, struc
     if (dgraft_crc32c(0, bytes + DGRAFT_RECORD_HEADER_BYTES, payload_bytes) != out->checksum) {
         return DGRAFT_REFUSAL_CHECKSUM;
     }
+
     *consumed = whole;
     return check_behind(bytes, whole, payload_bytes);
 }
@@ -221,6 +227,7 @@ __attribute__((always_inline)) static inline uint32_t pass_commands(const uint8_
     const uint8_t *at = bytes;
     size_t left = size;
     uint32_t passed = 0;
+
     while (fits && passed < count && left >= DGRAFT_RECORD_HEADER_BYTES) {
         const uint32_t payload_bytes = dgraft_get_u32(at + AT_PAYLOAD_BYTES);
         const dgraft_index index = dgraft_get_u64(at + AT_INDEX);
@@ -240,9 +247,11 @@ __attribute__((always_inline)) static inline uint32_t pass_commands(const uint8_
         left -= whole;
         passed++;
     }
+
     if (passed > 0) {
         *last = (struct dgraft_position){last->index + passed, term};
     }
+
     *consumed = size - left;
     return passed;
 }

@@ -33,6 +33,7 @@ enum dgraft_refusal dgraft_session_entry_decode(const uint8_t *payload, size_t s
     if (size != DGRAFT_SESSION_BYTES) {
         return DGRAFT_REFUSAL_LENGTH;
     }
+
     const uint32_t act = dgraft_get_u32(payload);
     const uint64_t number = dgraft_get_u64(payload + 8);
     if (act < DGRAFT_SESSION_OPEN || act > DGRAFT_SESSION_UPGRADE) {
@@ -41,6 +42,7 @@ enum dgraft_refusal dgraft_session_entry_decode(const uint8_t *payload, size_t s
     if (dgraft_get_u32(payload + 4) != 0 || !argument_valid(act, number)) {
         return DGRAFT_REFUSAL_FIELD;
     }
+
     *out = (struct dgraft_session_entry){.act = (enum dgraft_session_act)act,
                                          .timeout_ns = act == DGRAFT_SESSION_OPEN ? number : 0,
                                          .session = act == DGRAFT_SESSION_CLOSE ? number : 0,

@@ -56,6 +56,7 @@ enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *k
     for (size_t i = 0; i < DGRAFT_KEY_BYTES; i++) {
         (void)snprintf(line + WORDS_BYTES + 2 * i, 3, "%02x", key->bytes[i]);
     }
+
     line[LINE_BYTES - 1] = '\n';
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file < 0 && errno == EEXIST) {
@@ -65,6 +66,7 @@ enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *k
     if (file < 0) {
         return refused_by_system("open", path, errno, why, why_bytes);
     }
+
     const bool written =
         dgraft_write_all(file, line, LINE_BYTES) && fsync(file) == 0 && dgraft_draft_sync_name(file, path);
     const int error = errno;
@@ -95,18 +97,22 @@ static size_t strip(char *text, size_t size)
     const bool wide = size >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
     const size_t mark = wide ? 2 : size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
     size_t kept = 0;
+
     for (size_t i = mark; i < size; i++) {
         if (text[i] != '\0' || !wide) {
             text[kept++] = text[i];
         }
     }
+
     size_t first = 0;
     while (kept > 0 && is_blank(text[kept - 1])) {
         kept--;
     }
+
     while (first < kept && is_blank(text[first])) {
         first++;
     }
+
     memmove(text, text + first, kept - first);
     return kept - first;
 }
@@ -117,6 +123,7 @@ static bool parse(const char *line, size_t size, struct dgraft_key *out)
     if (size < LINE_BYTES - 1) {
         return false;
     }
+
     for (size_t i = 0; i < DGRAFT_KEY_BYTES; i++) {
         const int high = digit(line[WORDS_BYTES + 2 * i]);
         const int low = digit(line[WORDS_BYTES + 2 * i + 1]);
@@ -125,6 +132,7 @@ static bool parse(const char *line, size_t size, struct dgraft_key *out)
         }
         out->bytes[i] = (uint8_t)(high * 16 + low);
     }
+
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         if (memcmp(line, kinds[i].words, WORDS_BYTES) == 0) {
             out->kind = kinds[i].kind;
@@ -209,17 +217,20 @@ enum dgraft_status dgraft_keys_read(const char *path, struct dgraft_key *out, st
     if (file < 0) {
         return refused_by_system("open", path, errno, why, why_bytes);
     }
+
     const ssize_t got = fstat(file, &about) == 0 ? read_all(file, line, sizeof line) : -1;
     const int error = errno;
     (void)close(file);
     if (got < 0) {
         return refused_by_system("open", path, error, why, why_bytes);
     }
+
     const size_t size = strip(line, (size_t)got);
     const bool parsed = parse_both(line, size, out, other);
     if (!parsed) {
         explain(path, line, size, why, why_bytes);
     }
+
     explicit_bzero(line, sizeof line);
     if (!parsed) {
         return DGRAFT_STATUS_FOREIGN;

@@ -95,6 +95,7 @@ static void *libcrypto_begin(void)
     if (cipher == NULL) {
         return NULL;
     }
+
     cipher->fetched = EVP_CIPHER_fetch(NULL, CIPHER_NAME, NULL);
     if (cipher->fetched != NULL) {
         make_state(cipher, EVP_CIPHER_get0_provider(cipher->fetched));

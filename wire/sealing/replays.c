@@ -41,11 +41,13 @@ static bool table_grow(struct replays_table *table)
     if (grown.slots == NULL) {
         return false;
     }
+
     for (uint32_t i = 0; i < table->capacity; i++) {
         if (table->slots[i].id != 0) {
             *slot_of(&grown, table->slots[i].id) = table->slots[i];
         }
     }
+
     free(table->slots);
     *table = grown;
     return true;
@@ -63,6 +65,7 @@ static bool remember(struct dgraft_replays *replays, struct replays_sender sende
     if (table->count >= table->capacity / 5 * 4 && !table_grow(table)) {
         return false;
     }
+
     struct replays_sender *slot = slot_of(table, sender.id);
     table->count += slot->id == 0 ? 1 : 0;
     *slot = sender;
@@ -95,11 +98,13 @@ static enum dgraft_refusal take_window(struct dgraft_replays *replays, struct re
     if (known != NULL && sender.newest <= known->newest) {
         return DGRAFT_REFUSAL_REPEATED;
     }
+
     struct replays_window taken = {.sender = known != NULL ? *known : sender};
     memset(taken.came, known != NULL ? 0xff : 0, sizeof taken.came); /* any earlier number may have arrived */
     if (window->sender.id != 0 && !remember(replays, window->sender)) {
         return DGRAFT_REFUSAL_MEMORY;
     }
+
     *window = taken;
     return DGRAFT_ACCEPT;
 }
@@ -126,6 +131,7 @@ enum dgraft_refusal dgraft_replays_note(struct dgraft_replays *replays, const ui
     if (refusal != DGRAFT_ACCEPT) {
         return refusal;
     }
+
     const uint64_t slot = count % REPLAYS_WINDOW;
     const uint64_t bit = UINT64_C(1) << slot % 64;
     window->heard = ++replays->heard;
@@ -134,6 +140,7 @@ enum dgraft_refusal dgraft_replays_note(struct dgraft_replays *replays, const ui
     } else if (window->sender.newest - count >= REPLAYS_WINDOW || (window->came[slot / 64] & bit) != 0) {
         return DGRAFT_REFUSAL_REPEATED;
     }
+
     window->came[slot / 64] |= bit;
     return DGRAFT_ACCEPT;
 }

@@ -24,6 +24,7 @@ static bool set_key_of_start(struct seal_cipher *cipher, const struct dgraft_sea
     if (cipher->aes == NULL) {
         return false;
     }
+
     dgraft_sealer_key_for_aes(sealer, start, key);
     dgraft_aes_take_key(cipher->aes, key);
     memcpy(cipher->start, start, sizeof cipher->start);

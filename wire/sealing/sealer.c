@@ -116,6 +116,7 @@ enum dgraft_status dgraft_sealer_init(struct dgraft_sealer *sealer, const struct
         derive(clients.bytes, way == DGRAFT_SEAL_REQUESTS ? "requests" : "answers.", 1, sealer->key);
         sodium_memzero(&clients, sizeof clients);
     }
+
     derive(sealer->key, "which...", FINGERPRINT_OF, fingerprint);
     derive(sealer->key, "marks...", MARKS_OF, marks);
     memcpy(sealer->mark_key, marks, sizeof sealer->mark_key);

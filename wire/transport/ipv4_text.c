@@ -29,6 +29,7 @@ static const char *find_host(const char *text, char host[HOST_BYTES])
     if ((size_t)(end - begin) >= HOST_BYTES) {
         return NULL;
     }
+
     (void)snprintf(host, HOST_BYTES, "%.*s", (int)(end - begin), begin);
     return begin;
 }

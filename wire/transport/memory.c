@@ -107,6 +107,7 @@ void dgraft_memory_hub_inject(struct dgraft_memory_hub *hub, const struct dgraft
     if (endpoint == NULL) {
         return;
     }
+
     struct dgraft_buffer *buffer = NULL;
     if (endpoint->inbox_count < endpoint->inbox_max) {
         buffer = dgraft_buffer_new(size);
@@ -118,6 +119,7 @@ void dgraft_memory_hub_inject(struct dgraft_memory_hub *hub, const struct dgraft
     if (size > 0) {
         memcpy(buffer->bytes, bytes, size);
     }
+
     size_t at = (endpoint->inbox_first + endpoint->inbox_count) % endpoint->inbox_max;
     endpoint->inbox[at] = (struct queued_datagram){.buffer = buffer, .size = size, .source = *from};
     endpoint->inbox_count++;
@@ -187,6 +189,7 @@ static void send_now(struct endpoint *endpoint, const struct dgraft_outgoing *ou
         send_to_all(endpoint, outgoing, outgoing->pieces[0].iov_base, left);
         return;
     }
+
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     do {
         size_t size = dgraft_min(left, datagram);
@@ -233,6 +236,7 @@ static enum dgraft_status memory_send(struct dgraft_transport *transport, const 
     if (datagram > transport->datagram_bytes_max) {
         return DGRAFT_STATUS_TOO_LARGE;
     }
+
     const bool waits = outgoing->life == DGRAFT_PIECES_UNTIL_FLUSH && outgoing->piece_count > 0;
     if (!waits || endpoint->retained_count == RETAINED_MAX) {
         memory_flush(transport); /* to keep the datagrams in order */
@@ -290,13 +294,16 @@ static void memory_close(struct dgraft_transport *transport)
     if (endpoint->hub != NULL) {
         hub_forget(endpoint);
     }
+
     for (; endpoint->inbox_count > 0; endpoint->inbox_count--) {
         dgraft_buffer_release(endpoint->inbox[endpoint->inbox_first].buffer);
         endpoint->inbox_first = (endpoint->inbox_first + 1) % endpoint->inbox_max;
     }
+
     while (endpoint->retained_count > 0) {
         retained_free(&endpoint->retained[--endpoint->retained_count]);
     }
+
     free(endpoint->inbox);
     free(endpoint->gathered);
     free(endpoint);
@@ -323,11 +330,13 @@ enum dgraft_status dgraft_memory_open(struct dgraft_memory_hub *hub, const char 
     if (!name_valid(name)) {
         return DGRAFT_STATUS_ADDRESS;
     }
+
     struct dgraft_address self;
     dgraft_memory_address(name, &self);
     if (hub_find(hub, &self) != NULL) {
         return DGRAFT_STATUS_ADDRESS_IN_USE;
     }
+
     struct endpoint *endpoint = malloc(sizeof *endpoint);
     uint8_t *gathered = malloc(datagram_bytes_max);
     struct queued_datagram *inbox = calloc(inbox_max, sizeof *inbox);
@@ -337,6 +346,7 @@ enum dgraft_status dgraft_memory_open(struct dgraft_memory_hub *hub, const char 
         free(inbox);
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     *endpoint = (struct endpoint){.transport = {.ops = &memory_ops, .datagram_bytes_max = datagram_bytes_max},
                                   .hub = hub,
                                   .next = hub->endpoints,

@@ -134,6 +134,7 @@ static struct keyed *key_to(struct end *end, const struct dgraft_outgoing *outgo
     if (outgoing->to != 0 || outgoing->address.key == 0) {
         return &end->keys[0];
     }
+
     unsigned first = 0;
     unsigned after = KEY_MONITORS;
     if (outgoing->address.monitor && end->keys[KEY_MONITORS].name != 0) {
@@ -143,6 +144,7 @@ static struct keyed *key_to(struct end *end, const struct dgraft_outgoing *outgo
         first = KEY_CALLERS;
         after = KEYS;
     }
+
     for (unsigned i = first; i < after; i++) {
         if (outgoing->address.key == end->keys[i].name) {
             return &end->keys[i];
@@ -179,6 +181,7 @@ static enum dgraft_status sealed_send(struct dgraft_transport *transport, const 
     if (unit + DGRAFT_SEAL_BYTES > sealed->arena_bytes) { /* the inner transport would refuse such a datagram */
         return DGRAFT_STATUS_TOO_LARGE;
     }
+
     const bool aes = sealed->fast_aes && key->cipher.aes != NULL &&
                      dgraft_seal_peers_take_aes(&sealed->peers, sealed->inner, outgoing);
     enum dgraft_status status = DGRAFT_OK;
@@ -233,6 +236,7 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
     if (datagram->refusal != DGRAFT_ACCEPT) {
         return;
     }
+
     struct keyed *key = end->sealed != NULL ? key_of(end, datagram->bytes, datagram->size) : NULL;
     const bool for_second = key != NULL;
     if (!for_second) {
@@ -242,6 +246,7 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
     if (key == NULL) {
         key = &end->keys[0]; /* it gives the reason for the refusal */
     }
+
     const bool caller = key >= &end->keys[KEY_CALLERS];
     const bool monitor = key >= &end->keys[KEY_MONITORS] && !caller;
     struct dgraft_replays *replays = monitor ? &end->monitor_replays : &end->replays;
@@ -255,6 +260,7 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
         datagram->size = 0;
         return;
     }
+
     datagram->source.key = key->name;
     datagram->source.monitor = monitor;
     datagram->source.caller = caller;
@@ -371,9 +377,11 @@ static void sealed_close(struct dgraft_transport *transport)
     struct end *end = end_of(transport);
     struct sealed *sealed = end->sealed;
     struct dgraft_datagram datagram;
+
     while (is_second(end) && take_waiting(sealed, &datagram, 1) == 1) {
         dgraft_buffer_release(datagram.buffer);
     }
+
     end_clear(end);
     if (sealed->ends[0].sealed == NULL && sealed->ends[1].sealed == NULL) {
         sealed->inner->ops->close(sealed->inner);
@@ -393,6 +401,7 @@ static enum dgraft_status keyed_init(struct keyed *keyed, const struct dgraft_ke
     if (status == DGRAFT_OK) {
         status = dgraft_sealer_init(&keyed->in, key, in[options->side], options->cluster);
     }
+
     keyed->name = status == DGRAFT_OK ? dgraft_key_name(key) : 0;
     if (options->side == DGRAFT_SIDE_PEER && dgraft_seal_cipher_begin(&keyed->cipher, &keyed->out)) {
         keyed->out.count = DGRAFT_SEAL_COUNT_OPENS_AES;
@@ -413,6 +422,7 @@ static enum dgraft_status end_take_keys(struct end *end, const struct dgraft_sea
             keyed_init(&keys[KEY_AS_CLIENT], options->key, &(struct dgraft_seal_options){.side = DGRAFT_SIDE_CLIENT});
         keys[KEY_AS_CLIENT].name = ~keys[0].name;
     }
+
     for (unsigned i = 0; i < 2 && keys[i].name != 0; i++) {
         const struct dgraft_key *key = i == 0 ? options->key : options->other_key;
         struct dgraft_key derived;
@@ -426,10 +436,12 @@ static enum dgraft_status end_take_keys(struct end *end, const struct dgraft_sea
         }
         explicit_bzero(&derived, sizeof derived);
     }
+
     if (status != DGRAFT_OK) {
         keys_clear(keys);
         return status;
     }
+
     keys_clear(end->keys);
     memcpy(end->keys, keys, sizeof keys);
     explicit_bzero(keys, sizeof keys);
@@ -472,6 +484,7 @@ static enum dgraft_status end_open(struct sealed *sealed, struct end *end, const
     if (status != DGRAFT_OK) {
         return status;
     }
+
     end->transport.ops = &ops;
     end->transport.datagram_bytes_max -= DGRAFT_SEAL_BYTES;
     end->transport.encrypted = true;
@@ -487,6 +500,7 @@ enum dgraft_status dgraft_sealed_open(struct dgraft_transport *inner, const stru
     if (largest < DGRAFT_SEAL_BYTES + INSIDE_BYTES_MIN) {
         return DGRAFT_STATUS_CONFIG;
     }
+
     struct sealed *sealed = calloc(1, sizeof *sealed);
     uint8_t *arena = sparse_malloc(dgraft_max(largest, ARENA_BYTES));
     enum dgraft_status status = DGRAFT_STATUS_NO_MEMORY;
@@ -501,6 +515,7 @@ enum dgraft_status dgraft_sealed_open(struct dgraft_transport *inner, const stru
         free(sealed);
         return status;
     }
+
     sealed->fast_aes = dgraft_aes_is_fast();
     lend_keys(sealed, options->side);
     *out = &sealed->ends[0].transport;

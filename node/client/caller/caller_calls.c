@@ -162,6 +162,7 @@ enum dgraft_replica_end dgraft_caller_call_sized(size_t result_bytes, struct dgr
     if (result != NULL) { /* the fields of a newer header */
         memset((char *)result + CALLER_RESULT_BYTES, 0, result_bytes - CALLER_RESULT_BYTES);
     }
+
     switch (kind) {
     case DGRAFT_CALLER_SUBMIT:
     case DGRAFT_CALLER_QUERY:
@@ -169,6 +170,7 @@ enum dgraft_replica_end dgraft_caller_call_sized(size_t result_bytes, struct dgr
     case DGRAFT_CALLER_RETRY:
         return make_retry(caller, &call, bytes, size, result);
     }
+
     if (result != NULL) {
         memset(result, 0, CALLER_RESULT_BYTES);
     }

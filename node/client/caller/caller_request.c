@@ -13,11 +13,13 @@ uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t prog
     if (payload == NULL) {
         return NULL;
     }
+
     dgraft_put_u32(payload, program);
     dgraft_put_u32(payload + 4, request->kind == CALLER_QUERY ? (uint32_t)(request->timeout_ns / NS_PER_MS) : 0);
     if (size > 0) {
         memcpy(payload + CALLER_HEAD_BYTES, bytes, size);
     }
+
     request->payload = payload;
     request->payload_bytes = (uint32_t)(CALLER_HEAD_BYTES + size);
     request->version_field = request->kind == CALLER_SUBMIT ? payload + 4 : NULL;
@@ -52,6 +54,7 @@ static void read_result(uint8_t *answer, size_t answer_bytes, struct dgraft_repl
         free(answer);
         return;
     }
+
     result->result_lost = (dgraft_get_u32(answer) & CALLER_RESULT_LOST) != 0;
     result->reply_lost = (dgraft_get_u32(answer) & CALLER_REPLY_LOST) != 0;
     result->size = size;
@@ -100,6 +103,7 @@ enum dgraft_replica_end dgraft_client_call_report(const struct client_request *r
         keep_reply(answer, answer_bytes, 0, result);
         return DGRAFT_REPLICA_DONE;
     }
+
     const enum dgraft_replica_end end = end_without_result(request);
     dgraft_escape(request->outcome.why, strlen(request->outcome.why), result->why, sizeof result->why);
     if (end == DGRAFT_REPLICA_NOT_DONE) {

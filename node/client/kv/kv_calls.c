@@ -97,6 +97,7 @@ static enum dgraft_kv_end perform(struct dgraft_kv *kv, const struct kv_request 
     if (!is_valid(request, why) || !enter(kv, &cancel, why)) {
         return DGRAFT_KV_NOT_DONE;
     }
+
     *call = (struct client_call){.request.kind = request->kind};
     uint8_t *payload = dgraft_client_kv_encode(request, &call->request.payload_bytes);
     if (payload != NULL) {
@@ -106,6 +107,7 @@ static enum dgraft_kv_end perform(struct dgraft_kv *kv, const struct kv_request 
     } else {
         dgraft_client_refuse(&call->request, "out of memory");
     }
+
     leave(kv, cancel);
     if (call->request.outcome.state != CLIENT_DONE) {
         return say(dgraft_client_kv_end(&call->request), why, "%s", call->request.outcome.why);
@@ -138,6 +140,7 @@ enum dgraft_kv_end dgraft_kv_get(struct dgraft_kv *kv, const void *key, size_t k
     if (value != NULL) {
         *value = NULL;
     }
+
     free(call.answer);
     return end;
 }
@@ -214,6 +217,7 @@ static bool visit_page(struct listing *listing, const uint8_t *page, size_t size
     if (!dgraft_client_list_read_begin(&reader, listing->request.kind, page, size, &listing->more)) {
         return false;
     }
+
     while (dgraft_client_list_read_next(&reader, &pair)) {
         if (is_before(&pair, listing)) {
             return false;
@@ -241,6 +245,7 @@ static enum dgraft_kv_end list(struct dgraft_kv *kv, const struct kv_request *re
     if (!enter(kv, &cancel, why)) { /* the client may be closed between two pages */
         return DGRAFT_KV_NOT_DONE;
     }
+
     listing.request.value = listing.from;
     while (end == DGRAFT_KV_DONE && listing.more) {
         struct client_call call = {.answer = NULL};
@@ -250,6 +255,7 @@ static enum dgraft_kv_end list(struct dgraft_kv *kv, const struct kv_request *re
         }
         free(call.answer);
     }
+
     leave(kv, cancel);
     return end;
 }

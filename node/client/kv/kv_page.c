@@ -19,6 +19,7 @@ bool dgraft_client_list_read_next(struct kv_list_reader *reader, struct kv_pair 
     if (reader->left < KV_LIST_PAIR_BYTES) {
         return false;
     }
+
     *out = (struct kv_pair){.key = reader->at + KV_LIST_PAIR_BYTES,
                             .key_bytes = dgraft_get_u32(reader->at),
                             .value_bytes = dgraft_get_u32(reader->at + 4)};
@@ -27,6 +28,7 @@ bool dgraft_client_list_read_next(struct kv_list_reader *reader, struct kv_pair 
     if (out->key_bytes == 0 || out->key_bytes > KV_KEY_BYTES_MAX || pair_bytes > reader->left) {
         return false;
     }
+
     out->value = reader->kind == KV_LIST_VALUES ? out->key + out->key_bytes : NULL;
     reader->at += pair_bytes;
     reader->left -= (size_t)pair_bytes;

@@ -27,6 +27,7 @@ static struct shared_client *share_client(struct client_engine *client, const st
         errno = error;
         return NULL;
     }
+
     shared->settings = *settings;
     shared->forks = dgraft_fork_count();
     shared->interrupt = interrupt;
@@ -45,6 +46,7 @@ struct shared_client *dgraft_client_open_shared(const struct shared_settings *se
     if (own.timeout_ms == 0) {
         own.timeout_ms = CLIENT_TIMEOUT_DEFAULT_MS;
     }
+
     const struct client_config config = {
         servers != NULL ? servers : "", key_file, own.timeout_ms * NS_PER_MS, CLIENT_LASTING, own.host, own.face};
     char text[CLIENT_WHY_BYTES] = "";
@@ -59,6 +61,7 @@ struct shared_client *dgraft_client_open_shared(const struct shared_settings *se
             (void)snprintf(text, sizeof text, "cannot open a client: %s", strerror(errno));
         }
     }
+
     (void)pthread_setcancelstate(cancel, NULL);
     dgraft_escape(text, strlen(text), why, CLIENT_WHY_BYTES);
     if (shared == NULL) {
@@ -137,11 +140,13 @@ void dgraft_client_close_shared(struct shared_client *shared)
     if (shared == NULL || shared->forks != dgraft_fork_count()) {
         return;
     }
+
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
     const struct client_host *host = shared->settings.host;
     if (host->scheduler->note_close != NULL) {
         host->scheduler->note_close(host->context);
     }
+
     stop_calls(shared);
     dgraft_client_join_thread(shared);
     dgraft_client_leave(shared); /* for the program */

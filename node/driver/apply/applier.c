@@ -126,6 +126,7 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
     struct snapshot_state *state = &loader->state;
     const dgraft_index index = loader->snapshot.position.index;
     const dgraft_node_set known = applier->sessions.removed | dgraft_peers_applied_ids(applier->peers);
+
     state->sessions.stats = applier->sessions.stats;
     state->sessions.removed_age_ns = 0;
     dgraft_sessions_free(&applier->sessions);
@@ -136,6 +137,7 @@ static void adopt_snapshot(struct applier *applier, struct snapshot_loader *load
     if (is_loaded) {
         applier->loaded_from = index;
     }
+
     applier->applied = index;
     applier->unstored_batch.taken_to = 0;
     atomic_store(&applier->machine_at, index);
@@ -150,6 +152,7 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
     if (newer) {
         dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
     }
+
     const enum loader_step step = newer ? dgraft_loader_restore(loader) : LOADER_DONE;
     const bool tries_again =
         step != LOADER_DONE && dgraft_applier_notice_loss(applier) &&
@@ -157,6 +160,7 @@ enum loader_step dgraft_applier_restore(struct applier *applier, struct snapshot
     if (step != LOADER_DONE && !tries_again) {
         return step; /* a start fails, unless the state only waits for room */
     }
+
     dgraft_applier_await_restore(applier, loader);
     adopt_snapshot(applier, loader, newer);
     if (newer && step == LOADER_DONE) {
@@ -173,6 +177,7 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
         dgraft_applier_log_replacement(applier, loader->snapshot.position.index);
         (void)dgraft_base_write_lines(applier->base); /* `load` may take long, or end the process */
     }
+
     dgraft_applier_begin_snapshot_call(applier);
     const enum loader_step step = newer ? dgraft_loader_restore(loader) : LOADER_DONE;
     dgraft_applier_end_snapshot_call(applier);
@@ -190,6 +195,7 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
         dgraft_applier_machine_returned(applier);
         (void)dgraft_applier_save_bookmark(applier, loader->snapshot.position); /* a failure counts as a loss */
     }
+
     dgraft_applier_resume(applier);
     return tries_again ? LOADER_DONE : step;
 }

@@ -47,6 +47,7 @@ static dgraft_time_ns watch_cost_ns(struct applier *applier)
         begin_watch(applier, backpressure->from < backpressure->to ? 0 : backpressure->cost_ns);
         return backpressure->cost_ns;
     }
+
     const dgraft_time_ns took_ns = applier->base->now_ns - backpressure->at_ns;
     const uint64_t done = applier->applied - backpressure->from;
     const dgraft_time_ns cost_ns = took_ns / dgraft_max(done, applier->batch_max);
@@ -103,6 +104,7 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
         set_limit(applier, 0);
         return append->count;
     }
+
     raise_limit(applier, in_reach);
     const dgraft_index last = dgraft_max(backpressure->limit, append->commit);
     const uint64_t room = last > append->prev.index ? last - append->prev.index : 0;

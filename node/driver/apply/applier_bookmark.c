@@ -167,6 +167,7 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
     enum start_repair repair;
     const enum dgraft_status status =
         dgraft_directory_may_repair(applier->base->options.fs, directory, &repair, &unread);
+
     (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                          "the state machine's data holds all up to entry %llu, and the log in %.140s ends with %llu: "
                          "the directory is new or an older copy, or has lost its end",
@@ -214,6 +215,7 @@ enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const 
     if (index > found->compacted.index) {
         return compare(applier, index, why);
     }
+
     /* The bookmark must fit the snapshot. If the snapshot is newer, it replaces the machine's state, but not that of
      * another cluster. */
     return index == found->snapshot.position.index || (bookmark->store ^ found->made_store) << (64 - STAMP_SHIFT) == 0

@@ -27,6 +27,7 @@ static bool prepare_cache(struct applier *applier)
         !is_outdated(applier)) {
         return false;
     }
+
     const struct session_cache view = {
         applier->disk_id,
         applier->bookmark.position,

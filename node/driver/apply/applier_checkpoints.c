@@ -58,8 +58,10 @@ static uint64_t compute_digest(struct applier *applier)
         dgraft_base_end_apply(applier->base);
         dgraft_applier_resume(applier);
     }
+
     const dgraft_time_ns took_ns = dgraft_base_clock_ns(applier->base) - began_ns;
     applier->checkpoints.digest_every_ns = DIGEST_SHARE * took_ns;
+
     /* This limit only matters while the log's time passes faster than real time, as in a replay, or while an idle
      * node has no digest. */
     applier->checkpoints.digest_from_ns =
@@ -75,12 +77,14 @@ static void take_checkpoint(struct applier *applier, enum digest_wish wish)
     const struct dgraft_checkpoint *newest = &checkpoints->comparison.own.checkpoints[0];
     struct dgraft_checkpoint checkpoint = {
         .first = checkpoints->after + 1, .last = applier->applied, .results = checkpoints->results};
+
     checkpoint.has_digest =
         wish == WITH_DIGEST && can_digest(applier) && applier->base->now_ns >= checkpoints->digest_from_ns;
     if (!has_others(applier) || lacks_state(applier) || checkpoint.last == 0 ||
         (newest->last == checkpoint.last && (newest->has_digest || !checkpoint.has_digest))) {
         return;
     }
+
     checkpoint.digest = checkpoint.has_digest ? compute_digest(applier) : 0;
     checkpoint.has_digest = checkpoint.has_digest && checkpoint.digest != DGRAFT_NO_DIGEST;
     dgraft_comparison_add_own(&checkpoints->comparison, &checkpoint);
@@ -161,6 +165,7 @@ static void note_wrong_load(struct applier *applier, dgraft_index index)
     struct apply_checkpoints *checkpoints = &applier->checkpoints;
     const struct dgraft_machine_extension *extension = applier->base->options.machine.extension;
     char text[DGRAFT_WHY_BYTES];
+
     checkpoints->load_differs = index;
     if (checkpoints->wrong_from == 0) {
         checkpoints->wrong_from = index + 1;
@@ -168,6 +173,7 @@ static void note_wrong_load(struct applier *applier, dgraft_index index)
     if (extension != NULL && extension->distrust != NULL) {
         extension->distrust(applier->base->options.machine.context);
     }
+
     describe_load(applier, text);
     dgraft_base_log(applier->base, DGRAFT_LOG_ERROR, "%s", text);
 }
@@ -180,6 +186,7 @@ void dgraft_applier_check_loaded(struct applier *applier)
     const struct saved_digest saved = checkpoints->loaded;
     const bool differs = dgraft_saved_digest_covers(&saved, applier->applied) && can_digest(applier) &&
                          dgraft_saved_digest_differs(&saved, compute_digest(applier));
+
     checkpoints->loaded.index = 0; /* not earlier, because other turns go on during a slow `digest` */
     if (!differs) {
         return;
@@ -202,6 +209,7 @@ static void log_difference(struct applier *applier, enum comparison_aspect aspec
         dgraft_base_log(applier->base, aspect == ASPECT_STATES ? DGRAFT_LOG_ERROR : DGRAFT_LOG_WARNING, "%s", text);
         logged->minority |= difference->minority;
     }
+
     logged->members = difference->members;
     if (difference->members == 0) {
         logged->minority = 0;
@@ -234,6 +242,7 @@ static void judge_own_state(struct applier *applier)
     if (checkpoints->load_differs != 0) {
         return;
     }
+
     const struct dgraft_members *members = &applier->peers->members.now;
     const bool is_alone = members->count == 1 && members->items[0].id == applier->base->identity.node;
     if (comparison->confirmed > comparison->outvoted || is_alone) {
@@ -253,12 +262,14 @@ static void judge(struct applier *applier)
     const dgraft_node_id self = applier->base->identity.node;
     dgraft_node_set members = dgraft_node_set_of(self);
     dgraft_node_set discredited = applier->checkpoints.wrong_from != 0 ? members : 0;
+
     comparison->learners = dgraft_core_membership(applier->base->core)->learners;
     for (uint32_t i = 0; i < applier->peers->members.now.count; i++) {
         const dgraft_node_id id = applier->peers->members.now.items[i].id;
         members |= dgraft_node_set_of(id);
         discredited |= dgraft_peers_says_wrong(applier->peers, id) ? dgraft_node_set_of(id) : 0;
     }
+
     /* Only a report ends the distrust of another member's checkpoints. */
     comparison->discredited = (comparison->discredited & members & ~dgraft_node_set_of(self)) | discredited;
     dgraft_comparison_keep_members(comparison, members);
@@ -273,6 +284,7 @@ static void report(struct applier *applier)
     struct apply_checkpoints *checkpoints = &applier->checkpoints;
     struct dgraft_checkpoint own[REPORT_CHECKPOINTS_MAX];
     uint32_t count = 0;
+
     do {
         own[count] = checkpoints->comparison.own.checkpoints[count];
         if (checkpoints->wrong_from != 0) {
@@ -291,6 +303,7 @@ void dgraft_applier_compare(struct applier *applier)
     if (now_ns < checkpoints->judge_at_ns && now_ns < checkpoints->report_at_ns) {
         return;
     }
+
     checkpoints->judge_at_ns = now_ns + JUDGE_EVERY_NS;
     if (applier->applied != checkpoints->idle_at) {
         checkpoints->idle_at = applier->applied;

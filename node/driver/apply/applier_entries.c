@@ -43,10 +43,12 @@ static inline void answer_applied(struct applier *applier, dgraft_index index, s
     if (slot == NULL || (slot->proposal == NULL && slot->gathered == NULL)) {
         return;
     }
+
     reply->leader = applier->base->identity.node;
     if (reply->position.index == 0) {
         reply->position = (struct dgraft_position){slot->entry.index, slot->entry.term};
     }
+
     dgraft_proposals_answer_slot(applier->requests, slot, reply);
     if (slot->gathered != NULL) {
         dgraft_proposals_release(applier->requests, dgraft_log_cache_forget_payload(&applier->log->cache, slot));
@@ -116,6 +118,7 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
     if (applier->forwarder->first != NULL) { /* a caller's commands end within `apply` */
         dgraft_base_before_answer(applier->base);
     }
+
     const bool beside = dgraft_base_begin_apply(applier->base);
     if (applier->stored.owes_empty_marker && commands > 0) {
         applier->stored.owes_empty_marker = dgraft_initial_state_mark(applier->base->options.fs, applier->base->path,
@@ -133,6 +136,7 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_base_end_apply(applier->base);
         dgraft_applier_resume(applier);
     }
+
     const bool rolled_back = machine->extension != NULL && machine->extension->rolled_back != NULL &&
                              machine->extension->rolled_back(machine->context, &stored, &applier->unstored_batch.why);
     if (!dgraft_applier_notice_loss(applier) && machine->apply_durably != NULL &&
@@ -156,6 +160,7 @@ static size_t hand_over(struct applier *applier, size_t commands)
         applier->batch_max = ((uint32_t)commands + 1) / 2;
         return stored;
     }
+
     const dgraft_time_ns took_ns = dgraft_base_clock_ns(applier->base) - began_ns;
     dgraft_histogram_add(&applier->base->metrics.apply, took_ns, 1);
     adapt_batch(applier, commands, took_ns);
@@ -196,6 +201,7 @@ static void answer_run(struct applier *applier, dgraft_index last)
     const struct log_cache *cache = &applier->log->cache;
     struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->base->identity.node};
     uint64_t answered = last > applier->applied ? last - applier->applied : 0; /* counted once, for speed */
+
     while (applier->applied < last) {
         const dgraft_index index = ++applier->applied;
         struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
@@ -274,12 +280,14 @@ static void finish_batch(struct applier *applier, size_t commands, dgraft_index 
         applier->applied = last; /* no proposal waits */
         return;
     }
+
     struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED};
     const dgraft_index awaited = last_awaited(applier, last);
     if (!in_sessions && applier->log->cache.gathered == 0) {
         answer_run(applier, awaited);
         applier->applied = last;
     }
+
     while (applier->applied < last) {
         applier->applied++;
         reply.more = applier->applied < awaited;
@@ -328,6 +336,7 @@ static void apply_alone(struct applier *applier, const struct to_apply *entry)
         assert(filtered);
         (void)filtered;
     }
+
     applier->applied++;
     atomic_store_explicit(&applier->machine_at, applier->applied, memory_order_release);
     if (entry->kind == DGRAFT_ENTRY_SESSION) {
@@ -446,6 +455,7 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
         }
         dgraft_applier_end_period(applier, position.index - 1, log_time_ns);
     }
+
     dgraft_sessions_advance(&applier->sessions, log_time_ns);
     switch (entry->kind) {
     case DGRAFT_ENTRY_NOOP:
@@ -464,6 +474,7 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
             entry->head.session != 0 && dgraft_sessions_look(&applier->sessions, &entry->head, NULL) != SESSION_FRESH;
         break;
     }
+
     if (alone) {
         /* The earlier try may be in the batch, and must be remembered first. */
         if (!flush_batch(applier, pass, position.index - 1)) {
@@ -510,6 +521,7 @@ static const uint8_t *gathered_payload(struct applier *applier, const struct log
     if (!dgraft_bytes_reserve(&applier->scratch, slot->entry.payload_bytes)) {
         return NULL;
     }
+
     uint8_t *at = applier->scratch.bytes;
     for (size_t i = 0; i < proposal->piece_count; i++) {
         if (proposal->pieces[i].iov_len > 0) { /* an empty piece may have no address */
@@ -560,10 +572,12 @@ static size_t take_plain(struct applier *applier, size_t commands, dgraft_index 
     const uint32_t version = dgraft_sessions_version(&applier->sessions);
     struct dgraft_applied *applied = &applier->batch[commands];
     dgraft_index index = first;
+
     last = dgraft_min(last, room);
     if (last >= applier->log->cache.end) {
         last = applier->log->cache.end - 1;
     }
+
     for (; index <= last && is_plain(&slots[index & mask], period_end_ns); index++, applied++) {
         const struct log_cache_slot *slot = &slots[index & mask];
         prefetch(slots, mask, index);
@@ -617,6 +631,7 @@ static bool apply_from_cache(struct applier *applier, struct apply_pass *pass, d
             break;
         }
     }
+
     apply_batch(applier, pass->commands, index - 1);
     return room;
 }
@@ -630,6 +645,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
         const dgraft_index left = applier->bookmark.position.index - applier->applied;
         max = dgraft_min(left, APPLY_BATCH_MAX);
     }
+
     last = dgraft_min(applier->applied + max, last);
     const enum dgraft_status status =
         dgraft_log_read(applier->log, first, last, applier->scratch.capacity, &applier->scratch, &read, pass->why);
@@ -645,6 +661,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
     if (status != DGRAFT_OK) {
         return false;
     }
+
     pass->commands = 0;
     size_t offset = 0;
     dgraft_index index = first;
@@ -660,6 +677,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
             break;
         }
     }
+
     apply_batch(applier, pass->commands, index - 1);
     return read.count > 0 && index == first + read.count;
 }
@@ -676,6 +694,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
 {
     struct apply_pass pass = {.result = APPLY_OK, .why = why};
     const dgraft_index before = applier->applied;
+
     /* Apply at least as many as arrived in this turn, or a node that lags would never catch up. */
     const dgraft_index max = dgraft_max(applier->arrived, APPLY_PER_TURN);
     applier->arrived = 0;
@@ -689,6 +708,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
         dgraft_base_request_turn(applier->base);
         return APPLY_OK;
     }
+
     const dgraft_time_ns until_ns = dgraft_base_clock_ns(applier->base) + turn_share_ns(applier);
     while (may_apply(applier, saving) && applier->applied - before < max &&
            dgraft_base_clock_ns(applier->base) < until_ns) {
@@ -699,6 +719,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
             break;
         }
     }
+
     dgraft_applier_watch_loss(applier);
     dgraft_applier_watch_unstored_batch(applier);
     if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.poisoned) {

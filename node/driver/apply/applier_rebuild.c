@@ -66,6 +66,7 @@ static void await_attempt(struct applier *applier)
     if (rebuild->why.code == DGRAFT_STATUS_FULL && rebuild->backoff_ns > BACKOFF_FULL_NS) {
         rebuild->backoff_ns = BACKOFF_FULL_NS;
     }
+
     rebuild->at_ns = applier->base->now_ns + 1 + rebuild->backoff_ns; /* a turn for handing over comes first */
     rebuild->backoff_ns = rebuild->backoff_ns == 0 ? BACKOFF_MIN_NS : 2 * rebuild->backoff_ns;
     rebuild->backoff_ns = dgraft_min(rebuild->backoff_ns, BACKOFF_MAX_NS);
@@ -123,11 +124,13 @@ bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
         rebuild->checked_to = after;
         rebuild->check_end = applier->log->durable;
     }
+
     const dgraft_index first = dgraft_max(rebuild->checked_to, after) + 1;
     const dgraft_index last = dgraft_min(rebuild->check_end, applier->log->durable);
     if (first > last || applier->base->options.machine.apply_durably == NULL) {
         return true;
     }
+
     const enum dgraft_status status =
         dgraft_log_read(applier->log, first, last, CHECK_BYTES, &applier->scratch, &read, &why);
     rebuild->checked_to = first - 1 + read.count;
@@ -137,6 +140,7 @@ bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
     } else if (status != DGRAFT_OK) {
         dgraft_applier_note_not_replaced(applier, why.text);
     }
+
     dgraft_base_request_turn(applier->base);
     return false;
 }

@@ -67,6 +67,7 @@ bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leade
         stall->leader = leader;
         stall->since_ns = stall->ask_at_ns = base->now_ns;
     }
+
     const struct peer_consent *answer = &applier->peers->of[leader].pause_answer;
     const bool answered = answer->at_ns > stall->since_ns;
     const dgraft_time_ns silent_ns = base->now_ns - (answered ? answer->at_ns : stall->since_ns);

@@ -32,6 +32,7 @@ static bool ask_voters(struct applier *applier, dgraft_time_ns took_ns, struct d
                         "a function of the program has not returned for %llu ms: another node is to lead",
                         (unsigned long long)(took_ns / NS_PER_MS));
     }
+
     watchdog->ask_at_ns = applier->base->now_ns +
                           2 * applier->base->options.core.election_timeout_ns; /* the transfer has ended by then */
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
@@ -50,10 +51,12 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
     if (watchdog->since_ns == 0) {
         watchdog->since_ns = base->now_ns;
     }
+
     const dgraft_time_ns took_ns = base->now_ns - watchdog->since_ns;
     if (limit_ns == 0 || took_ns < limit_ns / 2) {
         return false;
     }
+
     watchdog->refuses_until_ns = base->now_ns + limit_ns / 2;
     return base->leads && base->now_ns - watchdog->progress_at_ns >= limit_ns && base->now_ns >= watchdog->ask_at_ns &&
            ask_voters(applier, took_ns, event);

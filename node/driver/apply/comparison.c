@@ -18,6 +18,7 @@ static void add_checkpoint(struct compared_member *member, const struct dgraft_c
     while (slot < CHECKPOINTS_KEPT && all[slot].last > checkpoint->last) {
         slot++;
     }
+
     if (slot == CHECKPOINTS_KEPT || checkpoint->last == 0) {
         return;
     }
@@ -125,6 +126,7 @@ void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id 
         const bool is_wrong = report->checkpoint.first == CHECKPOINT_DISTRUSTED;
         comparison->discredited = is_wrong ? before | dgraft_node_set_of(id) : before & ~dgraft_node_set_of(id);
     }
+
     const bool is_trusted_again = (before & ~comparison->discredited) != 0;
     if (member != NULL && member->instance != report->instance) {
         forget_member(comparison, member);
@@ -241,6 +243,7 @@ static void judge_member(struct comparison *comparison, const struct question *q
     if (last <= member->judged[question->aspect] || !value_at(member, question->own, question->aspect, &value)) {
         return;
     }
+
     member->judged[question->aspect] = last;
     comparison->compared = dgraft_max(last, comparison->compared);
     if (value != question->own_value) {
@@ -249,6 +252,7 @@ static void judge_member(struct comparison *comparison, const struct question *q
         member->equal_state_at = last;
         end_difference(&comparison->differences[ASPECT_STATES], member->id);
     }
+
     update_minority(comparison, question);
     if (question->aspect == ASPECT_STATES) {
         note_majority(comparison, question);
@@ -306,6 +310,7 @@ void dgraft_comparison_describe(const struct comparison *comparison, enum compar
                        dgraft_nodes_text(difference->minority, nodes),
                        dgraft_node_set_count(difference->minority) > 1 ? "are" : "is");
     }
+
     (void)snprintf(text, DGRAFT_WHY_BYTES, "the %s of node %u %s of %s, first in entries %llu to %llu; %s. %s",
                    aspect == ASPECT_RESULTS ? "results" : "state", self,
                    aspect == ASPECT_RESULTS ? "differ from those" : "differs from that",

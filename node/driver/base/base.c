@@ -27,13 +27,16 @@ static uint64_t draw_seed(dgraft_time_ns now_ns)
 static void defaults(struct base *base, dgraft_time_ns now_ns)
 {
     struct dgraft_driver_options *options = &base->options;
+
     /* Limit the bytes in flight to a peer to half of its receive buffer, which is assumed to be as large as ours. */
     struct dgraft_transport_stats stats = {0};
     options->transport->ops->stats(options->transport, &stats);
     if (stats.receive_buffer_bytes != 0 && options->core.inflight_bytes_max > stats.receive_buffer_bytes / 2) {
         options->core.inflight_bytes_max = stats.receive_buffer_bytes / 2;
     }
+
     uint32_t in_flight = options->transport->on_way_max;
+
     /* One half is for appends, because heartbeats, votes and answers need places, too. */
     if (in_flight != 0 && options->core.inflight_max > (in_flight + 1) / 2) {
         options->core.inflight_max = (in_flight + 1) / 2;
@@ -50,6 +53,7 @@ static void defaults(struct base *base, dgraft_time_ns now_ns)
     if (options->proposals_max == 0) {
         options->proposals_max = 65536;
     }
+
     /* A small payload and its header must fit into a chunk of the record arena. */
     const size_t small_max = dgraft_base_chunk_bytes(base) / 4;
     if (options->small_bytes > small_max) {

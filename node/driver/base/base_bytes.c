@@ -47,6 +47,7 @@ bool dgraft_pieces_add(struct pieces *pieces, const void *bytes, size_t size)
         pieces->items = items;
         pieces->capacity = capacity;
     }
+
     /* An iovec serves for reading and for writing, so its pointer cannot be const. */
     union {
         const void *constant;

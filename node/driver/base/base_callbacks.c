@@ -197,6 +197,7 @@ void dgraft_base_call_request(struct base *base, const struct dgraft_request *re
         base->options.requests.request(base->options.requests.context, base->driver, request);
         return;
     }
+
     /* If there is no space, it is as if the request were lost: its client repeats it. The payload is copied, because
      * the transport has only so much memory for what it receives. */
     struct deferred_call deferred = {.call = call_request, .u.request = *request};
@@ -204,15 +205,18 @@ void dgraft_base_call_request(struct base *base, const struct dgraft_request *re
     if (base->calls.requests >= REQUESTS_MAX || bytes > REQUESTS_BYTES_MAX - base->calls.request_bytes) {
         return;
     }
+
     deferred.u.request.buffer = dgraft_bytes_copy(request->request.payload, bytes);
     if (deferred.u.request.buffer == NULL) {
         return;
     }
+
     deferred.u.request.request.payload = deferred.u.request.buffer->bytes;
     if (!defer(base, &deferred)) {
         dgraft_buffer_release(deferred.u.request.buffer);
         return;
     }
+
     base->calls.requests++;
     base->calls.request_bytes += bytes;
 }

@@ -29,6 +29,7 @@ void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum
         dgraft_base_log(base, DGRAFT_LOG_ERROR, "entries from index %llu on cannot be read; trying again: %s",
                         (unsigned long long)first, why->text);
     }
+
     unread->newest_ns = base->now_ns;
     if (dgraft_why_is_shortage(why)) {
         unread->since_ns = base->now_ns;

@@ -22,6 +22,7 @@ void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const 
         base->options.sink.log(base->options.sink.context, level, text);
         return;
     }
+
     const size_t bytes = strlen(text) + 1;
     const size_t max = level <= DGRAFT_LOG_WARNING ? LINES_BYTES_MAX : LINES_BYTES_MAX / 2;
     struct queued_line *line = lines->bytes < max ? malloc(sizeof *line + bytes) : NULL;
@@ -29,6 +30,7 @@ void dgraft_base_call_log(struct base *base, enum dgraft_log_level level, const 
         lines->dropped++;
         return;
     }
+
     line->next = NULL;
     line->level = level;
     memcpy(line->text, text, bytes);
@@ -45,6 +47,7 @@ bool dgraft_base_write_lines(struct base *base)
     if (!dgraft_base_has_lines(base)) {
         return false;
     }
+
     base->lines = (struct base_lines){.first = NULL};
     const bool unlocked = dgraft_base_begin_apply(base);
     for (struct queued_line *line = lines.first, *next; line != NULL; line = next) {
@@ -52,6 +55,7 @@ bool dgraft_base_write_lines(struct base *base)
         sink.log(sink.context, line->level, line->text);
         free(line);
     }
+
     if (lines.dropped != 0) {
         (void)snprintf(text, sizeof text, "%llu lines were dropped, because too many were waiting to be logged",
                        (unsigned long long)lines.dropped);

@@ -32,18 +32,22 @@ bool dgraft_early_keep(struct early_frames *early, uint64_t after, const uint8_t
     if (early->items == NULL && (early->items = calloc(EARLY_FRAMES_MAX, sizeof *early->items)) == NULL) {
         return false;
     }
+
     const bool has_space = early->count < EARLY_FRAMES_MAX && early->bytes < EARLY_BYTES_MAX;
     struct dgraft_buffer *copy = has_space ? dgraft_bytes_copy(bytes, size) : NULL;
     if (copy == NULL) {
         return false;
     }
+
     uint32_t at = early->count;
     while (at > 0 && early->items[at - 1].after >= after) {
         at--;
     }
+
     if (at < early->count && early->items[at].after == after) {
         dgraft_buffer_release(remove_frame(early, at));
     }
+
     memmove(&early->items[at + 1], &early->items[at], (early->count - at) * sizeof *early->items);
     early->items[at] = (struct early_frame){.after = after, .due_ns = due_ns, .copy = copy};
     early->count++;
@@ -63,6 +67,7 @@ struct dgraft_buffer *dgraft_early_overdue(struct early_frames *early, dgraft_ti
     if (early->due_ns == 0 || now_ns < early->due_ns) {
         return NULL;
     }
+
     early->due_ns = 0;
     for (struct early_frame *frame = early->items; frame < early->items + early->count; frame++) {
         if (frame->due_ns != 0 && frame->due_ns <= now_ns) {

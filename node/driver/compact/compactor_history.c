@@ -47,10 +47,12 @@ static bool finish_history(void *owner, const struct job_result *result, struct 
     const enum kept_loss loss = history->report.loss;
     (void)result;
     (void)event;
+
     history->is_stale = history->report.has_more;
     if (history->is_stale) {
         return false;
     }
+
     warn_of_gap(compactor);
     history->known = history->report.survey;
     history->kept_segments = history->report.kept_segments;
@@ -79,6 +81,7 @@ bool dgraft_compactor_plan_history(struct compactor *compactor, uint64_t log_byt
     if (!history->is_stale && (history->kept_segments == 0 || base->now_ns < history->looked_at_ns + pause_ns)) {
         return false;
     }
+
     const uint64_t snapshot_bytes = dgraft_storage_snapshot(storage).size;
     history->limits = (struct kept_limits){.wall_ns = base->wall_ns,
                                            .reserve_bytes = RESERVE_TIMES * (snapshot_bytes + log_bytes),

@@ -18,6 +18,7 @@ bool dgraft_forwarder_open(struct forwarder *forwarder, struct requests *request
     if (!forwarder->base->options.forward) { /* it still appends the commands of other members, and makes room */
         return forwarder->buckets != NULL;
     }
+
     forwarder->sessions.all = calloc(FORWARD_SESSIONS_MAX, sizeof *forwarder->sessions.all);
     return forwarder->buckets != NULL && forwarder->sessions.all != NULL && dgraft_forwarder_open_proposals(forwarder);
 }
@@ -130,6 +131,7 @@ static bool answer_from_table(const struct forwarder *forwarder, const struct dr
         reply->fate = DGRAFT_PROPOSAL_NO_SESSION;
         return true;
     }
+
     const enum session_verdict verdict =
         dgraft_sessions_look_at(forwarder->table, *forwarder->applied, &command->head, &done);
     return dgraft_proposals_set_verdict(verdict, done, reply);
@@ -269,6 +271,7 @@ void dgraft_forwarder_drop_withdrawn(struct forwarder *forwarder)
             end_sent(forwarder, command, &reply);
         }
     }
+
     for (uint32_t left = forwarder->waiting; left > 0; left--) {
         struct driver_command *command = pop_waiting(forwarder);
         if (atomic_load(&command->state) == COMMAND_WITHDRAWN) {
@@ -302,12 +305,14 @@ dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder)
     if (forwarder->intake.holding != 0 && !dgraft_log_holds_proposals(forwarder->log)) {
         return 0;
     }
+
     const struct driver_upper_layer *caller = &forwarder->base->calls.upper_layer;
     const dgraft_time_ns due_in_ns = caller->due_in_ns != NULL ? caller->due_in_ns(caller->context) : UINT64_MAX;
     const dgraft_time_ns at = due_in_ns == UINT64_MAX ? UINT64_MAX
                               : due_in_ns == 0        ? 0
                                                       : dgraft_base_clock_ns(forwarder->base) + due_in_ns;
     const bool waits = forwarder->first != NULL || forwarder->first_waiting != NULL;
+
     /* A node that was removed has no other timer, and gives up when the leader has been silent for long. */
     const dgraft_time_ns due_at_ns = forwarder->leader != 0
                                          ? forwarder->stream.due_at_ns
@@ -324,6 +329,7 @@ const char *dgraft_forwarder_check(const struct forwarder *forwarder, const stru
     if (forwarder->term != core->term || forwarder->leader != core->leader) {
         return "the forwarder has the core's term and leader";
     }
+
     for (const struct driver_command *command = forwarder->first; command != NULL; command = command->next) {
         if (command->offset < offset || dgraft_forwarder_find(forwarder, &command->head) == NULL) {
             return "the forward stream is ordered, and its commands can be looked up";
@@ -341,9 +347,11 @@ const char *dgraft_forwarder_check(const struct forwarder *forwarder, const stru
             return "no command of the forward stream is done in the session table";
         }
     }
+
     if (!has_cursor || offset > stream->end || stream->acked > stream->end) {
         return "the cursor, the commands and the acknowledged offset are within the forward stream";
     }
+
     for (uint32_t i = 0; i < forwarder->sessions.count; i++) {
         if (forwarder->sessions.all[i].id != 0 && forwarder->sessions.all[i].pending != pending[i]) {
             return "the pending sequences of a session are those in the forward stream";

@@ -41,6 +41,7 @@ static void send_as_client(struct forwarder *forwarder, const struct dgraft_clie
                                           .class_ = DGRAFT_SEND_ONE_WAY,
                                           .pieces = pieces,
                                           .piece_count = request->payload_bytes > 0 ? 3 : 1};
+
     (void)dgraft_sender_send_frame(forwarder->sender, &frame, (struct frame_options){.key = fragments_key});
 }
 
@@ -83,6 +84,7 @@ void dgraft_forwarder_send_legacy(struct forwarder *forwarder)
     const struct base *base = forwarder->base;
     uint8_t seen[(1u << THREAD_HASH_BITS) / CHAR_BIT] = {0};
     struct dgraft_address to;
+
     dgraft_peers_ask_about(forwarder->peers, forwarder->leader); /* it does not announce an upgrade */
     if (base->calls.upper_layer.collect == NULL) { /* the leader's program would take the requests for its clients' */
         dgraft_forwarder_give_up(forwarder, DGRAFT_OUTCOME_NOT_LEADER);
@@ -91,6 +93,7 @@ void dgraft_forwarder_send_legacy(struct forwarder *forwarder)
     if (!find_server(forwarder, forwarder->leader, &to)) {
         return;
     }
+
     while (dgraft_forwarder_extend(forwarder)) {
     }
     for (struct driver_command *command = forwarder->first; command != NULL; command = command->next) {
@@ -116,6 +119,7 @@ bool dgraft_forwarder_take_answer(struct forwarder *forwarder, const struct dgra
             dgraft_forwarder_end_opening(forwarder, session, answer->index);
         }
     }
+
     const struct driver_upper_layer *caller = &forwarder->base->calls.upper_layer;
     if (caller->answered != NULL) {
         caller->answered(caller->context, answer);

@@ -33,9 +33,11 @@ static void take_proposal(struct forwarder *forwarder, struct dgraft_proposal *p
     struct forward_proposals *proposals = &forwarder->proposals;
     const struct dgraft_driver_options *options = &forwarder->base->options;
     size_t bytes = 0;
+
     for (size_t i = 0; i < proposal->piece_count; i++) {
         bytes += proposal->pieces[i].iov_len;
     }
+
     const bool too_large = DGRAFT_SESSION_BYTES + bytes > options->core.entry_bytes_max;
     if (too_large || (proposals->free == NULL && proposals->count == options->proposals_max)) {
         const struct dgraft_proposal_answer refusal = {
@@ -43,6 +45,7 @@ static void take_proposal(struct forwarder *forwarder, struct dgraft_proposal *p
         dgraft_proposals_end(forwarder->requests, proposal, &refusal);
         return;
     }
+
     struct forwarded_proposal *forwarded =
         proposals->free != NULL ? proposals->free : &proposals->all[proposals->count++];
     proposals->free = forwarded->next_free;

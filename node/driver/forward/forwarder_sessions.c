@@ -29,6 +29,7 @@ static void begin_opening(struct forwarder *forwarder, struct forward_session *s
     const struct base *base = forwarder->base;
     const uint64_t draw = ++forwarder->sessions.draws;
     const uint64_t random = XXH3_64bits_withSeed(&draw, sizeof draw, base->options.fragment_seed);
+
     *session = (struct forward_session){.token = dgraft_session_token(dgraft_session_random_block(random)),
                                         .next = 1,
                                         .opening = true,
@@ -80,6 +81,7 @@ struct forward_session *dgraft_forwarder_choose_session(struct forwarder *forwar
     if (sessions->checked_in_turn == forwarder->base->turns && has_free_sequence(&sessions->all[sessions->current])) {
         return &sessions->all[sessions->current];
     }
+
     for (uint32_t i = 0; i < sessions->count; i++) {
         const uint32_t slot = (sessions->current + i) % sessions->count;
         retire_if_spent(forwarder, &sessions->all[slot]);
@@ -89,6 +91,7 @@ struct forward_session *dgraft_forwarder_choose_session(struct forwarder *forwar
             return &sessions->all[slot];
         }
     }
+
     open_more(forwarder);
     return NULL;
 }
@@ -99,15 +102,18 @@ static bool close_session(struct forwarder *forwarder, struct forward_session *s
     if (session->id != 0) {
         session->to_close = session->id;
     }
+
     session->id = 0;
     if (session->to_close == 0 || session->closing) {
         return !session->closing;
     }
+
     const struct dgraft_session_head head = {session->to_close, session->next};
     if (head.session <= *forwarder->applied && dgraft_sessions_look(forwarder->table, &head, NULL) == SESSION_NONE) {
         session->to_close = 0;
         return true;
     }
+
     const struct dgraft_session_entry entry = {.act = DGRAFT_SESSION_CLOSE, .session = session->to_close};
     dgraft_session_entry_encode(&entry, session->entry);
     session->closing = true;

@@ -100,11 +100,13 @@ static struct assessor_progress progress_at(const struct assessor *assessor, dgr
     const dgraft_index applied = assessor->applier->applied;
     const dgraft_index commit = dgraft_max(progress.leader_commit, assessor->base->commit);
     const bool in_time = progress.idle || now_ns - progress.goal_at_ns < LAG_NS;
+
     progress.goal = dgraft_min(progress.goal, commit);
     if (applied < progress.goal) {
         progress.caught_up = progress.caught_up && in_time && !progress.idle; /* idle: the state was cleared */
         return progress;
     }
+
     progress.caught_up =
         (in_time || applied >= commit) && (progress.caught_up || dgraft_assessor_applied_this_term(assessor));
     progress.idle = applied >= commit;
@@ -353,6 +355,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     const struct dgraft_core_status *core = &status->core;
     const dgraft_time_ns clock_ns = dgraft_base_clock_ns(assessor->base);
     status->at_ns = dgraft_max(clock_ns, assessor->base->now_ns);
+
     /* By the turn's time, because a write that it has planned begins only after it, however long it lasts. */
     status->disk_wait_ns = dgraft_assessor_disk_wait_ns(assessor, assessor->base->now_ns);
     status->commit_wait_ns = assessor->base->leads ? assessor->stalls.uncommitted_ns : 0;

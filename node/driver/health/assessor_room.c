@@ -40,6 +40,7 @@ static bool check_room(struct assessor *assessor)
     if (base->now_ns - room->looked_at_ns < (is_busy ? CHECK_BUSY_NS : CHECK_IDLE_NS)) {
         return false;
     }
+
     const enum dgraft_consent_kind before = room->kind != 0 ? room->kind : DGRAFT_CONSENT_ROOM_AGAIN;
     const bool is_unheeded = room->is_at_bound && base->commit != room->commit;
     room->looked_at_ns = base->now_ns;
@@ -58,10 +59,12 @@ static bool is_repeat_due(const struct assessor *assessor)
     if (assessor->room.kind == 0 || assessor->room.kind == DGRAFT_CONSENT_ROOM_AGAIN) {
         return false;
     }
+
     for (const struct dgraft_member *member = members->items; member < members->items + members->count; member++) {
         const dgraft_time_ns started_at_ns = dgraft_peers_started_at(assessor->peers, member->id);
         met_at_ns = dgraft_max(started_at_ns, met_at_ns);
     }
+
     return met_at_ns >= told_at_ns ||
            now_ns - told_at_ns >= (now_ns - met_at_ns < CHECK_IDLE_NS ? CHECK_BUSY_NS : CHECK_IDLE_NS);
 }
@@ -85,15 +88,18 @@ static bool snapshot_lacks_room(const struct assessor *assessor)
         (options->snapshot_log_bytes == 0 && options->snapshot_every == 0)) {
         return false;
     }
+
     uint64_t needed = machine->state_bytes != NULL ? machine->state_bytes(machine->context) : 0;
     if (needed == 0) {
         needed = dgraft_storage_snapshot(storage).size; /* the program does not know */
     }
+
     needed += SNAPSHOT_HEADER_BYTES;
     const uint64_t free_bytes = dgraft_storage_free_bytes(storage);
     if (free_bytes > needed) {
         return false;
     }
+
     /* A snapshot that is being made or received has taken a part of its room already. */
     return allocated_bytes(options, DGRAFT_SNAPSHOT_DRAFT) + allocated_bytes(options, DGRAFT_SNAPSHOT_PART_FILE) <=
            needed - free_bytes;
@@ -154,6 +160,7 @@ bool dgraft_assessor_majority_lacks_room(const struct assessor *assessor, const 
     unsigned with_room = 0;
     unsigned ending = 0;
     unsigned storing = 0;
+
     for (uint32_t i = 0; i < status->members.count; i++) {
         const dgraft_node_id id = status->members.items[i].id;
         const uint32_t kind = id == assessor->base->identity.node

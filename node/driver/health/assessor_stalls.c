@@ -56,6 +56,7 @@ static void watch_follower(struct assessor *assessor, const struct dgraft_peer_s
     struct assessor_stalls *stalls = &assessor->stalls;
     struct follower_stall *follower = &stalls->of[peer->id];
     const uint64_t completed = dgraft_sender_flow_completed(assessor->sender, peer->id);
+
     follower->unstored += completed > follower->completed ? completed - follower->completed : 0;
     follower->completed = completed;
     if (note_stored(follower, peer, stalls->last)) {
@@ -64,6 +65,7 @@ static void watch_follower(struct assessor *assessor, const struct dgraft_peer_s
     } else if (follower->unstored > UNSTORED_MAX || !dgraft_sender_flow_advances(assessor->sender, peer->id)) {
         follower->stalled_ns += passed_ns;
     }
+
     follower->unheard_ns = peer->answered_round != follower->round ? 0 : follower->unheard_ns + passed_ns;
     follower->match = peer->match;
     follower->snapshot_offset = peer->snapshot_offset;
@@ -82,6 +84,7 @@ void dgraft_assessor_watch_stalls(struct assessor *assessor, const struct dgraft
     struct assessor_stalls *stalls = &assessor->stalls;
     const dgraft_node_set watched = assessor->base->leads && stalls->term == core->term ? stalls->watched : 0;
     const bool commits = watched == 0 || core->commit > stalls->commit || core->commit >= stalls->last;
+
     stalls->uncommitted_ns = commits ? 0 : stalls->uncommitted_ns + passed_ns;
     stalls->watched = assessor->base->leads ? dgraft_membership_all(&core->membership) : 0;
     stalls->stalled = stalls->unheard = 0;
@@ -92,6 +95,7 @@ void dgraft_assessor_watch_stalls(struct assessor *assessor, const struct dgraft
             stalls->of[peer->id] = (struct follower_stall){.completed = UINT64_MAX};
         }
     }
+
     stalls->term = core->term;
     stalls->commit = core->commit;
     stalls->last = core->last.index;
@@ -121,6 +125,7 @@ bool dgraft_assessor_commits_without(const struct assessor *assessor, dgraft_nod
             assessor->stalls.of[peer->id].stalled_ns < assessor->base->options.core.election_timeout_ns;
         storing |= keeps_up && !asks ? dgraft_node_set_of(peer->id) : 0;
     }
+
     return assessor->base->leads && dgraft_node_set_majority(storing, core.membership.voters) &&
            dgraft_node_set_majority(storing, core.membership.outgoing);
 }

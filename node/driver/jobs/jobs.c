@@ -32,11 +32,13 @@ bool dgraft_jobs_work(struct jobs *jobs)
     if (!atomic_compare_exchange_strong(&jobs->state, &ready, JOB_WORKING)) {
         return false;
     }
+
     jobs->result.status = DGRAFT_OK;
     jobs->result.complete = false;
     dgraft_jobs_begin_wait(jobs);
     jobs->kind->work(jobs->owner, &jobs->result);
     dgraft_jobs_end_wait(jobs);
+
     /* Sequentially consistent, like the end of a write. */
     atomic_store(&jobs->state, JOB_DONE);
     return true;

@@ -53,17 +53,21 @@ bool dgraft_log_cache_reserve_beyond(struct log_cache *cache, size_t count)
     if (count <= cache->capacity - held) {
         return true;
     }
+
     size_t capacity = cache->capacity;
     while (capacity - held < count) {
         capacity *= 2;
     }
+
     struct log_cache_slot *slots = make_slots(capacity);
     if (slots == NULL) {
         return false;
     }
+
     for (dgraft_index index = cache->first; index != cache->end; index++) {
         slots[index & (capacity - 1)] = cache->slots[index & (cache->capacity - 1)];
     }
+
     free(cache->slots);
     cache->slots = slots;
     cache->capacity = capacity;
@@ -89,6 +93,7 @@ uint64_t dgraft_log_cache_push_records(struct log_cache *cache, const struct dgr
     if (count == 0) {
         return 0;
     }
+
     for (uint32_t i = 0; i < count; i++) {
         assert(entries[i].index == first + i);
         __builtin_prefetch(&slots[(first + i + LOG_CACHE_SLOTS_AHEAD) & mask], 1);
@@ -97,6 +102,7 @@ uint64_t dgraft_log_cache_push_records(struct log_cache *cache, const struct dgr
         log_time_ns = dgraft_max(time_ns, log_time_ns);
         records += dgraft_record_bytes(entries[i].payload_bytes);
     }
+
     dgraft_log_cache_pushed(cache, count, dgraft_buffer_keep(buffer));
     return log_time_ns;
 }
@@ -139,11 +145,13 @@ static void forget_record(struct log_cache *cache, struct log_cache_slot *slot)
     const struct log_cache_slot *before = dgraft_log_cache_at(cache, slot->entry.index - 1);
     const struct log_cache_slot *behind = dgraft_log_cache_at(cache, slot->entry.index + 1);
     struct dgraft_buffer *buffer = slot->buffer;
+
     slot->record = NULL;
     slot->buffer = NULL;
     if (buffer == NULL) {
         return;
     }
+
     cache->bytes -= buffer->capacity;
     cache->bytes += before != NULL && before->buffer == buffer ? buffer->capacity : 0;
     cache->bytes += behind != NULL && behind->buffer == buffer ? buffer->capacity : 0;
@@ -171,16 +179,19 @@ static bool free_run(struct log_cache *cache, dgraft_index last)
     const struct log_cache_slot *first = &slots[cache->first & mask];
     struct dgraft_buffer *buffer = first->buffer;
     dgraft_index index = cache->first;
+
     for (last = last < cache->end ? last : cache->end - 1; index <= last; index++) {
         const struct log_cache_slot *slot = &slots[index & mask];
         if (slot->buffer != buffer || slot->proposal != NULL || slot->gathered != NULL) {
             break;
         }
     }
+
     const uint32_t count = (uint32_t)(index - cache->first);
     if (count == 0) {
         return false;
     }
+
     cache->first = index;
     cache->bytes -= dgraft_log_cache_slot_bytes(first, dgraft_log_cache_at(cache, index));
     if (buffer != NULL) {
@@ -239,6 +250,7 @@ struct log_cache_run dgraft_pieces_add_run(struct pieces *pieces, const struct l
     if (head->gathered != NULL) {
         return add_gathered(pieces, head) ? run : (struct log_cache_run){0};
     }
+
     for (; run.count < count_max; run.count++) {
         const struct log_cache_slot *slot = &cache->slots[(first + run.count) & (cache->capacity - 1)];
         const uint64_t bytes = run.bytes + dgraft_record_bytes(slot->entry.payload_bytes);

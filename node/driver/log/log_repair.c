@@ -11,9 +11,11 @@ void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *me
     struct log_pending_repair *taken = &log->repair;
     assert(taken->count == 0 && mend->count > 0);
     size_t size = 0;
+
     for (uint32_t i = 0; i < mend->count; i++) {
         size += dgraft_record_bytes(records->entries[i].payload_bytes);
     }
+
     uint8_t *bytes = malloc(size);
     struct dgraft_entry *entries = malloc(mend->count * sizeof *entries);
     if (bytes == NULL || entries == NULL) {
@@ -23,6 +25,7 @@ void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *me
         dgraft_health_notice_fatal(log->base, &why);
         return;
     }
+
     memcpy(bytes, records->bytes, size);
     memcpy(entries, records->entries, mend->count * sizeof *entries);
     *taken = (struct log_pending_repair){.seq = mend->seq,
@@ -40,6 +43,7 @@ void dgraft_log_plan_repair(struct log *log, struct dgraft_storage_write *write)
     if (repair->count == 0 || repair->writing || write->count > 0) {
         return;
     }
+
     repair->writing = true;
     write->log = true;
     write->mends = true;

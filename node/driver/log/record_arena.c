@@ -38,6 +38,7 @@ bool dgraft_record_arena_reserve(struct record_arena *arena, size_t bytes)
     if (arena->current != NULL && arena->chunk_bytes - arena->used >= bytes) {
         return true;
     }
+
     struct dgraft_buffer *chunk = arena->free;
     if (chunk != NULL) {
         arena->free = chunk->next;
@@ -52,6 +53,7 @@ bool dgraft_record_arena_reserve(struct record_arena *arena, size_t bytes)
         chunk->free = chunk_free;
         chunk->owner = arena;
     }
+
     dgraft_buffer_release(arena->current);
     arena->current = chunk;
     arena->used = 0;

@@ -86,6 +86,7 @@ static void admit_at_first_commit(struct peers *peers)
     if (peers->admission.fingerprint == 0 && leader->has_about) { /* a snapshot came instead of the first entries */
         peers->admission.fingerprint = leader->about.birth;
     }
+
     for (uint32_t i = 0; i < core.peer_count; i++) {
         struct peer_handshake *peer = &peers->of[core.peers[i].id].handshake;
         peer->admitted = peer->admitted || (core.peers[i].match >= dgraft_peers_first_own_entry(peers) &&
@@ -157,6 +158,7 @@ static void keep_fingerprint(struct peers *peers)
     if (admission->fingerprint == 0 || admission->kept_for == members->index) {
         return;
     }
+
     const bool all_named = all_disks_are_named(peers);
     const bool list_is_committed = peers->base->commit >= members->index;
     const uint64_t before = admission->kept;
@@ -189,6 +191,7 @@ static void watch_beginning(struct peers *peers)
     if (admission->commit_seen || !dgraft_peers_reach_own_entry(peers)) {
         return;
     }
+
     admission->commit_seen = admission->fingerprint != 0 || dgraft_core_membership(base->core)->voters != 0;
     if (admission->commit_seen && base->turns > 1) {
         admit_at_first_commit(peers);
@@ -251,6 +254,7 @@ void dgraft_peers_send_about(struct peers *peers, dgraft_node_id id, const struc
     if (about.asks && (address != NULL || peers->of[id].route.uses_other)) {
         dgraft_peers_asked_elsewhere(peers, id);
     }
+
     peers->frames_sent++;
     const enum dgraft_status status = transport->ops->send(transport, &outgoing);
     (void)status; /* a failure counts as lost: it asks again */
@@ -435,6 +439,7 @@ static enum admission compare_origins(struct peers *peers, dgraft_node_id id)
     if (has_other_origin(peers, peer)) {
         return refuse_origin(peers, id, id);
     }
+
     for (uint32_t i = 0; i < peers->members.now.count && origin_of(peer) == 0 && !admission->commit_seen; i++) {
         const dgraft_node_id initial_member = peers->members.now.items[i].id;
         const struct peer_handshake *other = &peers->of[initial_member].handshake;
@@ -465,6 +470,7 @@ static enum admission check_unknown_disk(struct peers *peers, const struct peer_
     if (peer->has_about && !claims(message->type)) {
         return ADMISSION_GRANTED; /* a new node that only answers contradicts nothing */
     }
+
     ask(peers, message->from); /* for the first time, or because it knows more than when it answered */
     const bool poses_as_member = claims(message->type) && disk_id_of(peers, message->from) != 0;
     const uint32_t asks = poses_as_member ? ASKS_OF_ANOTHER_DISK : ASKS_MAX;
@@ -481,10 +487,12 @@ enum admission dgraft_peers_check_cluster(struct peers *peers, const struct dgra
     if (peer->admitted) {
         return ADMISSION_GRANTED;
     }
+
     const enum admission by_origin = compare_origins(peers, message->from);
     if (by_origin != ADMISSION_GRANTED) {
         return by_origin; /* the two may have been restored from different data */
     }
+
     const bool another_disk_is_remembered = peers->admission.remembered_by != 0;
     if (another_disk_is_remembered && remembers_another(peers, peer)) {
         ask(peers, message->from); /* its list may name this disk by now */
@@ -512,10 +520,12 @@ static void look_back(struct peers *peers)
     const dgraft_node_id before = admission->remembered_by;
     dgraft_node_id by = 0;
     const bool new_disk = may_be_initial_member(peers);
+
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX && by == 0 && new_disk; id++) {
         const struct peer_handshake *peer = &peers->of[id].handshake;
         by = remembers_another(peers, peer) && lately(peers, peer->about_at_ns) ? id : 0;
     }
+
     admission->remembered_by = by;
     if (by != 0 && admission->handshake_at_ns == UINT64_MAX) {
         admission->handshake_at_ns = base->now_ns; /* keep asking, to notice when that member becomes silent */
@@ -565,6 +575,7 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
     if (frame->about.instance != peer->about.instance) {
         peer->started_at_ns = peers->base->now_ns;
     }
+
     peer->source = *source;
     peer->about = frame->about;
     peer->has_about = true;
@@ -584,6 +595,7 @@ void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *fra
         !dgraft_peers_misleads(peers, id, frame->header.generation, source)) {
         dgraft_peers_hear_about(peers, id, source, &frame->about);
     }
+
     learn_fingerprint(peers, id);
     if (peer->refused_at_ns == 0 || of_this_cluster(peers, peer)) {
         peer->asked = 0;
@@ -607,11 +619,13 @@ void dgraft_peers_handshake(struct peers *peers)
     if (base->now_ns < admission->handshake_at_ns) {
         return;
     }
+
     look_back(peers);
     bool more = admission->remembered_by != 0;
     if (admission->remembered_by != 0) {
         ask(peers, admission->remembered_by); /* does it still answer? */
     }
+
     for (uint32_t i = 0; i < peers->members.now.count; i++) {
         const dgraft_node_id id = peers->members.now.items[i].id;
         const struct peer_handshake *peer = &peers->of[id].handshake;
@@ -718,6 +732,7 @@ dgraft_time_ns dgraft_peers_ask_rtt(struct peers *peers)
             rtt_ns = within_ns;
         }
     }
+
     for (uint32_t i = 0; i < members->count; i++) {
         const dgraft_node_id id = members->items[i].id;
         if (id != peers->base->identity.node && peers->of[id].handshake.has_about) {

@@ -40,6 +40,7 @@ static enum first_entry_kind read_first_entry(const struct peers *peers, uint64_
                        dgraft_log_read(peers->log, index, index, NOOP_BYTES_MAX, &buffer, &read, &why) == DGRAFT_OK &&
                        dgraft_record_decode_header(buffer.bytes, read.bytes, &record) == DGRAFT_ACCEPT;
     const enum first_entry_kind kind = found ? judge_entry(peers, &record, read.bytes) : FIRST_UNKNOWN;
+
     *fingerprint = kind == FIRST_OWN ? dgraft_snapshot_digest(buffer.bytes, DGRAFT_RECORD_HEADER_BYTES) | 1 : 0;
     free(buffer.bytes);
     return kind;

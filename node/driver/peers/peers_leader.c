@@ -127,6 +127,7 @@ static void hear_leader(struct peers *peers, uint64_t round)
     if (!was_overtaken(peers)) {
         end_probe(peers);
     }
+
     watch->heard_at_ns = now_ns;
     watch->due_ns = dgraft_max(watch->round_at_ns + watch->round_ns, now_ns) + slack_ns;
 }
@@ -208,6 +209,7 @@ static void watch_datagrams(struct peers *peers)
     if (transport->ops->port_watch == NULL) {
         return;
     }
+
     const dgraft_time_ns sent_ns = transport->ops->port_watch(transport, watch->follows ? watch->leader : 0, now_ns);
     if (sent_ns != 0 && watch->refused_at_ns == 0 &&
         sent_ns + slow_rtt_ns(peers) + SLACK_MIN_NS >= watch->heard_at_ns) {
@@ -223,6 +225,7 @@ bool dgraft_peers_leader_event(struct peers *peers, struct dgraft_event *event)
     if (!can_probe(peers)) {
         return false;
     }
+
     const enum dgraft_port_report report = transport->ops->port_report(transport, watch->leader);
     const bool was_closed = watch->closed;
     if (report == DGRAFT_PORT_SUSPECT) {
@@ -233,14 +236,17 @@ bool dgraft_peers_leader_event(struct peers *peers, struct dgraft_event *event)
         end_probe(peers);
         watch->due_ns = dgraft_max(watch->round_at_ns + watch->round_ns, peers->base->now_ns) + SLACK_MIN_NS;
     }
+
     watch_datagrams(peers);
     if (peers->base->now_ns >= next_probe_at(peers)) {
         send_probe(peers);
     }
+
     watch->closed = watch->closed || peers->base->now_ns >= refusal_counts_at(peers);
     if (watch->closed == was_closed) {
         return false;
     }
+
     dgraft_base_log(peers->base, DGRAFT_LOG_INFO, "the port of node %u, which led, %s", watch->leader,
                     watch->closed ? "is reported closed" : "answers after all");
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_LEADER_PORT,

@@ -34,6 +34,7 @@ static void reach(struct peers *peers, dgraft_node_id id, const char *address)
     if (dgraft_node_set_has(members->reached, id) && strcmp(known, address) == 0) {
         return;
     }
+
     (void)snprintf(known, DGRAFT_ADDRESS_TEXT_BYTES, "%s", address);
     enum dgraft_status status = dgraft_peers_route(peers, id, ROUTE_LISTED);
     if (status == DGRAFT_OK) {
@@ -63,6 +64,7 @@ static void reach(struct peers *peers, dgraft_node_id id, const char *address)
                                       "--carrier udp"));
         return;
     }
+
     dgraft_base_log(peers->base, DGRAFT_LOG_ERROR, "node %u's address %s cannot be used: %s", id, address,
                     dgraft_status_text(status));
     transport->ops->peer_remove(transport, id);
@@ -137,22 +139,26 @@ enum dgraft_status dgraft_peers_load_members(struct peers *peers, const struct d
     } else if (held > before && held != now) {
         before = held;
     }
+
     members->now = (struct dgraft_members){.count = 0};
     members->index = 0;
     forget_members_before(peers);
     if (now == 0) {
         return DGRAFT_OK; /* a joining node: a leader will send them */
     }
+
     enum dgraft_status status = find_or_read_members(peers, now, &members->now, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     const char *directory = options->directory;
     bool moved;
     status = dgraft_moved_members(options->fs, directory, now, &members->now, &moved, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     members->moved_index = moved ? now : 0;
     dgraft_peers_follow_configured(peers, &members->now);
     dgraft_peers_use_configured(peers, &members->now);
@@ -170,6 +176,7 @@ enum dgraft_status dgraft_peers_load_members(struct peers *peers, const struct d
         dgraft_membership_of(&members->before, before, &start->before);
         members->before_index = before;
     }
+
     reach_members(peers);
     for (uint32_t i = 0; i < members->now.count; i++) {
         const struct dgraft_member *member = &members->now.items[i];
@@ -210,6 +217,7 @@ enum dgraft_refusal dgraft_peers_read_memberships(const struct dgraft_frame *fra
         }
         record += dgraft_record_bytes(entry->payload_bytes);
     }
+
     append->memberships = named->for_core;
     append->membership_count = named->count;
     return DGRAFT_ACCEPT;
@@ -254,6 +262,7 @@ void dgraft_peers_follow_members(struct peers *peers, const struct dgraft_action
     if (!truncates && count == 0) {
         return;
     }
+
     struct dgraft_members now = members->now;
     dgraft_index index = members->index;
     bool changed = truncates;
@@ -262,6 +271,7 @@ void dgraft_peers_follow_members(struct peers *peers, const struct dgraft_action
         index = members->before_index;
         forget_members_before(peers);
     }
+
     const bool was_member = names_this_node(peers, &now);
     for (uint32_t i = 0; i < count; i++) {
         const dgraft_index at = named->for_core[i].index;
@@ -275,6 +285,7 @@ void dgraft_peers_follow_members(struct peers *peers, const struct dgraft_action
             changed = true;
         }
     }
+
     if (changed) {
         enforce_members(peers, index, &now);
         if (was_member) {

@@ -44,6 +44,7 @@ static dgraft_node_set choose_receivers(struct peers *peers)
     const struct dgraft_members *members = &peers->members.now;
     dgraft_node_set receivers = 0;
     bool older = false;
+
     for (uint32_t i = 0; i < members->count; i++) {
         const dgraft_node_id id = members->items[i].id;
         if (id == peers->base->identity.node) {
@@ -70,12 +71,14 @@ void dgraft_peers_send_reports(struct peers *peers, const struct dgraft_checkpoi
     if (header.to == 0) {
         return;
     }
+
     for (uint32_t i = 0; i < count; i++) {
         const struct dgraft_report report = {.checkpoint = checkpoints[i],
                                              .instance = dgraft_peers_own_instance(peers),
                                              .version = dgraft_machine_version(&base->options.machine)};
         piece.iov_len += dgraft_frame_encode_report(&header, &report, frames + piece.iov_len);
     }
+
     const struct dgraft_outgoing outgoing = {
         .to = header.to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
     peers->frames_sent += count;
@@ -94,6 +97,7 @@ bool dgraft_peers_take_report(struct peers *peers, const struct dgraft_frame *fr
         !(is_named || may_be_named)) {
         return false;
     }
+
     peer->report = (struct peer_report){
         .at_ns = peers->base->now_ns, .version = frame->report.version, .instance = frame->report.instance};
     return true;
@@ -131,6 +135,7 @@ static enum version_poll poll_member(struct peers *peers, const struct dgraft_pe
     if (is_known && (reported < version || member->answered_round > round)) {
         return reported >= version ? VERSION_POLL_PASSED : VERSION_POLL_FAILED;
     }
+
     const dgraft_time_ns heard_ns = peer->route.heard_at_ns;
     const dgraft_time_ns silent_ns = dgraft_min(heard_ns, since_ns);
     const dgraft_time_ns from_ns = answered ? since_ns + 2 * REPORT_EVERY_NS : silent_ns;
@@ -138,6 +143,7 @@ static enum version_poll poll_member(struct peers *peers, const struct dgraft_pe
         peer->report.version = 0;
         return VERSION_POLL_FAILED;
     }
+
     dgraft_peers_ask_about(peers, member->id);
     return VERSION_POLL_OPEN;
 }

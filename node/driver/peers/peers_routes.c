@@ -174,9 +174,11 @@ static struct route_source *find_source(struct peers *peers, dgraft_node_id id, 
             found = next;
         }
     }
+
     if (!dgraft_address_equal(&found->address, address)) {
         *found = (struct route_source){.address = *address, .answers = route->answers};
     }
+
     found->heard_at_ns = peers->base->now_ns;
     return found;
 }
@@ -253,6 +255,7 @@ void dgraft_peers_hear_about(struct peers *peers, dgraft_node_id id, const struc
     if (listed || !has_routes(peers, id)) {
         return;
     }
+
     renew_source(peers, id, address);
     struct route_source *source = find_source(peers, id, address);
     if (!source->identified || source->instance != about->instance) {
@@ -418,6 +421,7 @@ static void check_rtts(struct peers *peers)
     if (routes->far_checks == FAR_CHECKS || peers->base->now_ns < routes->rtt_at_ns) {
         return;
     }
+
     routes->rtt_at_ns = peers->base->now_ns + RTT_INTERVAL_NS;
     const dgraft_time_ns rtt_ns = majority_rtt(peers);
     routes->far_checks = 2 * rtt_ns > timeout_ns(peers) ? routes->far_checks + 1 : 0;
@@ -459,6 +463,7 @@ void dgraft_peers_probe_routes(struct peers *peers)
     if (routes->rerouted == 0 || peers->base->now_ns < routes->next_check_ns) {
         return;
     }
+
     routes->next_check_ns = peers->base->now_ns + timeout_ns(peers);
     routes->rerouted &= peers->members.reached & ~peers->members.non_members;
     for (dgraft_node_set left = routes->rerouted; left != 0; left &= left - 1) {

@@ -73,14 +73,17 @@ void dgraft_peers_watch_silence(struct peers *peers, dgraft_time_ns passed_ns)
     const struct dgraft_members *members = &peers->members.now;
     struct dgraft_transport_stats stats = {0};
     struct dgraft_core_status core;
+
     base->options.transport->ops->stats(base->options.transport, &stats);
     dgraft_core_status(base->core, &core);
+
     /* Nobody talks to a node that was removed, or has not been added yet. */
     const dgraft_node_set all = dgraft_membership_all(&core.membership);
     const dgraft_node_set others = dgraft_node_set_has(all, core.self) ? all & ~dgraft_node_set_of(core.self) : 0;
     for (dgraft_node_set left = peers->watched & ~others; left != 0; left &= left - 1) {
         peers->of[dgraft_node_set_first(left)].contact = (struct peer_contact){.heard_at_ns = 0};
     }
+
     const dgraft_node_set watched_before = peers->watched;
     peers->watched = others;
     for (uint32_t i = 0; i < members->count; i++) {

@@ -77,6 +77,7 @@ void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_
                         id, (unsigned long long)disk_id, id, where_it_is());
         return;
     }
+
     dgraft_base_log(
         peers->base, DGRAFT_LOG_ERROR,
         "node %u has the disk id %016llx, which is not the one known of it, and counts for nothing. If another node "
@@ -96,6 +97,7 @@ const char *dgraft_peers_check(const struct peers *peers, const struct dgraft_co
     if ((others & ~members->reached) != 0 || (others & members->non_members) != 0) {
         return "every member with a usable address is reached as a member";
     }
+
     for (dgraft_node_set left = others & ~peers->routes.rerouted; left != 0; left &= left - 1) {
         if (peers->of[dgraft_node_set_first(left)].route.uses_other) {
             return "a diverted route is probed";

@@ -19,6 +19,7 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
     const dgraft_index newest = found->snapshot.position.index;
     enum dgraft_status status =
         dgraft_suspects_read(base->options.fs, base->path, quarantine->applier->disk_id, &markers->suspects, why);
+
     markers->header = dgraft_backup_file_trust(quarantine->log->storage) == SNAPSHOT_SUSPECT ? newest : 0;
     quarantine->suspects = markers->suspects;
     if (status == DGRAFT_STATUS_DAMAGED) {
@@ -51,6 +52,7 @@ void dgraft_quarantine_confirm(struct quarantine *quarantine)
         applier->checkpoints.load_differs != 0 || base->now_ns < quarantine->markers.retry_at_ns) {
         return;
     }
+
     const bool is_needed =
         rebuilt.invalid_through != 0 && rebuilt.invalid_through >= dgraft_quarantine_newest(quarantine);
     dgraft_applier_begin_snapshot_call(applier);
@@ -59,6 +61,7 @@ void dgraft_quarantine_confirm(struct quarantine *quarantine)
     if (written && machine->extension->trust != NULL) {
         machine->extension->trust(machine->context);
     }
+
     dgraft_applier_end_snapshot_call(applier);
     if (written) {
         dgraft_applier_confirm_state(applier);
@@ -115,6 +118,7 @@ bool dgraft_quarantine_plan_marker(struct quarantine *quarantine)
     if (!changed && !(markers->failed && quarantine->base->now_ns >= markers->retry_at_ns)) {
         return false;
     }
+
     markers->suspects = quarantine->suspects;
     markers->header = header;
     dgraft_jobs_plan(quarantine->jobs, &marker_job, quarantine);

@@ -16,6 +16,7 @@ dgraft_node_set dgraft_quarantine_waiting(const struct quarantine *quarantine)
     if (!dgraft_quarantine_forbids_sending(quarantine)) {
         return 0;
     }
+
     for (uint32_t i = 0; i < members->count; i++) {
         const dgraft_time_ns at_ns = quarantine->withheld_at_ns[members->items[i].id];
         if (at_ns != 0 && quarantine->base->now_ns - at_ns < dgraft_peers_silence_ns(quarantine->peers)) {

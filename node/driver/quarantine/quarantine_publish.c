@@ -78,6 +78,7 @@ bool dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index i
     if (sets_aside && plan_verify(quarantine, index)) {
         return false;
     }
+
     quarantine->older.draft = 0;
     quarantine->publish =
         (struct quarantine_publish){.which = DGRAFT_SNAPSHOT_OWN, .suspect = suspect, .sets_aside = sets_aside};
@@ -117,6 +118,7 @@ static void log_set_aside(const struct quarantine *quarantine, dgraft_index repl
                         cause);
         return;
     }
+
     dgraft_base_log(base, DGRAFT_LOG_ERROR,
                     "the snapshot of entry %llu %s %s/%s, because node %u %s. That file is a backup "
                     "without the later commands%s",

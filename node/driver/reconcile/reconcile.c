@@ -138,6 +138,7 @@ static enum dgraft_status refuse_start(const struct reconcile_state *reconcile_s
     if (reconcile_state->facts.copy == COPY_NOT_TRIED) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
     }
+
     return dgraft_why_set(
         why, cause->code == DGRAFT_STATUS_FULL ? cause->code : DGRAFT_STATUS_FOREIGN,
         "the state may hold data that the log and the snapshot lack, and cannot be copied (%.200s). "
@@ -214,6 +215,7 @@ static enum dgraft_status recall_markers(struct applier *applier, struct loss_ma
                         "member had rebuilt its state, start it with an empty one. Then delete that file",
                         base->options.directory);
     }
+
     dgraft_applier_recall_rebuilt(applier, markers->rebuilt);
     base->initial_state = markers->initial_state;
     return DGRAFT_OK;
@@ -230,10 +232,12 @@ enum dgraft_status dgraft_reconcile_start(struct applier *applier, const struct 
     if (recall_markers(applier, &markers, why) != DGRAFT_OK) {
         return why->code;
     }
+
     reconcile_state.facts = gather_facts(applier, found, &markers);
     if (dgraft_applier_check_bookmark(applier, found, &reconcile_state.cause) != DGRAFT_OK) {
         reconcile_state.facts.bookmark = BOOKMARK_FOREIGN;
     }
+
     const struct reconcile_decision decision = inquire(&reconcile_state, trust);
     log_row(applier->base, decision);
     return act_at_start(&reconcile_state, decision, why);
@@ -248,6 +252,7 @@ bool dgraft_reconcile_rebuild(struct applier *applier, dgraft_index snapshot)
                                           .is_unsaved = base->initial_state == INITIAL_STATE_UNSAVED,
                                           .has_clear = base->options.machine.extension->clear != NULL};
     const struct reconcile_decision decision = dgraft_reconcile_decide(&facts);
+
     log_row(base, decision);
     if (decision.verdict == RECONCILE_REFUSE) {
         dgraft_applier_await_operator(applier, UNSAVED_TEXT);
@@ -258,6 +263,7 @@ bool dgraft_reconcile_rebuild(struct applier *applier, dgraft_index snapshot)
                                                "again with an empty state and no `bookmark`");
         return false;
     }
+
     assert(decision.verdict == RECONCILE_REPLACE);
     if (snapshot == 0) {
         dgraft_applier_rebuild_empty(applier);

@@ -72,6 +72,7 @@ static struct reconcile_decision decide_backup(const struct reconcile_facts *fac
     if (!facts->has_is_empty && !facts->is_alone) {
         return by_row(row, replace_unless_damaged(facts)); /* such a member must begin empty */
     }
+
     switch (facts->copy) {
     case COPY_NOT_TRIED:
         return by_row(row, RECONCILE_COMPARE);

@@ -82,6 +82,7 @@ static bool snapshot_ends_with(struct dgraft_storage *storage, uint64_t offset, 
     if (offset + state->bytes != dgraft_storage_snapshot(storage).size || !begin_sum(&state_hasher)) {
         return false;
     }
+
     while (state_hasher.bytes < state->bytes &&
            dgraft_storage_snapshot_read(storage, offset + state_hasher.bytes, bytes, sizeof bytes, &got, NULL) ==
                DGRAFT_OK &&
@@ -179,6 +180,7 @@ enum dgraft_status dgraft_state_back_up(struct base *base, struct dgraft_storage
             return why->code;
         }
     }
+
     dgraft_base_log(base, DGRAFT_LOG_WARNING,
                     "the state may hold data that the log and the snapshot lack, so %.250s/%s is a backup of it. %s",
                     base->options.directory, name,

@@ -12,6 +12,7 @@ bool dgraft_change_made(const struct dgraft_members *members, const struct dgraf
     const bool votes = (roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_PROMOTE)) != 0;
     const bool at = member != NULL && change->address != NULL && strcmp(member->address, change->address) == 0;
     const bool there = at && (change->store == 0 || member->store == 0 || change->store == member->store);
+
     switch (change->kind) {
     case DGRAFT_CHANGE_ADD_LEARNER:
         return there && !votes;

@@ -31,6 +31,7 @@ enum dgraft_status dgraft_changes_submit(struct requests *requests, struct dgraf
     if (change->answered == NULL || change->kind < DGRAFT_CHANGE_ADD_LEARNER || change->kind > DGRAFT_CHANGE_MOVE) {
         return DGRAFT_STATUS_MISUSE;
     }
+
     struct inbox *inbox = dgraft_inbox_lock(requests);
     const enum dgraft_status status = inbox->closed                              ? DGRAFT_STATUS_CLOSED
                                       : inbox->changes_unanswered >= CHANGES_MAX ? DGRAFT_STATUS_BUSY
@@ -173,6 +174,7 @@ static bool voters_suffice(struct requests *requests, struct dgraft_change *chan
     if (change->force || (core->membership.voters & ~voters) == 0) {
         return true;
     }
+
     begin_waiting(requests, change, core);
     dgraft_node_set lacks = dgraft_change_lacks(core, voters, change->stepped_round, change->stepped_commit);
     if (lacks == 0) {
@@ -188,6 +190,7 @@ static bool voters_suffice(struct requests *requests, struct dgraft_change *chan
             return true;
         }
     }
+
     dgraft_change_explain(&requests->peers->members.now, change->member, lacks, why, sizeof why);
     refuse(requests, change, DGRAFT_OUTCOME_INVALID, why);
     return false;
@@ -243,6 +246,7 @@ static bool may_step(struct requests *requests, struct dgraft_change *change, st
     if (!requests->base->leads) {
         return true; /* the core refuses it, and names the leader */
     }
+
     struct dgraft_core_status core;
     dgraft_core_status(requests->base->core, &core);
     if (!members_are_settled(requests->base, &core)) {
@@ -272,6 +276,7 @@ bool dgraft_changes_next_event(struct requests *requests, struct dgraft_change *
         changes->asked = changes->stepped;
         changes->stepped = NULL;
     }
+
     while (*list != NULL) {
         struct dgraft_change *change = *list;
         *list = change->next;
@@ -306,6 +311,7 @@ bool dgraft_changes_address_event(struct requests *requests, struct dgraft_event
          dgraft_peers_member_without(requests->peers, DGRAFT_UNDERSTANDS_LONG_NAMES) != 0)) {
         return false;
     }
+
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_CHANGE};
     event->u.change.target = *dgraft_core_membership(requests->base->core);
     event->u.change.target.outgoing = 0;
@@ -323,6 +329,7 @@ void dgraft_changes_take_outcome(struct requests *requests, const struct dgraft_
     if (change == NULL || change->id != outcome->id) {
         return;
     }
+
     struct dgraft_change_answer reply = {.reason = done ? 0 : outcome->outcome, .leader = outcome->leader};
     reply.fate = done ? DGRAFT_PROPOSAL_COMMITTED : unknown ? DGRAFT_PROPOSAL_UNKNOWN : DGRAFT_PROPOSAL_REFUSED;
     reply.why = why_of(outcome->outcome);
@@ -355,6 +362,7 @@ void dgraft_changes_encode(struct requests *requests, const struct dgraft_action
         .entry = {.index = write->first, .term = write->entry_term, .kind = DGRAFT_ENTRY_MEMBERSHIP},
         .log_time_ns = dgraft_log_stamp(requests->log)};
     assert(membership->index == write->first);
+
     named->count = 1;
     named->for_core[0] = *membership;
     *made = (struct dgraft_members){.count = 0};
@@ -365,6 +373,7 @@ void dgraft_changes_encode(struct requests *requests, const struct dgraft_action
         member->store = dgraft_membership_store(membership, member->id);
         address_fill(requests, member);
     }
+
     record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(made, payload);
     record.payload = payload;
     dgraft_log_append_record(requests->log, &record, NULL);

@@ -20,6 +20,7 @@ static void copy_payload(const struct dgraft_proposal *proposal, uint32_t payloa
         memcpy(at, proposal->made, proposal->made_bytes);
         at += proposal->made_bytes;
     }
+
     for (size_t i = 0; i < piece_count(proposal); i++) {
         if (proposal->pieces[i].iov_len > 0) {
             memcpy(at, proposal->pieces[i].iov_base, proposal->pieces[i].iov_len);
@@ -41,6 +42,7 @@ static void encode_proposal(struct requests *requests, const struct dgraft_entry
     const size_t bytes = arena_bytes_of(requests, proposal, entry->payload_bytes);
     struct dgraft_buffer *buffer = copy;
     uint8_t *at = copy != NULL ? copy->bytes : dgraft_record_arena_take(&requests->log->arena, bytes, &buffer);
+
     dgraft_log_cache_push(&requests->log->cache, &(struct log_cache_slot){.entry = *entry,
                                                                           .record = at,
                                                                           .buffer = buffer,
@@ -52,6 +54,7 @@ static void encode_proposal(struct requests *requests, const struct dgraft_entry
         memcpy(at, proposal->made, proposal->made_bytes);
         return;
     }
+
     copy_payload(proposal, entry->payload_bytes, at);
     dgraft_proposals_release(requests, proposal); /* the caller gets the payload back before the answer */
 }
@@ -70,6 +73,7 @@ static void encode_plain(struct requests *requests, const struct dgraft_action_w
     const dgraft_index first = write->first;
     const dgraft_term term = write->entry_term;
     struct dgraft_record record = {.entry = {.term = term, .kind = DGRAFT_ENTRY_COMMAND}, .log_time_ns = log_time_ns};
+
     for (uint32_t i = 0; i < count; i++) {
         struct dgraft_proposal *proposal = group[i];
         const uint32_t size = entries[i].payload_bytes;
@@ -92,6 +96,7 @@ static void encode_plain(struct requests *requests, const struct dgraft_action_w
         slot->gathered = NULL;
         at += dgraft_record_bytes(size);
     }
+
     (void)dgraft_record_arena_take(&requests->log->arena, (size_t)(at - begin), &chunk);
     dgraft_log_cache_pushed(&requests->log->cache, count, chunk);
     for (uint32_t i = 0; i < count; i++) {
@@ -108,11 +113,13 @@ void dgraft_proposals_encode(struct requests *requests, const struct dgraft_acti
     if (plain > 0) {
         encode_plain(requests, write, plain, log_time_ns);
     }
+
     /* A loop of its own, because reading a value as a whole is slow just after its fields were stored. */
     for (uint32_t i = plain; i < write->count; i++) {
         proposals->entries[i].index = write->first + i;
         proposals->entries[i].term = write->entry_term;
     }
+
     for (uint32_t i = plain; i < write->count; i++) {
         encode_proposal(requests, &proposals->entries[i], proposals->group[i], proposals->copies[i], log_time_ns);
     }

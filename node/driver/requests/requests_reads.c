@@ -70,6 +70,7 @@ enum dgraft_status dgraft_reads_submit(struct requests *requests, struct dgraft_
     if (read->ready == NULL) {
         return DGRAFT_STATUS_MISUSE;
     }
+
     struct inbox *inbox = dgraft_inbox_lock(requests);
     enum dgraft_status status = DGRAFT_OK;
     if (inbox->closed) {
@@ -122,10 +123,12 @@ bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *eve
     if (requests->reads.groups_count == requests->reads.groups_max) {
         return false;
     }
+
     take_in(requests);
     if (requests->reads.queue.first == NULL) {
         return false;
     }
+
     struct read_group *group = &requests->reads.groups[requests->reads.groups_count++];
     *group = (struct read_group){.reads = requests->reads.queue, .id = dgraft_base_next_id(requests->base)};
     requests->reads.queue = (struct read_queue){0};
@@ -158,6 +161,7 @@ void dgraft_reads_take_index(struct requests *requests, const struct dgraft_acti
     if (group == NULL) {
         return;
     }
+
     const struct read_queue taken = remove_group(requests, group);
     if (lease_over(requests, ready->lease_until_ns)) {
         ask_again(requests, taken);
@@ -166,6 +170,7 @@ void dgraft_reads_take_index(struct requests *requests, const struct dgraft_acti
     if (reads->indexed.first == NULL) {
         dgraft_reads_note_progress(requests);
     }
+
     for (struct dgraft_read *read = taken.first; read != NULL; read = read->next) {
         read->index = ready->index;
     }
@@ -196,10 +201,12 @@ void dgraft_reads_answer(struct requests *requests, dgraft_index applied)
     if (reads->indexed.first == NULL) {
         return;
     }
+
     const dgraft_node_id leader = base->leads ? base->identity.node : leader_of(requests);
     while (reads->indexed.first != NULL && reads->indexed.first->index <= applied) {
         dgraft_base_call_ready(requests->base, pop_read(&reads->indexed), DGRAFT_OK, leader);
     }
+
     if (base->now_ns >= reads->give_up_at_ns) {
         end_reads(requests, &reads->indexed, DGRAFT_STATUS_NOT_LEADER, 0);
     }

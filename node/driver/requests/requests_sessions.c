@@ -65,11 +65,13 @@ static bool refuse_token(struct requests *requests, const struct proposal_round 
     if (session <= round->applied) {
         return false;
     }
+
     struct dgraft_core_status core;
     dgraft_core_status(requests->base->core, &core);
     if (session > core.last.index + requests->proposals.group_count) {
         return false; /* no entry before this one can open the session, so this one will have no effect */
     }
+
     reply->fate = DGRAFT_PROPOSAL_REFUSED;
     reply->reason = DGRAFT_OUTCOME_BUSY;
     return true;

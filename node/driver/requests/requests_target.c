@@ -24,6 +24,7 @@ static bool address_understood(const struct requests *requests, const char *addr
     if (strlen(address) < DGRAFT_ADDRESS_SHORT_BYTES || in_log) {
         return true;
     }
+
     const dgraft_node_id id = dgraft_peers_member_without(requests->peers, DGRAFT_UNDERSTANDS_LONG_NAMES);
     (void)snprintf(
         why, why_bytes,
@@ -43,10 +44,12 @@ static bool address_valid(const struct dgraft_change *change, char *why, size_t 
         (void)snprintf(why, why_bytes, "node %u needs an address, HOST:PORT", change->member);
         return false;
     }
+
     (void)snprintf(text, sizeof text, "%u=%s", change->member, change->address);
     if (dgraft_members_parse(text, &members, why, why_bytes) != DGRAFT_OK) {
         return false;
     }
+
     (void)snprintf(why, why_bytes, "%s is no address: write HOST:PORT", change->address);
     return strcmp(members.items[0].address, change->address) == 0; /* no spaces around it */
 }
@@ -114,12 +117,14 @@ bool dgraft_changes_make_target(const struct requests *requests, const struct dg
     const dgraft_node_id id = change->member;
     const bool voter = (old->voters & set) != 0;
     const bool learner = (old->learners & set) != 0;
+
     *target = *old;
     target->outgoing = 0;
     if (set == 0) {
         (void)snprintf(why, why_bytes, "%u is no node: ids are 1 to %u", id, DGRAFT_NODE_ID_MAX);
         return false;
     }
+
     switch (change->kind) {
     case DGRAFT_CHANGE_ADD_LEARNER:
     case DGRAFT_CHANGE_ADD_VOTER:
@@ -161,6 +166,7 @@ bool dgraft_changes_make_target(const struct requests *requests, const struct dg
         target->promote &= ~set;
         break;
     }
+
     if (voter && target->voters == 0) {
         (void)snprintf(why, why_bytes, "node %u is the only voter: nobody would be left to decide", id);
         return false;

@@ -6,6 +6,7 @@ enum dgraft_status dgraft_transfer_submit(struct requests *requests, struct dgra
     if (transfer->ended == NULL) {
         return DGRAFT_STATUS_MISUSE;
     }
+
     struct inbox *inbox = dgraft_inbox_lock(requests);
     enum dgraft_status status = inbox->closed         ? DGRAFT_STATUS_CLOSED
                                 : inbox->transferring ? DGRAFT_STATUS_BUSY
@@ -61,6 +62,7 @@ bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *
     if (came == NULL && (transfer->asked == NULL || transfer->id != 0)) {
         return false;
     }
+
     dgraft_core_status(base->core, &core);
     if (came != NULL) {
         *transfer = (struct pending_transfer){.asked = came, .round = core.round, .since_ns = base->now_ns};

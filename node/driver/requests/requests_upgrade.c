@@ -107,6 +107,7 @@ static bool decide_oldest(struct requests *requests, dgraft_index applied, uint3
         reply = (struct dgraft_proposal_answer){
             .fate = DGRAFT_PROPOSAL_REFUSED, .reason = DGRAFT_OUTCOME_INVALID, .leader = reply.leader};
     }
+
     upgrades->asking = proposal->next;
     if (poll == VERSION_POLL_PASSED) {
         approve(requests, proposal);
@@ -123,6 +124,7 @@ void dgraft_upgrades_decide(struct requests *requests, dgraft_index applied, con
     if (upgrades->asking == NULL && upgrades->later == NULL) {
         return;
     }
+
     dgraft_core_status(requests->base->core, &core);
     if (!requests->base->leads || (upgrades->asking != NULL && core.term != upgrades->term)) {
         dgraft_upgrades_refuse_all(requests);
@@ -131,6 +133,7 @@ void dgraft_upgrades_decide(struct requests *requests, dgraft_index applied, con
     if (upgrades->asking == NULL) {
         begin_asking(requests);
     }
+
     while (upgrades->asking != NULL && decide_oldest(requests, applied, dgraft_sessions_version(sessions))) {
     }
 }

@@ -57,11 +57,13 @@ bool dgraft_scrubber_plan(struct scrubber *scrubber)
     if (!scrubs(scrubber) || base->now_ns < scrubber->at_ns) {
         return false;
     }
+
     const uint64_t pause_ns = STEP_BYTES * NS_PER_S / base->options.scrub_bytes_per_s;
     scrubber->at_ns = base->now_ns + dgraft_max(pause_ns, STEP_MIN_NS);
     if (!dgraft_storage_scrub_plan(scrubber->log->storage)) {
         return false;
     }
+
     dgraft_jobs_plan(scrubber->jobs, &scrub_job, scrubber);
     return true;
 }

@@ -10,9 +10,11 @@ struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct d
     const size_t room = frame->to != 0 ? dgraft_transport_peer_bytes(transport) : transport->datagram_bytes_max;
     struct frame_sent sent = {.fragmented = true};
     size_t bytes = 0;
+
     for (size_t i = 0; i < frame->piece_count; i++) {
         bytes += frame->pieces[i].iov_len;
     }
+
     if (bytes <= room) {
         (void)transport->ops->send(transport, frame);
         return (struct frame_sent){.taken = frame->to};
@@ -26,6 +28,7 @@ struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct d
             dgraft_fragments_send(fragments, now_ns, &frame->address, options.key, frame->pieces, frame->piece_count);
         sent.lacks_room = status == DGRAFT_STATUS_BUSY;
     }
+
     for (dgraft_node_set left = frame->to; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         struct dgraft_address address;

@@ -37,6 +37,7 @@ static enum dgraft_status open_fragments(struct sender *sender)
         .give_up_ns = 20 * options->core.election_timeout_ns,
         .queue_delay_ns = dgraft_sender_queue_delay_ns(sender)};
     const enum dgraft_status status = dgraft_fragments_open(&fragments, options->transport, &sender->fragments);
+
     return status == DGRAFT_OK && options->client_transport != NULL
                ? dgraft_fragments_open(&fragments, options->client_transport, &sender->client_fragments)
                : status;
@@ -55,6 +56,7 @@ enum dgraft_status dgraft_sender_open(struct sender *sender, const struct peers 
         !dgraft_pieces_add(&sender->pieces, sender->heads, 1)) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "%s", dgraft_status_text(DGRAFT_STATUS_NO_MEMORY));
     }
+
     const enum dgraft_status status = open_fragments(sender);
     return status == DGRAFT_OK ? status : dgraft_why_set(why, status, "fragments: %s", dgraft_status_text(status));
 }

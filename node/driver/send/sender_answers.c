@@ -27,11 +27,13 @@ static void defer_answer(struct sender *sender, const struct dgraft_address *to,
     if (deferred == NULL) {
         return; /* as if it were lost: the client repeats its request */
     }
+
     *deferred = (struct deferred_answer){.to = *to, .answer = *answer};
     deferred->answer.payload = deferred->payload;
     if (answer->payload_bytes > 0) {
         memcpy(deferred->payload, answer->payload, answer->payload_bytes);
     }
+
     (void)pthread_mutex_lock(&sender->answers_lock);
     deferred->next = sender->answers;
     sender->answers = deferred;
@@ -57,6 +59,7 @@ static bool send_answer(struct sender *sender, const struct dgraft_address *to,
                                           .piece_count = answer->payload_bytes == 0 ? 1
                                                          : padding == 0             ? 2
                                                                                     : 3};
+
     return !dgraft_sender_send_frame(sender, &frame, (struct frame_options){.key = answer_key(answer)}).lacks_room;
 }
 

@@ -157,11 +157,13 @@ static void read_back(struct sender *sender, struct append_builder *append_build
     if (first > last) {
         return;
     }
+
     dgraft_sender_flush_appends(sender); /* an earlier append may refer to the same buffer */
     size_t room = append_builder->send_capacity;
     if (!dgraft_bytes_reserve(&sender->scratch, room)) {
         room = sender->scratch.capacity;
     }
+
     const enum dgraft_status status = dgraft_log_read(sender->log, first, last, room, &sender->scratch, &read, &why);
     if (status == DGRAFT_STATUS_DAMAGED) {
         dgraft_health_notice_damage(sender->base, &why);
@@ -178,6 +180,7 @@ static void gather_from_storage(struct sender *sender, struct append_builder *ap
     if (append_builder->bytes == 0) {
         read_back(sender, append_builder);
     }
+
     struct dgraft_record record;
     while (gathered->bytes < append_builder->stored_bytes && gathered->count < append_builder->entries_max &&
            dgraft_record_decode_header(append_builder->stored + gathered->bytes,
@@ -190,10 +193,12 @@ static void gather_from_storage(struct sender *sender, struct append_builder *ap
         gathered->bytes += bytes;
         gathered->last_term = record.entry.term;
     }
+
     if (gathered->count == 0 || !dgraft_pieces_add(&sender->pieces, append_builder->stored, gathered->bytes)) {
         gathered->count = 0;
         return;
     }
+
     append_builder->stored += gathered->bytes;
     append_builder->stored_bytes -= gathered->bytes;
 }
@@ -233,10 +238,12 @@ static bool gather(struct sender *sender, struct append_builder *append_builder,
         pieces->count = 1;
         gather_from_storage(sender, append_builder, gathered);
     }
+
     /* Not earlier, because reading records may have flushed. */
     if (sender->heads_count == SENDER_HEADS_MAX) {
         dgraft_sender_flush(sender);
     }
+
     pieces->items[0].iov_base = sender->heads[sender->heads_count];
     return gathered->count > 0 && ends_hold(sender, append_builder, gathered);
 }
@@ -253,6 +260,7 @@ static dgraft_node_set send_entries(struct sender *sender, dgraft_node_set recei
         .to = receivers, .class_ = DGRAFT_SEND_ONE_WAY, .life = DGRAFT_PIECES_UNTIL_FLUSH};
     dgraft_node_set taken = 0;
     bool more = receivers != 0;
+
     while (more && gather(sender, &append_builder, &gathered)) {
         append->count = gathered.count;
         const dgraft_index last = append->prev.index + gathered.count;
@@ -267,6 +275,7 @@ static dgraft_node_set send_entries(struct sender *sender, dgraft_node_set recei
         more = !sent.fragmented && last < send->last.index &&
                append_builder.bytes + append_builder.frame_capacity <= append_builder.send_capacity;
     }
+
     newest.last = append->prev.index;
     newest.bytes = append_builder.bytes;
     newest.in_burst = append_builder.burst_bytes_max != 0;
@@ -297,6 +306,7 @@ static void send_heartbeat(struct sender *sender, const struct dgraft_action_sen
             others &= ~dgraft_node_set_of(id);
         }
     }
+
     if (others != 0) {
         dgraft_sender_send_message(sender, &send->message, others, 0);
     }

@@ -146,10 +146,12 @@ static size_t datagram_budget(const struct sender *sender, const struct peer_flo
     if (earned < window) {
         window = (size_t)earned;
     }
+
     const bool fast = window >= BACKLOG_BYTES_MAX && peer->caution_bytes == 0;
     if (peer->caution_bytes > 0 || window < datagram) {
         window = datagram;
     }
+
     const size_t room = window > peer->in_flight_bytes ? window - (size_t)peer->in_flight_bytes : 0;
     return fast || backlog_fits(sender, send, room) ? room : 0;
 }
@@ -310,13 +312,16 @@ void dgraft_sender_flow_acknowledged(struct sender *sender, const struct dgraft_
         }
         end_round_trip(peer, sender->base->now_ns);
     }
+
     for (; peer->count > 0 && peer->inflights[peer->first].last <= ack->match; peer->count--) {
         bytes += peer->inflights[peer->first].bytes;
         peer->first = (peer->first + 1) % INFLIGHT_MAX;
     }
+
     if (bytes == 0) {
         return;
     }
+
     peer->in_flight_bytes -= bytes;
     peer->delivered_bytes += bytes;
     peer->caution_bytes -= dgraft_min(bytes, peer->caution_bytes);

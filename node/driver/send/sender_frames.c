@@ -66,6 +66,7 @@ static void classify(struct sender *sender, enum dgraft_message_type type, dgraf
     if (type >= sizeof classes / sizeof classes[0]) {
         return;
     }
+
     outgoing->class_ = classes[type];
     if (outgoing->class_ == DGRAFT_SEND_QUESTION) {
         outgoing->answers_within_ns = wake_ns > sender->base->now_ns ? wake_ns - sender->base->now_ns : 0;
@@ -93,12 +94,14 @@ void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_actio
     static const uint8_t zeros[8];
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     const struct dgraft_outgoing frame = {.to = send->receivers, .class_ = DGRAFT_SEND_ONE_WAY};
+
     sender->pieces.items[0] = (struct iovec){.iov_base = head, .iov_len = 0};
     sender->pieces.count = 1;
     if (!dgraft_pieces_add(&sender->pieces, payload->iov_base, payload->iov_len) ||
         !dgraft_pieces_add(&sender->pieces, zeros, dgraft_record_padding((uint32_t)payload->iov_len))) {
         return;
     }
+
     encode_head(sender, &send->message, frame.to);
     if (next_frame == NULL || dgraft_pieces_add(&sender->pieces, next_frame->iov_base, next_frame->iov_len)) {
         (void)send_encoded(sender, frame, (struct frame_options){.key = key});

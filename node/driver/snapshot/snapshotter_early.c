@@ -24,6 +24,7 @@ void dgraft_snapshotter_keep_early(struct snapshotter *snapshotter, const struct
     if (!is_wanted(receiving, chunk) || chunk->offset == receiving->next_offset) {
         return;
     }
+
     for (uint32_t i = 0; i < SNAPSHOT_EARLY_MAX; i++) {
         struct early_chunk *early = &receiving->early[i];
         if (early->records.buffer == NULL) {
@@ -32,6 +33,7 @@ void dgraft_snapshotter_keep_early(struct snapshotter *snapshotter, const struct
             return;
         }
     }
+
     if (unused != NULL) {
         *unused = (struct early_chunk){
             .message = *message, .records = {.bytes = records->bytes, .buffer = dgraft_buffer_keep(records->buffer)}};

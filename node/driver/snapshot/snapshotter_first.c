@@ -54,6 +54,7 @@ void dgraft_snapshotter_mark_initial_state(struct snapshotter *snapshotter, cons
     if (!needs_initial_state(snapshotter, found)) {
         return;
     }
+
     const bool has_bookmark = applier->bookmark.position.index != 0;
     const bool has_command = dgraft_log_has_command(snapshotter->log, found);
     const bool is_vouched_for = extension->is_empty != NULL && (!has_bookmark || !has_command);

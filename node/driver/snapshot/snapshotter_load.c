@@ -81,6 +81,7 @@ static enum dgraft_status not_loaded(const struct snapshotter *snapshotter, cons
         dgraft_why_remedy(why, "; ", "start again when it can");
         return DGRAFT_STATUS_BUSY;
     }
+
     (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "%s: the state machine cannot load the snapshot at index %llu",
                          directory, index);
     dgraft_why_remedy(why, "; ", "if another program made it, such as a newer one, start that one");
@@ -93,6 +94,7 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
     struct snapshot_loader loader;
     enum loader_step step = LOADER_MACHINE;
     enum dgraft_status status = DGRAFT_OK;
+
     /* A lost state is replaced later, while the node takes part. */
     const bool has = dgraft_applier_has_applied(snapshotter->applier, found->snapshot.position.index) ||
                      snapshotter->applier->state_lost;
@@ -124,6 +126,7 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
     if (status == DGRAFT_OK && dgraft_machine_starts_quickly(&snapshotter->base->options.machine)) {
         follow_quick_start(snapshotter, &loader);
     }
+
     dgraft_loader_end(&loader);
     return status;
 }
@@ -150,6 +153,7 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
         dgraft_applier_clear(snapshotter->applier);
         snapshotter->making.begun_index = 0;
     }
+
     const bool is_newer = found->snapshot.position.index > snapshotter->applier->applied;
     const bool begins = is_newer || snapshotter->applier->applied == 0;
     status = is_newer ? load_snapshot(snapshotter, found, why) : DGRAFT_OK;
@@ -159,6 +163,7 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     if (found->damage_count == 0) {
         dgraft_applier_load_cache(snapshotter->applier);
     }
+
     dgraft_quarantine_note_loaded(snapshotter->quarantine);
     return DGRAFT_OK;
 }

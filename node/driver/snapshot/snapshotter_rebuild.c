@@ -9,6 +9,7 @@ static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_s
     struct snapshot_loader loader;
     struct dgraft_why why = {.text = "there is no memory for the saved state"};
     bool read = dgraft_loader_begin(&loader, &snapshotter->base->options.machine, snapshot);
+
     loader.source = dgraft_snapshotter_source(snapshotter);
     dgraft_applier_begin_snapshot_call(applier);
     read = read && dgraft_loader_take_all(&loader) == LOADER_DONE;
@@ -28,6 +29,7 @@ static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft
     const struct base *base = snapshotter->base;
     const struct applier *applier = snapshotter->applier;
     struct dgraft_core_status core;
+
     dgraft_core_status(base->core, &core);
     if (core.repairing || base->health.damage.noticed || base->health.damage.reported) {
         return true; /* entries are missing, and the program's state may be the best copy of them */
@@ -44,6 +46,7 @@ static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft
     if (snapshotter->unverified) {
         return true; /* the snapshot may be damaged */
     }
+
     /* One that was received may be ahead of what the core has handed out. */
     return snapshot->position.index > applier->apply_limit;
 }
@@ -54,6 +57,7 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
     if (!dgraft_applier_rebuilds(applier)) {
         return;
     }
+
     const struct dgraft_snapshot snapshot = dgraft_storage_snapshot(snapshotter->log->storage);
     if (applier->rebuild.stage == REBUILD_REPLAYS && applier->applied < snapshot.position.index) {
         dgraft_applier_note_not_replaced(applier, "a newer snapshot has replaced the log");
@@ -61,10 +65,12 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
     if (applier->rebuild.stage != REBUILD_WAITS || !dgraft_jobs_idle(snapshotter->jobs)) {
         return;
     }
+
     dgraft_snapshotter_drop_buffer(snapshotter);
     if (must_wait(snapshotter, &snapshot)) {
         return;
     }
+
     snapshotter->making.begun_index = snapshot.position.index;
     dgraft_health_note_save(snapshotter->base, true);
     if (snapshot.position.index != 0 && !snapshotter->rebuild_verified) {
@@ -74,6 +80,7 @@ void dgraft_snapshotter_rebuild(struct snapshotter *snapshotter)
     if (!dgraft_applier_check_log(applier, snapshot.position.index)) {
         return;
     }
+
     snapshotter->rebuild_verified = false;
     if (dgraft_reconcile_rebuild(applier, snapshot.position.index)) {
         load_snapshot(snapshotter, &snapshot);

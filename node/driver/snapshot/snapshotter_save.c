@@ -35,11 +35,13 @@ static enum dgraft_status store_slices(struct save_call *call)
     const size_t size = making->buffer.size - rest;
     enum dgraft_status status =
         call->has_file ? DGRAFT_OK : dgraft_snapshotter_begin_file(snapshotter, &call->written->why);
+
     call->has_file = true;
     if (status == DGRAFT_OK) {
         status = dgraft_storage_snapshot_write(snapshotter->log->storage, DGRAFT_SNAPSHOT_OWN, making->written,
                                                making->buffer.bytes, size, &call->written->why);
     }
+
     memmove(making->buffer.bytes, making->buffer.bytes + size, rest);
     making->buffer.size = rest;
     making->written += size;
@@ -58,6 +60,7 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
     struct save_call *call = context;
     struct snapshotter *snapshotter = call->snapshotter;
     struct dgraft_snapshot_writer *buffer = &snapshotter->making.buffer;
+
     while (size > 0) {
         dgraft_applier_note_progress(snapshotter->applier);
         if (is_abandoned(call)) {
@@ -85,6 +88,7 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
     struct dgraft_snapshot_writer writer = {
         .pass_on = take_bytes, .context = &call, .version = snapshotter->making.version};
     assert(dgraft_jobs_idle(snapshotter->jobs));
+
     written->status = DGRAFT_OK;
     dgraft_applier_begin_snapshot_call(snapshotter->applier);
     const bool saved = machine->snapshot(machine->context, &writer) && !is_abandoned(&call);
@@ -92,6 +96,7 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
         /* This frees the file's space, as a failed write does. */
         written->status = dgraft_snapshotter_begin_file(snapshotter, &written->why);
     }
+
     dgraft_applier_end_snapshot_call(snapshotter->applier);
     dgraft_applier_resume(snapshotter->applier);
     if (!saved) {

@@ -41,6 +41,7 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     if (!dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
         return;
     }
+
     dgraft_sender_flow_cancel(snapshotter->sender, dgraft_node_set_first(send->receivers));
     watch_receivers(snapshotter, send->receivers, chunk->offset, chunk->bytes);
     atomic_store(&snapshotter->base->health.turn_waits_for_disk, true);
@@ -51,6 +52,7 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
         snapshotter->unverified = true;
         return;
     }
+
     snapshotter->stats.chunks_sent++;
     uint8_t frame[DGRAFT_FRAME_HEAD_MAX];
     const struct iovec extras = {frame, dgraft_extras_encode_frame(snapshotter, send->receivers, frame)};

@@ -36,6 +36,7 @@ static bool save_whole(struct snapshotter *snapshotter)
     if (unlocked) {
         dgraft_applier_begin_snapshot_call(snapshotter->applier);
     }
+
     const bool saved = machine->snapshot(machine->context, &writer);
     dgraft_applier_end_snapshot_call(snapshotter->applier);
     seal_stream(stream);
@@ -53,6 +54,7 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter, struct s
         dgraft_applier_has_unstored_batch(applier) || members->applied_index == 0) {
         return "it has no complete state in memory";
     }
+
     /* A log that could not be opened again no longer knows the entry's term. A restore does not depend on it. */
     const dgraft_term term = dgraft_log_term_at(snapshotter->log, applier->applied);
     dgraft_core_status(snapshotter->base->core, &core);
@@ -65,6 +67,7 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter, struct s
         !dgraft_snapshot_state_begin(&stream->buffer, members->applied_index, &members->applied, &sessions)) {
         return "it is out of memory";
     }
+
     (void)XXH3_64bits_reset(stream->hash);
     (void)XXH3_64bits_update(stream->hash, stream->buffer.bytes, stream->buffer.size);
     const bool in_pieces = machine->stream != NULL || dgraft_machine_freezes(machine);
@@ -103,6 +106,7 @@ static bool fill_buffer(struct snapshotter *snapshotter, size_t wanted)
     struct backup_stream *stream = &snapshotter->backups.stream;
     struct dgraft_snapshot_writer *buffer = &stream->buffer;
     enum dgraft_save_step step = DGRAFT_SAVE_MORE;
+
     while (stream->saving != NULL && step == DGRAFT_SAVE_MORE && buffer->size < wanted) {
         const size_t before = buffer->size;
         step = dgraft_machine_save_piece(&snapshotter->base->options.machine, stream->saving, buffer);
@@ -112,6 +116,7 @@ static bool fill_buffer(struct snapshotter *snapshotter, size_t wanted)
         (void)XXH3_64bits_update(stream->hash, buffer->bytes + before, buffer->size - before);
         snapshotter->backups.steps++;
     }
+
     if (step == DGRAFT_SAVE_DONE) {
         end_saving(snapshotter);
         seal_stream(stream);
@@ -146,6 +151,7 @@ enum dgraft_status dgraft_backup_stream_read(struct snapshotter *snapshotter, st
             memcpy(piece->bytes, buffer->bytes + at, piece->size);
         }
     }
+
     piece->file_bytes = stream->snapshot.size != 0 ? BACKUP_HEADER_BYTES + stream->snapshot.size : 0;
     return DGRAFT_OK;
 }

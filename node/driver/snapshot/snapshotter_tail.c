@@ -69,6 +69,7 @@ static dgraft_index find_tail(const struct snapshotter *snapshotter, dgraft_inde
     if (snapshotter->bound.is_full) {
         return last;
     }
+
     const uint64_t tail_bytes = long_bytes != 0 ? long_bytes : tail_bytes_max(snapshotter);
     const uint64_t behind = dgraft_storage_bytes_after(snapshotter->log->storage, last);
     dgraft_index from = dgraft_first_tail_begins(snapshotter);

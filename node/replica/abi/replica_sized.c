@@ -336,15 +336,18 @@ static enum dgraft_replica_finding run_check(const struct dgraft_replica_sizes *
         checking.open_store = own.open;
         own.open = open_with_own_options;
     }
+
     options = copy_in(PAIR(options, options, &own_options));
     own.older = copy_in(PAIR(options, own.older, &own_older));
     if (is_shared(PAIR(command, own.commands, NULL)) || own.count == 0) {
         return dgraft_replica_check_own(options, &own, report);
     }
+
     struct dgraft_replica_command *commands = calloc(own.count, sizeof *commands);
     if (commands == NULL) {
         return refuse_check(report, "there is no memory for the commands: check fewer");
     }
+
     const bool known = take_commands(sizes, &own, commands);
     own.commands = commands;
     const enum dgraft_replica_finding finding =

@@ -23,6 +23,7 @@ void dgraft_replica_bookmark_encode(const struct dgraft_bookmark *bookmark,
     if (bookmark->position.index == 0 && bookmark->position.term < REPLICA_RESTORED_TERM) {
         return;
     }
+
     dgraft_put_u32(bytes, MAGIC);
     dgraft_put_u32(bytes + 4, VERSION);
     dgraft_put_u64(bytes + 8, bookmark->cluster);

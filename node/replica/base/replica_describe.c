@@ -22,6 +22,7 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
     } else {
         (void)snprintf(status->why, sizeof status->why, "%s", node.unhealthy_why);
     }
+
     status->term = node.core.term;
     status->stands_in = node.stands_in;
     status->majority_lacks_room = node.majority_lacks_room;

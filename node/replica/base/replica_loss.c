@@ -41,6 +41,7 @@ void dgraft_replica_trust(void *context)
     if (marker->fs == NULL) {
         return;
     }
+
     (void)pthread_mutex_lock(&marker->lock);
     if (!atomic_load(&replica->lost)) {
         dgraft_loss_unmark(marker->fs, marker->path);
@@ -70,6 +71,7 @@ bool dgraft_replica_is_lost(void *context, struct dgraft_why *why)
     if (!atomic_load(&replica->lost)) {
         return false;
     }
+
     (void)pthread_mutex_lock(&replica->lock);
     (void)dgraft_why_set(why, atomic_load(&replica->batch.lacks_room) ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_DAMAGED,
                          "%.300s%s", replica->lost_why != NULL ? replica->lost_why : "the program has not said why",

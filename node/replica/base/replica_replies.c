@@ -27,6 +27,7 @@ void dgraft_reply_add(struct call_reply *reply, const void *bytes, size_t size)
         reply->bytes = larger;
         reply->capacity = capacity;
     }
+
     memcpy(reply->bytes + reply->size, bytes, size);
     reply->size += size;
 }
@@ -53,6 +54,7 @@ struct call_reply dgraft_replies_take(struct kept_replies *table, const struct d
     if (item == NULL) {
         return (struct call_reply){.known = false};
     }
+
     const struct call_reply reply = item->reply;
     *link = item->next_in_bucket;
     *(item->older != NULL ? &item->older->newer : &table->oldest) = item->newer;
@@ -81,12 +83,14 @@ void dgraft_replies_keep(struct kept_replies *table, const struct dgraft_session
     if (table->count == DGRAFT_REPLICA_KEPT_REPLIES_MAX) {
         free(dgraft_replies_take(table, &table->oldest->head).bytes);
     }
+
     make_room(table, reply->size);
     struct kept_reply *item = malloc(sizeof *item);
     if (item == NULL) {
         dgraft_reply_free(reply);
         return;
     }
+
     *item = (struct kept_reply){.head = *head, .reply = *reply, .older = table->newest};
     *find_link(table, head) = item;
     *(table->newest != NULL ? &table->newest->newer : &table->oldest) = item;

@@ -119,11 +119,13 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
         (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "the system provides no random numbers: allow getrandom");
         return NULL;
     }
+
     struct discovery *discovery = malloc(sizeof *discovery);
     if (discovery == NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return NULL;
     }
+
     dgraft_discovery_init(discovery, kind, replica->list, replica->id, dgraft_session_random_block(drawn));
     discovery->version = replica->program.version;
     discovery->has_run = replica->private_options.past == REPLICA_PAST_HAS_RUN;
@@ -137,11 +139,13 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
         dgraft_discovery_explain(discovery, why);
         waits = discovery->outcome == DISCOVERY_OPEN && may_wait(replica, deadline, why);
     }
+
     /* The others need this member's answer to come to the same conclusion. */
     for (const dgraft_time_ns end_ns = read_clock(replica) + LINGER_NS;
          discovery->outcome == DISCOVERY_ALL_LOST && read_clock(replica) < end_ns;) {
         dgraft_bootstrap_sockets_turn(sockets, read_clock(replica));
     }
+
     dgraft_bootstrap_sockets_close(sockets);
     if (discovery->outcome == DISCOVERY_OPEN) {
         free(discovery);
@@ -186,6 +190,7 @@ static enum dgraft_status make_directory(const struct dgraft_replica *replica, c
     if (replica->program.directory_lost) {
         return dgraft_format_replacement(&target, discovery->cluster, why);
     }
+
     return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                           "member %u has run before, with another directory than %s: name that one. If it is lost for "
                           "good, set %s for one start",
@@ -222,6 +227,7 @@ bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraf
     if (replica->list->count <= 1) {
         return form_cluster(replica, members != NULL ? members : "1=" REPLICA_NOWHERE, why) == DGRAFT_OK;
     }
+
     struct discovery *discovery = run_discovery(replica, REPLICA_WHO, keys, &deadline, why);
     const bool made = discovery != NULL && make_directory(replica, discovery, why) == DGRAFT_OK;
     free(discovery);
@@ -231,6 +237,7 @@ bool dgraft_replica_bootstrap(struct dgraft_replica *replica, const struct dgraf
 bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
 {
     struct deadline deadline = deadline_of(replica);
+
     /* A removed member does not ask, because a leader of version 0.1.1 would add it. */
     while (dgraft_node_set_has(dgraft_node_removed(replica->node), replica->id)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, REPLICA_REMOVED_TEXT, replica->id, dgraft_words()->add_member);
@@ -239,10 +246,12 @@ bool dgraft_replica_join(struct dgraft_replica *replica, struct dgraft_why *why)
         }
         sleep_ms(replica, REMOVED_POLL_MS);
     }
+
     struct discovery *discovery = run_discovery(replica, REPLICA_JOIN, NULL, &deadline, why);
     if (discovery == NULL) {
         return false;
     }
+
     dgraft_node_note_joined(replica->node, discovery->accepted_by);
     free(discovery);
     return true;

@@ -48,6 +48,7 @@ size_t dgraft_discovery_request(const struct discovery *discovery, const struct 
     size_t padding = 0;
     const bool has_payload =
         kind == REPLICA_WHO || kind == REPLICA_NEWCOMER || (asks_to_join(kind) && discovery->version > 1);
+
     dgraft_put_u64(payload, asks_to_join(kind)         ? discovery->version
                             : kind == REPLICA_NEWCOMER ? discovery->others_checksum
                                                        : discovery->list_checksum);
@@ -77,6 +78,7 @@ static size_t answer_who(const struct discovery *discovery, const struct dgraft_
     struct dgraft_client_answer answer =
         answer_to(request, same && !discovery->has_run ? DGRAFT_CLIENT_OK : DGRAFT_CLIENT_BUSY, payload,
                   same ? REPLICA_KNOWN_BYTES : 0);
+
     answer.index = same && discovery->has_run ? REPLICA_OBJECTS_LOST : 0;
     const size_t head_bytes = dgraft_frame_encode_answer(&header, &answer, out, &padding);
     memcpy(out + head_bytes, payload, answer.payload_bytes);
@@ -160,6 +162,7 @@ static void take_initial_list(struct discovery *discovery, struct discovery_peer
         set_outcome(discovery, DISCOVERY_JOIN, peer->cluster);
         return;
     }
+
     memcpy(discovery->initial, list, sizeof list);
     discovery->cluster = peer->cluster;
     note_new(discovery, peer);
@@ -284,6 +287,7 @@ static void note_key_mismatch(struct discovery *discovery, const struct dgraft_a
             }
         }
     }
+
     dgraft_address_text(source, text, sizeof text);
     (void)snprintf(discovery->stray, sizeof discovery->stray,
                    "a sender at %.80s %s: if that is a member, give all members the same %s", text, mismatch,
@@ -309,6 +313,7 @@ size_t dgraft_discovery_take(struct discovery *discovery, const struct dgraft_da
     if (mismatch != NULL) {
         note_key_mismatch(discovery, &message->source, mismatch);
     }
+
     for (size_t at = 0; at < message->size; at += frame.frame_bytes) {
         if (dgraft_frame_decode(message->bytes + at, message->size - at, NULL, 0, &frame) != DGRAFT_ACCEPT) {
             break;

@@ -39,6 +39,7 @@ bool dgraft_bootstrap_name_refresh(struct bootstrap_name *name, dgraft_time_ns n
     if (result.status == DGRAFT_OK || name->result.count == 0) {
         name->result = result;
     }
+
     name->due_ns = now_ns + PAUSE_NS;
     return true;
 }

@@ -39,6 +39,7 @@ static void add_member(struct dgraft_driver *driver, const struct dgraft_request
     if (addition == NULL) {
         return; /* the request will be repeated */
     }
+
     *addition = (struct addition){.reply = reply_to(driver, request),
                                   .change = {.kind = votes ? DGRAFT_CHANGE_ADD_VOTER : DGRAFT_CHANGE_ADD_LEARNER,
                                              .member = member->id,
@@ -84,6 +85,7 @@ static bool object_to_old(struct dgraft_driver *driver, const struct dgraft_requ
     if (understands >= version) {
         return false;
     }
+
     (void)snprintf(text, sizeof text,
                    "your program is too old: it understands version %u of the commands, and the cluster uses version "
                    "%u; start a newer program with the same directory",
@@ -100,6 +102,7 @@ void dgraft_replica_answer_join(const struct dgraft_replica *replica, struct dgr
     const struct dgraft_member *wanted = dgraft_members_find(replica->list, id);
     struct reply reply = reply_to(driver, request);
     struct dgraft_driver_status status;
+
     dgraft_driver_status(driver, &status);
     if (status.members.count == 0) { /* this one waits as well: others know why */
         reply_text(reply, DGRAFT_CLIENT_BUSY, "");
@@ -227,6 +230,7 @@ void dgraft_replica_answer_newcomer(const struct dgraft_replica *replica, struct
     struct reply reply = reply_to(driver, request);
     const uint64_t sum =
         request->request.payload_bytes == REPLICA_WHO_BYTES ? dgraft_get_u64(request->request.payload) : 0;
+
     dgraft_driver_status(driver, &status);
     const dgraft_node_set learners = status.core.membership.learners & ~status.core.membership.promote;
     const bool is_same = sum == replica->list_checksum || sum == checksum_as_list(status.members, learners) ||

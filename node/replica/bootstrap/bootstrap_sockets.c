@@ -69,6 +69,7 @@ static enum dgraft_status open_channels(struct bootstrap_sockets *sockets,
     if (status != DGRAFT_OK || sockets->server == NULL) {
         return status;
     }
+
     status = seal_transport(&sockets->server, &server);
     if (status == DGRAFT_OK && options->keys != NULL) {
         status = dgraft_sealed_open_beside(sockets->server, &client, &sockets->own.transport);
@@ -93,6 +94,7 @@ struct bootstrap_sockets *dgraft_bootstrap_sockets_open(const struct bootstrap_s
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return NULL;
     }
+
     sockets->system = options->system;
     sockets->discovery = discovery;
     sockets->backoff_ns = BACKOFF_MIN_NS;
@@ -107,6 +109,7 @@ struct bootstrap_sockets *dgraft_bootstrap_sockets_open(const struct bootstrap_s
         (void)dgraft_why_set(why, status, "cannot prepare the sockets for asking the other members: %s",
                              dgraft_status_text(status));
     }
+
     dgraft_bootstrap_sockets_close(sockets);
     return NULL;
 }
@@ -126,13 +129,16 @@ void dgraft_bootstrap_sockets_close(struct bootstrap_sockets *sockets)
     if (sockets == NULL) {
         return;
     }
+
     for (uint32_t i = 0; i < sockets->discovery->count; i++) {
         dgraft_bootstrap_name_close(&sockets->discovery->peers[i].name);
     }
+
     dgraft_forks_remove(&sockets->forks);
     if (sockets->server != NULL && sockets->server != sockets->own.transport) {
         sockets->server->ops->close(sockets->server);
     }
+
     close_channel(&sockets->own);
     close_channel(&sockets->client);
     free(sockets);
@@ -171,6 +177,7 @@ static void send_due_requests(struct bootstrap_sockets *sockets, dgraft_time_ns 
         sockets->due_ns = now_ns + sockets->backoff_ns;
         sockets->backoff_ns = dgraft_min(2 * sockets->backoff_ns, BACKOFF_MAX_NS);
     }
+
     for (uint32_t i = 0; i < discovery->count; i++) {
         struct discovery_peer *peer = &discovery->peers[i];
         const bool looked_up = !peer->is_new && dgraft_bootstrap_name_refresh(&peer->name, now_ns);
@@ -213,6 +220,7 @@ static void receive_datagrams(struct discovery *discovery, const struct channel 
     if (channel->transport == NULL) {
         return;
     }
+
     for (unsigned batches = 0; batches < BATCHES_PER_TURN && count == BATCH; batches++) {
         count = channel->transport->ops->receive(channel->transport, batch, BATCH);
         for (size_t i = 0; i < count; i++) {
@@ -220,6 +228,7 @@ static void receive_datagrams(struct discovery *discovery, const struct channel 
             dgraft_buffer_release(batch[i].buffer);
         }
     }
+
     if (channel->fragments != NULL) {
         (void)dgraft_fragments_wake(channel->fragments, now_ns);
         channel->transport->ops->flush(channel->transport);

@@ -71,23 +71,27 @@ void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *
         reply_not_leader(to, 0);
         return;
     }
+
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     struct callers *callers = replica->callers;
     if (callers->held.first != NULL && now_ns > CALLER_ABANDONED_NS && now_ns - callers->swept_at_ns > NS_PER_S) {
         callers->swept_at_ns = now_ns;
         dgraft_callers_release_held(callers, now_ns - CALLER_ABANDONED_NS);
     }
+
     struct caller_request *own = dgraft_callers_find(callers, &to.answer);
     if (own != NULL) {
         take_repetition(own, &to.to, now_ns);
         return;
     }
+
     own = take_request(replica, to, asked);
     if (own == NULL) {
         dgraft_callers_count(driver, asked->kind, CALLER_OUTCOME_BUSY);
         reply_text(to, DGRAFT_CLIENT_BUSY, "");
         return;
     }
+
     own->heard_at_ns = now_ns;
     dgraft_callers_decide(own, 0);
 }

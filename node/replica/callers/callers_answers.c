@@ -80,6 +80,7 @@ void dgraft_callers_answer_done(struct caller_request *request, dgraft_index ind
         kept = dgraft_callers_replies_find(&request->replica->callers->replies, index);
         reply = &kept;
     }
+
     uint32_t flags = 0;
     uint32_t size = result->size;
     if (!reply->known) {
@@ -89,17 +90,20 @@ void dgraft_callers_answer_done(struct caller_request *request, dgraft_index ind
             size = 0;
         }
     }
+
     uint8_t *payload = malloc(CALLER_RESULT_HEAD_BYTES + size + reply->size);
     if (payload == NULL) {
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_UNKNOWN);
         return;
     }
+
     dgraft_put_u32(payload, flags);
     dgraft_put_u32(payload + 4, size);
     memcpy(payload + CALLER_RESULT_HEAD_BYTES, result->bytes, size);
     if (reply->size > 0) {
         memcpy(payload + CALLER_RESULT_HEAD_BYTES + size, reply->bytes, reply->size);
     }
+
     request->to.answer.index = index;
     dgraft_callers_answer_with_reply(request, payload, CALLER_RESULT_HEAD_BYTES + size + reply->size);
     free(payload);

@@ -58,6 +58,7 @@ void dgraft_callers_decide(struct caller_request *request, dgraft_term confirmed
     const bool is_confirmed = confirmed_term == leadership.own_term;
     dgraft_index applied = 0;
     const struct sessions *sessions = dgraft_driver_sessions(request->to.driver, &applied);
+
     request->term = leadership.own_term;
     if (leadership.own_term == 0) {
         dgraft_callers_answer_not_leader(request, leadership.leader);

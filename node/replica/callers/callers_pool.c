@@ -41,6 +41,7 @@ struct caller_request *dgraft_callers_take(struct dgraft_replica *replica, struc
     if (is_full || callers->bytes + size > CALLER_BYTES_MAX || !reserve_tables(callers)) {
         return NULL;
     }
+
     uint8_t *copy = malloc(size + 1);
     if (copy == NULL) {
         return NULL;
@@ -48,10 +49,12 @@ struct caller_request *dgraft_callers_take(struct dgraft_replica *replica, struc
     if (size > 0) {
         memcpy(copy, bytes, size);
     }
+
     struct caller_request *request = callers->free;
     if (request == NULL) {
         request = &callers->requests[callers->used++];
     }
+
     callers->free = request->next;
     callers->bytes += size;
     *request = (struct caller_request){.replica = replica, .to = to, .bytes.iov_len = size};
@@ -69,6 +72,7 @@ void dgraft_callers_release(struct caller_request *request)
     } else {
         callers->bytes -= request->bytes.iov_len;
     }
+
     free(request->bytes.iov_base);
     request->bytes.iov_base = NULL;
     dgraft_reply_free(&request->reply);
@@ -88,6 +92,7 @@ void dgraft_callers_hold(struct caller_request *request, const void *answer, siz
         dgraft_callers_release(request);
         return;
     }
+
     callers->bytes -= request->bytes.iov_len;
     callers->held_bytes += size;
     request->bytes.iov_base = memcpy(copy, answer, size);

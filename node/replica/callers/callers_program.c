@@ -64,6 +64,7 @@ static void deliver_questions(struct dgraft_replica *replica, void (*query)(stru
     if (callers->questions.first == NULL) {
         return;
     }
+
     const dgraft_time_ns began_ns = dgraft_replica_clock_ns(replica);
     size_t answered_bytes = 0;
     do {
@@ -94,10 +95,12 @@ void dgraft_callers_collect(struct dgraft_replica *replica, struct dgraft_driver
     if (replica->program.accept != NULL) {
         dgraft_callers_count_sessions(callers, driver);
     }
+
     dgraft_callers_watch_waiters(replica, driver);
     if (callers->ready.first != NULL) {
         callers->term = dgraft_driver_leadership(driver).own_term;
     }
+
     while (callers->answered.first != NULL) {
         struct caller_request *request = dgraft_callers_pop(&callers->answered);
         if (request->is_postponed) {

@@ -25,6 +25,7 @@ static void drop_item(struct caller_replies *table, struct caller_reply *item)
     } else {
         item->newer->older = item->older;
     }
+
     table->bytes -= sizeof *item + item->size;
     free(item);
 }
@@ -34,17 +35,20 @@ void dgraft_callers_replies_keep(struct caller_replies *table, dgraft_index inde
     while (table->newest != NULL && table->newest->index >= index) {
         drop_item(table, table->newest); /* its batch has failed, and is applied again */
     }
+
     if (table->complete_from == 0 || table->complete_from > index) {
         table->complete_from = index;
     }
     if (reply->known && reply->size == 0) {
         return;
     }
+
     struct caller_reply *item = malloc(sizeof *item + reply->size);
     if (item == NULL) {
         dgraft_callers_replies_clear(table);
         return;
     }
+
     *item = (struct caller_reply){.older = table->newest, .index = index, .size = reply->size, .known = reply->known};
     if (reply->size > 0) {
         memcpy(item->bytes, reply->bytes, reply->size);
@@ -54,6 +58,7 @@ void dgraft_callers_replies_keep(struct caller_replies *table, dgraft_index inde
     } else {
         table->newest->newer = item;
     }
+
     table->newest = item;
     table->bytes += sizeof *item + item->size;
     while (table->oldest != NULL && table->bytes > CALLER_REPLIES_BYTES_MAX) {

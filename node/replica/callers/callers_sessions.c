@@ -19,6 +19,7 @@ static void proposal_answered(void *context, const struct dgraft_proposal_answer
         dgraft_counter_add(&dgraft_driver_recorded(request->to.driver)->caller_evictions,
                            answer->fate == DGRAFT_PROPOSAL_COMMITTED);
     }
+
     switch (answer->fate) {
     case DGRAFT_PROPOSAL_COMMITTED:
         if (kind == CALLER_SUBMIT) {
@@ -52,6 +53,7 @@ bool dgraft_callers_propose(struct caller_request *request)
     const struct dgraft_client_answer *id = &request->to.answer;
     struct dgraft_proposal *proposal = &request->proposal;
     enum dgraft_status status;
+
     *proposal = (struct dgraft_proposal){.context = request, .answered = proposal_answered};
     if (id->kind == CALLER_CLOSE) {
         status = dgraft_driver_session_close(request->to.driver, proposal, id->client);
@@ -93,6 +95,7 @@ static bool evict_idle_sessions(struct dgraft_replica *replica, const struct ses
     if (sessions->count + callers->openings < CALLER_SESSIONS_MAX) {
         return true;
     }
+
     const uint32_t count = dgraft_sessions_list(sessions, CALLER_SESSION_NS, callers->aged, idle, listed);
     dgraft_callers_list_users(callers, &users);
     for (uint32_t i = 0; i < listed && idle[i] != 0 && !has_session_slot(callers, count); i++) {

@@ -41,11 +41,13 @@ void dgraft_callers_begin_wait(struct caller_request *request)
         send_away(request, &leadership);
         return;
     }
+
     dgraft_callers_say_not_yet(request);
     if (waiters->count == CALLER_WAITERS_MAX || request->bytes.iov_len > CALLER_WAITER_BYTES_MAX) {
         dgraft_callers_release(request); /* it runs whenever it is repeated */
         return;
     }
+
     set_waiting(request, true);
     waiters->batches_seen = dgraft_min(waiters->batches_seen, request->batches_seen);
     dgraft_callers_push(&waiters->resting, request);
@@ -79,6 +81,7 @@ void dgraft_callers_watch_waiters(struct dgraft_replica *replica, const struct d
     if (waiters->count == 0) {
         return;
     }
+
     const struct driver_leadership leadership = dgraft_driver_leadership(driver);
     dismiss_deposed(&waiters->round, &leadership);
     dismiss_deposed(&waiters->resting, &leadership);
@@ -99,11 +102,13 @@ static void run_waiter(struct caller_request *request, void (*query)(struct call
         dgraft_callers_release(request);
         return;
     }
+
     query(request);
     if (request->is_postponed) {
         dgraft_callers_push(&callers->waiters.resting, request);
         return;
     }
+
     set_waiting(request, false);
     dgraft_callers_push(&callers->answered, request);
 }

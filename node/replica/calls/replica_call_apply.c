@@ -79,6 +79,7 @@ static void apply_command(struct dgraft_replica *replica, struct applying *now, 
     const struct dgraft_session_head head = head_of(entry);
     struct kept_replies *replies = &now->pool->replies;
     const bool awaited = replies->count > 0 && dgraft_replies_have(replies, &head);
+
     now->call = call_of(now->pool, entry->proposal);
     now->holds = false;
     const bool is_from_caller = now->call == NULL && !awaited && dgraft_callers_wants_reply(replica, entry);
@@ -86,11 +87,13 @@ static void apply_command(struct dgraft_replica *replica, struct applying *now, 
     if (now->call != NULL && (now->pool->uses_context || now->call->argument != NULL)) {
         (void)hold_caller(now);
     }
+
     const size_t size =
         replica->program.apply(replica->program.state, entry->payload, entry->payload_bytes, result->bytes);
     if (size > DGRAFT_REPLICA_RESULT_BYTES_MAX) {
         end_process(replica, entry->position.index, size);
     }
+
     result->size = (uint32_t)size;
     if (now->call != NULL) {
         free(now->call->reply.bytes); /* of a batch that has failed */
@@ -125,12 +128,14 @@ void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, siz
     struct dgraft_replica *replica = context;
     struct dgraft_remembered unheard = {.size = 0};
     struct applying now = {.pool = replica->pool};
+
     dgraft_replica_enter(replica, "apply");
     applying = &now;
     for (size_t i = 0; i < count && !has_failed(replica); i++) {
         now.entry = &entries[i];
         apply_command(replica, &now, entries[i].remembered != NULL ? entries[i].remembered : &unheard);
     }
+
     applying = NULL;
     dgraft_counter_add(&replica->callers->waiters.batches, 1);
     dgraft_replica_return(replica);
@@ -150,6 +155,7 @@ static void commit_batch(struct dgraft_replica *replica, const struct dgraft_boo
     if (!atomic_load(&replica->marker.missing)) {
         dgraft_replica_bookmark_encode(bookmark, bytes);
     }
+
     dgraft_replica_enter(replica, "commit");
     replica->program.commit(replica->program.state, bytes);
     dgraft_replica_return(replica);
@@ -236,6 +242,7 @@ bool dgraft_replica_get_context_own(struct dgraft_replica_context *context)
     if (applying == NULL) {
         return false;
     }
+
     applying->pool->uses_context = true;
     context->index = applying->entry->position.index;
     context->term = applying->entry->position.term;

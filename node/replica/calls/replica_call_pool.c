@@ -29,10 +29,12 @@ void dgraft_calls_close(struct dgraft_replica *replica)
     if (pool == NULL) {
         return;
     }
+
     for (unsigned i = 0; i < atomic_load(&pool->count); i++) {
         free(pool->calls[i].copy.iov_base);
         free(pool->calls[i].reply.bytes);
     }
+
     dgraft_replies_free(&pool->replies);
     dgraft_callers_free(&pool->callers);
     free(replica->lost_why);
@@ -40,6 +42,7 @@ void dgraft_calls_close(struct dgraft_replica *replica)
     for (int slot = 0; slot < SLOT_KINDS; slot++) {
         (void)pthread_cond_destroy(&pool->room[slot]);
     }
+
     free(pool);
     replica->pool = NULL;
     replica->callers = NULL;
@@ -63,6 +66,7 @@ static struct call *take_free(struct call_pool *pool, enum call_slot slot, size_
         call = &pool->calls[count];
         atomic_store(&pool->count, count + 1);
     }
+
     pool->free = call->next;
     pool->taken[slot]++;
     dgraft_counter_add(&pool->metrics->calls, 1);
@@ -101,6 +105,7 @@ struct call *dgraft_calls_take(struct dgraft_replica *replica, enum call_slot sl
     if (call == NULL) {
         return NULL;
     }
+
     call->replica = replica;
     call->slot = slot;
     call->copy.iov_len = size;
@@ -123,6 +128,7 @@ void dgraft_calls_release(struct call *call, unsigned holders)
     if (holders < 2 && atomic_fetch_sub(&call->holders, holders) != holders) {
         return;
     }
+
     dgraft_reply_free(&call->reply);
     (void)pthread_mutex_lock(&replica->lock);
     if (pool->kept_bytes + call->capacity > KEPT_BYTES_MAX) {
@@ -130,6 +136,7 @@ void dgraft_calls_release(struct call *call, unsigned holders)
         call->copy.iov_base = NULL;
         call->capacity = 0;
     }
+
     pool->kept_bytes += call->capacity;
     pool->taken[call->slot]--;
     dgraft_counter_add(&pool->metrics->calls, UINT64_MAX); /* one less */
@@ -139,6 +146,7 @@ void dgraft_calls_release(struct call *call, unsigned holders)
     if (pool->waiting[call->slot] > 0) {
         (void)pthread_cond_signal(&pool->room[call->slot]);
     }
+
     (void)pthread_mutex_unlock(&replica->lock);
     free(spare);
 }

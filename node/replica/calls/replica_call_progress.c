@@ -101,6 +101,7 @@ dgraft_time_ns dgraft_progress_check(struct dgraft_replica *replica, struct prog
     if (!progress_timeout->options->keeps_waiting(progress_timeout->options->argument, &program)) {
         return 0;
     }
+
     replica->host.status(replica->host.context, &status);
     const struct call_progress progress = measure_progress(&status, program);
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
@@ -121,6 +122,7 @@ dgraft_time_ns dgraft_progress_check(struct dgraft_replica *replica, struct prog
             progress_timeout->until_ns = now_ns + progress_timeout->timeout_ns;
         }
     }
+
     progress_timeout->progress = progress;
     return dgraft_min(next_ns, progress_timeout->until_ns);
 }

@@ -31,10 +31,12 @@ enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *repl
         return dgraft_calls_explain(result, end, "the replica was closed before the call was through%s",
                                     maybe ? "; the command may have been done" : "");
     }
+
     dgraft_replica_describe(replica, &status);
     if (!status.healthy) {
         return dgraft_calls_explain(result, end, "%s in time: %.300s%s", what, status.why, rest);
     }
+
     return dgraft_calls_explain(result, end,
                                 "%s in time, although member %u leads: give it more time, or look at its load%s", what,
                                 status.leader, rest);
@@ -83,6 +85,7 @@ static enum dgraft_replica_end report_operation(const struct call *call, enum co
     if (operation->kind == OPERATION_SAVE) {
         return dgraft_calls_explain_slow(call->replica, DGRAFT_REPLICA_UNKNOWN, "the state was being saved", result);
     }
+
     (void)dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
     if (state == COMMAND_UNSENT && !dgraft_unsettled_find(call->replica, operation, NULL)) {
         return DGRAFT_REPLICA_NOT_DONE;
@@ -183,6 +186,7 @@ static enum dgraft_replica_end report_command(struct call *call, enum command_st
         return dgraft_calls_explain(result, end,
                                     "this member's session ended before the command was applied: submit it again");
     }
+
     return dgraft_calls_explain(result, end,
                                 "nobody remembers whether the command was done, because that is too long ago or the "
                                 "cluster was restored: look at the state");
@@ -215,6 +219,7 @@ const char *dgraft_replica_start_text(enum dgraft_replica_start start)
     case DGRAFT_REPLICA_INVALID:
         break;
     }
+
     return "the call is invalid: set `done`, keep the command within 1 MiB, retry only what ended as UNKNOWN, do "
            "not call from a signal handler, and set no field that is newer than this libdgraft";
 }

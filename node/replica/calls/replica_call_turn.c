@@ -34,6 +34,7 @@ bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, cons
         }
         dgraft_calls_end_command(call, fate, result);
     }
+
     const bool received = atomic_load_explicit(&call->command.state, memory_order_relaxed) == COMMAND_ENDED;
     if (!received || fate != DGRAFT_PROPOSAL_COMMITTED) {
         keep_for_retry(call, fate);
@@ -45,6 +46,7 @@ bool dgraft_calls_finish(struct call *call, enum dgraft_proposal_fate fate, cons
     if (received) {
         dgraft_calls_note_ended(call);
     }
+
     dgraft_calls_release(call, 1);
     return received;
 }
@@ -139,11 +141,13 @@ static void start_incoming(struct dgraft_replica *replica)
     if (atomic_load_explicit(&pool->incoming, memory_order_relaxed) == NULL) {
         return;
     }
+
     for (struct call *call = atomic_exchange(&pool->incoming, NULL), *next; call != NULL; call = next) {
         next = call->next;
         call->next = oldest;
         oldest = call;
     }
+
     atomic_fetch_add_explicit(&pool->takes, 1, memory_order_relaxed);
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     for (struct call *call = oldest, *next; call != NULL; call = next) {
@@ -193,6 +197,7 @@ static bool collect_calls(void *context, struct dgraft_driver *driver)
             start_read(call);
         }
     }
+
     dgraft_calls_wake(pool);
     dgraft_callers_collect(replica, driver);
     return dgraft_replica_note_leader(replica) || pool->ready.first != NULL ||
@@ -225,6 +230,7 @@ static void call_back(struct call *call, enum command_state state, unsigned hold
         result->session = 0;
         result->delivered = result->result_lost = result->reply_lost = false;
     }
+
     const enum dgraft_replica_end end = dgraft_calls_report(call, state, result);
     dgraft_calls_count_failure(replica->pool, call->kind, end);
     call->timed = false;
@@ -249,11 +255,13 @@ static bool run_look(struct call *call)
         }
         return refused;
     }
+
     call->fate = DGRAFT_PROPOSAL_COMMITTED;
     if (call->look != NULL && !dgraft_calls_lack_state(replica)) {
         atomic_store_explicit(&replica->function, "look", memory_order_relaxed);
         call->look(replica->program.state, call->argument);
     }
+
     const bool counts = !dgraft_calls_lack_state(replica);
     atomic_store_explicit(&call->command.state, counts ? COMMAND_ENDED : COMMAND_UNSENT, memory_order_release);
     if (!counts) {
@@ -271,6 +279,7 @@ static void expire_calls(struct dgraft_replica *replica)
     const bool closing = atomic_load(&replica->closing);
     dgraft_time_ns next_ns = UINT64_MAX;
     bool withdrew = false;
+
     for (unsigned i = 0; i < atomic_load(&pool->count); i++) {
         struct call *call = &pool->calls[i];
         if (call->timed && dgraft_calls_is_withdrawn(call)) {
@@ -282,6 +291,7 @@ static void expire_calls(struct dgraft_replica *replica)
             next_ns = call->deadline_ns;
         }
     }
+
     next_ns = dgraft_max(next_ns, now_ns + EXPIRE_EVERY_NS);
     pool->expire_at_ns = withdrew ? now_ns : next_ns;
 }
@@ -304,10 +314,12 @@ static void deliver_results(void *context)
             dgraft_calls_release(call, 1);
         }
     }
+
     dgraft_calls_wake(pool);
     if (expiry_due_in_ns(replica) == 0) {
         expire_calls(replica);
     }
+
     dgraft_callers_deliver(replica, dgraft_calls_query);
     dgraft_replica_return(replica);
 }

@@ -87,6 +87,7 @@ static enum dgraft_replica_start start_async(struct dgraft_replica *replica, con
     if (start != DGRAFT_REPLICA_STARTED) {
         return start;
     }
+
     struct call *call = take_call(replica, arguments, 0);
     if (call == NULL) {
         dgraft_calls_count_failure(replica->pool, arguments->kind, DGRAFT_REPLICA_NOT_DONE);
@@ -94,18 +95,22 @@ static enum dgraft_replica_start start_async(struct dgraft_replica *replica, con
         dgraft_replica_note_refusal(replica);
         return DGRAFT_REPLICA_BUSY;
     }
+
     fill_call(call, arguments);
     call->done = arguments->options->done;
     call->timeout_ns = timeout_of(arguments->options);
+
     /* `done` may end the call, and another thread close the replica, before this one has woken the node. */
     const bool apart = !dgraft_replica_entered(replica);
     if (apart) {
         atomic_fetch_add(&replica->calls, 1);
     }
+
     dgraft_calls_queue(call);
     if (apart) {
         dgraft_replica_count_down(replica);
     }
+
     dgraft_replica_release();
     return DGRAFT_REPLICA_STARTED;
 }
@@ -224,6 +229,7 @@ enum dgraft_replica_end dgraft_replica_submit_with_own(struct dgraft_replica *re
     } else if (earlier != result) {
         *result = *earlier;
     }
+
     result->reply = NULL;
     result->reply_size = 0;
     if (earlier != NULL && (!can_retry(earlier) || size > DGRAFT_REPLICA_COMMAND_BYTES_MAX)) {
@@ -236,6 +242,7 @@ enum dgraft_replica_end dgraft_replica_submit_with_own(struct dgraft_replica *re
                                     "the command has %zu bytes, and at most %u are possible: submit it in parts", size,
                                     DGRAFT_REPLICA_COMMAND_BYTES_MAX);
     }
+
     const enum dgraft_replica_end end = make_blocking_call(replica, &arguments, result);
     free(own.reply);
     return end;

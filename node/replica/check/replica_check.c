@@ -55,6 +55,7 @@ static const char *options_fault(const struct dgraft_replica_options *options,
     if (check->open != NULL) {
         return check->older != NULL ? "versions cannot be compared for a state on a disk: leave out `older`" : NULL;
     }
+
     const struct dgraft_replica_options *older = check->older != NULL ? check->older : options;
     const char *fault =
         memory_program_fault(options) != NULL ? memory_program_fault(options) : memory_program_fault(older);
@@ -87,12 +88,14 @@ static bool probe_program(struct check *check, struct check_verdict *verdict)
         report_errno(verdict);
         return false;
     }
+
     check->programs[CHECK_CURRENT] = &check->shared->probed;
     const struct check_outcome outcome = dgraft_check_fork_run(check, &probe);
     if (outcome.end != CHECK_COMPLETE) {
         dgraft_check_report_finding(check, &probe, &outcome, verdict);
         return false;
     }
+
     const char *fault = disk_program_fault(&check->shared->probed);
     if (fault != NULL) {
         (void)snprintf(verdict->report.why, sizeof verdict->report.why, "%s", fault);
@@ -111,6 +114,7 @@ static void prepare_and_run(struct check *check, struct check_verdict *verdict)
         (void)snprintf(verdict->report.why, sizeof verdict->report.why, "%s", why.text);
         return;
     }
+
     check->shared = map_shared(sizeof *check->shared + (check->input.count + 1) * sizeof(struct check_record));
     check->file = check->shared != NULL ? memfd_create("dgraft_replica_check", MFD_CLOEXEC) : -1;
     if (check->file < 0) {
@@ -127,6 +131,7 @@ static void check_in_child(struct check *check, struct check_verdict *verdict)
         report_errno(verdict);
         return;
     }
+
     *shared = *verdict;
     check->replica = calloc(1, sizeof *check->replica);
     if (check->replica != NULL && dgraft_calls_open(check->replica) &&
@@ -138,6 +143,7 @@ static void check_in_child(struct check *check, struct check_verdict *verdict)
     if (check->replica != NULL) {
         dgraft_calls_close(check->replica);
     }
+
     free(check->replica);
     (void)munmap(shared, sizeof *shared);
 }

@@ -147,6 +147,7 @@ static bool read_files(struct check *check, struct dgraft_why *why)
                              (unsigned long long)state.applied.index);
         return false;
     }
+
     check->input.base_index = state.summary.snapshot.index;
     check->input.base_version = state.version;
     check->input.saved_digest = state.saved_digest;

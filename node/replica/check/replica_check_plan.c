@@ -58,10 +58,12 @@ static void choose_points(struct plan *plan)
     struct check *check = plan->check;
     const struct dgraft_replica_options *older = check->programs[CHECK_OLDER];
     const struct check_input *input = &check->input;
+
     while (older != NULL && (dgraft_check_can_load(older) || !input->has_base) && check->older_end < input->count &&
            input->commands[check->older_end].version <= dgraft_check_version(older)) {
         check->older_end++;
     }
+
     add_point(check, 0);
     add_point(check, check->older_end);
     add_point(check, input->count);
@@ -110,10 +112,12 @@ static bool differs_between(const struct check *check, struct check_run run, siz
     if (run.role == CHECK_SECOND) {
         dgraft_check_pause(check->options.pause_ms);
     }
+
     const struct check_outcome again = dgraft_check_fork_run(check, &run);
     if (again.state_at == CHECK_NO_POINT) {
         return false;
     }
+
     *outcome = again;
     return true;
 }
@@ -250,6 +254,7 @@ static bool views_pass(struct plan *plan)
     if (!run_passes(plan, whole_run(check, CHECK_VIEWER, CHECK_CURRENT))) {
         return false;
     }
+
     for (size_t i = 0; i + 1 < check->point_count; i++) {
         const struct check_run run = {.role = CHECK_LOADER,
                                       .end = check->input.count,
@@ -279,6 +284,7 @@ static bool reopening_passes(struct plan *plan, size_t batch, struct check_progr
     if (whole != NULL) {
         *whole = plan->outcome.last_commit;
     }
+
     run.role = CHECK_REOPENER;
     return run_passes(plan, run);
 }
@@ -306,6 +312,7 @@ static bool restarts_pass(struct plan *plan)
             return false;
         }
     }
+
     plan->check->shared->coverage.lacks_writes = batches > 0 && whole[0].writes == 0;
     for (unsigned number = 0; number < KILLS && batches > 0; number++) {
         const size_t batch = number % batches;
@@ -369,11 +376,13 @@ static bool saved_bytes_pass(struct plan *plan)
     if (program->digest != NULL || program->save == NULL || plan->verdict->finding != DGRAFT_REPLICA_FOUND_NOTHING) {
         return true;
     }
+
     const time_t began = time(NULL);
     check->compares_saves = true;
     if (all_runs_pass(plan)) {
         return true;
     }
+
     check->shared->coverage.saves_vary = plan->outcome.state_at != CHECK_NO_POINT && saves_vary(plan, began);
     return check->shared->coverage.saves_vary;
 }

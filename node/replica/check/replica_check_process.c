@@ -61,6 +61,7 @@ static void detach_from_caller(void)
             (void)sigaction(number, &(struct sigaction){.sa_handler = SIG_DFL}, NULL);
         }
     }
+
     const sigset_t blocked = only_sigchld();
     (void)pthread_sigmask(SIG_SETMASK, &blocked, NULL);
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
@@ -98,10 +99,12 @@ bool dgraft_check_supervise(struct check *check, struct check_verdict *verdict,
         body(check, verdict);
         _exit(EXIT_SUCCESS);
     }
+
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (child > 0) {
         await_end(child, NULL); /* if SIGCHLD is ignored, this fails, but only when the child has ended */
     }
+
     errno = error;
     return child > 0;
 }
@@ -121,6 +124,7 @@ static bool await_run(const struct check *check, pid_t child, int *status)
     const struct timespec wait = {.tv_nsec = (long)(CHECK_INTERVAL_MS * NS_PER_MS)};
     uint64_t calls = 0;
     uint64_t waited_ms = 0;
+
     while (waitpid(child, status, WNOHANG) == 0) {
         if (waited_ms >= check->options.timeout_ms) {
             return false;

@@ -142,6 +142,7 @@ enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const 
         (outcome->state_at == 0 && check->input.has_base)) {
         return DGRAFT_REPLICA_FOUND_SAVE_LOAD;
     }
+
     const bool has_digest = check->programs[CHECK_CURRENT]->digest != NULL;
     return outcome->state_at == CHECK_NO_POINT && (has_digest || !outcome->result_set) ? DGRAFT_REPLICA_FOUND_RESULTS
                                                                                        : DGRAFT_REPLICA_FOUND_APPLY;
@@ -202,9 +203,11 @@ static void add_failure(struct check_verdict *verdict, const struct check *check
                  outcome->function != CHECK_IN_OPEN ? "," : "");
         break;
     }
+
     if (outcome->function == CHECK_IN_OPEN) {
         return;
     }
+
     add_text(verdict, " ");
     add_point(verdict, check, outcome->function == CHECK_IN_APPLY ? "at" : "after", outcome->point);
     verdict->report.index = index_at(check, outcome->point);
@@ -220,6 +223,7 @@ static void add_difference(struct check_verdict *verdict, const struct check *ch
         verdict->report.index = index_at(check, outcome->result_at);
         return;
     }
+
     const bool is_narrowed = !dgraft_check_tests_store(run);
     add_text(verdict, "the %s %s ", check->compares_saves ? "saved bytes" : "states",
              is_narrowed ? "first differ" : "differ");
@@ -270,10 +274,12 @@ static void add_circumstances(struct check_verdict *verdict, const struct check 
     } else if (run->role == CHECK_SECOND && outcome->end == CHECK_COMPLETE) {
         add_text(verdict, ", between two processes that did the same");
     }
+
     add_text(verdict, "%s", describe_condition(run->condition).circumstance);
     if (!outcome->loaded) {
         return;
     }
+
     add_text(verdict, ", when the state that %s ",
              !involves_older(run)           ? "was saved"
              : run->saved_by == CHECK_OLDER ? "the older program saved"
@@ -302,6 +308,7 @@ static const char *save_load_advice(const struct check_run *run, const struct ch
     if (run->role != CHECK_LOADER) {
         return "The likely cause is that `load` leaves something unset, or that `digest` includes an address";
     }
+
     return run->history == CHECK_NO_POINT ? "The likely cause is that `save` or `load` leaves out a part of the state"
                                           : "The likely cause is that `load` does not reset a part of the state";
 }
@@ -355,6 +362,7 @@ static const char *advice_for(const struct check *check, enum dgraft_replica_fin
     if (run->condition != CHECK_AS_CALLED && finding != DGRAFT_REPLICA_NOT_CHECKED) {
         return describe_condition(run->condition).if_different;
     }
+
     switch (finding) {
     case DGRAFT_REPLICA_FOUND_APPLY:
         return "The likely cause is `apply`: it, or `digest`, uses the clock, the process id, random numbers, an "
@@ -394,6 +402,7 @@ void dgraft_check_report_finding(const struct check *check, const struct check_r
     } else {
         add_failure(verdict, check, outcome);
     }
+
     add_circumstances(verdict, check, run, outcome);
     add_text(verdict, ". %s", advice_for(check, verdict->finding, run, outcome));
     if (check->compares_saves && verdict->report.states_differ) {

@@ -137,6 +137,7 @@ static void compare_result(size_t point, const struct dgraft_remembered *result)
     if (record->result_bytes == result->size && memcmp(record->result, result->bytes, result->size) == 0) {
         return;
     }
+
     for (size_t i = 0; i < result->size || i < record->result_bytes; i++) {
         const bool in_both = i < result->size && i < record->result_bytes;
         const uint64_t bit = UINT64_C(1) << i;
@@ -182,6 +183,7 @@ static bool wants_digest(size_t point)
     if (saved_here || !watched) {
         return saved_here;
     }
+
     const size_t width = run->watch_to - run->watch_from;
     const size_t passed = point - run->watch_from;
     if (passed == width || passed % (width / DIGESTS_MIN + 1) == 0) {
@@ -212,6 +214,7 @@ static void compare_digest(size_t point)
     if (!wanted) {
         return;
     }
+
     const dgraft_time_ns began_ns = clock_now_ns(CLOCK_MONOTONIC);
     const uint64_t digest = take_digest(point);
     self.digests_ns += clock_now_ns(CLOCK_MONOTONIC) - began_ns;
@@ -236,6 +239,7 @@ static void compare_saved_digest(void)
     if (self.run->role != CHECK_FIRST || self.program->digest == NULL || input->saved_version == 0) {
         return;
     }
+
     dgraft_check_enter(self.check, CHECK_IN_DIGEST, 0);
     const uint64_t digest = dgraft_replica_call_digest(self.check->replica, input->saved_version);
     dgraft_check_end_if_failed(self.check);
@@ -295,6 +299,7 @@ static size_t prepare_state(void)
     if (run->history != CHECK_NO_POINT) {
         reach_point(run->history);
     }
+
     dgraft_check_load_saved(self.check, &run->saved);
     self.check->shared->coverage.has_loaded[run->saved_by][run->program] |= run->saved.point > 0;
     self.check->shared->coverage.has_loaded_view |= run->of_view;
@@ -329,6 +334,7 @@ static void act_if_planned(size_t point)
     if (index == check->point_count || role == CHECK_BATCHER) {
         return;
     }
+
     dgraft_check_commit(check, point);
     if (role == CHECK_SAVER && self.program->save != NULL) {
         check->shared->saved[self.run->program][index] = dgraft_check_save(check, point, NULL);
@@ -405,6 +411,7 @@ _Noreturn void dgraft_check_run(const struct check *check, const struct check_ru
     if (!dgraft_check_set_condition(check, run->condition)) {
         dgraft_check_end_run(self.check, CHECK_COMPLETE);
     }
+
     self.program = dgraft_check_is_on_disk(check) ? dgraft_check_open_store(check, run) : check->programs[run->program];
     check->replica->program = *self.program;
     check->replica->program.apply = apply_on_filled_stack;

@@ -158,6 +158,7 @@ void dgraft_check_load_saved(const struct check *check, const struct check_saved
         }
         done += (size_t)got;
     }
+
     check->shared->outcome.loaded = true;
     dgraft_check_load(check, saved->point, bytes, saved->size);
     explicit_bzero(bytes, saved->size);

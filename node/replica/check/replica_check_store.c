@@ -38,6 +38,7 @@ const struct dgraft_replica_options *dgraft_check_open_store(const struct check 
     if (has_bookmark(program)) {
         dgraft_check_end_run(check, CHECK_FOLDER_IGNORED);
     }
+
     check->shared->has_bookmark = false;
     if (run->role == CHECK_PROBE) {
         share_options(check->shared, program);

@@ -46,8 +46,10 @@ bool dgraft_check_fill_heap(uint8_t fill)
     if (asan_report_present != NULL && sanitizer_add_hooks != NULL) {
         (void)sanitizer_add_hooks(replace_asan_fill, ignore_free);
     }
+
     static void *(*volatile allocate)(size_t) = malloc; /* the compiler must not know that the block is unset */
     uint8_t *probe = allocate(PROBE_BYTES);
+
     /* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): it looks at unset memory on purpose */
     const bool filled = probe != NULL && probe[0] == fill && memcmp(probe, probe + 1, PROBE_BYTES - 1) == 0;
     free(probe);

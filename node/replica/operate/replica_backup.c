@@ -61,6 +61,7 @@ static bool open_part(struct backup_writer *backup, const char *file)
         (errno != ENOENT || snprintf(backup->target, PATH_MAX, "%s", file) >= PATH_MAX)) {
         return fail_file(backup, "write", file);
     }
+
     const char *slash = strrchr(backup->target, '/');
     (void)snprintf(folder, PATH_MAX, "%.*s.", slash != NULL ? (int)(slash - backup->target) + 1 : 0, backup->target);
     const bool inside = stat(folder, &found) == 0 && stat(backup->directory, &own) == 0 && found.st_dev == own.st_dev &&
@@ -75,6 +76,7 @@ static bool open_part(struct backup_writer *backup, const char *file)
                                                  : "not a regular file");
         return false;
     }
+
     backup->file = dgraft_draft_open(backup->target, backup->part);
     return backup->file >= 0 || fail_file(backup, "make a file beside", file);
 }
@@ -97,6 +99,7 @@ static bool copy_snapshot(struct backup_writer *backup, int snapshot)
     struct dgraft_fs *fs = fs_of(backup);
     uint64_t offset = 0;
     uint64_t synced = 0;
+
     while (!is_over(backup)) {
         const ssize_t got = fs->ops->pread(fs, snapshot, backup->piece, PIECE_BYTES, offset);
         if (got == -EINTR) {
@@ -120,6 +123,7 @@ static bool copy_snapshot(struct backup_writer *backup, int snapshot)
             return true;
         }
     }
+
     (void)dgraft_calls_explain_slow(backup->replica, DGRAFT_REPLICA_NOT_DONE, "the backup was being written",
                                     backup->result);
     return false;
@@ -149,6 +153,7 @@ static enum dgraft_replica_end publish_copy(const struct backup_writer *backup)
                                    "only this user can read %.300s now, because its group cannot be kept: %s",
                                    backup->target, strerror(errno));
     }
+
     switch (dgraft_draft_publish(backup->file, backup->part, backup->target)) {
     case DRAFT_PUBLISHED:
         return DGRAFT_REPLICA_DONE;
@@ -221,6 +226,7 @@ static enum dgraft_replica_end back_up(struct dgraft_replica *replica, const cha
         return dgraft_calls_explain(
             result, end, "a test cluster has no real files, so it makes no backup: test that with a real member");
     }
+
     struct backup_writer *backup = new_backup(replica, deadline_ns, result);
     if (backup != NULL && open_part(backup, file)) {
         end = fill_part(backup) ? publish_copy(backup) : DGRAFT_REPLICA_NOT_DONE;

@@ -36,6 +36,7 @@ enum dgraft_replica_end dgraft_replica_add_member_own(struct dgraft_replica *rep
                                     "no other member could reach this one, because it was opened without `members`: "
                                     "open it with a list of one first");
     }
+
     const size_t length = address_length(address);
     operation.kind = address[length] != '\0' ? OPERATION_ADD_LEARNER : OPERATION_ADD;
     memcpy(operation.address, address, length);

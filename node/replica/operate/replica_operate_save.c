@@ -64,12 +64,14 @@ static bool step_backup(struct call *call, struct dgraft_driver *driver, const s
     if (backup->backup_id == 0) {
         backup->backup_id = ++call->replica->operating->backups;
     }
+
     const uint64_t id = backup->backup_id;
     if (!dgraft_calls_mark_sent(call)) {
         dgraft_driver_backup_end(driver, id);
         dgraft_calls_release(call, 1);
         return true;
     }
+
     enum dgraft_status stage = dgraft_driver_backup_begin(driver, id, BACKUP_FROM_DISK, &why);
     if (stage == DGRAFT_OK) {
         stage = dgraft_driver_backup_read(driver, id, &(struct backup_piece){.size = 0}, &why);
@@ -80,6 +82,7 @@ static bool step_backup(struct call *call, struct dgraft_driver *driver, const s
     if (stage == DGRAFT_OK || stage == DGRAFT_STATUS_BUSY) {
         return stage == DGRAFT_OK;
     }
+
     dgraft_driver_backup_end(driver, id);
     if (stage == DGRAFT_STATUS_DAMAGED) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE,
@@ -101,6 +104,7 @@ void dgraft_operate_step_saves(struct dgraft_replica *replica, struct dgraft_dri
     if (operating->saves.first == NULL) {
         return;
     }
+
     dgraft_driver_status(driver, &status);
     operating->save_at_ns = dgraft_replica_clock_ns(replica) + OPERATE_PAUSE_NS;
     for (struct call *call = dgraft_calls_take_all(&operating->saves), *next; call != NULL; call = next) {

@@ -50,6 +50,7 @@ void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *
     const uint8_t *payload = request->request.payload;
     const size_t size = request->request.payload_bytes;
     struct dgraft_driver_status status;
+
     dgraft_driver_status(driver, &status);
     if (size < OPERATE_HEAD_BYTES + DGRAFT_ADMIN_TRANSFER_BYTES || size > OPERATE_BYTES_MAX ||
         (dgraft_get_u64(payload) != dgraft_operate_mac(replica, 0, payload, size) &&
@@ -57,10 +58,12 @@ void dgraft_operate_serve(struct dgraft_replica *replica, struct dgraft_driver *
         dgraft_get_u64(payload + 8) != status.identity.cluster || dgraft_get_u64(payload + 16) > UINT32_MAX) {
         return;
     }
+
     const dgraft_term term = request->request.client >> OPERATE_TERM_SHIFT;
     if (term != 0 && term != status.core.term) {
         return; /* the sender repeats it when it knows the leader of this term */
     }
+
     struct reply reply = reply_to(driver, request);
     reply.answer.kind = dgraft_get_u32(payload + 16);
     serve_carried(&replica->operating->admin, reply, &status.members, payload + OPERATE_HEAD_BYTES,

@@ -91,6 +91,7 @@ static bool is_in_force(const struct operation *operation, const struct operatio
     const struct dgraft_core_status *core = &status->core;
     const struct dgraft_member *member = dgraft_members_find(&status->members, operation->id);
     const bool settled = core->membership.index <= core->applied && core->membership.outgoing == 0;
+
     switch (operation->kind) {
     case OPERATION_ADD:
     case OPERATION_ADD_LEARNER:
@@ -138,6 +139,7 @@ static uint32_t encode_request(const struct dgraft_replica *replica, const struc
         dgraft_put_u64(payload + 16, DGRAFT_ADMIN_CHANGE);
         size += dgraft_change_payload_encode(&change, carried);
     }
+
     dgraft_put_u64(payload, dgraft_operate_mac(replica, 0, payload, size));
     return (uint32_t)size;
 }
@@ -162,6 +164,7 @@ static void send_to_leader(struct dgraft_replica *replica, struct dgraft_driver 
     if (now_ns < progress->due_ns && (core->leader == 0 || !moved_on)) {
         return;
     }
+
     progress->due_ns = now_ns + REPEAT_NS;
     if (core->leader == 0) {
         return;
@@ -173,6 +176,7 @@ static void send_to_leader(struct dgraft_replica *replica, struct dgraft_driver 
                                           .first_leader = core->leader,
                                           .is_renewed = tries->is_renewed};
     }
+
     tries->in_doubt = tries->in_doubt || tries->term != core->term;
     tries->newest_ns = now_ns;
     tries->leader = core->leader;
@@ -329,6 +333,7 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     const enum driver_participation participation = dgraft_driver_participation(driver);
     struct dgraft_driver_status status;
+
     dgraft_driver_status(driver, &status);
     if (progress->stage == STAGE_IDLE) {
         progress->began_ns = now_ns;
@@ -339,6 +344,7 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
         progress->is_stale = progress->continues && is_stale(progress, &status.core);
         enter_stage(progress, STAGE_REQUESTING);
     }
+
     note_old_leader(progress, status.core.leader);
     if (is_done(operation, progress, driver, &status)) {
         settle_oldest(replica, DGRAFT_REPLICA_DONE, "", "");

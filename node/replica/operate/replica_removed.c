@@ -23,6 +23,7 @@ static void query_members(struct dgraft_replica *replica, struct dgraft_driver *
                                                   .sequence = 1,
                                                   .payload = payload,
                                                   .payload_bytes = sizeof payload};
+
     /* A new member has no list until its first snapshot has arrived, but it can reach the leader that sent it. */
     const struct dgraft_members *members = status.members.count > 0 ? &status.members : replica->list;
     for (uint32_t i = 0; i < members->count; i++) {
@@ -43,12 +44,14 @@ void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *
                               dgraft_words()->add_member);
         }
     }
+
     operating->listen_at_ns =
         dgraft_driver_listens_for_leader(driver) ? dgraft_replica_clock_ns(replica) + DRIVER_LISTEN_STEP_NS : 0;
     if (removed || !dgraft_driver_misses_leader(driver)) {
         operating->query_at_ns = 0;
         return;
     }
+
     const dgraft_time_ns now_ns = dgraft_replica_clock_ns(replica);
     if (now_ns >= operating->query_at_ns) {
         operating->query_at_ns = now_ns + QUERY_EVERY_NS;

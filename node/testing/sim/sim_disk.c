@@ -19,6 +19,7 @@ static int name_of(struct sim_disk *disk, const char *path)
     if (strlen(path) >= SIM_DISK_PATH_BYTES) {
         return -1;
     }
+
     for (int i = 0; i < disk->slots; i++) {
         if (disk->names[i].path[0] == '\0') {
             free_name = free_name < 0 ? i : free_name;
@@ -26,6 +27,7 @@ static int name_of(struct sim_disk *disk, const char *path)
             return i;
         }
     }
+
     if (free_name < 0) {
         free_name = dgraft_sim_disk_add_slot(disk);
     }
@@ -162,9 +164,11 @@ static int fs_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open m
     if (disk->crashed) {
         return -EIO;
     }
+
     while (handle < SIM_DISK_OPEN_MAX && disk->handles[handle].used) {
         handle++;
     }
+
     const int name = name_of(disk, path);
     if (handle == SIM_DISK_OPEN_MAX || name < 0 || lacks_descriptor(disk)) {
         return -EMFILE;
@@ -192,10 +196,12 @@ static int fs_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open m
             return -EIO;
         }
     }
+
     const int inode = disk->names[name].now;
     if (inode < 0) {
         return -ENOENT;
     }
+
     disk->inodes[inode].handles++;
     disk->handles[handle] =
         (struct sim_handle){.used = true, .writes = mode != DGRAFT_FS_READ, .inode = inode, .name = name};
@@ -344,14 +350,17 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
     if (handle->direct && !aligned(pieces, piece_count, offset)) {
         return -EINVAL;
     }
+
     for (int i = 0; i < piece_count; i++) {
         size += pieces[i].iov_len;
     }
+
     struct sim_inode *inode = &disk->inodes[handle->inode];
     const size_t fits = bytes_that_fit(disk, inode, offset, size);
     if (fits == 0 && size > 0) {
         return -ENOSPC;
     }
+
     size = shortened(disk, disk->rates.short_write, SIM_FAULT_DISK_SHORT_WRITE, fits);
     if (!dgraft_sim_inode_reserve(inode, offset + size)) {
         return -ENOMEM;
@@ -359,6 +368,7 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
     if (!powered(disk, &last)) {
         return -EIO;
     }
+
     const size_t same = handle->direct ? repeated(disk, pieces->iov_base, size, offset) : 0;
     size_t done = same;
     for (int i = 0; i < piece_count && done < size; i++) {
@@ -368,6 +378,7 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
         }
         done += part;
     }
+
     disk->counts[SIM_FAULT_DISK_DIRECT] += handle->direct;
     mark_dirty(inode, offset + same, offset + size);
     if (offset + size > inode->now_size) {
@@ -376,6 +387,7 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
         }
         inode->now_size = offset + size;
     }
+
     report_change(disk);
     return last ? -EIO : (ssize_t)size;
 }
@@ -431,6 +443,7 @@ static int fs_sync(struct dgraft_fs *fs, int file)
     if (!powered(disk, &last)) {
         return -EIO;
     }
+
     struct sim_inode *inode = &disk->inodes[handle->inode];
     if (disk->failing_syncs > 0 && !last) {
         /* As on Linux: the pages count as clean from now on, and the next sync succeeds without writing them. */
@@ -441,6 +454,7 @@ static int fs_sync(struct dgraft_fs *fs, int file)
         disk->sync_failures_seen++;
         return -EIO;
     }
+
     const uint64_t begin = inode->dirty_begin;
     const uint64_t end = inode->dirty_end;
     if (inode->capacity > 0) {
@@ -587,6 +601,7 @@ static int fs_sync_directory(struct dgraft_fs *fs, const char *path)
     if (!powered(disk, &last)) {
         return -EIO;
     }
+
     for (uint32_t i = 0; i < disk->change_count; i++) {
         const struct sim_name_change change = disk->changes[i];
         const bool arrives = change.to >= 0 && in_directory(disk->names[change.to].path, path);
@@ -606,6 +621,7 @@ static int fs_sync_directory(struct dgraft_fs *fs, const char *path)
                         inode->disk_size);
         }
     }
+
     disk->change_count = kept;
     dgraft_sim_disk_forget_unnamed(disk);
     return last ? -EIO : 0;
@@ -622,15 +638,18 @@ static int fs_list(struct dgraft_fs *fs, const char *path, int (*found)(void *co
     if (lacks_descriptor(disk)) {
         return -EMFILE;
     }
+
     for (int i = 0; i < disk->slots && inode < 0; i++) {
         inode = strcmp(disk->names[i].path, path) == 0 ? disk->names[i].now : -1;
     }
+
     if (inode < 0) {
         return -ENOENT;
     }
     if (!disk->inodes[inode].directory) {
         return -ENOTDIR;
     }
+
     for (int i = 0; i < disk->slots; i++) {
         const struct sim_name name = disk->names[i]; /* `found` may add names, which moves them */
         if (name.path[0] != '\0' && name.now >= 0 && in_directory(name.path, path)) {

@@ -35,6 +35,7 @@ static void tear_file(struct sim_disk *disk, struct sim_inode *inode)
             lost++;
         }
     }
+
     if (inode->now_size != inode->disk_size && survival != SURVIVES_NOTHING &&
         sim_random_chance(&disk->random, SIM_PERCENT(70))) {
         inode->disk_size = inode->now_size;
@@ -113,6 +114,7 @@ void dgraft_sim_disk_power_on(struct sim_disk *disk)
         inode->unsure_end = 0;
         inode->sync_failed = false;
     }
+
     dgraft_sim_disk_forget_unnamed(disk);
     disk->crashed = false;
     disk->crash_in = 0;

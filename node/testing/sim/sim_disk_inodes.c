@@ -71,10 +71,12 @@ bool dgraft_sim_inode_reserve(struct sim_inode *inode, uint64_t size)
     if (size <= inode->capacity) {
         return true;
     }
+
     uint64_t capacity = inode->capacity == 0 ? 8192 : inode->capacity;
     while (capacity < size) {
         capacity *= 2;
     }
+
     uint8_t *now = calloc(1, capacity);
     uint8_t *disk = calloc(1, capacity);
     uint8_t *dirty = calloc(1, capacity / SIM_SECTOR_BYTES);
@@ -89,6 +91,7 @@ bool dgraft_sim_inode_reserve(struct sim_inode *inode, uint64_t size)
         memcpy(disk, inode->disk, inode->capacity);
         memcpy(dirty, inode->dirty, inode->capacity / SIM_SECTOR_BYTES);
     }
+
     free(inode->now);
     free(inode->disk);
     free(inode->dirty);
@@ -119,6 +122,7 @@ void dgraft_sim_disk_forget_unnamed(struct sim_disk *disk)
             disk->inodes[change->inode].is_marked = true;
         }
     }
+
     for (int i = 0; i < disk->slots; i++) {
         struct sim_name *name = &disk->names[i];
         if (name->path[0] == '\0') {
@@ -135,6 +139,7 @@ void dgraft_sim_disk_forget_unnamed(struct sim_disk *disk)
         }
         name->is_marked = false;
     }
+
     for (int i = 0; i < disk->slots; i++) {
         struct sim_inode *inode = &disk->inodes[i];
         if (inode->used && !inode->is_marked && inode->handles == 0) {
@@ -174,11 +179,13 @@ struct sim_disk *dgraft_sim_disk_copy(const struct sim_disk *disk)
     if (copy == NULL) {
         return NULL;
     }
+
     *copy = *disk;
     if (!copy_slots(copy, disk->capacity)) {
         free(copy);
         return NULL;
     }
+
     for (int i = 0; i < disk->slots; i++) {
         struct sim_inode *inode = &copy->inodes[i];
         if (inode->capacity > 0) {
@@ -188,6 +195,7 @@ struct sim_disk *dgraft_sim_disk_copy(const struct sim_disk *disk)
             whole = whole && now && held && dirty;
         }
     }
+
     if (!whole) {
         dgraft_sim_disk_close(copy);
         return NULL;

@@ -54,12 +54,14 @@ static uint64_t enqueue(struct sim_network *network, uint64_t now_ns, uint32_t f
     if (link->bytes_per_s == 0 || (link->only_to != 0 && link->only_to != to)) {
         return 0;
     }
+
     const uint64_t busy_ns =
         (*free_ns > now_ns ? *free_ns - now_ns : 0) + sending_ns(link, size + SIM_LINK_HEADER_BYTES);
     const uint64_t burst_ns = sending_ns(link, link->burst_bytes);
     if (busy_ns > burst_ns + sending_ns(link, link->queue_bytes)) {
         return UINT64_MAX;
     }
+
     *free_ns = now_ns + busy_ns;
     return busy_ns > burst_ns ? busy_ns - burst_ns : 0;
 }
@@ -72,10 +74,12 @@ static void carry(struct sim_network *network, uint64_t now_ns, uint32_t from, u
         network->counts[SIM_FAULT_DATAGRAM_LOST]++;
         return;
     }
+
     struct sim_packet *packet = malloc(sizeof *packet + size);
     if (packet == NULL) {
         return;
     }
+
     packet->from = from;
     packet->to = to;
     packet->damaged = false;
@@ -85,6 +89,7 @@ static void carry(struct sim_network *network, uint64_t now_ns, uint32_t from, u
     if (size > 0) {
         memcpy(packet->bytes, bytes, size);
     }
+
     damage(network, packet);
     const uint64_t delay = queued_ns + draw_delay(network);
     if (now_ns + delay < network->newest_ns[from][to]) {
@@ -109,6 +114,7 @@ void dgraft_sim_network_send(struct sim_network *network, uint64_t now_ns, uint3
         network->counts[SIM_FAULT_DATAGRAM_LOST]++;
         return;
     }
+
     carry(network, now_ns, from, to, bytes, size);
     if (sim_random_chance(&network->random, network->rates.twice)) {
         network->counts[SIM_FAULT_DATAGRAM_TWICE]++;

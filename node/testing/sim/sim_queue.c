@@ -19,6 +19,7 @@ bool dgraft_sim_queue_push(struct sim_queue *queue, const struct sim_planned *pl
         queue->items = items;
         queue->capacity = capacity;
     }
+
     struct sim_planned item = *planned;
     item.order = queue->order++;
     size_t at = queue->count++;
@@ -26,6 +27,7 @@ bool dgraft_sim_queue_push(struct sim_queue *queue, const struct sim_planned *pl
         queue->items[at] = queue->items[(at - 1) / 2];
         at = (at - 1) / 2;
     }
+
     queue->items[at] = item;
     return true;
 }
@@ -35,6 +37,7 @@ bool dgraft_sim_queue_pop(struct sim_queue *queue, struct sim_planned *out)
     if (queue->count == 0) {
         return false;
     }
+
     *out = queue->items[0];
     const struct sim_planned last = queue->items[--queue->count];
     size_t at = 0;
@@ -52,6 +55,7 @@ bool dgraft_sim_queue_pop(struct sim_queue *queue, struct sim_planned *out)
         queue->items[at] = queue->items[child];
         at = child;
     }
+
     if (queue->count > 0) {
         queue->items[at] = last;
     }

@@ -77,11 +77,13 @@ static enum cli_amount_fault add_number(const char *number, uint64_t scale, uint
     const size_t whole_digits = strspn(number, DIGITS);
     uint64_t whole = 0;
     uint64_t fraction = 0;
+
     for (size_t i = 0; i < whole_digits; i++) {
         if (__builtin_mul_overflow(whole, 10u, &whole) || __builtin_add_overflow(whole, number[i] - '0', &whole)) {
             return CLI_AMOUNT_TOO_LARGE;
         }
     }
+
     /* Multiplies from the last digit on, as on paper. The product is whole if no digit remains after its point. */
     const char *point = number + whole_digits;
     for (size_t i = *point == '.' ? strspn(point + 1, DIGITS) : 0; i > 0; i--) {
@@ -91,6 +93,7 @@ static enum cli_amount_fault add_number(const char *number, uint64_t scale, uint
         }
         fraction /= 10;
     }
+
     return __builtin_mul_overflow(whole, scale, &whole) || __builtin_add_overflow(*sum, whole, sum) ||
                    __builtin_add_overflow(*sum, fraction, sum)
                ? CLI_AMOUNT_TOO_LARGE
@@ -140,6 +143,7 @@ enum cli_amount_fault cli_amount(const char *text, enum cli_unit unit, uint64_t 
     uint64_t value = 0;
     text += strspn(text, " ");
     text += text[0] == '+' ? 1 : 0;
+
     /* A bare number has no fraction: 1.000 is a thousand in many countries. */
     const bool bare = text[0] != '\0' && text[strspn(text, DIGITS)] == '\0';
     const enum cli_amount_fault fault =
@@ -147,14 +151,17 @@ enum cli_amount_fault cli_amount(const char *text, enum cli_unit unit, uint64_t 
     if (fault != CLI_AMOUNT_OK) {
         return fault;
     }
+
     const uint64_t scale = bare ? 1 : units[unit].scale;
     if (value % scale != 0) {
         return CLI_AMOUNT_TOO_FINE;
     }
+
     value /= scale;
     if (value < min || value > max) {
         return value < min ? CLI_AMOUNT_TOO_SMALL : CLI_AMOUNT_TOO_LARGE;
     }
+
     *out = value;
     return CLI_AMOUNT_OK;
 }

@@ -50,6 +50,7 @@ bool cli_card_read(const char *path, struct cli_card *card)
     if (!cli_card_is_recognized(bytes, size) || realpath(path, real) == NULL) {
         return false;
     }
+
     strrchr(real, '/')[1] = '\0';
     card->members[0] = card->key_file[0] = '\0';
     for (struct cli_text text = cli_text_open(bytes, size); cli_text_line(&text, &line);) {

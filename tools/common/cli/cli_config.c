@@ -18,6 +18,7 @@ bool cli_config_read(struct cli_config *config, const char *path)
     if (file == NULL) {
         return false;
     }
+
     const char *slash = strrchr(path, '/');
     const bool regular = fstat(fileno(file), &about) == 0 && S_ISREG(about.st_mode);
     config->path = path;
@@ -36,6 +37,7 @@ static size_t find_option(const struct argp_option *options, const char *name, c
     char escaped[80];
     char nearest[CLI_NEAREST_BYTES];
     size_t count = 0;
+
     for (; options[count].name != NULL; count++) {
         assert(count < CLI_CONFIG_OPTIONS_MAX);
         names[count] = options[count].name;
@@ -43,6 +45,7 @@ static size_t find_option(const struct argp_option *options, const char *name, c
             return count;
         }
     }
+
     cli_misuse(state, "unrecognized option '%s'%s", cli_escape_text(name, escaped, sizeof escaped),
                cli_nearest(name, names, count, "", nearest));
     return 0;
@@ -89,10 +92,12 @@ void cli_config_apply(struct cli_config *config, const struct argp_option *optio
     struct cli_text text = cli_text_open(config->bytes, config->size);
     struct cli_line line;
     struct cli_setting setting;
+
     cli_misuse_place(config->path, 0);
     if (config->size > CLI_CONFIG_BYTES_MAX) {
         cli_misuse(state, "the file has more than %u KiB; is it a configuration file?", CLI_CONFIG_BYTES_MAX / 1024);
     }
+
     for (unsigned number = 1; cli_text_line(&text, &line); number++) {
         cli_misuse_place(config->path, number);
         read_setting(&line, &setting, state);

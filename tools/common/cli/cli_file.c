@@ -117,6 +117,7 @@ static bool find_target(const char *path, char target[PATH_MAX], struct stat *fo
     if (errno != ENOENT || lstat(path, &link) == 0) { /* a link to a file that does not exist yet */
         return false;
     }
+
     const mode_t mask = umask(0);
     (void)umask(mask);
     *found = (struct stat){.st_mode = 0666 & ~mask, .st_uid = geteuid(), .st_gid = (gid_t)-1};
@@ -130,10 +131,12 @@ bool cli_file_write(const char *path, const void *bytes, size_t size)
     if (!find_target(path, target, &found)) {
         return write_directly(path, bytes, size);
     }
+
     const int file = cli_part_open(target);
     if (file < 0) {
         return errno != ENOSPC && errno != EDQUOT && write_directly(path, bytes, size);
     }
+
     const bool replaceable = dgraft_draft_set_access(file, target, found.st_uid, found.st_gid, found.st_mode & 07777);
     const bool written = replaceable && dgraft_write_all(file, bytes, size);
     const enum draft_end end = written ? dgraft_draft_publish(file, part, target) : DRAFT_NOT_SYNCED;
@@ -143,7 +146,9 @@ bool cli_file_write(const char *path, const void *bytes, size_t size)
     if (end == DRAFT_PUBLISHED || end == DRAFT_NOT_DURABLE) {
         return end == DRAFT_PUBLISHED;
     }
+
     cli_part_drop();
+
     /* No file takes the place of a mount point, which a single file may be in a container. */
     return (!replaceable || end == DRAFT_NOT_RENAMED) && write_directly(path, bytes, size);
 }

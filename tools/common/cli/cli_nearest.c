@@ -24,6 +24,7 @@ static size_t count_edits(const char *from, size_t height, const char *to, size_
     for (size_t x = 0; x <= width; x++) {
         edits[0][x] = x;
     }
+
     for (size_t y = 1; y <= height; y++) {
         edits[y][0] = y;
         for (size_t x = 1; x <= width; x++) {
@@ -59,6 +60,7 @@ const char *cli_nearest(const char *word, const char *const *names, size_t count
     for (size_t i = 0; i < count; i++) {
         nearest = dgraft_min(nearest, distance(word, names[i]));
     }
+
     for (size_t i = 0, shown = 0; i < count && nearest != UNLIKE && shown < SHOWN_MAX; i++) {
         if (distance(word, names[i]) == nearest) { /* each name overwrites the question mark before it */
             (void)snprintf(text + used, CLI_NEAREST_BYTES - used, "%s`%s%s`?",

@@ -19,13 +19,16 @@ int cli_notify(const char *name, const char *state, int flags)
     if (length > sizeof(address.sun_path)) {
         return ENAMETOOLONG;
     }
+
     for (size_t i = name[0] == '@' ? 1 : 0; i < length; i++) {
         address.sun_path[i] = name[i];
     }
+
     const int sender = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (sender < 0) {
         return errno;
     }
+
     (void)setsockopt(sender, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
     const ssize_t sent = sendto(sender, state, strlen(state), MSG_NOSIGNAL | flags, (const struct sockaddr *)&address,
                                 (socklen_t)(offsetof(struct sockaddr_un, sun_path) + length));

@@ -6,6 +6,7 @@ bool cli_number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
     if (*text == '\0') {
         return false;
     }
+
     for (const char *at = text; *at != '\0'; at++) {
         if (*at < '0' || *at > '9') {
             return false;
@@ -16,9 +17,11 @@ bool cli_number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
         }
         value = value * 10 + digit;
     }
+
     if (value < min || value > max) {
         return false;
     }
+
     *out = value;
     return true;
 }

@@ -94,6 +94,7 @@ static const struct argp_option *read_option(const struct known *known, const ch
             has_value = word[1] != '\0';
         } while (option != NULL && option->arg == NULL && has_value && !ends_process(option));
     }
+
     *words = option != NULL && option->arg != NULL && !has_value ? 2 : 1;
     return option;
 }
@@ -115,6 +116,7 @@ const char *cli_help_topic(const struct argp *argp, int argc, char *const *argv,
     static const struct argp_option helps[] = {{.name = "help", .key = '?'}, {.key = 'h'}, {.name = "usage"}, {0}};
     struct known known;
     const char *topic = NULL;
+
     collect(argp, &known);
     add_options(&known, helps);
     *option = NULL;
@@ -191,10 +193,12 @@ void cli_parse(const struct argp *argp, int argc, char **argv, void *input)
     struct argp_child children[PARSERS_MAX] = {{0}};
     struct argp whole = *argp;
     size_t count = 0;
+
     for (; argp->children != NULL && argp->children[count].argp != NULL; count++) {
         assert(count + 2 < PARSERS_MAX);
         children[count] = argp->children[count];
     }
+
     children[count].argp = &common;
     whole.children = children;
     argp_err_exit_status = CLI_EXIT_MISUSE;

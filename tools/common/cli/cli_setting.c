@@ -116,6 +116,7 @@ static const char *take_setting(struct cursor *cursor, struct cli_setting *out)
     if (out->name[0] == '\0') {
         return "the option's name is missing; write NAME = VALUE";
     }
+
     const bool colon = peek(cursor) == ':';
     cursor->at += colon ? 1 : 0;
     skip_spaces(cursor);

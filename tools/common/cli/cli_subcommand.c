@@ -24,6 +24,7 @@ static void print_own_help(struct argp argp, const struct cli_subcommand *subcom
     struct argp_option options[OPTIONS_MAX + 1] = {{0}};
     char title[64];
     size_t count = 0;
+
     for (const struct argp_option *each = argp.options; each != NULL && each->name != NULL; each++) {
         if (strchr(subcommand->options, each->key) != NULL) {
             assert(count < OPTIONS_MAX);
@@ -31,6 +32,7 @@ static void print_own_help(struct argp argp, const struct cli_subcommand *subcom
             options[count++].doc += strcspn(each->doc, ":") + strlen(": ");
         }
     }
+
     argp.options = count > 0 ? options : NULL; /* glibc leaks memory for an empty list */
     argp.args_doc = subcommand->arguments;
     argp.doc = subcommand->help;
@@ -44,6 +46,7 @@ void cli_subcommand_parse(const struct argp *argp, const struct cli_subcommand *
     const char *names[SUBCOMMANDS_MAX] = {NULL};
     const char *option = NULL;
     const char *topic = cli_help_topic(argp, argc, argv, &option);
+
     for (size_t i = 0; topic != NULL && subcommands[i].name != NULL; i++) {
         assert(i < SUBCOMMANDS_MAX);
         names[i] = subcommands[i].name;
@@ -51,6 +54,7 @@ void cli_subcommand_parse(const struct argp *argp, const struct cli_subcommand *
             print_own_help(*argp, &subcommands[i], argv[0], option, input);
         }
     }
+
     if (topic != NULL) {
         char escaped[64];
         char nearest[CLI_NEAREST_BYTES];

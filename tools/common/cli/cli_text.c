@@ -20,6 +20,7 @@ static uint32_t take_utf8(struct cli_text *text)
     if (first < 0xc0 || first >= 0xf8) {
         return CLI_TEXT_INVALID;
     }
+
     const unsigned more = first < 0xe0 ? 1 : first < 0xf0 ? 2 : 3;
     uint32_t character = first & (0x3fu >> more);
     for (unsigned i = 0; i < more; i++) {

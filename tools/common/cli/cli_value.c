@@ -27,6 +27,7 @@ void cli_misuse(const struct argp_state *state, const char *format, ...)
     char text[1024];
     char path[1024];
     va_list values;
+
     va_start(values, format);
     (void)vsnprintf(text, sizeof text, format, values);
     va_end(values);
@@ -83,6 +84,7 @@ size_t cli_value_choice(const struct argp_state *state, const char *name, const 
     char escaped[80];
     char nearest[CLI_NEAREST_BYTES];
     size_t count = 0;
+
     for (; choices[count] != NULL; count++) {
         if (strcasecmp(text, choices[count]) == 0) {
             return count;
@@ -91,6 +93,7 @@ size_t cli_value_choice(const struct argp_state *state, const char *name, const 
         const char *joint = choices[count + 1] == NULL ? " or " : ", ";
         (void)snprintf(all + used, sizeof all - used, "%s%s", count == 0 ? "" : joint, choices[count]);
     }
+
     cli_misuse(state, "%s wants %s, not '%s'%s", name, all, cli_escape_text(text, escaped, sizeof escaped),
                cli_nearest(text, choices, count, "", nearest));
     return 0;
@@ -111,6 +114,7 @@ uint64_t cli_value_point(const struct argp_state *state, const char *text, uint6
                    cli_escape_text(text, escaped, sizeof escaped));
         return 0;
     }
+
     /* A mistake "at 10:02" must be left out. A time with a fraction was copied from an entry, which is to be kept. */
     const uint64_t last_ns = when.last_ns - when.first_ns < 500 * NS_PER_MS ? when.last_ns : when.first_ns;
     *time_ns = last_ns != 0 ? last_ns : 1;

@@ -84,10 +84,12 @@ static bool take_clock(const char **at, struct typed_time *typed)
         !take_digits(&next, 2, &parts->tm_min)) {
         return false;
     }
+
     const bool seconds = take_word(&next, ":");
     if (seconds && !take_digits(&next, 2, &parts->tm_sec)) {
         return false;
     }
+
     typed->length_ns = seconds ? NS_PER_S : 60 * NS_PER_S;
     typed->fraction_ns = seconds ? take_fraction(&next, &typed->length_ns) : 0;
     *at = next;
@@ -99,6 +101,7 @@ static bool take_zone(const char **at, int *zone_s)
     const char *next = *at;
     int hours = 0;
     int minutes = 0;
+
     (void)take_word(&next, " ");
     const bool west = take_word(&next, "-");
     if (west || take_word(&next, "+")) {
@@ -112,6 +115,7 @@ static bool take_zone(const char **at, int *zone_s)
     } else if (!take_word(&next, "Z") && !take_word(&next, "z") && !take_word(&next, "UTC")) {
         return false;
     }
+
     *zone_s = (west ? -60 : 60) * (60 * hours + minutes);
     *at = next;
     return true;
@@ -138,9 +142,11 @@ static bool take_amount(const char **at, uint64_t unit_ns, struct cli_when *out)
     for (; is_digit(*next) && count <= LAST_NS / unit_ns; next++) {
         count = 10 * count + (uint64_t)(*next - '0');
     }
+
     if (next == *at || count > LAST_NS / unit_ns) {
         return false;
     }
+
     out->first_ns = count * unit_ns;
     out->first_ns += take_fraction(&next, &unit_ns);
     out->last_ns = out->first_ns + unit_ns - 1;
@@ -184,6 +190,7 @@ static bool parse_relative(const char *at, uint64_t now_ns, struct cli_when *out
     const bool plus = take_word(&at, "+");
     const bool has_sign = plus || take_word(&at, "-");
     uint64_t total_ns = 0;
+
     do {
         uint64_t span_ns = 0;
         if (!take_span(&at, &span_ns) || span_ns > LAST_NS - total_ns) {
@@ -195,6 +202,7 @@ static bool parse_relative(const char *at, uint64_t now_ns, struct cli_when *out
     if (*at != '\0' || (ahead ? now_ns + total_ns > LAST_NS : total_ns > now_ns)) {
         return false;
     }
+
     out->first_ns = out->last_ns = ahead ? now_ns + total_ns : now_ns - total_ns;
     return true;
 }
@@ -255,9 +263,11 @@ static bool find_day(const struct typed_time *typed, int64_t *first, int64_t *la
     struct tm parts = typed->parts;
     int64_t unused;
     bool found = false;
+
     for (parts.tm_hour = 0; parts.tm_hour < 2 && !found; parts.tm_hour++) {
         found = find_seconds(typed, parts, first, &unused);
     }
+
     parts.tm_min = parts.tm_sec = 59;
     for (parts.tm_hour = 23; parts.tm_hour > 21 && found; parts.tm_hour--) {
         if (find_seconds(typed, parts, &unused, last)) {
@@ -275,6 +285,7 @@ static bool use_today(struct typed_time *typed, uint64_t now_ns)
     if ((typed->has_zone ? gmtime_r(&now, &today) : localtime_r(&now, &today)) == NULL) {
         return false;
     }
+
     today.tm_mday += typed->days_ahead;
     (void)timegm(&today); /* carries into the month and the year */
     typed->parts.tm_year = today.tm_year;
@@ -292,6 +303,7 @@ bool cli_when_parse(const char *text, uint64_t now_ns, struct cli_when *out)
     if (take_word(&at, "@")) {
         return take_amount(&at, NS_PER_S, out) && *at == '\0';
     }
+
     const int weekday = take_weekday(&at);
     typed.has_date = take_date(&at, &typed.parts);
     const bool has_day = typed.has_date || take_named_day(&at, &typed.days_ahead);
@@ -301,6 +313,7 @@ bool cli_when_parse(const char *text, uint64_t now_ns, struct cli_when *out)
     if (!has_day && !typed.has_clock) {
         return parse_relative(strcmp(text, "now") == 0 ? "0s" : text, now_ns, out);
     }
+
     typed.has_zone = take_zone(&at, &typed.zone_s);
     if (*at != '\0' || (!typed.has_date && !use_today(&typed, now_ns)) || typed.parts.tm_year < 70 ||
         typed.parts.tm_year > 361 || (weekday >= 0 && weekday != weekday_of(typed.parts))) {
@@ -310,6 +323,7 @@ bool cli_when_parse(const char *text, uint64_t now_ns, struct cli_when *out)
         last < 0) {
         return false;
     }
+
     out->first_ns = first < 0 ? 0 : (uint64_t)first * NS_PER_S + typed.fraction_ns;
     out->last_ns = (uint64_t)last * NS_PER_S + typed.fraction_ns + typed.length_ns - 1;
     if (!typed.has_date && !typed.has_clock) { /* as in journalctl, "--until today" ends at midnight */

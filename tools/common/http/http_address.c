@@ -39,6 +39,7 @@ bool http_address_parse(const char *text, struct http_address *address)
             return false;
         }
     }
+
     /* The resolver would take "0" for all addresses, and "010.0.0.1" for 8.0.0.1. */
     if (!is_numeric(parsed.host) && inet_aton(parsed.host, &short_form) != 0) {
         return false;
@@ -46,6 +47,7 @@ bool http_address_parse(const char *text, struct http_address *address)
     if (parsed.host[0] == '\0') {
         (void)snprintf(parsed.host, sizeof(parsed.host), "127.0.0.1");
     }
+
     parsed.port = (uint16_t)port;
     *address = parsed;
     return true;

@@ -85,6 +85,7 @@ static bool is_of_family(const struct reader *reader, const char *name, size_t l
     if (strcmp(field_of(reader->family, "type"), "histogram") != 0) {
         return length == stem;
     }
+
     for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
         if (length == stem + strlen(suffixes[i]) && strncmp(name + stem, suffixes[i], length - stem) == 0) {
             return true;
@@ -116,6 +117,7 @@ static json_t *read_field(json_t *families, const char *field, const char *text)
     if (json_object_getn(families, text, length) == NULL) {
         (void)json_object_setn_new(families, text, length, json_pack("{s{}}", "samples"));
     }
+
     json_t *family = json_object_getn(families, text, length);
     if (field_of(family, field) == NULL && json_object_set_new(family, field, json_string(text + length + 1)) != 0) {
         return NULL;
@@ -141,6 +143,7 @@ static bool read_line(struct reader *reader, const char *text, size_t size)
     if (size >= sizeof(line) || memchr(text, '\0', size) != NULL) {
         return false;
     }
+
     memcpy(line, text, size);
     if (strncmp(line, "# HELP ", 7) == 0) {
         return read_field(reader->families, "help", line + 7) != NULL;
@@ -179,6 +182,7 @@ static void write_family(FILE *stream, const char *name, const json_t *family)
     if (field_of(family, "help") != NULL) {
         (void)fprintf(stream, "# HELP %s %s\n", name, field_of(family, "help"));
     }
+
     (void)fprintf(stream, "# TYPE %s %s\n", name, field_of(family, "type"));
     json_object_foreach(samples, series, value)
     {
@@ -196,10 +200,12 @@ char *http_metrics_text(json_t *families)
     if (stream == NULL) {
         return NULL;
     }
+
     json_object_foreach(families, name, family)
     {
         write_family(stream, name, family);
     }
+
     const bool failed = ferror(stream) != 0;
     if (fclose(stream) != 0 || failed) {
         free(text);
@@ -237,6 +243,7 @@ double http_metrics_quantile(const json_t *before, const json_t *now, const char
     const json_t *earlier = json_object_get(json_object_get(before, family), "samples");
     const char *series;
     const json_t *value;
+
     json_object_foreach(json_object_get(json_object_get(now, family), "samples"), series, value)
     {
         const char *bound = strstr(series, ",le=\"");
@@ -246,6 +253,7 @@ double http_metrics_quantile(const json_t *before, const json_t *now, const char
             add_to_bucket(&buckets, strtod(bound + 5, NULL), added > 0 ? added : 0); /* a restart resets a node's */
         }
     }
+
     const double rank = buckets.count > 0 ? quantile * buckets.items[buckets.count - 1].added : 0;
     struct bucket below = {.bound = 0, .added = 0};
     for (unsigned i = 0; i < buckets.count && rank > 0; i++) {

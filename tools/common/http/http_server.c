@@ -74,10 +74,12 @@ static enum MHD_Result respond(struct MHD_Connection *connection, unsigned statu
         free(text);
         return MHD_NO;
     }
+
     bool complete = MHD_add_response_header(response, "Content-Type", type) == MHD_YES;
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++) {
         complete = complete && MHD_add_response_header(response, headers[i][0], headers[i][1]) == MHD_YES;
     }
+
     const enum MHD_Result result = complete ? MHD_queue_response(connection, status, response) : MHD_NO;
     MHD_destroy_response(response);
     return result;
@@ -90,6 +92,7 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
     const struct http_server *server = context;
     const char *host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host");
     (void)version, (void)body, (void)body_bytes, (void)request;
+
     /* On other addresses the server cannot know its names, by which Prometheus and load balancers ask. */
     if (server->loopback && host != NULL && !http_address_matches(&server->address, host)) {
         return respond(connection, MHD_HTTP_FORBIDDEN, PLAIN_TEXT,
@@ -98,6 +101,7 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0) {
         return respond(connection, MHD_HTTP_METHOD_NOT_ALLOWED, PLAIN_TEXT, strdup("this server is read-only\n"));
     }
+
     for (const struct route *route = routes; route < routes + sizeof(routes) / sizeof(routes[0]); route++) {
         if (strcmp(path, route->path) != 0) {
             continue;
@@ -108,6 +112,7 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
         const struct http_answer answer = server->source.answer(server->source.context, route->resource);
         return respond(connection, answer.ok ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, route->type, answer.text);
     }
+
     return respond(connection, MHD_HTTP_NOT_FOUND, PLAIN_TEXT,
                    strdup("not found: try /, /metrics, /health or /live\n"));
 }
@@ -132,12 +137,14 @@ static void on_connection(void *context, struct MHD_Connection *handle, void **d
         }
         return;
     }
+
     slot = &server->connections[0];
     for (unsigned i = 1; i < CONNECTIONS_MAX; i++) { /* a free slot counts as the oldest */
         if (server->connections[i].opened_ns < slot->opened_ns) {
             slot = &server->connections[i];
         }
     }
+
     disconnect(slot);
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(handle, MHD_CONNECTION_INFO_CONNECTION_FD);
     *slot = (struct connection){
@@ -174,6 +181,7 @@ static int listen_at(const struct addrinfo *address)
     if (listener < 0) {
         return -1;
     }
+
     (void)setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     (void)setsockopt(listener, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
     if (bind(listener, address->ai_addr, address->ai_addrlen) != 0 || listen(listener, SOMAXCONN) != 0) {
@@ -207,16 +215,19 @@ static int open_listener(const struct http_address *address, const char **cause)
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *found = NULL;
     char port[8];
+
     (void)snprintf(port, sizeof(port), "%u", address->port);
     const int error = getaddrinfo(address->host, port, &hints, &found);
     if (error != 0) {
         *cause = gai_strerror(error);
         return -1;
     }
+
     const struct addrinfo *ipv4 = found;
     while (ipv4 != NULL && ipv4->ai_family != AF_INET) {
         ipv4 = ipv4->ai_next;
     }
+
     const int listener = found != NULL ? listen_at(ipv4 != NULL ? ipv4 : found) : -1;
     *cause = strerror(errno);
     freeaddrinfo(found);
@@ -234,15 +245,18 @@ struct http_server *http_server_open(const struct http_address *address, struct 
                        address->port, cli_escape_text(address->host, host, sizeof(host)), cause);
         return NULL;
     }
+
     (void)snprintf(why, why_bytes, "cannot start the HTTP server: out of memory, threads or file descriptors");
     struct http_server *server = calloc(1, sizeof(*server));
     if (server == NULL) {
         (void)close(listener);
         return NULL;
     }
+
     server->address = *address;
     server->source = source;
     note_address(server, listener);
+
     /* The limit leaves room for connections that were shut down, and are closed in the next turn. */
     server->daemon = MHD_start_daemon(MHD_USE_EPOLL, 0, NULL, NULL, on_request, server, MHD_OPTION_LISTEN_SOCKET,
                                       listener, MHD_OPTION_CONNECTION_LIMIT, 2 * CONNECTIONS_MAX,
@@ -253,6 +267,7 @@ struct http_server *http_server_open(const struct http_address *address, struct 
     if (server->daemon != NULL) {
         MHD_stop_daemon(server->daemon);
     }
+
     free(server);
     return NULL;
 }

@@ -56,6 +56,7 @@ static const char *fault_of(const struct status_row *best, uint64_t id, const st
     if (status_disk_hangs(row)) {
         return "disk_hangs";
     }
+
     const bool unhealthy = json_is_false(json_object_get(row->json, "healthy"));
     return status_string(json_object_get(row->json, "health"), "cause", unhealthy && !unfit ? "not_healthy" : fault);
 }
@@ -65,6 +66,7 @@ static json_t *member_json(const struct status_row *best, const json_t *member, 
     const json_t *status = row != NULL ? row->json : NULL;
     const uint64_t id = status_number(member, "id");
     const char *role = status_string(member, "role", NULL);
+
     /* A follower's times for other followers date from the last election. */
     const json_t *heard = best->leader == best->node || best->leader == id ? json_object_get(member, "heard_ms") : NULL;
     if (row != NULL && row->role != NULL && (row->leader == id || role == NULL || role[0] != 'l')) {
@@ -72,6 +74,7 @@ static json_t *member_json(const struct status_row *best, const json_t *member, 
     } else if (row == NULL && id == best->leader) {
         role = "leader";
     }
+
     return json_pack("{sI sO? ss? sb so sO? sO? sO? ss?}", "id", (json_int_t)id, "address",
                      json_object_get(member, "address"), "role", role, "down", down, "lag", lag_json(best, member),
                      "applied", json_object_get(status, "applied"), "heard_ms", heard, "version",
@@ -111,12 +114,14 @@ json_t *http_causes_json(const struct status_judgement *judged, const char *verd
         [STATUS_FAULT] = "fault", [STATUS_PASSING] = "passing", [STATUS_NOTE] = "note", [STATUS_CONFLICT] = "fault"};
     char text[HTTP_VERDICT_BYTES];
     json_t *causes = json_array();
+
     for (unsigned i = 0; i < judged->count; i++) {
         if (status_paragraph(judged, i, text, sizeof(text))) {
             (void)json_array_append_new(causes, json_pack("{ss ss}", "text", text, "severity",
                                                           severities[status_cause_severity(judged->causes[i].kind)]));
         }
     }
+
     if (!judged->healthy && json_array_size(causes) == 0) {
         (void)json_array_append_new(causes, json_pack("{ss ss}", "text", verdict, "severity", "fault"));
     }

@@ -65,6 +65,7 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
     if (watch->node == 0) {
         dgraft_client_watch(client, watch->client);
     }
+
     json_array_foreach(watch->members, index, member)
     {
         const char *address = status_string(member, "address", NULL);
@@ -72,6 +73,7 @@ static void renew_client(struct http_watch *watch, char *why, size_t why_bytes)
             (void)dgraft_client_server_add_relayed(client, (uint32_t)status_number(member, "id"), address);
         }
     }
+
     dgraft_client_close(watch->client);
     watch->client = client;
     watch->renewed_at_ns = dgraft_client_clock();
@@ -116,6 +118,7 @@ static void add_node_metrics(struct http_watch *watch, const struct status_view 
         *ask = (struct client_request){.kind = DGRAFT_ADMIN_METRICS, .server = metrics_server(watch, &view->rows[i])};
         count += ask->server >= 0 && dgraft_client_begin(watch->client, ask) ? 1 : 0;
     }
+
     for (struct client_request *ask = watch->asks; ask < watch->asks + count; ask++) {
         while (ask->outcome.state == CLIENT_UNDER_WAY) {
             dgraft_client_turn(watch->client, UINT64_MAX);
@@ -156,6 +159,7 @@ static void add_own_metrics(const struct http_watch *watch, json_t *families)
     char labels[64];
     size_t index;
     const json_t *member;
+
     add_gauge(families, "dgraft_cluster_healthy", "", watch->judged.healthy,
               "1 if raftctl status finds the cluster healthy.");
     add_gauge(families, "dgraft_cluster_reachable", "", watch->judged.best != NULL,
@@ -187,11 +191,13 @@ static void measure(struct http_watch *watch, const struct status_view *view)
     const struct status_row *best = watch->judged.best;
     struct http_point point = {.at_ns = dgraft_client_clock(), .healthy = watch->judged.healthy};
     json_t *families = json_object();
+
     add_own_metrics(watch, families);
     if (best != NULL) {
         add_node_metrics(watch, view, families);
         point.commit = commit_of(best, families);
     }
+
     point.p50_s = http_metrics_quantile(watch->families, families, LATENCY, 0.5);
     point.p99_s = http_metrics_quantile(watch->families, families, LATENCY, 0.99);
     http_history_add(&watch->history, point);
@@ -212,6 +218,7 @@ static char *state_text(const struct http_watch *watch, const char *verdict)
         http_causes_json(judged, verdict), "history", http_history_json(&watch->history, dgraft_client_clock()),
         "writes", status_writes_name(watch->writes), "writes_ms", (json_int_t)writes_ms);
     char *text = json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(5));
+
     json_decref(state);
     return text;
 }
@@ -223,11 +230,13 @@ static void publish(struct http_watch *watch, const char *verdict)
     if (asprintf(&texts[HTTP_HEALTH], "%s\n", verdict) < 0) {
         texts[HTTP_HEALTH] = NULL;
     }
+
     (void)pthread_mutex_lock(&watch->mutex);
     for (unsigned i = 0; i < HTTP_RESOURCES; i++) {
         free(watch->texts[i]);
         watch->texts[i] = texts[i];
     }
+
     watch->healthy = watch->judged.healthy;
     watch->published_ns = dgraft_client_clock();
     (void)pthread_cond_broadcast(&watch->changed);
@@ -242,6 +251,7 @@ static bool note_members(struct http_watch *watch, const struct status_view *vie
         const bool by_tcp = watch->client != NULL && dgraft_client_scheme(watch->client)[0] != '\0';
         return !by_tcp || dgraft_client_clock() > watch->renewed_at_ns + CONNECTING_NS;
     }
+
     json_t *members = http_members_json(view, &watch->judged, watch->node);
     const bool changed = json_array_size(watch->members) > 0 && !has_same_addresses(members, watch->members);
     json_decref(watch->members);
@@ -277,6 +287,7 @@ static void run_round(struct http_watch *watch)
     } else {
         (void)cli_escape_text(why, verdict, sizeof(verdict));
     }
+
     const bool outdated = note_members(watch, view);
     note_writes(watch);
     measure(watch, view);
@@ -324,6 +335,7 @@ struct http_watch *http_watch_open(const char *servers, const char *key_file, do
         dgraft_client_close(client);
         return NULL;
     }
+
     watch->servers = servers;
     watch->key_file = key_file;
     watch->node = node;
@@ -332,6 +344,7 @@ struct http_watch *http_watch_open(const char *servers, const char *key_file, do
     if (client != NULL && node == 0) {
         dgraft_client_watch(client, NULL);
     }
+
     watch->members = json_array();
     (void)pthread_mutex_init(&watch->mutex, NULL);
     (void)pthread_cond_init(&watch->changed, NULL);
@@ -357,7 +370,9 @@ struct http_answer http_watch_answer(void *context, enum http_resource resource)
     if (resource == HTTP_LIVE) {
         return (struct http_answer){.text = strdup("live\n"), .ok = true};
     }
+
     (void)pthread_mutex_lock(&watch->mutex);
+
     /* A round takes a few timeouts at most, unless the thread hangs, for example in reading the key file. */
     const bool fresh = watch->texts[resource] != NULL &&
                        dgraft_client_clock() - watch->published_ns < 10 * (watch->timeout_ns + NS_PER_S);

@@ -36,6 +36,7 @@ static const char *parse_values(uint32_t kind, struct kv_command *out, size_t re
         return out->expected != NULL ? "the new and the expected value may have at most 1048576 bytes (1 MiB) together"
                                      : "a value may have at most 1048576 bytes (1 MiB)";
     }
+
     out->value = kv_kind_puts(kind) ? out->key + out->key_bytes + out->expected_bytes : NULL;
     out->value_bytes = (uint32_t)rest - out->expected_bytes;
     return NULL;
@@ -48,10 +49,12 @@ const char *kv_request_parse(uint32_t kind, const uint8_t *payload, size_t size,
     if (!kv_kind_changes(kind) && !kv_kind_reads(kind)) {
         return "a request of a kind that this server does not know: is the client newer?";
     }
+
     out->local = size >= KV_KEY_HEAD_BYTES && kv_kind_reads(kind) && dgraft_get_u32(payload + 4) == KV_READ_LOCAL;
     if (size < KV_KEY_HEAD_BYTES || (dgraft_get_u32(payload + 4) != 0 && !expects && !out->local)) {
         return "a request that does not begin with the length of its key";
     }
+
     uint32_t key_bytes = dgraft_get_u32(payload);
     if (key_bytes == 0 && !lists) {
         return "a key must have at least 1 byte";
@@ -59,10 +62,12 @@ const char *kv_request_parse(uint32_t kind, const uint8_t *payload, size_t size,
     if (key_bytes > KV_KEY_BYTES_MAX) {
         return "a key may have at most 4096 bytes";
     }
+
     size_t rest = size - KV_KEY_HEAD_BYTES;
     if (key_bytes > rest) {
         return "a request that ends before its key does";
     }
+
     rest -= key_bytes;
     out->key = payload + KV_KEY_HEAD_BYTES;
     out->key_bytes = key_bytes;

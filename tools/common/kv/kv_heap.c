@@ -99,6 +99,7 @@ kv_ref kv_heap_allocate(struct kv_heap *heap, size_t bytes)
     if (bytes > KV_HEAP_BLOCK_BYTES_MAX) {
         return 0;
     }
+
     const unsigned size_class = class_of(bytes);
     struct kv_array *array = &heap->arrays[size_class];
     const size_t offset = array->used;
@@ -106,6 +107,7 @@ kv_ref kv_heap_allocate(struct kv_heap *heap, size_t bytes)
     if (used > array->mapped && !grow(array, used)) {
         return 0;
     }
+
     array->used = used;
     return (kv_ref)offset << KV_HEAP_CLASS_BITS | size_class;
 }
@@ -124,6 +126,7 @@ kv_ref kv_heap_release(struct kv_heap *heap, kv_ref block)
     if (last != block) {
         memcpy(kv_heap_at(heap, block), kv_heap_at(heap, last), class_bytes(size_class));
     }
+
     /* One spare step stays, or a pair that comes and goes would change the mapping each time. */
     const size_t step = step_bytes(array->used);
     const size_t kept = round_up(array->used, step) + step;

@@ -141,6 +141,7 @@ static void free_item(struct kv_items *items, kv_ref item)
     if (from == 0) {
         return;
     }
+
     const struct item *moved = at(items, item);
     struct list *list = moved->node.height != 0 ? &items->by_age : &items->kept;
     link_items(items, list, moved->prev, item);
@@ -270,15 +271,18 @@ bool kv_items_put(struct kv_items *items, const struct kv_pair *pair)
         fill(items, old, pair);
         return true;
     }
+
     const kv_ref item = kv_heap_allocate(&items->tree.heap, size);
     if (item == 0) {
         return false;
     }
+
     fill(items, item, pair);
     if (old == 0) {
         kv_tree_insert(&items->tree, item, place.parent, place.side);
         return true;
     }
+
     items->digest -= hash_of(at(items, old));
     at(items, item)->node = at(items, old)->node;
     at(items, old)->node.height = 0;

@@ -29,6 +29,7 @@ size_t kv_list_write(const struct kv *kv, uint32_t kind, const struct kv_command
     size_t size = KV_LIST_HEAD_BYTES;
     struct kv_pair pair;
     bool more = first(kv, asked, &pair);
+
     for (uint32_t keys = 0; more && keys < KV_LIST_KEYS_MAX; keys++) {
         const uint32_t value_bytes = kind == KV_LIST_VALUES ? pair.value_bytes : 0;
         const size_t pair_bytes = (size_t)KV_LIST_PAIR_BYTES + pair.key_bytes + value_bytes;
@@ -42,6 +43,7 @@ size_t kv_list_write(const struct kv *kv, uint32_t kind, const struct kv_command
         size += pair_bytes;
         more = kv_items_next(kv->items, &pair) && begins_with(&pair, asked);
     }
+
     memset(out, 0, KV_LIST_HEAD_BYTES);
     out[0] = more ? 1 : 0;
     return size;

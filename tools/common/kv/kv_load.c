@@ -111,10 +111,12 @@ static bool add_pair(struct loading *loading, const struct kv_pair *pair)
     if (kv_items_total_memory(old->items) + kv_items_total_memory(loading->kv->items) + more > old->memory_max) {
         (void)remove_old(old, 2 * more);
     }
+
     bool added = kv_items_put(loading->kv->items, pair);
     while (!added && remove_old(old, 2 * more)) {
         added = kv_items_put(loading->kv->items, pair);
     }
+
     if (!added) {
         errno = ENOMEM;
     }
@@ -166,6 +168,7 @@ void *kv_load_begin(void *context, uint64_t size)
         kv_free(kv);
         return NULL;
     }
+
     memset(loading, 0, offsetof(struct loading, bytes));
     loading->old = old;
     loading->kv = kv;
@@ -212,6 +215,7 @@ bool kv_load_take(void *context, void *begun)
         kv->memory_max = old.memory_max;
         *loading->kv = old;
     }
+
     kv_load_drop(context, loading);
     return complete;
 }

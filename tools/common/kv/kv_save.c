@@ -54,6 +54,7 @@ void *kv_save_begin(void *context)
     if (saving == NULL) {
         return NULL;
     }
+
     dgraft_put_u32(saving->head, KV_SNAPSHOT_MAGIC);
     dgraft_put_u64(saving->head + 8, kv->hash);
     dgraft_put_u64(saving->head + 16, stats->applied);
@@ -64,6 +65,7 @@ void *kv_save_begin(void *context)
         free_saving(saving);
         return NULL;
     }
+
     dgraft_put_u64(saving->head + 56, saving->record_count);
     saving->at = KV_SNAPSHOT_HEAD_BYTES;
     kv_items_walk_begin(kv->items);
@@ -80,6 +82,7 @@ static bool write_part(struct saving *saving, struct dgraft_snapshot_writer *wri
     if (index == 0) {
         dgraft_put_u64(record + 48, saving->at);
     }
+
     dgraft_put_u32(entry, size);
     dgraft_put_u64(entry + 4, XXH3_64bits(saving->part, size));
     saving->part_bytes = 0;
@@ -118,6 +121,7 @@ static enum dgraft_save_step write_records(struct saving *saving, struct dgraft_
     if (saving->part_bytes > 0 && !write_part(saving, writer)) {
         return DGRAFT_SAVE_FAILED;
     }
+
     for (size_t size = 0; saving->written < saving->record_count; size += KV_SNAPSHOT_CLIENT_BYTES) {
         uint8_t *record = saving->records + saving->written * KV_SNAPSHOT_CLIENT_BYTES;
         if (size >= PIECE_BYTES) {
@@ -144,6 +148,7 @@ enum dgraft_save_step kv_save_piece(void *context, void *begun, struct dgraft_sn
     if (!saving->begun && !dgraft_snapshot_write(writer, saving->head, sizeof(saving->head))) {
         return DGRAFT_SAVE_FAILED;
     }
+
     saving->begun = true;
     while (kv_items_walk_at(kv->items, &pair)) {
         if (size >= PIECE_BYTES) {

@@ -41,6 +41,7 @@ static const uint8_t *take_bytes(struct scan *scan, uint64_t size)
         scan->begin = 0;
         scan->end = held + more;
     }
+
     scan->begin += (size_t)size;
     return scan->bytes + scan->begin - size;
 }
@@ -54,6 +55,7 @@ static uint32_t visit_outcomes(struct scan *scan, size_t front_bytes)
                                                       scan->snapshot->position.index, &state) != DGRAFT_ACCEPT) {
         return 0;
     }
+
     for (uint32_t i = 0; i < state.sessions.count * SESSION_WINDOW; i++) {
         const struct session_done *done = &state.sessions.items[i / SESSION_WINDOW]->done[i % SESSION_WINDOW];
         const uint8_t *answer = done->answer.bytes;
@@ -62,6 +64,7 @@ static uint32_t visit_outcomes(struct scan *scan, size_t front_bytes)
             scan->visitor->outcome(scan->visitor->context, done->position, (enum kv_outcome)answer[0]);
         }
     }
+
     const uint32_t version = dgraft_sessions_version(&state.sessions);
     dgraft_sessions_free(&state.sessions);
     return version;
@@ -73,6 +76,7 @@ static bool visit_pairs(struct scan *scan)
     if (head == NULL || dgraft_get_u32(head) != KV_SNAPSHOT_MAGIC || dgraft_get_u32(head + 4) != 0) {
         return false;
     }
+
     for (uint64_t keys = dgraft_get_u64(head + KEYS_AT); keys > 0; keys--) {
         const uint8_t *sizes = take_bytes(scan, SIZES_BYTES);
         if (sizes == NULL) {
@@ -106,6 +110,7 @@ uint32_t kv_scan(struct dgraft_fs *fs, const char *path, const struct dgraft_sna
     if (scan.file < 0) {
         return 0;
     }
+
     const uint64_t front = dgraft_snapshot_front_find(fs, scan.file).bytes;
     if (front > 0 && front <= snapshot->size && front <= SNAPSHOT_STATE_FRONT_MAX + SESSIONS_ENCODED_MAX) {
         scan.capacity = dgraft_min(front + PIECE_BYTES, snapshot->size);
@@ -118,6 +123,7 @@ uint32_t kv_scan(struct dgraft_fs *fs, const char *path, const struct dgraft_sna
             version = 0;
         }
     }
+
     (void)XXH3_freeState(scan.digest);
     free(scan.bytes);
     (void)fs->ops->close(fs, scan.file);

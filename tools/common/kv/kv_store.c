@@ -186,6 +186,7 @@ static void apply_one(struct kv *kv, const struct dgraft_applied *entry)
         kv->stats.ignored++;
         return;
     }
+
     /* A partial store skips the command, and remembers no outcome: the snapshot that is being read has both, or the
      * command is applied again after state_clear. */
     if (kv->partial || (kv_kind_has_condition(entry->tag) && !condition_holds(kv, entry, &command))) {

@@ -70,6 +70,7 @@ static kv_ref balance(struct kv_tree *tree, kv_ref node)
         update_height(tree, at(tree, node));
         return node;
     }
+
     const kv_ref *grandchildren = at(tree, children[high])->children;
     if (height(tree, grandchildren[low]) > height(tree, grandchildren[high])) {
         (void)rotate(tree, children[high], low);

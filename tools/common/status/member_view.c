@@ -22,6 +22,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
     const json_t *versions = json_object_get(json, "versions");
     const json_t *member;
     size_t index;
+
     *view = (struct member_view){
         .node = status_number(json, "node"),
         .leader = status_number(json, "leader"),
@@ -63,6 +64,7 @@ void member_view_parse(const json_t *json, struct member_view *view)
             view->stores[id - 1] = strtoull(status_string(member, "store", ""), NULL, 16);
         }
     }
+
     (void)cli_escape_text(status_string(json, "cluster", ""), view->cluster, sizeof(view->cluster));
     (void)cli_escape_text(status_string(json, "cluster_id", ""), view->cluster_id, sizeof(view->cluster_id));
     (void)cli_escape_text(status_string(json, "store", ""), view->store, sizeof(view->store));
@@ -125,12 +127,14 @@ static json_t *status_if_from(struct client_engine *client, const struct client_
     if (status_number(json, "node") != 0 && status_number(json, "node") == (node != 0 ? node : leader)) {
         return json;
     }
+
     json_array_foreach(json_object_get(json, "members"), nth, member)
     {
         if (leader != 0 && status_number(member, "id") == leader) {
             (void)dgraft_client_server_add_relayed(client, (uint32_t)leader, status_string(member, "address", ""));
         }
     }
+
     json_decref(json);
     return NULL;
 }
@@ -141,6 +145,7 @@ json_t *member_view_node_json(struct client_engine *client, uint64_t node, dgraf
     const dgraft_time_ns end_ns = dgraft_client_clock() + wait_ns;
     json_t *found = NULL;
     struct status_round round = {.client = client, .asks = asks};
+
     while (found == NULL && dgraft_client_clock() < end_ns) {
         status_round_ask(&round, dgraft_client_server_count(client), 0);
         if (round.waiting == 0) {
@@ -151,6 +156,7 @@ json_t *member_view_node_json(struct client_engine *client, uint64_t node, dgraf
             found = status_if_from(client, ask, node);
         }
     }
+
     status_round_end(&round);
     return found;
 }
@@ -160,6 +166,7 @@ bool member_view_of_any(struct client_engine *client, struct member_view *view)
     static struct client_request asks[CLIENT_SERVERS_MAX];
     struct status_round round = {.client = client, .asks = asks};
     bool found = false;
+
     status_round_ask(&round, dgraft_client_server_count(client), 0);
     while (round.waiting != 0 && !found) {
         dgraft_client_turn(client, UINT64_MAX);
@@ -167,6 +174,7 @@ bool member_view_of_any(struct client_engine *client, struct member_view *view)
             found = member_view_read(ask, view);
         }
     }
+
     status_round_end(&round);
     return found;
 }
@@ -215,6 +223,7 @@ static bool still_heard(struct client_engine *client, uint64_t node)
     const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     const dgraft_time_ns deadline_ns = dgraft_client_clock() + ELECTION_NS;
     bool heard = true;
+
     while (heard && dgraft_client_clock() < deadline_ns) {
         json_t *json = member_view_leader_json(client, deadline_ns);
         heard = status_flag(status_member_of(json, node), "reachable");
@@ -239,12 +248,14 @@ const char *member_view_lost(struct client_engine *client, const char *key_file,
     if (json == NULL) {
         return "cannot get a new disk now, because no leader answers: see `raftctl status`";
     }
+
     member_view_parse(json, leader);
     dgraft_address_normalize(status_string(member, "address", ""), address, address_bytes);
     json_decref(json);
     if (!known) {
         return "is not a member of this cluster: check --node, or use --join for a new member";
     }
+
     const bool answers = member_view_ask_at(client, address, key_file, &view, why, sizeof(why)) && view.node == node;
     return answers || still_heard(client, node) ? runs : NULL;
 }

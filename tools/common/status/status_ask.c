@@ -58,6 +58,7 @@ static bool ask_servers(struct client_engine *client, unsigned end, dgraft_node_
         view->rows[view->count] = (struct status_row){.server = dgraft_client_server(client, view->count)};
         status_row_read(&view->rows[view->count]);
     }
+
     while (round.waiting != 0 && found == NULL) {
         dgraft_client_turn(client, UINT64_MAX);
         for (const struct client_request *ask; (ask = status_round_take(&round)) != NULL;) {
@@ -71,6 +72,7 @@ static bool ask_servers(struct client_engine *client, unsigned end, dgraft_node_
             }
         }
     }
+
     status_round_end(&round);
     if (found != NULL) {
         const struct status_row only = *found;
@@ -90,6 +92,7 @@ static void add_members(struct client_engine *client, struct status_view *view)
     if (best == NULL) {
         return;
     }
+
     json_array_foreach(json_object_get(best->json, "members"), index, member)
     {
         const char *address = status_string(member, "address", NULL);
@@ -176,12 +179,15 @@ const struct status_view *status_ask(struct client_engine *client, dgraft_node_i
     const unsigned given = dgraft_client_server_count(client);
     const dgraft_time_ns end_ns =
         clamp_time(dgraft_client_clock() + SETTLE_NS, 0, polls->answer_ns != 0 ? polls->end_ns : UINT64_MAX);
+
     poll_cluster(client, given, node, polls, &polls->first);
     judge_answers(node, &polls->first, &polls->first, judged);
+
     /* A probe is not kept waiting for a node that has judged itself. */
     if (node != 0 ? !judged->passing : status_is_stable(NULL, judged)) {
         return &polls->first;
     }
+
     do {
         before = *judged;
         clear_view(&polls->last);

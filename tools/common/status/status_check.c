@@ -65,6 +65,7 @@ const struct status_row *status_row_of(const struct status_check *check, const s
     const char *address = status_string(member, "address", NULL);
     const struct status_row *found = NULL;
     unsigned found_rank = 0;
+
     for (unsigned i = 0; i < view->count; i++) {
         const struct status_row *row = &view->rows[i];
         const unsigned rank =
@@ -104,6 +105,7 @@ uint64_t status_differs_at(json_t *mine, const json_t *other)
         hashes_differ(json_object_get(mine, "hash"), json_object_get(other, "hash"))) {
         return status_number(mine, "applied");
     }
+
     json_object_foreach(json_object_get(mine, "hashes"), index, hash)
     {
         if (hashes_differ(hash, json_object_get(json_object_get(other, "hashes"), index))) {

@@ -86,9 +86,11 @@ void status_history_print(const struct status_view *view, FILE *stream)
             add_to_summary(&summary, (dgraft_node_id)row->node, json_object_get(row->json, "snapshots"));
         }
     }
+
     if (summary.snapshot == 0) {
         return;
     }
+
     (void)fprintf(stream, "the newest snapshot holds all up to entry %" PRIu64 " (%" PRIu64 " bytes)", summary.snapshot,
                   summary.snapshot_bytes);
     if (summary.furthest != 0) {

@@ -76,6 +76,7 @@ static void judge_memory(struct status_check *check)
     const struct status_row *fullest = best;
     size_t index;
     const json_t *member;
+
     json_array_foreach(json_object_get(best->json, "members"), index, member)
     {
         const struct status_row *row = status_row_of(check, check->now, status_number(member, "id"));
@@ -83,6 +84,7 @@ static void judge_memory(struct status_check *check)
             fullest = row;
         }
     }
+
     const struct status_cause of_best = memory_cause(best);
     const struct status_cause of_fullest = memory_cause(fullest);
     if (of_best.kind != STATUS_CAUSE_NONE) {
@@ -104,6 +106,7 @@ static bool leader_has_data_of(const struct status_check *check, const struct st
         lost_ms < NOTICE_LOSS_MS) {
         return false;
     }
+
     /* Initial members that were formatted again have the cluster's number, but know neither this disk nor its data. */
     return (member == NULL || status_has_own_disk(row, member)) &&
            !status_set_has(json_object_get(leader->json, "strangers"), row->node) && leader->term >= row->term &&
@@ -167,6 +170,7 @@ static void judge_leader(struct status_check *check)
                                     .since_ms = since_ms,
                                     .message = quotes ? status_string(leader->json, "unhealthy_why", NULL) : NULL});
     }
+
     bool fragile = false;
     check->out->has_majority = leader->poisoned == NULL && !status_repairs(leader);
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
@@ -175,10 +179,12 @@ static void judge_leader(struct status_check *check)
         check->out->has_majority =
             check->out->has_majority && (voters->all == 0 || voters->good >= status_majority_of(voters));
     }
+
     uint64_t stopped_ms;
     if (fragile && status_writes_of(check->out, &stopped_ms) != STATUS_WRITES_STOPPED) {
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_FRAGILE, .since_ms = STATUS_UNKNOWN_MS});
     }
+
     const uint64_t sessions = status_number(json_object_get(leader->json, "sessions"), "open");
     if (sessions >= SESSIONS_MAX) {
         status_check_add(check, (struct status_cause){
@@ -274,6 +280,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
     struct status_check check = {.first = first, .now = now, .out = out};
     size_t index;
     const json_t *member;
+
     memset(out, 0, sizeof(*out));
     out->by_tcp = now->by_tcp;
     status_check_note_refusals(&check);
@@ -286,6 +293,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
                                                        .since_ms = STATUS_UNKNOWN_MS});
         return;
     }
+
     const struct status_row *other = is_outnumbered(now) ? foreign : of_another_cluster(now, out->best);
     if (other != NULL) {
         status_check_add(&check, (struct status_cause){.kind = STATUS_CAUSE_TWO_CLUSTERS,
@@ -297,13 +305,16 @@ void status_judge(const struct status_view *first, const struct status_view *now
         judge_lost_files(&check);
         return;
     }
+
     out->led = out->best->node != 0 && out->best->leader == out->best->node;
+
     /* The first place is kept for the reason why there is no leader, which follows from the counts of voters. */
     out->count = out->led ? 0 : 1;
     json_array_foreach(json_object_get(out->best->json, "members"), index, member)
     {
         status_judge_member(&check, member);
     }
+
     if (out->led) {
         /* Both need what the loop has found: which members answer at another address, and how many voters are good. */
         judge_path_to_leader(&check);
@@ -311,6 +322,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
     } else {
         status_judge_leaderless(&check);
     }
+
     status_judge_program(&check);
     judge_memory(&check);
     judge_others(&check);
@@ -322,6 +334,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
                                                            .since_ms = STATUS_UNKNOWN_MS});
         }
     }
+
     judge_lost_files(&check);
     decide_health(out);
 }
@@ -343,6 +356,7 @@ bool status_members_are_changing(const struct status_judgement *judged)
     if (judged->node != 0 || !judged->led) {
         return false;
     }
+
     const struct status_row *leader = judged->best;
     json_array_foreach(json_object_get(leader->json, "members"), index, member)
     {
@@ -350,6 +364,7 @@ bool status_members_are_changing(const struct status_judgement *judged)
             return true;
         }
     }
+
     return status_flag(leader->json, "joint") ||
            leader->commit < status_number(json_object_get(leader->json, "membership"), "index");
 }

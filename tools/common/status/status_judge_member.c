@@ -71,6 +71,7 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
         status_check_add(check, cause);
         return false;
     }
+
     /* A node still votes despite the next three causes, so they do not end the check. */
     if (status_flag(disk, "lacks_room")) {
         cause.kind = STATUS_CAUSE_DISK_SHORT;
@@ -98,6 +99,7 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
         status_check_add(check, cause);
         return false;
     }
+
     cause.peer = status_number(row->json, "remembered_by");
     if (cause.peer != 0) {
         cause.kind = STATUS_CAUSE_REMEMBERED;
@@ -163,11 +165,13 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
     const struct status_row *leader_first = status_row_of(check, check->first, leader->node);
     const struct status_row *row_first = status_row_of(check, check->first, row->node);
     const json_t *member_first = leader_first != NULL ? status_member_of(leader_first->json, row->node) : NULL;
+
     /* A node of a newer term may have truncated what it had acknowledged. */
     const uint64_t acknowledged =
         leader_first != NULL && leader_first->term == row->term ? status_number(member_first, "match") : 0;
     const uint64_t wanted = best_first != NULL ? best_first->commit : leader->commit;
     struct status_cause cause = {.node = row->node, .since_ms = STATUS_UNKNOWN_MS};
+
     /* A leader has everything that was committed in its own term and in older ones [§3.6.3]. */
     if (row_first != NULL && row_first->term <= leader->term && row_first->commit > leader->last) {
         cause.kind = STATUS_CAUSE_AHEAD;
@@ -187,6 +191,7 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
     } else {
         return true;
     }
+
     status_check_add(check, cause);
     return false;
 }
@@ -272,6 +277,7 @@ static enum place judge_address(struct status_check *check, const json_t *member
     const uint64_t there = status_member_at(check->out->best, row);
     const bool exchanged = there != 0 && there != row->node;
     const bool seems_away = !check->now->by_tcp && is_silent(check->now, address);
+
     check->at_home += status_row_is_at(row, address) ? 1 : 0;
     if (!status_row_is_at(row, address) && (exchanged || seems_away)) {
         status_check_add(check, (struct status_cause){.kind = exchanged ? STATUS_CAUSE_EXCHANGED : STATUS_CAUSE_AWAY,
@@ -294,6 +300,7 @@ static bool judge_disk_id(struct status_check *check, const json_t *member, cons
     if (row != NULL && row->recovering) {
         return false; /* the node reports this itself */
     }
+
     const bool foreign = json_is_string(json_object_get(member, "foreign_store"));
     if (foreign && row != NULL && status_has_own_disk(row, member)) { /* so the other one is another node */
         cause.kind = STATUS_CAUSE_CLAIMED_UNSEEN;
@@ -303,6 +310,7 @@ static bool judge_disk_id(struct status_check *check, const json_t *member, cons
         }
         return true;
     }
+
     const bool exchanged =
         check->out->led && claims == 0 && row != NULL && row->generation == 0 && status_has_other_disk(row, member);
     if (status_flag(member, "recovering")) {
@@ -447,6 +455,7 @@ void status_judge_member(struct status_check *check, const json_t *member)
     const uint64_t node = status_number(member, "id");
     const struct status_row *row = status_row_of(check, check->now, node);
     const unsigned votes = votes_in(check->out->best, member);
+
     check->out->members++;
     check->voters[VOTERS_PRESENT].all += votes >> VOTERS_PRESENT & 1;
     check->voters[VOTERS_OUTGOING].all += votes >> VOTERS_OUTGOING & 1;
@@ -458,11 +467,13 @@ void status_judge_member(struct status_check *check, const json_t *member)
         judge_silent(check, member, votes);
         return;
     }
+
     check->out->reachable++;
     if (row == NULL || !own) {
         count_answering(check, votes, &(struct voters){.mute = 1});
         return;
     }
+
     const bool known = judge_cluster(check, node);
     const enum place place = judge_address(check, member, row);
     const bool placed = place != PLACE_EXCHANGED;
@@ -486,6 +497,7 @@ void status_judge_member(struct status_check *check, const json_t *member)
         status_check_add(
             check, (struct status_cause){.kind = STATUS_CAUSE_PROMOTING, .node = node, .since_ms = STATUS_UNKNOWN_MS});
     }
+
     count_answering(check, votes,
                     &(struct voters){.good = good,
                                      .forgetful = row->recovering,

@@ -33,6 +33,7 @@ bool status_judge_own_health(struct status_check *check, const struct status_row
     if (status_row_blames(row, "writes_wait_for_snapshot")) {
         return false; /* status_judge_disk names it */
     }
+
     const bool lacks_room = status_row_blames(row, "state_not_stored");
     status_check_add(check, (struct status_cause){.kind = lacks_room ? STATUS_CAUSE_NOT_STORED : STATUS_CAUSE_UNHEALTHY,
                                                   .node = row->node,
@@ -48,6 +49,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
     struct status_cause cause = {.kind = STATUS_CAUSE_NODE_ABSENT, .node = node, .since_ms = STATUS_UNKNOWN_MS};
     size_t index;
     const json_t *member;
+
     memset(out, 0, sizeof(*out));
     out->node = node;
     out->by_tcp = now->by_tcp;
@@ -65,6 +67,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
         status_check_add(&check, cause);
         return;
     }
+
     out->led = out->best->leader != 0;
     if (status_row_blames(out->best, "removed")) { /* nothing else about it matters */
         out->healthy = status_judge_own_health(&check, out->best);
@@ -87,6 +90,7 @@ void status_judge_node(const struct status_view *first, const struct status_view
     if (out->best->poisoned == NULL) { /* faults that leave the node healthy are named, too */
         (void)status_judge_disk(&check, out->best);
     }
+
     status_judge_program(&check);
     json_array_foreach(json_object_get(out->best->json, "members"), index, member)
     {

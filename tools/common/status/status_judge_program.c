@@ -13,6 +13,7 @@ bool status_judge_version(struct status_check *check, const struct status_row *r
     if (!older && !status_flag(json_object_get(row->json, "versions"), "too_old")) {
         return true;
     }
+
     status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_TOO_OLD,
                                                   .node = row->node,
                                                   .version = understands,
@@ -82,6 +83,7 @@ static void judge_difference(struct status_check *check, enum status_cause_kind 
             cause.other_index = status_number(difference, "last");
         }
     }
+
     if (minority != 0) {
         cause.nodes = minority;
         cause.node = dgraft_node_set_first(minority);
@@ -118,6 +120,7 @@ void status_judge_program(struct status_check *check)
             ahead.ahead_ms = status_number(row->json, "log_time_ahead_ms");
         }
     }
+
     if (ahead.ahead_ms > CLOCK_SKEW_MS) {
         status_check_add(check, ahead);
     }

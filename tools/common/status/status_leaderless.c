@@ -35,6 +35,7 @@ static enum status_cause_kind no_quorum_reason(const struct voters *voters)
     if (counting < status_majority_of(voters)) {
         return STATUS_CAUSE_FEW_ANSWER;
     }
+
     /* A node that has moved finds those that have not, and they answer it. */
     const unsigned find_each_other = counting - voters->away + (voters->away > 0 ? 1 : 0);
     return find_each_other < status_majority_of(voters) ? STATUS_CAUSE_SCATTERED : STATUS_CAUSE_NONE;
@@ -55,6 +56,7 @@ static void judge_missing(struct status_check *check, struct status_cause *cause
             cause->count = dgraft_max(cause->count, lacking);
         }
     }
+
     for (unsigned i = 0; i < check->out->count; i++) {
         struct status_cause *silent = &check->out->causes[i];
         if (silent->kind == STATUS_CAUSE_SILENT) {
@@ -62,6 +64,7 @@ static void judge_missing(struct status_check *check, struct status_cause *cause
             cause->silent_count += silent->must_start;
         }
     }
+
     if (all != 0) {
         cause->count = cause->silent_count;
     }
@@ -98,6 +101,7 @@ static bool judge_hidden(const struct status_check *check, struct status_cause *
         cause->address = status_string(leader, "address", NULL);
         cause->followers |= hears_leader(check, row) ? UINT64_C(1) << (row->node - 1) : 0;
     }
+
     cause->kind = cause->followers != 0 ? STATUS_CAUSE_LEADER_HIDDEN : STATUS_CAUSE_LEADER_GONE;
     return cause->followers != 0 || (follow && check->first == check->now);
 }
@@ -106,6 +110,7 @@ void status_judge_leaderless(struct status_check *check)
 {
     const struct status_row *best = check->out->best;
     const bool apart = status_flag(best->json, "clients_apart") || check->now->by_tcp; /* from the members' address */
+
     /* A directory that was made with --replace is recovering from the start. */
     if (check->out->members == 0 && best->last == 0 && (!best->recovering || best->generation != 0)) {
         check->out->causes[0] = (struct status_cause){.kind = STATUS_CAUSE_EMPTY,
@@ -115,6 +120,7 @@ void status_judge_leaderless(struct status_check *check)
                                                       .server = apart ? NULL : best->server};
         return;
     }
+
     const enum status_cause_kind present = no_quorum_reason(&check->voters[VOTERS_PRESENT]);
     const enum status_cause_kind outgoing =
         check->voters[VOTERS_OUTGOING].all > 0 ? no_quorum_reason(&check->voters[VOTERS_OUTGOING]) : STATUS_CAUSE_NONE;
@@ -123,6 +129,7 @@ void status_judge_leaderless(struct status_check *check)
         check->out->causes[0] = cause;
         return;
     }
+
     const struct voters *voters = &check->voters[VOTERS_PRESENT];
     check->out->lacks_entries =
         voters->damaged > 0 && voters->answering - voters->mute - voters->damaged < status_majority_of(voters);

@@ -19,6 +19,7 @@ static void add_replace(struct line *line, const struct status_judgement *judged
         line_add(line, "%s", dgraft_words()->replace);
         return;
     }
+
     line_add(line, "`raftctl format DIR --node %" PRIu64 " --replace %s%s%s`", node, status_text_scheme(judged),
              cli_escape_text(leader->server, server, sizeof server),
              json_array_size(json_object_get(leader->json, "keys")) > 0 ? " --key KEYFILE" : "");

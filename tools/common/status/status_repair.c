@@ -57,6 +57,7 @@ static unsigned print_silent(const struct status_view *view, const struct status
     unsigned silent = 0;
     size_t index;
     const json_t *member;
+
     json_array_foreach(json_object_get(row->json, "members"), index, member)
     {
         char escaped[DGRAFT_ADDRESS_TEXT_BYTES];
@@ -81,6 +82,7 @@ static bool majority_lacks_entries(const struct status_row *row, const json_t *s
     unsigned without = 0;
     size_t index;
     const json_t *member;
+
     json_array_foreach(json_object_get(row->json, "members"), index, member)
     {
         const char *role = status_string(member, "role", NULL);
@@ -136,6 +138,7 @@ void status_repair_print(const struct status_view *view, const struct status_row
     if (json_array_size(damage) == 0) {
         (void)fprintf(stream, "node %" PRIu64 " has all entries again, and is about to open its log anew\n", row->node);
     }
+
     json_array_foreach(damage, index, stretch)
     {
         const uint64_t first = status_number(stretch, "first");

@@ -34,6 +34,7 @@ static void add_move(struct line *line, const struct status_judgement *judged, u
         line_add(line, "start it where the others look for it, or ask for the status by UDP");
         return;
     }
+
     line_add(line, "`raftctl member move %" PRIu64 "=%s", node, there);
     for (unsigned i = 0; i < judged->count; i++) {
         if (judged->causes[i].kind == STATUS_CAUSE_LEADER_AWAY) {

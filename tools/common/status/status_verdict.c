@@ -158,6 +158,7 @@ static bool describe_folded(const struct status_judgement *judged, unsigned inde
         folded.index = dgraft_min(folded.index, other->index);
         folded.other_index = dgraft_max(folded.other_index, other->index);
     }
+
     describe_cause(judged, &judged->causes[index], &folded, out);
     return true;
 }
@@ -171,6 +172,7 @@ bool status_paragraph(const struct status_judgement *judged, unsigned index, cha
     if (!describe_folded(judged, index, &own)) {
         return false;
     }
+
     line_add(&line, "%.*s", own.fault_bytes, own.fault);
     for (unsigned i = 0; i < judged->count && own.advice[0] != '\0'; i++) {
         if (i == index || !describe_folded(judged, i, &other) || strcmp(own.advice, other.advice) != 0) {
@@ -182,6 +184,7 @@ bool status_paragraph(const struct status_judgement *judged, unsigned index, cha
         line_add(&line, ", and %.*s", other.fault_bytes, other.fault);
         shared = true;
     }
+
     if (shared && own.advice[0] != '.' && own.advice[0] != ',' &&
         judged->causes[index].kind != STATUS_CAUSE_UNHEALTHY) {
         line_add(&line, "%.2sin each case, %s", own.advice, own.advice + SEPARATOR_BYTES);

@@ -112,6 +112,7 @@ static void print_row(const struct status_row *row, int width, FILE *stream)
     } else {
         (void)fprintf(stream, "%4s", "?");
     }
+
     (void)fprintf(stream, "  %-*s  ", width, server);
     if (row->json == NULL) {
         (void)fputs(row->refused ? "runs, but gives no status (replica.h before 0.2, or `admin` is off)\n"
@@ -119,10 +120,12 @@ static void print_row(const struct status_row *row, int width, FILE *stream)
                     stream);
         return;
     }
+
     (void)cli_escape_text(row->role, role, sizeof(role));
     for (char *letter = role; *letter != '\0'; letter++) {
         *letter = (char)tolower((unsigned char)*letter);
     }
+
     (void)fprintf(stream,
                   "%-13s %6" PRIu64 "  %6" PRIu64 "  %10" PRIu64 "  %10" PRIu64 "  %10" PRIu64 "  %10" PRIu64 "%s\n",
                   role, row->term, row->leader, row->commit, row->applied, row->last, row->durable,
@@ -150,6 +153,7 @@ static void print_dropped(const struct status_row *row, FILE *stream)
     json_t *count;
     json_t *refused = json_object_get(row->json, "refused");
     const json_t *transport = json_object_get(row->json, "transport");
+
     json_object_foreach(refused, reason, count)
     {
         (void)fprintf(stream, "node %" PRIu64 " dropped %" JSON_INTEGER_FORMAT ": %s", row->node,
@@ -159,6 +163,7 @@ static void print_dropped(const struct status_row *row, FILE *stream)
         }
         (void)fputs("\n", stream);
     }
+
     if (json_is_string(json_object_get(row->json, "refused_from"))) {
         (void)fprintf(stream, "node %" PRIu64 " dropped the last of them from %s\n", row->node,
                       cli_escape_text(status_string(row->json, "refused_from", "?"), escaped, sizeof(escaped)));
@@ -223,6 +228,7 @@ static void print_versions(const struct status_view *view, FILE *stream)
     dgraft_node_set named = 0;
     uint64_t version = 1;
     bool several = false;
+
     for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {
         const dgraft_node_set nodes = row->json != NULL ? nodes_with_version(view, row->understands) & ~named : 0;
         if (nodes == 0) {
@@ -238,12 +244,14 @@ static void print_versions(const struct status_view *view, FILE *stream)
             line_add(&line, " understand%s version %" PRIu64, ending, row->understands);
         }
     }
+
     for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {
         if (row->json != NULL) {
             version = dgraft_max(version, row->version);
         }
         several = several || (row->json != NULL && row->understands > 1);
     }
+
     if (several) {
         (void)fprintf(stream, "the cluster uses version %" PRIu64 " of the commands%s\n", version, text);
     }
@@ -259,20 +267,24 @@ static void print_leaders(const struct status_view *view, FILE *stream)
             leader = row;
         }
     }
+
     if (leader == NULL) {
         return;
     }
+
     const struct dgraft_leaders list = status_leaders(leader->json);
     for (uint32_t i = 0; i < list.count; i++) {
         (void)fprintf(stream, "%s%u%s", i == 0 ? "preferred leaders: " : "", list.ids[i],
                       i + 1 < list.count ? ", " : "\n");
     }
+
     if (status_flag(leader->json, "stands_in")) {
         (void)fprintf(stream,
                       "node %" PRIu64 " stands in until a preferred voter is healthy and has caught up. After repeated "
                       "handovers it also pauses, unless you `transfer`\n",
                       leader->node);
     }
+
     for (const struct status_row *row = view->rows; row < view->rows + view->count; row++) {
         const struct dgraft_leaders other = status_leaders(row->json);
         if (row->json != NULL && memcmp(other.ids, list.ids, sizeof list.ids) != 0) {
@@ -316,16 +328,19 @@ void status_view_print(const struct status_view *view, FILE *stream)
             width = length;
         }
     }
+
     (void)fprintf(stream, "%4s  %-*s  %-13s %6s  %6s  %10s  %10s  %10s  %10s\n", "node", width, "server", "role",
                   "term", "leader", "commit", "applied", "last", "durable");
     for (unsigned i = 0; i < view->count; i++) {
         print_row(&view->rows[i], width, stream);
     }
+
     for (unsigned i = 0; i < view->count; i++) {
         status_repair_print(view, &view->rows[i], stream);
         print_receiving(&view->rows[i], stream);
         print_dropped(&view->rows[i], stream);
     }
+
     status_history_print(view, stream);
     print_versions(view, stream);
     print_leaders(view, stream);

@@ -16,6 +16,7 @@ static bool lacks_majority(const struct status_row *row)
     int spare = 0;
     size_t index;
     const json_t *member;
+
     json_array_foreach(json_object_get(row->json, "members"), index, member)
     {
         const bool is_silent = row->leader == row->node && status_flag(member, "silent");
@@ -74,6 +75,7 @@ enum status_writes status_writes_of(const struct status_judgement *judged, uint6
         *since_ms = status_snapshot_wait_ms(best);
         return STATUS_WRITES_STOPPED;
     }
+
     const bool leader_hangs =
         best->leader == best->node &&
         (status_row_blames(best, "disk_hangs") || status_row_blames(best, "stuck") || status_cannot_apply(best));

@@ -162,6 +162,7 @@ static void complete_replica(struct bench_arguments *arguments, const struct arg
     if (arguments->outstanding.count > 1 || arguments->bytes.count > 1) {
         argp_error(state, "--replica and --failover want one number for --outstanding, and one for --bytes");
     }
+
     const uint32_t calls = arguments->outstanding.count == 1 ? arguments->outstanding.items[0] : 256;
     const uint32_t bytes = arguments->bytes.count == 1 ? arguments->bytes.items[0] : 128;
     const uint64_t largest = bench_sizes_most(bytes, arguments->spreads[0]);
@@ -171,6 +172,7 @@ static void complete_replica(struct bench_arguments *arguments, const struct arg
                    "lower --outstanding, --bytes or --spread",
                    DGRAFT_REPLICA_CALLS_MAX, DGRAFT_REPLICA_CALL_BYTES_MAX);
     }
+
     arguments->outstanding = (struct bench_list){.items = {calls}, .count = 1};
     arguments->bytes = (struct bench_list){.items = {bytes}, .count = 1};
     arguments->datagram_bytes = DATAGRAM_MOST;
@@ -272,11 +274,13 @@ static void complete(struct bench_arguments *arguments, const struct argp_state 
     if (arguments->transports && (arguments->core || arguments->floor || arguments->record || arguments->storage)) {
         argp_error(state, "--carriers measures messages alone: leave out --core, --floor, --record and --storage");
     }
+
     for (uint32_t i = 0; arguments->transports && i < arguments->bytes.count; i++) {
         if (arguments->bytes.items[i] > DATAGRAM_CARRIED) {
             argp_error(state, "--carriers sends messages of up to %u bytes", DATAGRAM_CARRIED);
         }
     }
+
     if (arguments->sealed && (arguments->core || arguments->storage || arguments->record)) {
         argp_error(state, "--sealed is for nodes that keep no record: leave out --core, --storage and --record");
     }

@@ -100,6 +100,7 @@ static bool measure_all(const struct bench_arguments *arguments, struct bench_re
             row->rounds = round + 1;
         }
     }
+
     progress_end();
     return true;
 }
@@ -143,6 +144,7 @@ static bool make_directory(const struct bench_arguments *arguments, char directo
         (void)snprintf(why, sizeof why, "%.400s: %s", arguments->directory, strerror(errno));
         return refused("no directory can be made in ", why);
     }
+
     *memory = about.f_type == TMPFS_MAGIC || about.f_type == RAMFS_MAGIC;
     if (arguments->no_sync && !*memory) {
         (void)rmdir(directory);
@@ -160,6 +162,7 @@ static bool bench_nodes(const struct bench_arguments *arguments, struct bench_re
     if (!make_directory(arguments, directory, &memory)) {
         return false;
     }
+
     struct bench_row *rows = calloc(ROWS_MAX, sizeof *rows);
     bool done = rows != NULL || refused("out of memory", "");
     if (done) {
@@ -168,6 +171,7 @@ static bool bench_nodes(const struct bench_arguments *arguments, struct bench_re
         make_rows(arguments, report, rows);
         done = measure_all(arguments, report, rows, directory) && show(arguments, report);
     }
+
     bench_directory_remove(directory);
     free(rows);
     return done;
@@ -181,6 +185,7 @@ static bool bench_sustained(const struct bench_arguments *arguments, const struc
     if (!make_directory(arguments, directory, &memory)) {
         return false;
     }
+
     struct bench_sustained sustained = {.settings = *settings,
                                         .rounds = (uint32_t)arguments->rounds,
                                         .print = !arguments->json,
@@ -192,6 +197,7 @@ static bool bench_sustained(const struct bench_arguments *arguments, const struc
     for (uint32_t i = 0; sustained.rows != NULL && i < arguments->bytes.count * arguments->outstanding.count; i++) {
         sustained.rows[sustained.row_count++].point = point_of_row(arguments, i);
     }
+
     bool done = (sustained.rows != NULL || refused("out of memory", "")) &&
                 (bench_sustained_measure(&sustained, &stop, &why) || refused("", why.text));
     bench_directory_remove(directory);
@@ -203,6 +209,7 @@ static bool bench_sustained(const struct bench_arguments *arguments, const struc
     if (done && arguments->plot != NULL) {
         done = bench_sustained_plot(&sustained, arguments->plot, &why) || refused("", why.text);
     }
+
     bench_sustained_free(&sustained);
     return done;
 }
@@ -216,6 +223,7 @@ static bool bench_replicas(const struct bench_arguments *arguments, const struct
     if (!make_directory(arguments, directory, &memory)) {
         return false;
     }
+
     bench = (struct bench_replica){.settings = *settings,
                                    .point = point_of_row(arguments, 0),
                                    .rounds = (uint32_t)arguments->rounds,
@@ -225,6 +233,7 @@ static bool bench_replicas(const struct bench_arguments *arguments, const struct
                                    .directory = directory,
                                    .stop = &stop};
     bench.settings.sustained = true;
+
     /* From one second on, this is the warm-up of cowsql/raft in tools/compare. */
     bench.settings.warm_ns = dgraft_min(bench.settings.measure_ns, NS_PER_S) / 2 * 3;
     const bool done = bench.failover ? bench_failover_measure(&bench, &why) : bench_replica_measure(&bench, &why);
@@ -280,6 +289,7 @@ static bool measure_opens(const struct bench_arguments *arguments, struct bench_
             return refused(done ? "stopped" : "", why.text);
         }
     }
+
     progress_end();
     return true;
 }
@@ -293,6 +303,7 @@ static bool bench_storages(const struct bench_arguments *arguments)
     if (!make_directory(arguments, directory, &memory)) {
         return false;
     }
+
     struct bench_append_row *appends = calloc(ROWS_MAX, sizeof *appends);
     struct bench_open_row *opens = calloc(BENCH_LIST_MAX, sizeof *opens);
     bool done = (appends != NULL && opens != NULL) || refused("out of memory", "");
@@ -304,6 +315,7 @@ static bool bench_storages(const struct bench_arguments *arguments)
             opens[i].point = (struct bench_open_point){bytes, batch, arguments->entries};
         }
     }
+
     const struct bench_storage_report report = {.directory =
                                                     cli_escape_text(arguments->directory, escaped, sizeof escaped),
                                                 .durable = !memory,
@@ -321,6 +333,7 @@ static bool bench_storages(const struct bench_arguments *arguments)
     } else if (done) {
         done = bench_storage_report_json(&report) || refused("out of memory", "");
     }
+
     free(appends);
     free(opens);
     return done;
@@ -346,6 +359,7 @@ static bool measure_transports(const struct bench_arguments *arguments, struct b
             }
         }
     }
+
     progress_end();
     return true;
 }
@@ -356,6 +370,7 @@ static bool bench_transports(const struct bench_arguments *arguments)
     if (rows == NULL) {
         return refused("out of memory", "");
     }
+
     const uint32_t count =
         bench_transport_rows(arguments->bytes.items, arguments->bytes.count, arguments->spreads[0], rows);
     bool done = measure_transports(arguments, rows, count);
@@ -364,6 +379,7 @@ static bool bench_transports(const struct bench_arguments *arguments)
     } else if (done) {
         done = bench_transport_report_json(rows, count, (uint32_t)arguments->rounds) || refused("out of memory", "");
     }
+
     free(rows);
     return done;
 }
@@ -381,6 +397,7 @@ static bool measure_cores(struct bench_report *report, const char *flights, stru
         rows[i].setup.measure_ns = measure_ns;
         rows[i].setup.flights = i < CORE_ROWS / 2 ? NULL : flights;
     }
+
     for (uint32_t round = 0; round < report->rounds && stop == 0; round++) {
         for (uint32_t i = 0; i < count; i++) {
             const char *why = NULL;
@@ -390,6 +407,7 @@ static bool measure_cores(struct bench_report *report, const char *flights, stru
             }
         }
     }
+
     progress_end();
     report->core_rows = rows;
     report->core_row_count = count;
@@ -404,10 +422,12 @@ static bool bench_cores(const struct bench_arguments *arguments, struct bench_re
     if (arguments->record && (written < 0 || (size_t)written >= sizeof directory || mkdtemp(directory) == NULL)) {
         return refused("no directory can be made in ", arguments->directory);
     }
+
     bool done = measure_cores(report, arguments->record ? directory : NULL, rows) && show(arguments, report);
     if (arguments->record) {
         bench_directory_remove(directory);
     }
+
     report->core_rows = NULL; /* they are valid only until here */
     report->core_row_count = 0;
     return done;

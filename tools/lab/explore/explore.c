@@ -41,6 +41,7 @@ const char *explore_options_check(const struct explore_options *options)
     if (options->budgets[EXPLORE_BUDGET_COMMANDS] > 8 || options->budgets[EXPLORE_BUDGET_TIMEOUTS] > 8) {
         return "there are at most 8 commands and 8 timeouts";
     }
+
     for (uint32_t i = 0; i < EXPLORE_BUDGET_TOTAL; i++) {
         if (options->budgets[i] > NIBBLE_MAX) {
             return "no bound is above 15";
@@ -57,12 +58,15 @@ static bool order_next(uint8_t *names, uint32_t count)
     while (at > 1 && names[at - 1] > names[at]) {
         at--;
     }
+
     if (at <= 1) {
         return false;
     }
+
     while (names[other] < names[at - 1]) {
         other--;
     }
+
     const uint8_t name = names[at - 1];
     names[at - 1] = names[other];
     names[other] = name;

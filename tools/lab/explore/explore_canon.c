@@ -79,6 +79,7 @@ static void times(struct dgraft_core *core)
     clock_set(&core->heartbeat_due_ns, EXPLORE_CLOCK_HEARTBEAT);
     clock_set(&core->notify_due_ns, EXPLORE_CLOCK_NOTIFY);
     clock_set(&core->quorum_check_ns, EXPLORE_CLOCK_QUORUM);
+
     /* These, and a peer's `trip_ns`, only choose the time of a message, or leave out one that may be lost anyway. */
     core->notify_wait_ns = core->committed_ns = core->steady_until_ns = core->forwarded_until_ns = 0;
     core->thrift = (struct thrift){.overdue_ns = DGRAFT_CORE_NEVER};
@@ -107,6 +108,7 @@ static void waits(struct dgraft_core *core)
         core->transfer.repeat_ns =
             transfer.repeat_ns > core->now_ns ? explore_canon_clock_ns(EXPLORE_CLOCK_HANDOVER) : EXPLORE_NOW_NS;
     }
+
     core->told_to_lead = 0; /* a transfer to any voter chooses again each time that it tells one */
     if (!core->read_asked) {
         core->read_term = 0;
@@ -159,6 +161,7 @@ static void members(struct dgraft_core *core)
         core->departing_index = 0;
         core->departing_round = 0;
     }
+
     core->departing_until_ns = core->departing == 0 ? 0 : DGRAFT_CORE_NEVER;
     for (uint32_t i = core->peer_count; i < core->config.members_max && core->peers[i].id != 0; i++) {
         memset(dgraft_core_ring(core, &core->peers[i]), 0, core->config.inflight_max * sizeof(struct sent_append));
@@ -178,16 +181,19 @@ static void repair(struct dgraft_core *core)
             core->damage[i].damage = damage;
         }
     }
+
     if (!asks) {
         core->fetch_nth = 0;
         core->fetch_slot = 0;
     }
+
     core->fetch_at_ns = asks && !core->repair_writing ? explore_canon_clock_ns(EXPLORE_CLOCK_FETCH) : 0;
     core->leader_asked_ns = asks ? happened(core, core->leader_asked_ns, core->config.election_timeout_ns) : 0;
     if (!core->repairing) {
         core->intact = 0;
         core->candidate = 0;
     }
+
     core->repair_seq = core->repair_writing ? core->repair_seq - core->durable_seq : 0;
     core->reopen_seq = core->reopen_due && !core->reopen_asked ? reopen_seq : 0; /* a MEND must finish first */
     if (!core->repair_writing || core->reopen_due) {
@@ -205,11 +211,13 @@ static void counters(struct dgraft_core *core)
     for (uint32_t i = 0; i < core->writes_count; i++) {
         core->writes[i].seq -= core->durable_seq;
     }
+
     core->write_seq -= core->durable_seq;
     core->durable_seq = 0;
     for (uint32_t i = 0; i < core->marks_count; i++) {
         core->marks[i].bytes -= core->bytes_committed;
     }
+
     core->bytes_proposed -= core->bytes_committed;
     core->bytes_committed = 0;
     core->elections = 0;
@@ -228,6 +236,7 @@ static void peer_set(struct dgraft_core *core, struct peer *peer)
         memset(dgraft_core_ring(core, peer), 0, core->config.inflight_max * sizeof(struct sent_append));
         return;
     }
+
     peer->probing = from.probing;
     peer->probe_due = from.probe_due;
     peer->send_pending = from.send_pending;
@@ -238,6 +247,7 @@ static void peer_set(struct dgraft_core *core, struct peer *peer)
     if (peer->progress_at_ns != EXPLORE_NOW_NS) {
         peer->progress_at_ns = EXPLORE_NOW_NS - HEARTBEAT_NS;
     }
+
     peer->match = from.match;
     peer->next = from.next;
     peer->commit_told = from.commit_told;
@@ -281,6 +291,7 @@ void explore_canon(struct dgraft_core *core)
     for (uint32_t i = 0; i < core->peer_count; i++) {
         peer_set(core, &core->peers[i]);
     }
+
     members(core);
     refusal_set(core);
     waits(core);
@@ -338,6 +349,7 @@ void explore_canon_view(const struct explore_host *host, const struct dgraft_cor
     for (uint32_t i = 0; i < host->write_count; i++) {
         view->write_parts |= (uint8_t)((host->writes[i].state & host->writes[i].appends) << i);
     }
+
     for (uint32_t i = 0; leads && i < core->peer_count; i++) {
         view->match[core->peers[i].id] = (uint8_t)core->peers[i].match;
         view->store[core->peers[i].id] = (uint8_t)core->peers[i].disk_id;
@@ -373,11 +385,13 @@ static void rename_peers(struct dgraft_core *core, const uint8_t *names)
     struct sent_append sent[EXPLORE_NODES_MAX][16];
     uint32_t slot = 0;
     assert(core->peer_count <= EXPLORE_NODES_MAX && core->config.inflight_max <= 16);
+
     for (uint32_t i = 0; i < core->peer_count; i++) {
         peers[i] = core->peers[i];
         peers[i].id = names[peers[i].id];
         memcpy(sent[i], dgraft_core_ring(core, &core->peers[i]), core->config.inflight_max * sizeof sent[i][0]);
     }
+
     memset(core->slot_of, 0, sizeof core->slot_of);
     for (dgraft_node_id id = 1; id <= EXPLORE_NODES_MAX; id++) {
         for (uint32_t i = 0; i < core->peer_count; i++) {
@@ -400,6 +414,7 @@ void explore_canon_rename(struct dgraft_core *core, const uint8_t *names)
     for (uint32_t i = 0; i < core->writes_count; i++) {
         core->writes[i].vote = names[core->writes[i].vote];
     }
+
     rename_members(&core->membership, names);
     rename_members(&core->before, names);
     const bool member = core->fetch_slot > 0 && core->fetch_slot <= core->peer_count;

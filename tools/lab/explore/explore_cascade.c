@@ -29,9 +29,11 @@ static bool depart(struct cascade *cascade, uint32_t node, uint32_t new_writes, 
     struct explore *explore = cascade->explore;
     struct explore_state *state = cascade->state;
     bool fits = true;
+
     for (uint32_t i = 0; explore->options.in_order && !explore->options.disks_prompt && i < new_writes; i++) {
         fits = explore_queue_push(state, explore_queue_write(node)) && fits;
     }
+
     for (uint32_t i = 0; i < effects->sent_count; i++) {
         struct explore_message message;
         explore_nodes_message(&explore->nodes, effects->sent[i], &message);
@@ -45,6 +47,7 @@ static bool depart(struct cascade *cascade, uint32_t node, uint32_t new_writes, 
             fits = explore_state_send(state, effects->sent[i]) && fits;
         }
     }
+
     return fits || explore_nodes_fail(&explore->nodes, "out of the model's bounds: %u messages in flight",
                                       EXPLORE_MESSAGES_MAX);
 }
@@ -59,12 +62,14 @@ static bool strike(struct cascade *cascade, uint32_t node, struct explore_event 
     if (next == EXPLORE_NUMBER_NONE) {
         return false;
     }
+
     state->nodes[node] = next;
     const uint32_t writes = explore_view_of(explore, state, node)->write_count;
     uint32_t left = explore_nodes_view(&explore->nodes, former)->write_count;
     if (event.kind == EXPLORE_EVENT_CRASH || event.kind == EXPLORE_EVENT_FORMAT) {
         left = 0;
     }
+
     left -= event.kind == EXPLORE_EVENT_DURABLE ? event.argument : 0;
     if (!explore_history_follow(explore, state, node, former, &effects) ||
         !depart(cascade, node, writes - left, &effects)) {
@@ -82,6 +87,7 @@ static bool happen(struct cascade *cascade, uint32_t node, struct explore_event 
     if (!strike(cascade, node, event)) {
         return false;
     }
+
     while (cascade->done < cascade->count) {
         struct explore_message message;
         const uint32_t letter = cascade->letters[cascade->done++];

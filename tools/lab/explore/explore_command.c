@@ -122,6 +122,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     struct arguments *arguments = state->input;
     const char *wrong = NULL;
     char escaped[64];
+
     switch (key) {
     case KEY_PRE_VOTES:
         arguments->options.pre_votes_apart = true;
@@ -190,6 +191,7 @@ static void print_table(const struct explore_options *asked, const struct explor
             print_row(budget_names[i], asked->budgets[i]);
         }
     }
+
     print_row("depth", result->depth);
     print_row("states", result->states);
     print_row("frontier", result->frontier);
@@ -233,6 +235,7 @@ int command_explore(int argc, char **argv)
         (void)fputs("raftctl explore: out of memory\n", stderr);
         return EXIT_FAILURE;
     }
+
     explore_options_defaults(&arguments.options);
     cli_parse(&command_explore_argp, argc, argv, &arguments);
     arguments.options.progress = arguments.quiet ? NULL : stderr;
@@ -244,12 +247,14 @@ int command_explore(int argc, char **argv)
         print_again(&arguments.options);
         code = EXIT_FAILURE;
     }
+
     print_table(&arguments.options, &result);
     if (arguments.expect != 0 && arguments.expect != result.states) {
         (void)fprintf(stderr, "raftctl explore: %llu states were expected, there are %llu\n",
                       (unsigned long long)arguments.expect, (unsigned long long)result.states);
         code = EXIT_FAILURE;
     }
+
     explore_close(explore);
     free(explore);
     return code;

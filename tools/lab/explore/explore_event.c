@@ -138,6 +138,7 @@ static bool write_reaches_disk(struct explore_nodes *nodes, struct explore_disk 
         explore_log_write(&disk->log, write);
         disk->damaged &= (uint16_t)(explore_entry_bit(write->keep + 1u) - 1u);
     }
+
     for (uint32_t i = 0; write->repairs != 0 && i < write->count; i++) {
         disk->damaged &= (uint16_t)~explore_entry_bit(write->keep + 1u + i);
     }
@@ -236,6 +237,7 @@ static bool run_crash(struct explore_nodes *nodes, uint32_t argument, struct exp
             return false;
         }
     }
+
     damage(&host->disk, explore_crash_damaged(argument));
     host->starts++;
     const struct explore_start start = {.self = status.self, .asked = explore_crash_asked(argument)};

@@ -105,6 +105,7 @@ static bool check_leader(struct scene *scene)
         return FAIL(scene, "I-LEAD: nodes %u and %u both lead term %u", history->leaders[now->term], scene->id,
                     now->term);
     }
+
     history->leaders[now->term] = (uint8_t)scene->id;
     const struct explore_members members = members_before(scene);
     if (!explore_members_decide(&members, electors_of(scene))) {
@@ -114,6 +115,7 @@ static bool check_leader(struct scene *scene)
         return FAIL(scene, "I-DAMAGE: node %u leads term %u, and entry %u is damaged", scene->id, now->term,
                     explore_first_damaged(now->disk.damaged));
     }
+
     for (uint32_t i = 0; i < history->committed.last; i++) {
         if (history->committed_in[i] < now->term &&
             (i >= now->log.last || now->log.entries[i] != history->committed.entries[i])) {
@@ -163,6 +165,7 @@ static bool commit(struct scene *scene, uint32_t index)
     const uint16_t entry = scene->now->log.entries[index - 1];
     const struct explore_members members = members_before(scene);
     const uint32_t holders = holders_of(scene, &members, index, entry);
+
     for (uint32_t i = 0; i < scene->count; i++) {
         const struct explore_view *view = scene->views[i];
         if (leads(view) && view->term > scene->now->term &&
@@ -171,12 +174,14 @@ static bool commit(struct scene *scene, uint32_t index)
                         scene->id, index, explore_entry_term(entry), scene->now->term, i + 1, view->term);
         }
     }
+
     if (!explore_members_decide(&members, holders)) {
         const uint32_t voters = members.voters | members.outgoing;
         return FAIL(scene, "I-CQ: node %u commits (%u, term %u), which is on %u of %u disks", scene->id, index,
                     explore_entry_term(entry), (uint32_t)__builtin_popcount(holders & voters),
                     (uint32_t)__builtin_popcount(voters));
     }
+
     history->committed.entries[index - 1] = entry;
     history->committed.last = (uint8_t)index;
     history->committed_in[index - 1] = scene->now->term;
@@ -190,6 +195,7 @@ static bool check_commit(struct scene *scene)
     if (now->commit > now->log.last) {
         return FAIL(scene, "I-CI: node %u commits %u and has %u", scene->id, now->commit, now->log.last);
     }
+
     const uint16_t least = now->commit < committed->last ? now->commit : committed->last;
     if (memcmp(now->log.entries, committed->entries, least * sizeof now->log.entries[0]) != 0) {
         return FAIL(scene, "I-SMS: node %u takes another entry for committed than was, at or before %u", scene->id,
@@ -199,11 +205,13 @@ static bool check_commit(struct scene *scene)
         return FAIL(scene, "I-CQ: the leader of term %u commits by an entry of term %u", now->term,
                     explore_log_term(&now->log, now->commit));
     }
+
     while (now->commit > committed->last) {
         if (!commit(scene, committed->last + 1u)) {
             return false;
         }
     }
+
     const uint8_t held = explore_log_common(&scene->before->disk.log, committed);
     if (now->disk.store == scene->before->disk.store && explore_log_common(&now->disk.log, committed) < held) {
         return FAIL(scene, "I-TRUNC: the disk of node %u loses entry %u or one before, which is committed", scene->id,
@@ -280,6 +288,7 @@ static bool check_sent(struct scene *scene, const struct explore_effects *effect
             return false;
         }
     }
+
     for (uint32_t i = 0; i < EXPLORE_READS_MAX; i++) {
         if (effects->ready[i] == 0) {
             continue;
@@ -306,6 +315,7 @@ static void forget(struct scene *scene)
             history->voted_for[i + 1] = 0;
         }
     }
+
     memset(history->leaders, 0, dgraft_min32(oldest, EXPLORE_TERM_MAX));
     for (uint32_t i = 0; i < history->committed.last; i++) {
         if (history->committed_in[i] < oldest) {
@@ -323,12 +333,14 @@ bool explore_history_follow(struct explore *explore, struct explore_state *state
     for (uint32_t i = 0; i < scene.count; i++) {
         scene.views[i] = explore_nodes_view(&explore->nodes, state->nodes[i]);
     }
+
     scene.now = scene.views[node];
     scene.before = explore_nodes_view(&explore->nodes, former);
     if (!check_logs(&scene) || !check_leader(&scene) || !check_commit(&scene) || !check_match(&scene) ||
         !check_sent(&scene, effects)) {
         return false;
     }
+
     forget(&scene);
     if (memcmp(&scene.history, &before, sizeof before) != 0) {
         state->history = put(explore, &scene.history);
@@ -398,11 +410,13 @@ uint32_t explore_history_rename(struct explore *explore, uint32_t number, const 
     for (uint32_t term = 0; term <= EXPLORE_TERM_MAX; term++) {
         to.leaders[term] = names[from.leaders[term]];
     }
+
     for (uint32_t id = 1; id <= explore->options.nodes; id++) {
         to.voted_term[names[id]] = from.voted_term[id];
         to.voted_for[names[id]] = names[from.voted_for[id]];
         to.lost[names[id]] = rename_lost(explore, from.lost[id], names);
     }
+
     explore_members_rename(&explore->nodes, to.committed.entries, to.committed.last, names);
     return put(explore, &to);
 }

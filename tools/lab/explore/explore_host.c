@@ -74,6 +74,7 @@ static bool take_write(struct exchange *exchange, const struct dgraft_action_wri
     if (write->keep > log->last || (write->count > 0 && write->first != write->keep + 1)) {
         return explore_nodes_fail(exchange->nodes, "I-LM: a WRITE leaves a gap in the log");
     }
+
     struct explore_write *noted = &host->writes[host->write_count++];
     *noted = (struct explore_write){.state = write->state,
                                     .term = (uint8_t)write->term,
@@ -84,6 +85,7 @@ static bool take_write(struct exchange *exchange, const struct dgraft_action_wri
     for (uint32_t i = 0; i < write->count; i++) {
         noted->entries[i] = entry_of(exchange, write, i);
     }
+
     if (write->keep < log->last && !conflicts(host, noted)) {
         return explore_nodes_fail(exchange->nodes, "I-TRUNC: entries after %u are cut off without a conflict of terms",
                                   noted->keep);
@@ -91,6 +93,7 @@ static bool take_write(struct exchange *exchange, const struct dgraft_action_wri
     if (write->keep < log->last && write->entry_term != 0) {
         return explore_nodes_fail(exchange->nodes, "I-LAO: a leader overwrites its own log after %u", noted->keep);
     }
+
     explore_log_write(log, noted);
     return true;
 }
@@ -103,6 +106,7 @@ static bool take_repair(struct exchange *exchange, const struct dgraft_action_me
                                   "I-MEND: %u entries are repaired from %llu on, the disk has entries to %u",
                                   mend->count, (unsigned long long)mend->first, host->disk.log.last);
     }
+
     struct explore_write *noted = &host->writes[host->write_count++];
     *noted = (struct explore_write){.repairs = 1, .keep = (uint8_t)(mend->first - 1), .count = (uint8_t)mend->count};
     memcpy(noted->entries, exchange->entries, noted->count * sizeof noted->entries[0]);
@@ -139,6 +143,7 @@ static bool pack_entries(const struct exchange *exchange, dgraft_index first, dg
     if (last > exchange->host->log.last) {
         return false;
     }
+
     out->count = (uint8_t)(last + 1 - first);
     for (uint32_t i = 0; i < out->count; i++) {
         if ((exchange->host->disk.damaged & explore_entry_bit(first + i)) != 0) {
@@ -263,6 +268,7 @@ static bool promise_kept(struct exchange *exchange, const struct explore_message
         return explore_nodes_fail(exchange->nodes, "I-DURVOTE: a message leaves with term %u, the disk has %u",
                                   message->term, disk->term);
     }
+
     const bool vote = message->type == DGRAFT_MESSAGE_VOTE_GRANT || message->type == DGRAFT_MESSAGE_VOTE_REQUEST;
     const uint8_t whom = message->type == DGRAFT_MESSAGE_VOTE_GRANT ? message->to : message->from;
     if (vote && (disk->term != message->request_term || disk->vote != whom)) {
@@ -273,6 +279,7 @@ static bool promise_kept(struct exchange *exchange, const struct explore_message
         return explore_nodes_fail(exchange->nodes, "I-ACK: %u is acknowledged, the disk has entries to %u",
                                   message->index, disk->log.last);
     }
+
     const uint8_t damaged = explore_first_damaged(disk->damaged & exchange->host->told);
     if (message->type == DGRAFT_MESSAGE_APPEND_ACK && message->index >= damaged && message->index > applied(exchange)) {
         return explore_nodes_fail(exchange->nodes, "I-DAMAGE: %u is acknowledged, and entry %u is damaged",
@@ -289,6 +296,7 @@ static bool take_send(struct exchange *exchange, const struct dgraft_action_send
         return explore_nodes_fail(nodes, "the model does not know messages of type %u, or this one is out of bounds",
                                   send->message.type);
     }
+
     for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
         message.to = (uint8_t)dgraft_node_set_first(left);
         if (message.to > nodes->node_count || exchange->effects->sent_count == EXPLORE_SENT_MAX) {
@@ -300,6 +308,7 @@ static bool take_send(struct exchange *exchange, const struct dgraft_action_send
         exchange->effects->sent[exchange->effects->sent_count++] =
             explore_pool_put(&nodes->messages, &message, sizeof message);
     }
+
     if (message.type == DGRAFT_MESSAGE_APPEND && message.count > 0) {
         answer(exchange, DGRAFT_EVENT_SENT)->u.sent = (struct dgraft_event_sent){.receivers = send->receivers,
                                                                                  .term = send->message.term,
@@ -381,15 +390,18 @@ static bool step(struct exchange *exchange, const struct dgraft_event *event)
         return explore_nodes_fail(nodes, "the core refuses an event of kind %u: %s", event->kind,
                                   dgraft_status_name(status));
     }
+
     const char *broken = nodes->bare ? NULL : core_broken(nodes, exchange->core, event);
     if (broken != NULL) {
         return explore_nodes_fail(nodes, "the core's own rule: %s", broken);
     }
+
     struct dgraft_core_status now;
     dgraft_core_status(exchange->core, &now);
     if (now.poisoned) {
         return explore_nodes_fail(nodes, "I-SMS: an append contradicts what this node knows to be committed");
     }
+
     for (uint32_t i = 0; i < nodes->actions->count; i++) {
         if (!carry_out(exchange, &nodes->actions->items[i])) {
             return false;
@@ -420,6 +432,7 @@ bool explore_host_step(struct explore_nodes *nodes, const struct dgraft_event *e
     if (!step(&exchange, event)) {
         return false;
     }
+
     for (uint32_t i = 0; i < exchange.answer_count; i++) {
         struct dgraft_event next = exchange.answers[i];
         next.now_ns = event->now_ns;

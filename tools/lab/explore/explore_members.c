@@ -107,6 +107,7 @@ bool explore_members_ask(const struct explore_members *now, uint32_t change, str
     const uint8_t set = (uint8_t)(1u << (id - 1));
     const bool voter = (now->voters & set) != 0;
     const bool learner = (now->learners & set) != 0;
+
     *target = *now;
     target->outgoing = 0;
     switch (explore_change_ask(change)) {

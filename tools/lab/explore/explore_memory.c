@@ -17,6 +17,7 @@ void *explore_memory_grow(struct explore_memory *memory, void *old, uint64_t cou
     if (count != 0) {
         memset(larger + count * size, 0, (wanted - count) * size);
     }
+
     memory->used_bytes += (wanted - count) * size;
     return larger;
 }

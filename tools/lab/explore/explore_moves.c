@@ -56,6 +56,7 @@ static uint32_t list_next(const struct explore *explore, const struct explore_st
     if (explore_queue_is_write(state->queue[0])) {
         return explore_queue_node(state->queue[0]) == node;
     }
+
     explore_nodes_message(&explore->nodes, explore_queue_number(state->queue[0]), &message);
     if (message.to != node + 1) {
         return 0;
@@ -119,6 +120,7 @@ static uint32_t list_losses(const struct explore *explore, const struct explore_
     if (explore->options.in_order) {
         return 0; /* what is late may never come */
     }
+
     const uint32_t arrival_count = list_arrivals(explore, state, node, arrivals);
     for (uint32_t i = 0; i < arrival_count; i++) {
         if ((arrivals[i] & 1) == 0) {
@@ -348,6 +350,7 @@ static uint32_t list_crashes(const struct explore *explore, const struct explore
     uint32_t asked[EXPLORE_NODES_MAX];
     const uint32_t asked_count = list_asked(explore, node, view->disk.damaged, asked);
     uint32_t count = 0;
+
     for (uint32_t i = 0; i < asked_count; i++) {
         for (uint32_t done = 0; done <= view->write_count; done++) {
             arguments[count++] = explore_crash(2 * done, 0, asked[i]);
@@ -388,6 +391,7 @@ static uint32_t list_damages(const struct explore *explore, const struct explore
     uint32_t asked[EXPLORE_NODES_MAX];
     const uint32_t rotten_count = list_rotten(&view->disk, rotten);
     uint32_t count = 0;
+
     for (uint32_t i = 0; i < rotten_count; i++) {
         const uint32_t asked_count = list_asked(explore, node, explore_entry_bit(rotten[i]), asked);
         for (uint32_t j = 0; j < asked_count; j++) {

@@ -17,6 +17,7 @@ uint32_t explore_change_list(const struct explore *explore, const struct explore
     if (view->role != DGRAFT_ROLE_LEADER || view->commit < newest) {
         return 0;
     }
+
     const struct explore_members now = explore_members_get(&explore->nodes, view->log.entries[newest - 1]);
     for (uint32_t id = 1; now.outgoing == 0 && id <= explore->options.nodes; id++) {
         for (enum explore_ask ask = EXPLORE_ASK_LEARNER; ask <= EXPLORE_ASK_REMOVE; ask++) {

@@ -94,6 +94,7 @@ uint32_t explore_nodes_pack(struct explore_nodes *nodes, const uint8_t *node)
     uint8_t packed[EXPLORE_POOL_BYTES_MAX];
     uint32_t size = 0;
     uint32_t equal = 0;
+
     for (size_t at = 0; at < nodes->node_bytes; at += WORD) {
         if (memcmp(node + at, nodes->pattern + at, WORD) == 0) {
             equal++;
@@ -114,6 +115,7 @@ uint32_t explore_nodes_pack(struct explore_nodes *nodes, const uint8_t *node)
             }
         }
     }
+
     const uint32_t number = explore_pool_put(&nodes->nodes, packed, size);
     if (number >= nodes->view_capacity) {
         const uint64_t wanted = nodes->view_capacity == 0 ? VIEWS_FIRST : 2 * nodes->view_capacity;
@@ -121,6 +123,7 @@ uint32_t explore_nodes_pack(struct explore_nodes *nodes, const uint8_t *node)
             explore_memory_grow(nodes->memory, nodes->views, nodes->view_capacity, wanted, sizeof *nodes->views);
         nodes->view_capacity = wanted;
     }
+
     const struct dgraft_core *core = (const struct dgraft_core *)(const void *)(node + EXPLORE_HOST_BYTES);
     explore_canon_view((const struct explore_host *)(const void *)node, core, &nodes->views[number]);
     return number;
@@ -132,6 +135,7 @@ void explore_nodes_unpack(const struct explore_nodes *nodes, uint32_t number, ui
     const uint8_t *packed = explore_pool_get(&nodes->nodes, number, &size);
     const uint8_t *end = packed + size;
     size_t at = 0;
+
     memcpy(node, nodes->pattern, nodes->node_bytes);
     while (packed < end) {
         uint32_t equal = 0;
@@ -188,6 +192,7 @@ static void memo_add(struct explore_nodes *nodes, struct explore_memo memo)
         nodes->memos = larger;
         nodes->memo_capacity = wanted;
     }
+
     *memo_slot(nodes->memos, nodes->memo_capacity, memo.key) = memo;
     nodes->memo_count++;
 }
@@ -199,16 +204,19 @@ uint32_t explore_nodes_step(struct explore_nodes *nodes, uint32_t number, struct
     const uint64_t key = (uint64_t)number << 32 | (uint64_t)event.kind << 28 | event.argument;
     const struct explore_memo *known = memo_slot(nodes->memos, nodes->memo_capacity, key);
     uint32_t size = 0;
+
     memset(effects, 0, sizeof *effects);
     if (known->key != 0) {
         const uint8_t *bytes = explore_pool_get(&nodes->effects, known->effects, &size);
         memcpy(effects, bytes, size);
         return known->node;
     }
+
     explore_nodes_unpack(nodes, number, nodes->node);
     if (!explore_event_run(nodes, event, effects)) {
         return EXPLORE_NUMBER_NONE;
     }
+
     explore_canon(explore_node_core(nodes->node));
     const uint32_t sent_bytes = (uint32_t)(effects->sent_count * sizeof effects->sent[0]);
     const struct explore_memo memo = {

@@ -54,6 +54,7 @@ static void append(struct explore_pool *pool, const void *bytes, uint32_t size)
             explore_memory_grow(pool->memory, pool->places, pool->place_capacity, wanted, sizeof *pool->places);
         pool->place_capacity = wanted;
     }
+
     uint8_t *at = pool->chunks[pool->chunk_count - 1] + pool->chunk_used;
     at[0] = (uint8_t)size;
     at[1] = (uint8_t)(size >> 8);
@@ -90,6 +91,7 @@ uint32_t explore_pool_put(struct explore_pool *pool, const void *bytes, uint32_t
         }
         at = (at + 1) & (pool->slot_count - 1);
     }
+
     append(pool, bytes, size);
     pool->slots[at] = pool->count;
     if ((uint64_t)pool->count * 4 > pool->slot_count * 3) {

@@ -50,6 +50,7 @@ static bool expand(struct search *search, uint64_t place)
     uint64_t parent = 0;
     uint64_t next = 0;
     uint32_t order = 0;
+
     explore_state_unpack(explore, explore_visited_at(&explore->visited, place, &size, &parent, &next), &state);
     const uint32_t count = explore_moves_list(explore, &state, moves);
     for (uint32_t i = 0; i < count; i++) {
@@ -86,6 +87,7 @@ static void walk(struct search *search, uint64_t *place)
     uint32_t size = 0;
     uint64_t parent = 0;
     uint64_t next = 0;
+
     search->level_left = 1;
     while (search->done < explore->visited.count) {
         if (bound_reached(search)) {
@@ -123,6 +125,7 @@ void explore_run(struct explore *explore, struct explore_result *result)
     uint8_t packed[EXPLORE_VISITED_BYTES_MAX];
     uint32_t order = 0;
     assert(explore->visited.count == 0);
+
     memset(result, 0, sizeof *result);
     search.begun_ns = clock_now_ns(CLOCK_MONOTONIC);
     explore_state_first(explore, &first);

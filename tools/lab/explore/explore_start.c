@@ -68,10 +68,12 @@ bool explore_host_start(struct explore_nodes *nodes, const struct explore_start 
     struct dgraft_term_run runs[EXPLORE_LOG_MAX];
     struct dgraft_damage damage[EXPLORE_LOG_MAX];
     struct dgraft_event event = {.kind = DGRAFT_EVENT_START, .now_ns = EXPLORE_NOW_NS};
+
     explore_canon_config(&config, start->self, nodes->node_count);
     if (dgraft_core_init(explore_node_core(nodes->node), &config) == NULL) {
         return explore_nodes_fail(nodes, "the core refuses the configuration");
     }
+
     explore_canon_asks_first(explore_node_core(nodes->node), start->asked);
     const struct dgraft_position last = {disk->log.last, explore_log_term(&disk->log, disk->log.last)};
     host->log = disk->log;
@@ -97,6 +99,7 @@ bool explore_host_start(struct explore_nodes *nodes, const struct explore_start 
     if (!explore_host_step(nodes, &event, NULL, effects)) {
         return false;
     }
+
     explore_canon_tokens(explore_node_core(nodes->node), host->starts);
     return disk->damaged != 0 || effects->sent_count == 0 ||
            explore_nodes_fail(nodes, "a node speaks as soon as it starts");

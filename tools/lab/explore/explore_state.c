@@ -73,16 +73,19 @@ static uint32_t pack(const struct explore *explore, const struct explore_state *
     for (uint32_t i = 0; i < explore->options.nodes; i++) {
         at = number_put(at, state->nodes[i]);
     }
+
     at = number_put(at, state->history);
     for (uint32_t i = 0; i < explore->counted_count; i += 2) {
         const uint8_t second = i + 1 < explore->counted_count ? state->spent[explore->counted[i + 1]] : 0;
         *at++ = (uint8_t)(state->spent[explore->counted[i]] | second << 4);
     }
+
     *at++ = (uint8_t)state->message_count;
     for (uint32_t i = 0; i < state->message_count; i++) {
         at = number_put(at, state->messages[i] - before);
         before = state->messages[i];
     }
+
     if (explore->options.in_order) {
         memcpy(at, state->late_writes, explore->options.nodes);
         at += explore->options.nodes;
@@ -91,6 +94,7 @@ static uint32_t pack(const struct explore *explore, const struct explore_state *
             at = number_put(at, state->queue[i]);
         }
     }
+
     assert(at - bytes <= EXPLORE_VISITED_BYTES_MAX);
     return (uint32_t)(at - bytes);
 }
@@ -102,10 +106,12 @@ void explore_state_unpack(const struct explore *explore, const uint8_t *bytes, s
     for (uint32_t i = 0; i < explore->options.nodes; i++) {
         bytes = number_get(bytes, &state->nodes[i]);
     }
+
     bytes = number_get(bytes, &state->history);
     for (uint32_t i = 0; i < explore->counted_count; i++) {
         state->spent[explore->counted[i]] = i % 2 == 0 ? bytes[i / 2] & 15 : bytes[i / 2] >> 4;
     }
+
     bytes += (explore->counted_count + 1) / 2;
     state->message_count = *bytes++;
     for (uint32_t i = 0; i < state->message_count; i++) {
@@ -113,6 +119,7 @@ void explore_state_unpack(const struct explore *explore, const uint8_t *bytes, s
         state->messages[i] += before;
         before = state->messages[i];
     }
+
     state->queue_count = 0;
     if (explore->options.in_order) {
         memcpy(state->late_writes, bytes, explore->options.nodes);
@@ -174,6 +181,7 @@ static uint32_t pack_renamed(struct explore *explore, const struct explore_state
     if (order_number == 0) {
         return pack(explore, state, bytes);
     }
+
     memcpy(renamed.nodes, nodes, sizeof renamed.nodes);
     memcpy(renamed.spent, state->spent, sizeof renamed.spent);
     renamed.history = rename_history(explore, order, state->history);
@@ -183,9 +191,11 @@ static uint32_t pack_renamed(struct explore *explore, const struct explore_state
         assert(fits);
         (void)fits;
     }
+
     for (uint32_t i = 0; i < explore->options.nodes; i++) {
         renamed.late_writes[order->names[i + 1] - 1] = state->late_writes[i];
     }
+
     renamed.queue_count = state->queue_count;
     for (uint32_t i = 0; i < state->queue_count; i++) {
         const uint32_t item = state->queue[i];
@@ -205,6 +215,7 @@ uint32_t explore_state_pack(struct explore *explore, const struct explore_state 
     uint32_t nodes[EXPLORE_ORDERS_MAX][EXPLORE_NODES_MAX] = {{0}};
     uint32_t least = 0;
     uint32_t length = 0;
+
     for (uint32_t i = 0; i < explore->order_count; i++) {
         struct explore_order *order = &explore->orders[i];
         for (uint32_t j = 0; j < explore->options.nodes; j++) {
@@ -214,6 +225,7 @@ uint32_t explore_state_pack(struct explore *explore, const struct explore_state 
             least = i;
         }
     }
+
     *order_number = least;
     for (uint32_t i = least; i < explore->order_count; i++) {
         uint8_t other[EXPLORE_VISITED_BYTES_MAX];

@@ -93,6 +93,7 @@ static void advance(struct replay *replay, uint64_t place)
     uint64_t next = 0;
     const uint8_t *wanted = explore_visited_at(&explore->visited, place, &wanted_size, &parent, &next);
     const uint32_t count = explore_moves_list(explore, &replay->state, moves);
+
     for (uint32_t i = 0; i < count; i++) {
         uint32_t order = 0;
         if (explore_moves_make(explore, &replay->state, &moves[i], &after) &&
@@ -113,6 +114,7 @@ static void finish(struct replay *replay)
     struct explore_move moves[EXPLORE_MOVES_MAX];
     struct explore_state after;
     const uint32_t count = explore_moves_list(explore, &replay->state, moves);
+
     explore->nodes.finding[0] = '\0';
     for (uint32_t i = 0; i < count; i++) {
         if (!explore_moves_make(explore, &replay->state, &moves[i], &after)) {
@@ -131,6 +133,7 @@ void explore_transcript(struct explore *explore, FILE *out)
     uint64_t count = 0;
     uint64_t capacity = 0;
     assert(explore->finding_place != EXPLORE_PLACE_NONE);
+
     for (uint64_t place = explore->finding_place; place != EXPLORE_PLACE_NONE;) {
         uint32_t size = 0;
         uint64_t next = 0;
@@ -141,11 +144,13 @@ void explore_transcript(struct explore *explore, FILE *out)
         places[count++] = place;
         (void)explore_visited_at(&explore->visited, place, &size, &place, &next);
     }
+
     explore_state_first(explore, &replay.state);
     memcpy(replay.names, explore->orders[0].names, sizeof replay.names);
     for (uint64_t i = count - 1; i > 0; i--) {
         advance(&replay, places[i - 1]);
     }
+
     finish(&replay);
     explore_memory_free(&explore->memory, places, capacity, sizeof *places);
 }

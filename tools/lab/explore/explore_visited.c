@@ -47,6 +47,7 @@ const uint8_t *explore_visited_at(const struct explore_visited *visited, uint64_
     for (uint32_t i = 0; i < PARENT_BYTES; i++) {
         *parent |= (uint64_t)record[i] << (8 * i);
     }
+
     *next = place + HEAD_BYTES + *size;
     if (*next % EXPLORE_VISITED_CHUNK_BYTES >= visited->chunk_used[chunk] && chunk + 1 < visited->chunk_count) {
         *next = (chunk + 1) * EXPLORE_VISITED_CHUNK_BYTES;
@@ -76,11 +77,13 @@ static uint64_t append(struct explore_visited *visited, const uint8_t *bytes, ui
         visited->chunk_used[visited->chunk_count - 1] + HEAD_BYTES + size >= EXPLORE_VISITED_CHUNK_BYTES) {
         chunk_open(visited);
     }
+
     const uint64_t chunk = visited->chunk_count - 1;
     uint8_t *record = visited->chunks[chunk] + visited->chunk_used[chunk];
     for (uint32_t i = 0; i < PARENT_BYTES; i++) {
         record[i] = (uint8_t)(parent >> (8 * i));
     }
+
     record[PARENT_BYTES] = (uint8_t)size;
     record[PARENT_BYTES + 1] = (uint8_t)(size >> 8);
     memcpy(record + HEAD_BYTES, bytes, size);
@@ -120,6 +123,7 @@ bool explore_visited_add(struct explore_visited *visited, const uint8_t *bytes, 
     assert(size <= EXPLORE_VISITED_BYTES_MAX);
     const uint64_t hash = XXH3_64bits(bytes, size);
     uint64_t at = hash & (visited->slot_count - 1);
+
     for (; visited->slots[at] != 0; at = (at + 1) & (visited->slot_count - 1)) {
         if (((visited->slots[at] ^ hash) & ~PLACE_MASK) != 0) {
             continue;
@@ -129,6 +133,7 @@ bool explore_visited_add(struct explore_visited *visited, const uint8_t *bytes, 
             return false;
         }
     }
+
     visited->slots[at] = slot_value(hash, append(visited, bytes, size, parent));
     visited->count++;
     if (visited->count * 4 > visited->slot_count * 3) {

@@ -82,6 +82,7 @@ static void arrive(struct sim_run *run, struct sim_packet *packet, uint32_t port
     if (overflows) {
         run->counts.of[SIM_COUNT_DATAGRAM_OVERFLOW]++;
     }
+
     const bool outlived = packet->sent_ns < run->began_ns; /* it takes longer to create a cluster again */
     if (node->driver != NULL && !overflows && !outlived) {
         struct dgraft_address from;
@@ -185,6 +186,7 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns)
     if (sim_is_at_last_step(run)) {
         return false;
     }
+
     while (!sim_check_broken(&run->check) && dgraft_sim_queue_pop(&run->queue, &planned)) {
         if (planned.at_ns > until_ns) {
             run->now_ns = until_ns;
@@ -201,9 +203,11 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns)
             return false;
         }
     }
+
     if (sim_check_broken(&run->check)) {
         return false;
     }
+
     run->now_ns = until_ns; /* nothing is planned: an idle node that is alone never wakes */
     return true;
 }
@@ -261,12 +265,14 @@ static bool make_world(struct sim_run *run)
         member->roles = DGRAFT_MEMBER_VOTER;
         snprintf(member->address, sizeof member->address, "%s", sim_address(id));
     }
+
     run->address_next = SIM_NODES_MAX;
     run->cluster = dgraft_cluster_id("simulated", &run->members);
     run->nodes[0].check = &run->check;
     if (!sim_begin_history(run)) {
         return false;
     }
+
     for (uint32_t id = 1; id <= run->plan.nodes && run->hub != NULL; id++) {
         if (!sim_node_format(run, id)) {
             return false;
@@ -284,6 +290,7 @@ static void fail_faults(struct sim_run *run)
             sim_node_open(&run->nodes[id]);
         }
     }
+
     sim_later(run, sim_random_below(&run->random, 2 * run->plan.fault_every_ns), SIM_PLAN_FAULT, 0, 0, NULL);
     if (run->plan.acts != 0) {
         sim_later(run, 500 * NS_PER_MS, SIM_PLAN_ACT, 0, 0, NULL);
@@ -291,6 +298,7 @@ static void fail_faults(struct sim_run *run)
     if (run->plan.storm_ns != 0) {
         sim_later(run, sim_random_between(&run->acts_random, 1, 2000) * NS_PER_MS, SIM_PLAN_STORM, 0, 0, NULL);
     }
+
     sim_send_away(run);
     sim_calls_act(run);
     sim_versions_act(run);
@@ -326,6 +334,7 @@ static bool all_have(const struct sim_run *run, const struct sim_node *leader, c
         !dgraft_node_set_has(members->voters, leader->id)) {
         return false;
     }
+
     for (dgraft_node_set left = dgraft_membership_all(members); left != 0; left &= left - 1) {
         const struct sim_node *node = &run->nodes[dgraft_node_set_first(left)];
         if (node->machine.applied < operation->done_by || node->machine.hash != leader->machine.hash ||
@@ -384,10 +393,12 @@ static bool recovers(struct sim_run *run)
             last = sim_propose(run, leader, 64);
         }
     }
+
     if (last == NULL) {
         return sim_check_fail(&run->check, "L-ELECT: no single leader within %llu election timeouts",
                               (unsigned long long)timeouts);
     }
+
     return sim_check_fail(&run->check, "L-COMMIT: operation %llu not applied everywhere within %llu election timeouts",
                           (unsigned long long)last->number, (unsigned long long)timeouts);
 }
@@ -459,12 +470,15 @@ static void tear_down(struct sim_run *run)
             sim_node_free(&run->nodes[id]);
         }
     }
+
     if (run->hub != NULL) {
         dgraft_memory_hub_close(run->hub);
     }
+
     while (dgraft_sim_queue_pop(&run->queue, &planned)) {
         free(planned.data);
     }
+
     dgraft_sim_queue_close(&run->queue);
     sim_calls_free(run);
     sim_causes_free(run);
@@ -488,6 +502,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
         snprintf(result->finding, sizeof result->finding, "out of memory");
         return;
     }
+
     run->options = *options;
     run->random.state = options->seed;
     run->trace.out = options->trace;
@@ -526,6 +541,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     if (sim_check_is_stalled(&run->check)) {
         (void)sim_history_check(run); /* a cluster that hangs may also have given a false answer */
     }
+
     result->hash = run->trace.hash;
     result->events = run->trace.events;
     result->steps = run->steps;

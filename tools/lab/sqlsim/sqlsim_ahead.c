@@ -112,6 +112,7 @@ bool sqlsim_ahead_start(struct dgraft_replica *replica, const struct replica_pri
     if (!world.doubts_logs) {
         replica->awaited = 0;
     }
+
     world.outcome->awaited += replica->awaited != 0;
     return true;
 }
@@ -122,6 +123,7 @@ static void replace_awaited(struct dgraft_replica *replica)
     struct sqlsim_member *member = replica->member;
     const uint64_t keep = replica->awaited - 1;
     struct dgraft_why why;
+
     world.outcome->truncations++;
     note_last_commit(member);
     if (replica->has_loaded) {
@@ -130,6 +132,7 @@ static void replace_awaited(struct dgraft_replica *replica)
     if (!give_up_state(replica, &why)) {
         sqlsim_fail("a member stops, although its disk has not failed: %s", why.text);
     }
+
     /* Other threads have run meanwhile, and may have sent a snapshot or committed more. */
     if (may_lose_after(member, keep)) {
         sqlsim_log_truncate(member, keep);
@@ -156,6 +159,7 @@ bool sqlsim_ahead_holds_back(struct dgraft_replica *replica)
     if (leader != member->id && may_lose_awaited(replica) && happens(40)) {
         replace_awaited(replica);
     }
+
     replica->awaited = 0;
     return false;
 }

@@ -32,12 +32,14 @@ static enum dgraft_replica_end end_call(struct dgraft_replica *replica, struct s
         memcpy(result->bytes, entry->result, result->size);
         return DGRAFT_REPLICA_DONE;
     }
+
     (void)snprintf(result->why, sizeof result->why, "%s",
                    replica->closing ? "the replica is closed" : "the time is up");
     sqlsim_log_abandon(call);
     if (call->bytes == NULL || call->arrives_ns == 0) {
         return DGRAFT_REPLICA_NOT_DONE;
     }
+
     result->sequence = ++unknown_count % CALLS_MAX;
     unknown_calls[result->sequence] = call;
     return DGRAFT_REPLICA_UNKNOWN;
@@ -128,6 +130,7 @@ static enum dgraft_replica_end await_call(struct dgraft_replica *replica, struct
             look_at_progress(replica, call, &progress);
         }
     }
+
     const enum dgraft_replica_end end = end_call(replica, call, result != NULL ? result : &unused);
     sqlsim_wake(replica->member);
     sqlsim_yield();
@@ -148,6 +151,7 @@ FAKE(enum dgraft_replica_end, dgraft_replica_submit_with_sized, const struct dgr
     if (sqlsim_commits_on_full_disk && call->bytes[1] >= SQL_COMMAND_PART && sqlsim_is_disk_full()) {
         sqlsim_fail("a member sends a commit although its disk is full");
     }
+
     sqlsim_commits_on_full_disk = false;
     const enum dgraft_replica_end end = await_call(replica, call, *options, result);
     return retries && end == DGRAFT_REPLICA_UNKNOWN && replica->closing ? DGRAFT_REPLICA_GIVEN_UP : end;

@@ -95,6 +95,7 @@ static bool is_excused(const struct client *client, int code)
     if (!is_unavailable(code)) {
         return false;
     }
+
     const struct sqlsim_member *member = world.process->member;
     if (world.process->exits || member->claimed || member->claimed_ns > client->began_ns || sqlsim_plain_failed ||
         was(client, SQLSIM_DAMAGED)) {
@@ -109,6 +110,7 @@ static bool is_excused(const struct client *client, int code)
     if (code == SQLITE_FULL) {
         return was(client, SQLSIM_FULL) || was(client, SQLSIM_CROWDED);
     }
+
     return was(client, SQLSIM_APART) || (was(client, SQLSIM_CROWDED) && was(client, SQLSIM_STRANDED)) ||
            (code == SQLITE_IOERR_LOCK && client->purpose == FOR_COMMITTING &&
             (client->writes_other_file || may_be_overtaken(client)));
@@ -119,6 +121,7 @@ static bool check_code(struct client *client, int code, const char *sql)
     if (code == SQLITE_OK || code == SQLITE_ROW || code == SQLITE_DONE) {
         return true;
     }
+
     sqlsim_trace("%s: %d", sql, code);
     if (!is_excused(client, code)) {
         char text[512];
@@ -132,6 +135,7 @@ static bool check_code(struct client *client, int code, const char *sql)
     if (code == SQLITE_BUSY) {
         note_busy(client);
     }
+
     client->code = code;
     return false;
 }
@@ -205,6 +209,7 @@ static void check_row(struct client *client, uint32_t key, struct sqlsim_row row
         memcpy(&word, bytes + 4 * at, sizeof word);
         equal = word == word_of(key, row, at);
     }
+
     if (client->code == SQLITE_OK && !equal) {
         sqlsim_fail("row %u is not as the transactions have left it", key);
     }
@@ -259,11 +264,13 @@ static void change_row(struct client *client, struct sqlsim_row rows[SQLSIM_ROWS
         row->size =
             4 * (uint32_t)(large ? draw(ROW_BYTES_MAX / 12, ROW_BYTES_MAX / 4) : draw(1, chance(70) ? 200 : 6000));
     }
+
     row->stamp = (uint32_t)draw(1, UINT32_MAX);
     uint32_t *words = sqlsim_allocate(row->size);
     for (uint32_t at = 0; at < row->size / 4; at++) {
         words[at] = word_of(key, *row, at);
     }
+
     sqlsim_trace("writes %u bytes to row %u", row->size, key);
     sqlite3_stmt *replace = prepare(client, "REPLACE INTO main.rows VALUES (?, ?)");
     (void)sqlite3_bind_int(replace, 1, (int)key);
@@ -338,6 +345,7 @@ static bool write_rows(struct client *client)
             commit_transaction(client, transaction);
         }
     }
+
     end_transaction(client);
     return transaction != NULL && transaction->fate == SQLSIM_STORED;
 }
@@ -379,6 +387,7 @@ static bool open_connection(struct client *client)
         (void)sqlite3_extended_result_codes(client->db, 1);
         (void)sqlite3_busy_timeout(client->db, chance(20) ? 0 : (int)draw(1, 3000));
     }
+
     execute(client, "PRAGMA journal_mode = %s; PRAGMA cache_size = %d", journals[draw(0, 4)], chance(50) ? 5 : 2000);
     execute(client, "PRAGMA temp.cache_size = 2; CREATE TABLE temp.notes (key INTEGER PRIMARY KEY, bytes BLOB)");
     if (client->has_other_file) {
@@ -427,6 +436,7 @@ void *sqlsim_run_client(void *unused)
         }
         sqlsim_sleep(draw(1, chance(30) ? NS_PER_MS : world.think_ns));
     }
+
     world.process->clients--;
     return unused;
 }

@@ -35,11 +35,13 @@ void sqlsim_note_troubles(void)
     unsigned present = 0;
     unsigned unlimited = 0;
     unsigned with_room = 0; /* a save may free some */
+
     EACH_MEMBER (member) {
         present += !is_away(member);
         unlimited += !is_away(member) && !is_limited(member) && !sqlsim_replica_is_stalled(member);
         with_room += sqlsim_free_bytes(member) >= SQLSIM_SEGMENT_BYTES;
     }
+
     world.all_full = world.all_full && 2 * with_room <= world.member_count;
     const bool crowded = 2 * unlimited <= world.member_count;
     EACH_MEMBER (member) {
@@ -134,6 +136,7 @@ static void crash(struct sqlsim_member *member)
     } else {
         await_moment(member);
     }
+
     end_process(member);
     if (chance(exits ? 20 : 50)) {
         sqlsim_trace("member %u loses its power", member->id);
@@ -143,6 +146,7 @@ static void crash(struct sqlsim_member *member)
         sqlsim_trace("member %u is down", member->id);
         world.outcome->kills += !exits;
     }
+
     last_a_while(8 * NS_PER_S);
     sqlsim_start_process(member);
 }
@@ -172,6 +176,7 @@ static void hand_over(struct sqlsim_member *member)
     if (process == NULL || process->cluster == NULL || member->replica == NULL) {
         return;
     }
+
     sqlsim_trace("member %u is to hand over", member->id);
     member->claimed = true;
     process->has_read = false;
@@ -256,10 +261,12 @@ static void fill_all_disks(struct sqlsim_member *first)
         }
         sqlsim_sleep(500 * NS_PER_MS);
     }
+
     world.outcome->fills_of_all++;
     EACH_MEMBER (member) {
         limit_disk(member, chance(50) ? 0 : draw(0, 65536));
     }
+
     world.all_full = true;
     last_a_while(40 * NS_PER_S);
     EACH_MEMBER (member) {
@@ -310,6 +317,7 @@ void sqlsim_run_faults(uint64_t duration_ns)
     const unsigned fill_percent = chance(35) ? 50 : 0;
     const unsigned damage_percent = chance(15) ? 50 : 0;
     const unsigned handover_percent = chance(25) ? 60 : 0;
+
     world.entry_bytes = fill_percent > 0 && chance(50) ? 131072 : SQLSIM_ENTRY_BYTES; /* so that logs fill up, too */
     faults_end_ns = world.now_ns + duration_ns;
     start_striker(fill_all_disks, world.members, fill_percent == 0 ? 30 : 0);
@@ -321,6 +329,7 @@ void sqlsim_run_faults(uint64_t duration_ns)
         start_striker(fill_disk, member, fill_percent);
         start_striker(damage_file, member, damage_percent);
     }
+
     while (strikers > 0 || world.now_ns < faults_end_ns) {
         sqlsim_sleep(100 * NS_PER_MS);
     }

@@ -67,11 +67,13 @@ uint64_t sqlsim_used_bytes(const struct sqlsim_member *member)
     bool named[SIM_DISK_FIRST_SLOTS] = {false};
     uint64_t used = member->segments_end - member->log_begin / SQLSIM_SEGMENT_BYTES * SQLSIM_SEGMENT_BYTES +
                     member->snapshot.size + member->draft_bytes;
+
     for (int i = 0; i < 2 * INODES_MAX; i++) {
         if (disk->names[i].path[0] != '\0' && disk->names[i].now >= 0) {
             named[disk->names[i].now] = true;
         }
     }
+
     for (int i = 0; i < INODES_MAX; i++) {
         const bool exists = (named[i] || disk->inodes[i].handles > 0) && !disk->inodes[i].directory;
         used += exists ? spaces[member->id - 1][i].blocks * BLOCK_BYTES : 0;

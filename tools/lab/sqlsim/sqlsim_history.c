@@ -24,6 +24,7 @@ static void note_stored(struct sqlsim_transaction *transaction)
         sqlsim_fail("transaction %u is stored after %u, which %u has followed already", transaction->number,
                     transaction->parent->number, newest->number);
     }
+
     transaction->fate = SQLSIM_STORED;
     newest = transaction;
 }
@@ -55,6 +56,7 @@ struct sqlsim_transaction *sqlsim_history_end_read(const struct sqlsim_reading *
     if (number >= count) {
         sqlsim_fail("a read finds transaction %u, which nobody has begun", number);
     }
+
     struct sqlsim_transaction *found = &transactions[number];
     note_stored(found);
     if (found->position < reading->least_position) {
@@ -64,6 +66,7 @@ struct sqlsim_transaction *sqlsim_history_end_read(const struct sqlsim_reading *
     if (!reading->local) {
         settle_unknown(reading, found);
     }
+
     world.process->has_read = true;
     if (found->position > world.process->newest_read) {
         world.process->newest_read = found->position;
@@ -76,6 +79,7 @@ struct sqlsim_transaction *sqlsim_history_begin_write(struct sqlsim_transaction 
     if (count == TRANSACTIONS_MAX) {
         sqlsim_fail("there are too many transactions");
     }
+
     struct sqlsim_transaction *transaction = &transactions[count];
     *transaction = *parent;
     transaction->number = count++;

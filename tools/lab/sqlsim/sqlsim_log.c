@@ -130,18 +130,21 @@ static bool commit_entry(const uint8_t *bytes, size_t size)
     struct sqlsim_member *voters[SQLSIM_MEMBERS_MAX];
     unsigned count = 0;
     const uint64_t first = draw(0, world.member_count - 1);
+
     for (unsigned i = 0; i < world.member_count && !is_majority(count); i++) {
         struct sqlsim_member *member = &world.members[(first + i) % world.member_count];
         if (takes_entries(member) && member->stored == last && has_room(member, size)) {
             voters[count++] = member;
         }
     }
+
     if (!is_majority(count)) {
         return false;
     }
     if (++last == ENTRIES_MAX) {
         sqlsim_fail("the members submit commands without end");
     }
+
     entries[last] = (struct sqlsim_entry){.bytes = bytes, .size = size, .time_ns = world.now_ns};
     while (count > 0) {
         store_next(voters[--count]);
@@ -198,6 +201,7 @@ static void copy_entries(struct sqlsim_member *member, const struct sqlsim_membe
     if (member->stored == last || world.now_ns < *next_ns || !takes_entries(member)) {
         return;
     }
+
     *next_ns = world.now_ns + draw(0, world.delay_ns);
     if (needs_snapshot(member, source)) {
         if (sqlsim_free_bytes(member) >= source->snapshot.size) {
@@ -206,6 +210,7 @@ static void copy_entries(struct sqlsim_member *member, const struct sqlsim_membe
         }
         return;
     }
+
     for (uint64_t left = draw(1, 100); left > 0 && member->stored < last; left--) {
         if (has_room(member, entries[member->stored + 1].size)) {
             store_next(member);
@@ -224,12 +229,14 @@ void sqlsim_log_send(struct sqlsim_call *call)
     while (found != NULL && found != call) {
         found = found->next_sent;
     }
+
     if (found == NULL && !call->has_index) {
         LL_APPEND2(sent, call, next_sent);
     }
     if (found == NULL && call->arrives_ns != 0) {
         call->arrives_ns = world.now_ns;
     }
+
     call->abandoned = false;
     sqlsim_log_wake();
 }
@@ -276,12 +283,14 @@ static bool advance_call(struct sqlsim_call *call)
         (call->bytes != NULL && !commit_entry(call->bytes, call->size))) {
         return false;
     }
+
     call->has_index = true;
     call->index = last;
     world.outcome->late_commands += call->abandoned;
     if (call->size >= SQL_COMMAND_HEAD_BYTES && (call->abandoned || world.now_ns > call->made_ns + NS_PER_S)) {
         world.stray_ns = world.now_ns;
     }
+
     sqlsim_wake(member);
     return true;
 }

@@ -57,6 +57,7 @@ static bool parse_options(char **words)
             return false;
         }
     }
+
     if (options.seed > 0) {
         options.from = options.seed;
         options.seeds = 1;
@@ -110,6 +111,7 @@ int main(int count, char **words)
         (void)fputs(usage, stderr);
         return 2;
     }
+
     const uint64_t end_ns = clock_now_ns(CLOCK_MONOTONIC) + options.minutes * 60 * NS_PER_S;
     for (;;) {
         for (struct job *job = jobs; job < jobs + options.jobs; job++) {
@@ -138,6 +140,7 @@ int main(int count, char **words)
         SQLSIM_COUNTS(X)
 #undef X
     }
+
     printf("%llu seeds, %llu findings, %llu simulated seconds\n", started, findings,
            (unsigned long long)(sum.end_ns / NS_PER_S));
 #define X(name) printf("%9llu %s\n", (unsigned long long)sum.name, #name);

@@ -132,6 +132,7 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *base, int
     uint64_t size = 0;
     const uint8_t *card = name != NULL ? dgraft_sim_disk_peek(world.process->member->disk, name, &size) : NULL;
     (void)vfs;
+
     *file = (struct plain_file){.base = {&methods}};
     if ((flags & SQLITE_OPEN_SUPER_JOURNAL) != 0 && (flags & SQLITE_OPEN_CREATE) != 0) {
         (void)snprintf(last_super_journal, sizeof last_super_journal, "%s", name);

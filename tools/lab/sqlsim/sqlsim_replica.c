@@ -46,10 +46,12 @@ FAKE(void, dgraft_replica_state_lost, struct dgraft_replica *replica, const char
     if (replica == NULL) {
         replica = own_replica();
     }
+
     sqlsim_trace("state lost: %s", why);
     if (!replica->lost && !sqlsim_was_troubled(replica->member, SQLSIM_DAMAGED, world.now_ns)) {
         sqlsim_fail("a member gives up a file that is not damaged: %s", why);
     }
+
     world.outcome->states_lost++;
     replica->lost = replica->failed = replica->member->must_rebuild = true;
     replica->writer.wanted = false;
@@ -92,11 +94,13 @@ static bool end_batch(struct dgraft_replica *replica, uint64_t index)
         }
         return false;
     }
+
     replica->applied = index;
     replica->stalled = replica->stalled && index < replica->handed;
     if (replica->stalled) {
         return true;
     }
+
     const uint64_t digest = options->digest(options->state, 1);
     struct sqlsim_entry *entry = sqlsim_log_entry(index);
     if (entry->digest != 0 && entry->digest != digest && !replica->failed) {
@@ -161,6 +165,7 @@ static void load_state(struct dgraft_replica *replica)
     struct dgraft_replica_reader reader = {.snapshot = member->snapshot};
     const uint64_t index = reader.snapshot.index;
     void *state = replica->options.state;
+
     sqlsim_trace("loads the state at %llu", (unsigned long long)index);
     world.outcome->loads++;
     replica->lost = replica->has_loaded = true;
@@ -218,6 +223,7 @@ static void *run_saver(void *argument)
     struct dgraft_replica_writer *writer = argument;
     struct sqlsim_member *member = writer->replica->member;
     const bool saved = writer->replica->options.save(writer->view, writer);
+
     sqlsim_sleep(draw(0, 5 * NS_PER_MS));
     sqlsim_trace("the save at %llu %s", (unsigned long long)writer->snapshot.index,
                  saved && writer->wanted ? "is done" : "has failed");
@@ -227,6 +233,7 @@ static void *run_saver(void *argument)
     } else {
         free(writer->snapshot.bytes);
     }
+
     member->draft_bytes = 0;
     writer->view = NULL;
     sqlsim_wake(member);
@@ -242,6 +249,7 @@ static void save_if_due(struct dgraft_replica *replica)
         replica->applied < old->index + (has_shrunk || is_large ? 1 : world.save_every)) {
         return;
     }
+
     replica->save_ns = world.now_ns + draw(0, NS_PER_S);
     replica->writer = (struct dgraft_replica_writer){replica, {.index = replica->applied}, .wanted = true};
     if ((replica->writer.view = replica->options.freeze(replica->options.state)) != NULL) {
@@ -362,6 +370,7 @@ static void *run_applier(void *argument)
             sqlsim_wait(member, world.now_ns + 100 * NS_PER_MS, "entries");
         }
     }
+
     replica->closed = true;
     sqlsim_wake(replica);
     return NULL;
@@ -380,6 +389,7 @@ FAKE(struct dgraft_replica *, dgraft_open_replica, const struct dgraft_replica_o
         (void)snprintf(why->text, sizeof why->text, "cannot make %s: %s", options->directory, strerror(error));
         return NULL;
     }
+
     struct dgraft_replica *replica = sqlsim_allocate(sizeof *replica);
     *replica = (struct dgraft_replica){.member = member, .options = *options};
     memcpy(&replica->applied, options->bookmark, sizeof replica->applied);
@@ -390,6 +400,7 @@ FAKE(struct dgraft_replica *, dgraft_open_replica, const struct dgraft_replica_o
         free(replica);
         return NULL;
     }
+
     sqlsim_note_troubles();
     member->replica = replica;
     sqlsim_log_wake();

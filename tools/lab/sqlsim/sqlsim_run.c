@@ -167,6 +167,7 @@ static void *run_world(void *unused)
     EACH_MEMBER (member) {
         sqlsim_start_process(member);
     }
+
     sqlsim_run_faults(draw(10, 40) * NS_PER_S);
     sqlsim_trace("faults end");
     world.healed = true;
@@ -174,6 +175,7 @@ static void *run_world(void *unused)
     EACH_MEMBER (member) {
         sqlsim_spawn(member->process, "auditor", sqlsim_run_auditor, NULL);
     }
+
     (void)await_all(is_audited, "read the database");
     if (await_all(has_applied_all, "apply all commands") && is_idle) {
         compare_files();
@@ -181,6 +183,7 @@ static void *run_world(void *unused)
     if (sqlsim_has_stalled()) {
         sqlsim_fail("%s", stall);
     }
+
     sqlsim_trace("all is well after %llu entries", (unsigned long long)sqlsim_log_last());
     (void)fflush(stdout);
     _exit(0);
@@ -209,6 +212,7 @@ void sqlsim_run(uint64_t seed, bool traces, struct sqlsim_outcome *outcome)
         }
         member->disk->rates = (struct sim_disk_rates){.block_bytes = chance(50) ? 512 : 4096, .names_in_order = 500000};
     }
+
     /* Coroutines must not meet SQLite's mutexes. The extension's warnings are in the trace. */
     (void)sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
     (void)sqlite3_config(SQLITE_CONFIG_LOG, trace_log, NULL);

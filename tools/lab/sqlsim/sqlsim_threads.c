@@ -76,6 +76,7 @@ static void enter_thread(struct thread *next)
         loaded = next->process;
         copy_raw(variables_begin, loaded->variables, variable_bytes());
     }
+
     copy_raw(locals, next->locals, local_bytes);
     current = next;
     world.process = next->process;
@@ -90,6 +91,7 @@ static struct thread *choose_thread(void)
     struct thread *due[THREADS_MAX];
     size_t count = 0;
     uint64_t first_ns = SQLSIM_NEVER;
+
     for (struct thread *thread = threads; thread < threads_end; thread++) {
         const uint64_t wake_ns = dgraft_max(thread->wake_ns, world.now_ns);
         if (thread->runs && wake_ns <= first_ns) {
@@ -100,11 +102,13 @@ static struct thread *choose_thread(void)
             due[count++] = thread;
         }
     }
+
     steps = first_ns > world.now_ns ? 0 : steps + 1;
     if (count == 0 || first_ns == SQLSIM_NEVER || steps > STEPS_MAX) {
         sqlsim_threads_print();
         sqlsim_fail(steps > STEPS_MAX ? "threads spin without waiting" : "all threads wait for ever");
     }
+
     world.now_ns = first_ns;
     return due[draw(0, count - 1)];
 }
@@ -122,6 +126,7 @@ void sqlsim_wait(const void *channel, uint64_t end_ns, const char *what)
         enter_thread(next);
         (void)swapcontext(&self->context, &next->context);
     }
+
     self->channel = NULL;
     errno = error;
 }
@@ -172,6 +177,7 @@ uint64_t sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*
     while (thread < threads_end && thread->runs) {
         thread++;
     }
+
     if (thread == threads_end) {
         uint8_t *memory = mmap(NULL, GUARD_BYTES + STACK_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         if (thread == threads + THREADS_MAX || memory == MAP_FAILED ||
@@ -187,6 +193,7 @@ uint64_t sqlsim_spawn(struct sqlsim_process *process, const char *name, void *(*
     if (process != NULL && process->variables == NULL) {
         process->variables = duplicate(first_variables, variable_bytes());
     }
+
     *thread = (struct thread){.runs = true,
                               .number = ++count * THREADS_MAX + (uint64_t)(thread - threads),
                               .process = process,

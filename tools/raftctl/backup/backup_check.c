@@ -28,11 +28,13 @@ bool backup_check(const char *path, struct backup_contents *contents)
     struct dgraft_inspect_summary summary;
     struct dgraft_why why;
     uint8_t head[KV_SNAPSHOT_HEAD_BYTES];
+
     *contents = (struct backup_contents){.index = 0};
     if (dgraft_inspect(dgraft_fs_posix(), path, &visitor, &summary, &why) != DGRAFT_OK || summary.damages > 0 ||
         summary.snapshot.index == 0) {
         return false;
     }
+
     contents->index = summary.snapshot.index;
     contents->has_keys =
         kv_state_head_read(dgraft_fs_posix(), path, head, sizeof head) && dgraft_get_u32(head) == KV_SNAPSHOT_MAGIC;

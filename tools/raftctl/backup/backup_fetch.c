@@ -63,12 +63,14 @@ static void draw_progress(struct fetch *fetch, dgraft_time_ns now_ns)
     if (!fetch->on_terminal || now_ns - fetch->drawn_ns < DRAW_EVERY_NS) {
         return;
     }
+
     fetch->drawn_ns = now_ns;
     erase_progress();
     if (writer == NULL) {
         (void)fputs("waiting for a snapshot", stderr);
         return;
     }
+
     load_progress_bytes((double)writer->offset, done, sizeof done);
     load_progress_bytes((double)writer->file_bytes, total, sizeof total);
     (void)fprintf(stderr, "copying from node %" PRIu64 ": %s", writer->status.node, done);
@@ -116,6 +118,7 @@ static void begin_next(struct fetch *fetch, dgraft_time_ns now_ns)
             best = source;
         }
     }
+
     if (best != NULL && (best->begun_ns == 0 || now_ns >= best->begun_ns + RETRY_NS)) {
         const enum backup_method method = best->avoids_disk ? BACKUP_FROM_MEMORY : BACKUP_FROM_DISK;
         const bool overrides = best->status.is_wrong && best->status.guards_backups;
@@ -135,6 +138,7 @@ static bool offer_file(struct fetch *fetch, struct source *ready, dgraft_time_ns
         source_fail(fetch->writer, "it has stalled");
         fetch->patience_ns = dgraft_min(2 * fetch->patience_ns, most_ns);
     }
+
     fetch->writer = ready;
     source_copy(ready, now_ns);
     return ftruncate(fetch->backup->file, 0) == 0;
@@ -148,6 +152,7 @@ static bool step_sources(struct fetch *fetch, dgraft_time_ns now_ns)
     for (; fetch->count < dgraft_client_server_count(backup->client); fetch->count++) {
         fetch->sources[fetch->count] = (struct source){.client = backup->client, .server = (int)fetch->count};
     }
+
     for (unsigned i = 0; i < fetch->count; i++) {
         struct source *source = &fetch->sources[i];
         if (copies && source->stage == SOURCE_IDLE && !source->asks) {
@@ -202,6 +207,7 @@ static bool report_failure(const struct fetch *fetch, bool timed_out)
     } else {
         (void)fprintf(stderr, "%s: no server can make a backup\n", backup->program);
     }
+
     for (unsigned i = 0; i < fetch->count; i++) {
         const struct source *source = &fetch->sources[i];
         const char *why = is_shunned(fetch, source) ? "its state is known to be wrong; --force copies it all the same"
@@ -223,15 +229,18 @@ static bool begin_last_resort(struct fetch *fetch, dgraft_time_ns now_ns)
     if (fetch->last_resort) {
         return false;
     }
+
     for (unsigned i = 0; i < fetch->count; i++) {
         if (fetch->sources[i].advanced_ns != 0 && !fetch->sources[i].status.files_lost) {
             return false;
         }
     }
+
     fetch->last_resort = true;
     if (is_exhausted(fetch)) {
         return false;
     }
+
     end_sources(fetch);
     fetch->advanced_ns = now_ns;
     return true;
@@ -242,6 +251,7 @@ static bool is_intact(struct fetch *fetch)
     struct backup *backup = fetch->backup;
     struct source *writer = fetch->writer;
     const bool is_whole = backup_check(cli_part_name(), &backup->contents) && backup->contents.index == writer->index;
+
     writer->has_sent_wrong_state = is_whole && backup_is_suspect(cli_part_name());
     if (is_whole && !is_shunned(fetch, writer)) {
         backup->is_in_doubt = writer->status.is_in_doubt;
@@ -249,6 +259,7 @@ static bool is_intact(struct fetch *fetch)
         backup->last_copy_of = fetch->last_resort ? writer->status.node : 0;
         return true;
     }
+
     writer->avoids_disk = !writer->avoids_disk;
     source_fail(writer, "what it sent is damaged, or was written by a newer version");
     if (writer->has_sent_wrong_state && !writer->status.is_wrong) {
@@ -259,6 +270,7 @@ static bool is_intact(struct fetch *fetch)
                           ? "its files may be lost, so keep it running, and save its memory to a new file with --force"
                           : dgraft_remedy_for(TROUBLE_MEMORY, CLUSTER_UNKNOWN));
     }
+
     fetch->writer = NULL;
     fetch->advanced_ns = dgraft_client_clock();
     return false;

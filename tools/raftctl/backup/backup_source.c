@@ -139,6 +139,7 @@ static void take_status(struct source *source)
     const bool first = source->status.node != status_number(json, "node"); /* a balancer may choose another */
     const json_t *member;
     size_t nth;
+
     member_view_parse(json, &source->status);
     source->outdated = false;
     json_array_foreach(json_object_get(json, "members"), nth, member)
@@ -148,6 +149,7 @@ static void take_status(struct source *source)
             (void)dgraft_client_member_add(source->client, (uint32_t)id, status_string(member, "address", ""));
         }
     }
+
     if (source->status.stopped && source->failures == 0) {
         (void)snprintf(source->why, sizeof source->why, "it has stopped taking part in the cluster");
     }
@@ -167,6 +169,7 @@ static void take_old_look(struct source *source, dgraft_time_ns now_ns)
         source->old_first = *status;
         source->advanced_ns = now_ns;
     }
+
     const dgraft_time_ns written_ns = source->advanced_ns + status->state_bytes * OLD_NS_PER_BYTE;
     source->excused_ns = dgraft_min(now_ns, written_ns);
     if (status->snapshot >= source->old_first.applied && status->snapshot != 0) {
@@ -227,6 +230,7 @@ static bool take_piece(struct source *source, int file, dgraft_time_ns now_ns)
     if (!write_piece(source, file, BACKUP_ANSWER_BYTES)) {
         return false;
     }
+
     source->file_bytes = dgraft_get_u64(source->ask.outcome.answer + 8);
     if (source->stage == SOURCE_COPY && source->file_bytes != 0 && source->offset >= source->file_bytes) {
         source->stage = SOURCE_HEADER;
@@ -283,6 +287,7 @@ static bool take_answer(struct source *source, int file, dgraft_time_ns now_ns)
         source_fail(source, "its answer is invalid");
         return true;
     }
+
     switch (source->stage) {
     case SOURCE_IDLE:
         source->ask_at_ns = now_ns + IDLE_NS;

@@ -94,6 +94,7 @@ static const char *irreplaceable_kind(const char *path)
         (void)!fread(magic, sizeof magic, 1, file);
         (void)fclose(file);
     }
+
     const enum dgraft_status status = dgraft_keys_read(path, &keys[0], &keys[1], why, sizeof why);
     const bool is_key = status == DGRAFT_OK || status == DGRAFT_STATUS_CONFIG; /* which others can read */
     explicit_bzero(keys, sizeof keys);
@@ -123,6 +124,7 @@ static bool find_target(struct backup *backup, const char *file)
                       backup->program, cli_escape_text(file, escaped, sizeof escaped));
         return false;
     }
+
     const char *kind = irreplaceable_kind(file);
     if (kind != NULL) {
         (void)fprintf(stderr, "%s: cannot replace %s, which is %s; give the name of a new file\n", backup->program,
@@ -142,6 +144,7 @@ static bool may_replace(const struct backup *backup)
         older.cluster != backup->contents.cluster || older.index <= backup->contents.index) {
         return true;
     }
+
     (void)fprintf(stderr,
                   "%s: only node %" PRIu64 ", whose files are lost, can make a backup, and it ends at entry %" PRIu64
                   "; %s goes up to entry %" PRIu64 " and is kept: give the name of a new file\n",
@@ -190,6 +193,7 @@ static void report(const struct backup *backup, const struct arguments *argument
     if (backup->last_copy_of == 0) {
         return;
     }
+
     (void)fprintf(stderr,
                   "%s: warning: no leader could confirm this backup. It is from the memory of node %" PRIu64
                   ", whose files are lost, and lacks any write that the cluster confirmed after entry %" PRIu64 ". ",
@@ -219,6 +223,7 @@ static bool store_backup(struct backup *backup)
         (void)fprintf(stderr, "%s: note: only you can read %s now, because its group cannot be kept: %s\n",
                       backup->program, cli_escape_text(backup->target, escaped, sizeof escaped), strerror(errno));
     }
+
     const enum draft_end end = dgraft_draft_publish(backup->file, cli_part_name(), backup->target);
     return end == DRAFT_PUBLISHED ||
            backup_file_error(backup, end == DRAFT_NOT_DURABLE ? "sync the directory after replacing" : "make",
@@ -260,10 +265,12 @@ int command_backup(int argc, char **argv)
     } else if (!find_target(&backup, arguments.file)) {
         return EXIT_FAILURE;
     }
+
     backup.client = client_open(argv[0], &arguments.client, &exit_code);
     if (backup.client == NULL) {
         return exit_code;
     }
+
     exit_code = EXIT_FAILURE;
     backup.file = cli_part_open(backup.target);
     if (backup.file >= 0) {
@@ -279,6 +286,7 @@ int command_backup(int argc, char **argv)
     } else {
         (void)backup_file_error(&backup, "make a file beside", backup.target);
     }
+
     dgraft_client_close(backup.client);
     return exit_code;
 }

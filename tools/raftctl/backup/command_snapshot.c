@@ -52,6 +52,7 @@ static void request_snapshot(struct status_round *round, const struct client_req
         part->needless = view.applied == 0 ? "there is nothing to write yet" : "its newest snapshot has everything";
         return;
     }
+
     const uint32_t size = dgraft_snapshot_payload_encode(strtoull(view.store, NULL, 16), view.applied, part->payload);
     status_round_send(round, (struct client_request){.kind = DGRAFT_ADMIN_SNAPSHOT,
                                                      .payload = part->payload,
@@ -111,13 +112,16 @@ int command_snapshot(int argc, char **argv)
     struct part parts[CLIENT_SERVERS_MAX] = {{.needless = NULL}};
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     int exit_code = EXIT_SUCCESS;
+
     cli_parse(&command_snapshot_argp, argc, argv, &arguments);
     struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }
+
     const unsigned count = dgraft_client_server_count(client);
     struct status_round round = {.client = client, .asks = asks};
+
     /* The status comes first, because a request names the server's disk id and applied index. */
     status_round_ask(&round, count, 0);
     while (round.waiting != 0) {
@@ -126,6 +130,7 @@ int command_snapshot(int argc, char **argv)
             request_snapshot(&round, ask, &parts[ask->server]);
         }
     }
+
     json_t *answers = json_array();
     for (unsigned i = 0; i < count; i++) {
         const char *server = dgraft_client_server(client, i);
@@ -137,9 +142,11 @@ int command_snapshot(int argc, char **argv)
             exit_code = EXIT_FAILURE;
         }
     }
+
     if (arguments.json) {
         output_print(stdout, json_pack("{sO}", "servers", answers), OUTPUT_LINE);
     }
+
     json_decref(answers);
     status_round_end(&round);
     dgraft_client_close(client);

@@ -58,6 +58,7 @@ static bool read_input(const char *title, const struct call_options *options, st
         call->size = strlen(options->text);
         return true;
     }
+
     size_t size = 0;
     const enum value_file_result result = value_file_read(STDIN_FILENO, "", 0, &call->buffer, &size);
     if (result == VALUE_FILE_TOO_LARGE) {
@@ -69,6 +70,7 @@ static bool read_input(const char *title, const struct call_options *options, st
         (void)fprintf(stderr, "%s: standard input cannot be read: %s\n", title, strerror(errno));
         return false;
     }
+
     call->bytes = call->buffer + KV_KEY_HEAD_BYTES;
     call->size = size - KV_KEY_HEAD_BYTES;
     if (call->size == 0 && options->text == NULL) {
@@ -97,6 +99,7 @@ bool call_open(const char *title, const struct call_options *options, struct cal
                                                  .timeout_ms = timeout_ms_of(options->client.timeout_seconds)};
     char why[DGRAFT_REPLICA_WHY_BYTES];
     char escaped[2 * DGRAFT_REPLICA_WHY_BYTES];
+
     *call = (struct call){.caller = NULL};
     if (read_input(title, options, call)) {
         call->caller = dgraft_caller_open(&wanted, why, sizeof why);
@@ -105,6 +108,7 @@ bool call_open(const char *title, const struct call_options *options, struct cal
         }
         (void)fprintf(stderr, "%s: %s\n", title, cli_escape_text(why, escaped, sizeof escaped));
     }
+
     free(call->buffer);
     return false;
 }

@@ -43,10 +43,12 @@ int command_query(int argc, char **argv)
     struct dgraft_replica_result result;
     struct call call;
     int exit_code = EXIT_SUCCESS;
+
     cli_parse(&command_query_argp, argc, argv, &options);
     if (!call_open(argv[0], &options, &call)) {
         return EXIT_MISUSE;
     }
+
     const enum dgraft_replica_end end = dgraft_caller_query(call.caller, call.bytes, call.size, &result);
     if (options.json) {
         exit_code = print_json(argv[0], end, &result);
@@ -57,6 +59,7 @@ int command_query(int argc, char **argv)
         (void)fprintf(stderr, "%s: %s\n", argv[0], result.why); /* the library has escaped it */
         exit_code = EXIT_FAILURE;
     }
+
     free(result.reply);
     call_close(&call);
     return exit_code;

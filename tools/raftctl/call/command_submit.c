@@ -144,6 +144,7 @@ static int report(const char *title, const struct call_options *call, enum dgraf
     case DGRAFT_REPLICA_GIVEN_UP:
         break;
     }
+
     report_failure(title, call, "given_up", result->why, NULL, NULL);
     return EXIT_GIVEN_UP;
 }
@@ -156,6 +157,7 @@ int command_submit(int argc, char **argv)
     if (!call_open(argv[0], &arguments.call, &call)) {
         return EXIT_MISUSE;
     }
+
     struct dgraft_replica_result result = arguments.earlier;
     const enum dgraft_replica_end end = result.session != 0
                                             ? dgraft_caller_retry(call.caller, call.bytes, call.size, &result)

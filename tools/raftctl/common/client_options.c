@@ -37,10 +37,12 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
     struct dgraft_key keys[2] = {{.kind = 0}};
     char why[CLIENT_WHY_BYTES];
     char escaped[1024];
+
     text[0] = '\0';
     if (key_file == NULL) {
         return text;
     }
+
     const bool own = dgraft_keys_read(key_file, &keys[0], &keys[1], why, sizeof(why)) == DGRAFT_OK &&
                      keys[0].kind == DGRAFT_KEY_CLUSTER;
     explicit_bzero(keys, sizeof(keys));
@@ -59,13 +61,16 @@ const char *client_servers(const char *given, const char **key_file)
         *key_file = client_key_file(*key_file);
         return given;
     }
+
     cli_card_use_words();
     if (*key_file == NULL && card.key_file[0] != '\0') {
         *key_file = card.key_file;
     }
+
     for (char *suffix; (suffix = strstr(card.members, "/learner")) != NULL;) {
         memmove(suffix, suffix + strlen("/learner"), strlen(suffix) - strlen("/learner") + 1);
     }
+
     (void)snprintf(servers, sizeof servers, "%s%s", path != given ? TCP_SERVERS_SCHEME : "", card.members);
     return card.members[0] != '\0' ? servers : NULL;
 }
@@ -79,10 +84,12 @@ static void take_local_instance(struct client_options *client, const struct argp
                    instance.why[0] != '\0' ? ": " : "");
         return;
     }
+
     client->servers = instance.servers;
     if (client->key_file == NULL && instance.key_file[0] != '\0') {
         client->key_file = instance.key_file;
     }
+
     (void)fprintf(stderr, "raftctl: asking the cluster of raftd@%s at %s, with %s\n", instance.name, client->servers,
                   client->key_file != NULL ? client->key_file : "no key");
 }
@@ -148,11 +155,13 @@ struct client_engine *client_open(const char *program, const struct client_optio
         *exit_code = EXIT_MISUSE;
         return NULL;
     }
+
     enum dgraft_status status = dgraft_client_open(
         client->servers, client->key_file, (dgraft_time_ns)(client->timeout_seconds * 1e9), &opened, why, sizeof(why));
     if (status == DGRAFT_OK) {
         return opened;
     }
+
     (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why, escaped, sizeof(escaped)));
     *exit_code = status == DGRAFT_STATUS_ADDRESS ? EXIT_MISUSE : EXIT_FAILURE;
     return NULL;

@@ -188,6 +188,7 @@ static const char *name_features(uint32_t bits, char text[FIELD_NAME_BYTES])
             bits &= ~bit;
         }
     }
+
     if (bits != 0 && used != 0 && used < FIELD_NAME_BYTES) {
         (void)snprintf(text + used, FIELD_NAME_BYTES - used, ",%u", bits);
     }
@@ -206,6 +207,7 @@ const char *field_value_name(const char *owner, const char *field, uint64_t valu
     if (strcmp(field, "understands") == 0) {
         return name_features((uint32_t)value, text);
     }
+
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const bool applies =
             strcmp(field, rows[i].field) == 0 && strncmp(owner, rows[i].owner, strlen(rows[i].owner)) == 0;

@@ -25,6 +25,7 @@ void finding_note_foreign(const char *path)
     uint8_t magic[sizeof CLI_CARD_STATE_MAGIC - 1];
     bool is_replica = false;
     struct dgraft_inspect_summary summary;
+
     dgraft_advise_functions();
     (void)snprintf(state, sizeof state, "%s/state", path);
     if (kv_state_head_read(input_fs(), path, magic, sizeof magic) &&
@@ -82,6 +83,7 @@ void finding_warn(const char *path, enum finding_form form)
     char name[1024];
     char text[2 * DGRAFT_WHY_BYTES];
     const uint32_t count = finding_judge(input_fs(), path, &verdict, &unread) == DGRAFT_OK ? verdict.count : 0;
+
     for (const struct dgraft_finding *finding = verdict.findings; finding < verdict.findings + count; finding++) {
         if (form == FINDINGS_AS_JSON) {
             json_t *object = output_object("finding", path);

@@ -18,6 +18,7 @@ static unsigned count_instances(const char *settings, const char *data, char nam
     char path[PATH_MAX];
     glob_t found = {.gl_pathc = 0};
     unsigned count = 0;
+
     (void)snprintf(path, sizeof path, "%s/%s", settings, "*.conf");
     (void)glob(path, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
@@ -29,6 +30,7 @@ static unsigned count_instances(const char *settings, const char *data, char nam
             count++;
         }
     }
+
     globfree(&found);
     return count;
 }
@@ -39,6 +41,7 @@ static bool take_address(const struct cli_config *config, const char *option, st
     struct cli_text text = cli_text_open(config->bytes, config->size);
     struct cli_line line;
     struct cli_setting setting;
+
     while (cli_text_line(&text, &line)) {
         if (cli_setting_parse(&line, &setting) != NULL || strcmp(setting.name, option) != 0) {
             continue;
@@ -63,12 +66,14 @@ static bool take_members(const char *directory, struct local_instance *instance)
     static struct dgraft_members members;
     struct dgraft_why why = {.text = ""};
     size_t used = 0;
+
     members.count = 0;
     for (unsigned tries = 0; members.count == 0 && tries < READS_MAX; tries++) {
         if (dgraft_stored_members(dgraft_fs_posix(), directory, &members, &why) != DGRAFT_OK) {
             members.count = 0;
         }
     }
+
     for (uint32_t i = 0; i < members.count; i++) {
         used += (size_t)snprintf(instance->servers + used, sizeof instance->servers - used, "%s%s", i > 0 ? "," : "",
                                  members.items[i].address);
@@ -82,6 +87,7 @@ bool local_instance_find(const char *settings, const char *data, struct local_in
     static char file[PATH_MAX];
     char directory[PATH_MAX];
     const unsigned count = count_instances(settings, data, instance->name);
+
     instance->why[0] = '\0';
     if (count > 1) {
         (void)snprintf(instance->why, sizeof instance->why, "this machine has %u instances of raftd", count);
@@ -89,10 +95,12 @@ bool local_instance_find(const char *settings, const char *data, struct local_in
     if (count != 1) {
         return false;
     }
+
     (void)snprintf(instance->key_file, sizeof instance->key_file, "%s/%s.key", settings, instance->name);
     if (access(instance->key_file, F_OK) != 0) {
         instance->key_file[0] = '\0';
     }
+
     (void)snprintf(file, sizeof file, "%s/%s.conf", settings, instance->name);
     (void)snprintf(directory, sizeof directory, "%s/%s", data, instance->name);
     (void)snprintf(instance->why, sizeof instance->why, "the files of raftd@%s %s", instance->name,

@@ -109,6 +109,7 @@ static uint64_t compare_clocks(struct dgraft_fs *fs, const char *path, uint64_t 
     } else {
         return ahead.kept_clock_ns;
     }
+
     (void)fprintf(stderr,
                   "warning: the log's time was ahead of the clock by up to %" PRIu64
                   " s %s, so a time may select other entries than you mean; use an index instead\n",
@@ -152,10 +153,12 @@ void point_print(FILE *stream, const struct dgraft_stored_source *source, const 
     } else {
         (void)fputs("  first dropped  none: the files end there\n", stream);
     }
+
     (void)fflush(stream);
     if (source->last_time_ns == 0) {
         return;
     }
+
     warn_of_same_period(source, &state->dropped);
     const uint64_t stored_ns = compare_clocks(dgraft_history_fs(&view, input_fs(), state->applied.index), source->path,
                                               state->end.log_time_ns, state->applied.index);

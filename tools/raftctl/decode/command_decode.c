@@ -101,22 +101,26 @@ static int decode_file(struct arguments *arguments)
     struct decode_packets packets = {.taken = 0};
     char why[512] = "";
     char name[256];
+
     (void)cli_escape_text(input_name(arguments->path), name, sizeof(name));
     if (arguments->key_file != NULL &&
         !decode_seals_begin(&decode->seals, arguments->key_file, arguments->cluster, why, sizeof(why))) {
         (void)fprintf(stderr, "raftctl decode: %s\n", why);
         return EXIT_FAILURE;
     }
+
     FILE *file = input_open_stream("raftctl decode", arguments->path);
     if (file == NULL) {
         return EXIT_FAILURE;
     }
+
     const bool whole = decode_capture_read(file, take, decode, &packets, why, sizeof(why));
     print_left_out(decode, &packets);
     if (!whole) {
         (void)fprintf(stderr, "raftctl decode: %s: %s\n", name, why);
         return EXIT_FAILURE;
     }
+
     const struct decode_counts *counts = &decode->counts;
     const bool sound = counts->refused == 0 && counts->frames + counts->fragments + counts->sealed > 0;
     (void)fprintf(

@@ -76,6 +76,7 @@ static enum packet_kind take_off_ip(const uint8_t *bytes, size_t size, struct de
     if (!six && (size < IPV4_LEAST || bytes[0] >> 4 != 4)) {
         return PACKET_OTHER;
     }
+
     const size_t head = six ? IPV6_BYTES : (size_t)(bytes[0] & 15u) * 4;
     const uint8_t protocol = six ? bytes[6] : bytes[9];
     if ((six && protocol == IPV6_FRAGMENT) ||
@@ -85,11 +86,13 @@ static enum packet_kind take_off_ip(const uint8_t *bytes, size_t size, struct de
     if (protocol != IPPROTO_UDP || head < IPV4_LEAST || size < head + UDP_BYTES) {
         return PACKET_OTHER;
     }
+
     const uint8_t *udp = bytes + head;
     set_address(&out->source, six, bytes + (six ? 8 : 12), udp);
     set_address(&out->target, six, bytes + (six ? 24 : 16), udp + 2);
     out->bytes = udp + UDP_BYTES;
     out->size = size - head - UDP_BYTES;
+
     /* A length of 0 means a segment that is larger than a datagram can be. Ethernet pads short packets. */
     const size_t stated = big_u16(udp + 4);
     if (stated >= UDP_BYTES && stated - UDP_BYTES < out->size) {
@@ -112,6 +115,7 @@ static bool read_packets(pcap_t *capture, void (*take)(void *context, const stru
                        name != NULL ? name : "unknown");
         return false;
     }
+
     while ((found = pcap_next_ex(capture, &header, &bytes)) == 1) {
         number++;
         struct decode_packet packet = {
@@ -127,6 +131,7 @@ static bool read_packets(pcap_t *capture, void (*take)(void *context, const stru
         packets->others += kind == PACKET_OTHER;
         packets->ip_fragments += kind == PACKET_IP_FRAGMENT;
     }
+
     if (found == PCAP_ERROR) {
         (void)snprintf(why, why_bytes, "%safter packet %llu: %s", feof(pcap_file(capture)) ? "incomplete: " : "",
                        (unsigned long long)number, pcap_geterr(capture));
@@ -155,6 +160,7 @@ static bool read_raw(FILE *file, void (*take)(void *context, const struct decode
         (void)snprintf(why, why_bytes, "out of memory");
         return false;
     }
+
     packet.bytes = bytes;
     packet.size = fread(bytes, 1, RAW_BYTES_MAX, file);
     const bool whole = ferror(file) == 0 && (packet.size < RAW_BYTES_MAX || fgetc(file) == EOF);
@@ -183,17 +189,20 @@ bool decode_capture_read(FILE *file, void (*take)(void *context, const struct de
             return false;
         }
     }
+
     if (got < sizeof(magic) || !is_capture(magic)) {
         const bool whole = read_raw(file, take, context, packets, why, why_bytes);
         (void)fclose(file);
         return whole;
     }
+
     pcap_t *capture = pcap_fopen_offline_with_tstamp_precision(file, PCAP_TSTAMP_PRECISION_NANO, error);
     if (capture == NULL) {
         (void)snprintf(why, why_bytes, "%s: %s", feof(file) ? "incomplete" : "no capture that can be read", error);
         (void)fclose(file);
         return false;
     }
+
     const bool whole = read_packets(capture, take, context, packets, why, why_bytes);
     pcap_close(capture); /* also closes the file */
     return whole;

@@ -120,6 +120,7 @@ static void print_brief(FILE *stream, char *line)
     static const char *const left_out[] = {"cluster=", "group=", "store=", "generation=", "stream="};
     char *rest = NULL;
     const char *type = strtok_r(line, " ", &rest);
+
     (void)fprintf(stream, "%-16s", type);
     for (char *word = strtok_r(NULL, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
         bool wanted = true;
@@ -148,6 +149,7 @@ static void show(const struct decode *decode, const struct decode_packet *packet
         }
         return;
     }
+
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
     json_t *object = json_object();
     json_object_set_new(object, "packet", json_integer((json_int_t)packet->number));
@@ -175,6 +177,7 @@ static void show_records(const struct decode *decode, const struct decode_packet
     if (frame->header.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
         return;
     }
+
     while (at < frame->records_bytes &&
            dgraft_record_decode(frame->records + at, frame->records_bytes - at, &record, &used) == DGRAFT_ACCEPT) {
         char line[LINE_BYTES];
@@ -226,6 +229,7 @@ static size_t show_frame(struct decode *decode, const struct decode_packet *pack
 {
     struct dgraft_frame frame;
     char line[LINE_BYTES];
+
     /* There cannot be more entries than headers fit; one is added so that the size is never 0. */
     const size_t entries_max = (size - at) / DGRAFT_RECORD_HEADER_BYTES + 1;
     struct dgraft_entry *entries = calloc(entries_max, sizeof(*entries));
@@ -237,12 +241,14 @@ static size_t show_frame(struct decode *decode, const struct decode_packet *pack
         show_refusal(decode, packet, refusal, at);
         return 0;
     }
+
     (void)dgraft_frame_print(&frame, line, sizeof(line));
     add_outcome(&frame, line, sizeof(line));
     show(decode, packet, NULL, line);
     if (decode->records && decode->stream != NULL) {
         show_records(decode, packet, &frame);
     }
+
     decode->counts.frames++;
     return at + frame.frame_bytes;
 }
@@ -268,6 +274,7 @@ static size_t show_fragment(struct decode *decode, const struct decode_packet *p
     struct dgraft_datagram message = {.size = 0};
     char line[LINE_BYTES];
     enum dgraft_refusal refusal = dgraft_fragment_print(bytes, size, line, sizeof(line));
+
     /* An acknowledgement is only shown, because it is for messages that this program did not send. */
     const bool whole = refusal == DGRAFT_ACCEPT && strncmp(line, "PIECE ", 6) == 0 &&
                        dgraft_fragments_receive(decode->fragments, packet->time_ns, &datagram, &message, &refusal);
@@ -275,6 +282,7 @@ static size_t show_fragment(struct decode *decode, const struct decode_packet *p
         show_refusal(decode, packet, refusal, at);
         return 0;
     }
+
     show(decode, packet, NULL, line);
     decode->counts.fragments++;
     size_t read = 0;
@@ -284,6 +292,7 @@ static size_t show_fragment(struct decode *decode, const struct decode_packet *p
             break;
         }
     }
+
     dgraft_buffer_release(message.buffer);
     return at + size;
 }
@@ -305,6 +314,7 @@ static void show_sealed(struct decode *decode, const struct decode_packet *packe
     enum dgraft_refusal refusal = DGRAFT_ACCEPT;
     uint8_t *opened = malloc(packet->size);
     size_t used = 0;
+
     for (size_t at = 0; at < packet->size && opened != NULL; at += used) {
         struct decode_packet inner = *packet;
         inner.bytes = opened;
@@ -316,6 +326,7 @@ static void show_sealed(struct decode *decode, const struct decode_packet *packe
             show_plain(decode, &inner);
         }
     }
+
     free(opened);
     if (refusal == DGRAFT_REFUSAL_KEY) {
         char line[LINE_BYTES];

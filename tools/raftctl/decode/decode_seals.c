@@ -34,6 +34,7 @@ bool decode_seals_begin(struct decode_seals *seals, const char *key_file, uint64
     if (dgraft_keys_read(key_file, &keys[0], &keys[1], why, why_bytes) != DGRAFT_OK) {
         return false;
     }
+
     for (size_t i = 0; i < 2 && keys[i].kind != 0; i++) {
         if (!add_sealers(seals, &keys[i], cluster)) {
             (void)snprintf(why, why_bytes, "the system gives no random numbers");
@@ -67,9 +68,11 @@ size_t decode_seals_open(const struct decode_seals *seals, const uint8_t *bytes,
     for (size_t i = 0; i < seals->count && sealer == NULL; i++) {
         sealer = dgraft_sealer_claims(&seals->sealers[i], bytes, size) ? &seals->sealers[i] : NULL;
     }
+
     if (size < DGRAFT_SEAL_BYTES || sealer == NULL) {
         return 0;
     }
+
     /* Such a header may also occur in the encrypted part, so the authenticator decides. */
     for (size_t end = DGRAFT_SEAL_BYTES; end <= size;) {
         end = next_begin(sealer, bytes, size, end);

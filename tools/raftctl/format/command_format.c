@@ -51,6 +51,7 @@ static int print_made(const struct format_arguments *arguments, const struct for
                       cli_escape_text(why.text, escaped, sizeof(escaped)));
         return EXIT_FAILURE;
     }
+
     (void)cli_escape_text(arguments->directory, escaped, sizeof(escaped));
     (void)printf("made %s: node %u of cluster %s\n", escaped, summary.identity.node, summary.identity.cluster_name);
     (void)printf("  cluster id  %016" PRIx64 "\n", summary.identity.cluster);
@@ -61,6 +62,7 @@ static int print_made(const struct format_arguments *arguments, const struct for
                      (member->roles & DGRAFT_MEMBER_LEARNER) != 0 ? " (learner)" : "",
                      member->id == summary.identity.node ? " (this node)" : "");
     }
+
     format_print_hint(arguments, join, restored);
     return EXIT_SUCCESS;
 }
@@ -73,6 +75,7 @@ static enum dgraft_status format_initial_member(struct format_arguments *argumen
     if (arguments->from.path == NULL) {
         return dgraft_node_format(arguments->directory, arguments->cluster, node, arguments->members_text, why);
     }
+
     const struct format_from what = {.source = arguments->from,
                                      .directory = arguments->directory,
                                      .cluster = arguments->cluster,
@@ -114,6 +117,7 @@ int format_run(const char *program, struct format_arguments *arguments)
     if (arguments->from.path != NULL && !point_open(program, &arguments->from)) {
         return EXIT_FAILURE;
     }
+
     dgraft_index restored = 0;
     struct format_join join = {.directory = arguments->directory,
                                .servers = arguments->join,
@@ -128,6 +132,7 @@ int format_run(const char *program, struct format_arguments *arguments)
             cli_escape_text(why.text[0] != '\0' ? why.text : dgraft_status_text(status), escaped, sizeof(escaped)));
         return status == DGRAFT_STATUS_CONFIG ? EXIT_MISUSE : EXIT_FAILURE;
     }
+
     arguments->other_program = arguments->other_program || (arguments->join != NULL && !join.raftd);
     return print_made(arguments, &join, restored);
 }

@@ -89,6 +89,7 @@ static enum dgraft_status load_file(const char *path, struct saving *saving, str
     if (!read_snapshot(path, 0, &saving->snapshot, out) || (out->intact > 0 && !add_snapshot(saving))) {
         return no_memory(out);
     }
+
     const struct format_snapshot *snapshot = &saving->snapshot;
     const struct dgraft_state_machine machine = kv_machine(saving->kv);
     struct format_sessions sessions = {.count = 0};
@@ -100,6 +101,7 @@ static enum dgraft_status load_file(const char *path, struct saving *saving, str
     if (!dgraft_machine_understands(&machine, out->missing.version, &out->why)) {
         return out->why.code;
     }
+
     *applied = snapshot->position;
     return out->intact > 0 ? DGRAFT_OK
                            : dgraft_why_set(&out->why, DGRAFT_STATUS_DAMAGED,
@@ -133,6 +135,7 @@ static enum dgraft_status load_directory(const char *directory, const char *inta
     } else if (!read_snapshot(path, cluster, snapshot, out)) {
         return no_memory(out);
     }
+
     const struct format_base base = {.position = newest,
                                      .sessions = snapshot->sessions,
                                      .sessions_bytes = snapshot->sessions_bytes,
@@ -193,6 +196,7 @@ void format_damaged_print(const struct format_damaged *damaged)
     } else if (damaged->snapshot[0] != '\0') {
         (void)printf("  %s is damaged, and no intact checksum covers any of its keys: they may be missing\n", path);
     }
+
     print_entries(&damaged->missing.in_snapshot, "of the damaged snapshot cannot be read from the log either");
     print_entries(&damaged->missing.entries, "cannot be read");
     if (damaged->missing.doubtful > 0) {

@@ -84,6 +84,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
     if (!replace_store(kv)) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
+
     const struct dgraft_state_machine machine = kv_machine(*kv);
     const bool is_whole = !point_given(&what->source);
     enum dgraft_status status = dgraft_stored_state_load_to(input_fs(), &what->source, &machine, &result->state, why);
@@ -97,6 +98,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
                                 "%.300s: entry %" PRIu64 " cannot be read; `raftctl inspect` says more",
                                 what->source.path, applied.index + 1);
     }
+
     const bool damaged = status == DGRAFT_STATUS_DAMAGED && is_whole &&
                          ((summary.damages != 0 && (summary.segments != 0 || summary.snapshot.index != 0)) ||
                           format_damaged_helps(what->source.path));
@@ -120,6 +122,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
     } else if (status == DGRAFT_STATUS_DAMAGED && is_whole) {
         print_remedy(what, damaged && !what->accept_loss, summary.damages != 0, why);
     }
+
     *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
     result->state.applied = applied;
     if (status == DGRAFT_OK) {
@@ -172,6 +175,7 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
                                                                         : (struct dgraft_log_point){{0, 0}, 0},
                                            .skip = what->skip};
     struct kv_stats stats;
+
     kv->hash = 0; /* it belongs to the old log, like the numbers */
     kv->stats = (struct kv_stats){.applied = 0};
     kv_stats(kv, &stats);
@@ -227,6 +231,7 @@ enum dgraft_status format_from_judge_doubts(const struct format_from *what, cons
     if (what->accept_loss) {
         return DGRAFT_OK;
     }
+
     return dgraft_why_set(
         why, DGRAFT_STATUS_CONFIG, "%.360s. %s. If nothing has more than this, add --accept-loss", doubts->text,
         what->source.last_index != 0 || what->source.last_time_ns != 0 || what->source.backup != NULL

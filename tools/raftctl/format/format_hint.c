@@ -22,6 +22,7 @@ static void print_others(const struct format_arguments *arguments, dgraft_index 
         (void)fputs("format the other members with the same --cluster and --members; then ", stdout);
         return;
     }
+
     (void)fputs("make the other members from copies of the same files, changing only DIR and --node", stdout);
     if (arguments->from.last_time_ns != 0 || arguments->from.last_index != 0) {
         (void)printf(", and with --to %" PRIu64, restored);

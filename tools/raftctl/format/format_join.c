@@ -29,6 +29,7 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
     if (servers == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, CLIENT_NO_MEMBERS_TEXT);
     }
+
     /* TCP gets more time: a tunnel may be slow, or a balancer may first choose a failed member. */
     enum dgraft_status status = dgraft_client_open(servers, key_file, comes_by_tcp(join) ? CONNECT_NS : ELECTION_NS,
                                                    &client, why->text, sizeof(why->text));
@@ -51,6 +52,7 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
         return dgraft_node_format_replacement(join->directory, view.cluster, strtoull(view.cluster_id, NULL, 16),
                                               (dgraft_node_id)join->node, why);
     }
+
     /* A new node needs only the cluster's name and id, so it does not wait for a leader. */
     const bool found = member_view_of_any(client, &view);
     const char *silence = dgraft_client_silence(client);
@@ -61,6 +63,7 @@ enum dgraft_status format_join(struct format_join *join, struct dgraft_why *why)
         (void)snprintf(why->text, sizeof(why->text), "no answer from %.200s: %s", join->servers, silence);
         return DGRAFT_STATUS_TIMEOUT;
     }
+
     return dgraft_node_format_joiner(join->directory, view.cluster, strtoull(view.cluster_id, NULL, 16),
                                      (dgraft_node_id)join->node, why);
 }

@@ -26,6 +26,7 @@ static const char *name_wrong(const char *name)
     if (length == 0 || length >= sizeof(identity.cluster_name)) {
         return "--cluster wants a name of 1 to 63 characters";
     }
+
     for (size_t i = 0; i < length; i++) {
         bool letter = (name[i] >= 'a' && name[i] <= 'z') || (name[i] >= 'A' && name[i] <= 'Z');
         bool other = (name[i] >= '0' && name[i] <= '9') || name[i] == '.' || name[i] == '_' || name[i] == '-';

@@ -90,6 +90,7 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
             log.after = spool->observer.base;
         }
     }
+
     /* A state that was loaded wrongly is saved with the right digest, which it can never have. */
     restore.digest =
         state->saved_version == restore.version && state->suspect.code == DGRAFT_OK ? state->saved_digest : 0;
@@ -109,6 +110,7 @@ static void print_copied(const struct format_from *what, const struct spool *spo
     if (doubts != NULL) {
         (void)printf("  %s\n", cli_escape_text(doubts, escaped, sizeof escaped));
     }
+
     (void)fflush(stdout);
     if (!what->continues) {
         (void)fprintf(stderr, "warning: %suse `raftctl restore`\n",
@@ -127,6 +129,7 @@ enum dgraft_status format_other(const struct format_from *what, struct dgraft_wh
     if (!spool_open(&spool, what->directory, &machine)) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "cannot make a temporary file: %s", strerror(errno));
     }
+
     enum dgraft_status status = fill_spool(what, &machine, &state, why);
     const bool complete =
         status == DGRAFT_OK && dgraft_restore_is_complete_to(input_fs(), &what->source, &state, &doubts);
@@ -139,6 +142,7 @@ enum dgraft_status format_other(const struct format_from *what, struct dgraft_wh
     if (status == DGRAFT_OK) {
         print_copied(what, &spool, &state, complete ? NULL : doubts.text);
     }
+
     (void)fclose(spool.file);
     return status;
 }

@@ -49,6 +49,7 @@ static void apply_command(const struct rest *rest, const struct dgraft_record *r
                                            .sequence = head->sequence,
                                            .remembered = head->session != 0 ? &remembered : NULL,
                                            .version = version_of(rest)};
+
     rest->machine->apply(rest->machine->context, &command, 1);
 }
 
@@ -109,6 +110,7 @@ static bool add_base(struct rest *rest)
         format_sessions_load(&rest->sessions, base->sessions, base->sessions_bytes, base->position.index)) {
         return true;
     }
+
     rest->sessions.unknown_to = rest->next <= base->position.index ? base->position.index : 0;
     return true;
 }
@@ -131,6 +133,7 @@ static bool take_entry(struct rest *rest, const struct dgraft_record *record)
     if (rest->next == 1 && !rest->based) {
         rest->sessions.unknown_to = index - 1; /* the log's beginning is missing */
     }
+
     const enum format_verdict verdict = format_sessions_note(&rest->sessions, record, &head);
     rest->next += index == rest->next ? 1 : 0;
     if (index > rest->before) {
@@ -183,11 +186,13 @@ enum dgraft_status format_rest(struct dgraft_fs *fs, const char *directory, cons
     struct dgraft_walk *walk;
     struct rest rest = {
         .machine = machine, .base = base, .applied = applied, .missing = missing, .before = applied->index, .next = 1};
+
     *missing = (struct format_missing){.doubtful = 0};
     enum dgraft_status status = dgraft_walk_open(fs, directory, &nothing, &summary, &walk, why);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     status = walk_log(walk, &rest, why);
     format_sessions_free(&rest.sessions);
     dgraft_walk_close(walk);

@@ -35,6 +35,7 @@ static struct format_session *find_session(struct format_sessions *sessions, dgr
             end = middle;
         }
     }
+
     if (begin < sessions->count && sessions->items[begin].id == id) {
         return &sessions->items[begin];
     }
@@ -47,6 +48,7 @@ static struct format_session *find_session(struct format_sessions *sessions, dgr
         sessions->items = larger;
         sessions->capacity = capacity;
     }
+
     struct format_session *added = &sessions->items[begin];
     memmove(added + 1, added, (sessions->count - begin) * sizeof *added);
     *added = (struct format_session){.id = id, .newest = id <= sessions->ended_to ? UINT64_MAX : 0};
@@ -75,15 +77,18 @@ bool format_sessions_load(struct format_sessions *sessions, const uint8_t *table
     struct sessions stored = {.count = 0};
     struct format_sessions loaded = {.count = 0};
     bool good = dgraft_sessions_decode(table, size, &stored) == DGRAFT_ACCEPT;
+
     for (uint32_t i = 0; good && i < stored.count; i++) {
         good = load_session(&loaded, stored.items[i]);
     }
+
     loaded.upgraded_to = stored.upgraded_to;
     dgraft_sessions_free(&stored);
     if (!good) {
         format_sessions_free(&loaded);
         return false;
     }
+
     format_sessions_free(sessions);
     *sessions = loaded;
     sessions->ended_to = last;
@@ -102,6 +107,7 @@ static bool take_sequence(struct format_session *session, uint64_t sequence)
         session->newest = sequence;
         return true;
     }
+
     const uint64_t behind = session->newest - sequence;
     const bool fresh = behind < SESSION_WINDOW && (session->seen >> behind & 1) == 0;
     session->seen |= fresh ? UINT64_C(1) << behind : 0;
@@ -117,6 +123,7 @@ static enum format_verdict note_command(struct format_sessions *sessions, const 
     if (!take_sequence(session, head->sequence)) {
         return FORMAT_NOTHING;
     }
+
     /* A client has at most SESSION_WINDOW commands under way. So when it sent the lowest one, none that is SESSION_WINDOW higher had
      * been sent before. */
     const bool known =
@@ -134,11 +141,13 @@ static enum format_verdict note_session(struct format_sessions *sessions, const 
         sessions->upgraded_to = dgraft_max32(sessions->upgraded_to, entry.version);
         return FORMAT_NOTHING;
     }
+
     const bool opens = entry.act == DGRAFT_SESSION_OPEN;
     struct format_session *session = find_session(sessions, opens ? record->entry.index : entry.session);
     if (session == NULL) {
         return FORMAT_NO_MEMORY;
     }
+
     session->complete = true;
     if (!opens) {
         session->newest = UINT64_MAX;
@@ -160,6 +169,7 @@ enum format_verdict format_sessions_note(struct format_sessions *sessions, const
     if ((record->flags & DGRAFT_RECORD_IN_SESSION) == 0) {
         return FORMAT_FRESH;
     }
+
     return dgraft_session_head_decode(record->payload, record->entry.payload_bytes, head) == DGRAFT_ACCEPT
                ? note_command(sessions, head)
                : FORMAT_NOTHING;

@@ -52,6 +52,7 @@ static bool find_parts(const struct file *file, struct parts *parts, struct form
     const uint64_t most = file->end / ((uint64_t)KV_PARTS_EACH * KV_PART_BYTES_MIN) + 2;
     uint8_t record[KV_SNAPSHOT_CLIENT_BYTES];
     const uint64_t cut_off = file->end > file->size ? (file->end - file->size) / sizeof record : 0;
+
     for (uint64_t back = cut_off + 1; back <= most && back * sizeof record < file->end; back++) {
         const uint64_t offset = file->end - back * sizeof record;
         if (!read_record(file, offset, record)) {
@@ -124,6 +125,7 @@ static bool read_items(const struct file *file, struct format_snapshot *out)
     if (!find_parts(file, &parts, out)) {
         return true;
     }
+
     uint8_t *bytes = malloc(PART_BYTES_MAX);
     out->items = kv_items_new();
     bool good = bytes != NULL && out->items != NULL;
@@ -145,6 +147,7 @@ static void read_sessions(const struct file *file, struct format_snapshot *out)
     if (size == 0 || size > SESSIONS_ENCODED_MAX || end > file->end) {
         return;
     }
+
     uint8_t *table = malloc(size);
     if (table != NULL && read_at(file, end - size, table, size)) {
         out->sessions = table;
@@ -171,11 +174,13 @@ static bool open_file(struct dgraft_fs *fs, const char *path, struct file *file,
     if (dgraft_inspect(fs, path, &visitor, &summary, &why) != DGRAFT_OK) {
         header.refusal = DGRAFT_REFUSAL_EMPTY; /* the first bytes may be damaged: the end says what it is */
     }
+
     *file = (struct file){.fs = fs, .number = fs->ops->open(fs, path, DGRAFT_FS_READ)};
     const int64_t size = file->number < 0 ? -1 : fs->ops->size(fs, file->number);
     if (size < 0 || header.refusal == DGRAFT_REFUSAL_VERSION) {
         return false;
     }
+
     file->end = file->size = (uint64_t)size;
     if (header.refusal == DGRAFT_ACCEPT) {
         file->end = SNAPSHOT_FILE_HEADER_BYTES + header.snapshot.size;
@@ -225,12 +230,14 @@ bool format_snapshot_add(struct format_snapshot *snapshot, struct kv_items **ite
         snapshot->items = old;
         return true;
     }
+
     for (kv_items_walk_begin(snapshot->items); kv_items_walk_at(snapshot->items, &pair);
          kv_items_walk_on(snapshot->items)) {
         if (!kv_items_put(*items, &pair)) {
             return false;
         }
     }
+
     kv_items_walk_end(snapshot->items);
     return true;
 }

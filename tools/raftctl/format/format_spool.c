@@ -165,12 +165,14 @@ static bool read_record(struct spool *spool, dgraft_index index, struct dgraft_e
     if (index <= spool->last && !spool_read(spool, &record, sizeof record)) {
         return false;
     }
+
     *entry = record.entry;
     framed->iov_len = dgraft_record_bytes(entry->payload_bytes);
     framed->iov_base = calloc(1, framed->iov_len);
     if (framed->iov_base == NULL) {
         return false;
     }
+
     dgraft_record_encode_header(&record, framed->iov_base);
     return spool_read(spool, (uint8_t *)framed->iov_base + DGRAFT_RECORD_HEADER_BYTES, entry->payload_bytes);
 }
@@ -183,11 +185,13 @@ static enum dgraft_status append_batch(struct spool *spool, struct dgraft_storag
     static struct iovec records[BATCH_RECORDS];
     uint32_t count = 0;
     bool read = true;
+
     for (size_t bytes = 0;
          read && count < BATCH_RECORDS && bytes < BATCH_BYTES && *last + count < spool->end.position.index; count++) {
         read = read_record(spool, *last + count + 1, &entries[count], &records[count]);
         bytes += records[count].iov_len;
     }
+
     const struct dgraft_storage_write write = {.log = true,
                                                .keep = *last,
                                                .first = *last + 1,
@@ -205,6 +209,7 @@ static enum dgraft_status append_batch(struct spool *spool, struct dgraft_storag
     } else {
         (void)dgraft_why_set(why, status, "the commands cannot be copied: %s", dgraft_status_text(status));
     }
+
     *last += count;
     while (count > 0) {
         free(records[--count].iov_base);
@@ -222,15 +227,18 @@ enum dgraft_status spool_finish(void *context, const char *directory, struct dgr
     if (status != DGRAFT_OK) {
         return status;
     }
+
     struct dgraft_found found;
     dgraft_storage_found(storage, &found);
     for (dgraft_index last = found.last.index; status == DGRAFT_OK && last < spool->end.position.index;) {
         status = append_batch(spool, storage, &last, why);
     }
+
     if (status != DGRAFT_OK) {
         dgraft_storage_abandon(storage);
         return status;
     }
+
     status = dgraft_storage_close(storage, why);
     const char *name = strcmp(spool->program.name, KV_PROGRAM) != 0 ? spool->program.name : "";
     return status != DGRAFT_OK ? status : dgraft_program_claim(dgraft_fs_posix(), directory, name, why);

@@ -74,17 +74,20 @@ static bool list_path(struct input *input, const char *path, size_t length)
             return true;
         }
     }
+
     if (input->count == INPUT_PATHS_MAX) {
         (void)dgraft_why_set(&input->why, DGRAFT_STATUS_CONFIG,
                              "it holds more than %u directories and backups; name one, as in %.300s", INPUT_PATHS_MAX,
                              input->paths[0]);
         return false;
     }
+
     struct listed *listed = calloc(1, sizeof *listed + length + 1);
     if (listed == NULL) {
         (void)dgraft_why_set(&input->why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return false;
     }
+
     memcpy(listed->path, path, length);
     listed->next = all_listed;
     all_listed = listed;
@@ -121,6 +124,7 @@ static bool is_kept_by_node(const char *path, const char *root)
         strncmp(path + name_at - strlen(folder), folder, strlen(folder)) != 0) {
         return false;
     }
+
     const size_t length = name_at - strlen(folder) + 1;
     for (size_t i = 0; i < count; i++) {
         if (strncmp(files[i].path, path, length) == 0 && is_node_file(files[i].path + length)) {
@@ -163,6 +167,7 @@ static bool list_single_files(struct input *input, const char *root)
     const unsigned nodes = input->count;
     const char *only = NULL;
     size_t members = 0;
+
     for (size_t i = 0; i < count; i++) {
         const char *path = files[i].path;
         bool wanted = input_store_below(path, root) != NULL;
@@ -199,6 +204,7 @@ static bool list_content(struct input *input, const char *root)
             return list_path(input, root, strlen(root));
         }
     }
+
     if (!list_nodes(input, root) || !list_single_files(input, root)) {
         return false;
     }
@@ -223,16 +229,19 @@ static int open_packed(char *path)
         }
         *slash = '\0';
     }
+
     /* O_NONBLOCK: do not wait for a writer that may never open the pipe. */
     const int file =
         S_ISREG(facts.st_mode) || S_ISFIFO(facts.st_mode) ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
     if (file < 0) {
         return -1;
     }
+
     const ssize_t got = pread(file, head, sizeof head, 0);
     if (S_ISFIFO(facts.st_mode) ? fcntl(file, F_SETFL, 0) == 0 : got > 0 && input_is_packed(head, (size_t)got)) {
         return file;
     }
+
     (void)close(file);
     return -1;
 }
@@ -244,11 +253,13 @@ static bool unpack_once(struct input *input, int source, const char *name)
     uint64_t mib = INPUT_MIB_DEFAULT;
     size_t count;
     const struct input_file *files = input_store_files(&count);
+
     for (size_t i = 0; i < count; i++) {
         if (strcmp(files[i].path, name) == 0 || input_store_below(files[i].path, name) != NULL) {
             return true;
         }
     }
+
     if (limit != NULL && limit[0] != '\0' && !cli_number(limit, 1, UINT32_MAX, &mib)) {
         (void)dgraft_why_set(&input->why, DGRAFT_STATUS_CONFIG,
                              INPUT_MIB_NAME " must be a number of MiB from 1 on, not '%.40s'", limit);
@@ -258,6 +269,7 @@ static bool unpack_once(struct input *input, int source, const char *name)
         (void)dgraft_why_set(&input->why, DGRAFT_STATUS_CONFIG, "it is a terminal; redirect it from a file or a pipe");
         return false;
     }
+
     const enum input_unpacked result = input_unpack(source, name, mib << 20, &input->why);
     input->incomplete = result == INPUT_INCOMPLETE;
     return result == INPUT_UNPACKED;
@@ -271,15 +283,18 @@ static bool open_path(const char *path, struct input *input)
     if (strcmp(path, "-") == 0) {
         return unpack_once(input, STDIN_FILENO, input_name(path)) && list_content(input, input_name(path));
     }
+
     size_t length = (size_t)snprintf(packed, sizeof packed, "%s", path);
     const int source = length < sizeof packed ? open_packed(packed) : -1;
     if (source < 0) {
         input->paths[input->count++] = path;
         return true;
     }
+
     while (path[length - 1] == '/') {
         length--;
     }
+
     (void)snprintf(root, sizeof root, "%.*s", (int)length, path);
     const bool unpacked = unpack_once(input, source, packed);
     (void)close(source);
@@ -294,6 +309,7 @@ bool input_open(const char *path, struct input *input)
         *input = (struct input){.count = 0};
         return list_path(input, replica, strlen(replica));
     }
+
     const bool opened = open_path(path, input);
     for (unsigned i = 0; opened && i < input->count; i++) {
         struct dgraft_program program;
@@ -329,6 +345,7 @@ const char *input_open_one(const char *program, const char *path)
     if (input.count == 1) {
         return input.paths[0];
     }
+
     (void)fprintf(stderr, "%s: %s holds %u directories or files, but this command reads one; %s:\n", program,
                   cli_escape_text(input_name(path), name, sizeof name), input.count,
                   strcmp(path, "-") == 0 ? "save it as a file, and name one of these in it" : "name one of these");

@@ -39,6 +39,7 @@ static int open_temporary(void)
     if ((size_t)snprintf(path, sizeof path, "%s/raftctl.XXXXXX", input_store_directory()) >= sizeof path) {
         return -ENAMETOOLONG;
     }
+
     (void)signal(SIGXFSZ, SIG_IGN); /* a write beyond `ulimit -f` fails instead */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, &before);
@@ -73,11 +74,13 @@ int input_store_add(const char *path)
         store.files = files;
         store.capacity = 2 * store.capacity + 16;
     }
+
     struct input_file *file = &store.files[store.count];
     *file = (struct input_file){.offset = store.end};
     if (asprintf(&file->path, "%s", path) < 0) {
         return -ENOMEM;
     }
+
     store.count++;
     return 0;
 }
@@ -175,15 +178,18 @@ static ssize_t read_file(struct dgraft_fs *fs, int file, void *bytes, size_t siz
     if (file < FIRST_NUMBER) {
         return disk->ops->pread(disk, file, bytes, size, offset);
     }
+
     const struct input_file *stored = &store.files[file - FIRST_NUMBER];
     if (offset >= stored->size) {
         return 0;
     }
+
     size = dgraft_min(size, stored->size - offset);
     const ssize_t got = disk->ops->pread(disk, store.temporary, bytes, size, stored->offset + offset);
     if (got != 0) {
         return got;
     }
+
     memset(bytes, 0, size); /* a hole at the end of the temporary file */
     return (ssize_t)size;
 }
@@ -221,14 +227,17 @@ static int list_files(struct dgraft_fs *fs, const char *path, int (*found)(void 
             result = found(context, name);
         }
     }
+
     if (directory) {
         return result;
     }
+
     struct dgraft_fs *disk = dgraft_fs_posix();
     (void)fs;
     if (find_file(path) != NULL) {
         return -ENOTDIR;
     }
+
     result = disk->ops->list(disk, path, found, context);
     return result == -ENOTDIR && lacks_path(path) ? -ENOENT : result;
 }
@@ -240,6 +249,7 @@ struct dgraft_fs *input_store_fs(void)
     if (store.count == 0) {
         return dgraft_fs_posix();
     }
+
     ops = *dgraft_fs_posix()->ops;
     ops.open = open_file;
     ops.close = close_file;
@@ -280,10 +290,12 @@ FILE *input_store_stream(const char *path)
         errno = ENOENT;
         return NULL;
     }
+
     struct reading *reading = calloc(1, sizeof *reading);
     if (reading == NULL) {
         return NULL;
     }
+
     reading->file = FIRST_NUMBER + (int)(file - store.files);
     FILE *stream = fopencookie(reading, "r", (cookie_io_functions_t){.read = read_next, .close = end_reading});
     if (stream == NULL) {

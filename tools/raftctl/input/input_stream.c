@@ -126,6 +126,7 @@ static void inflate_piece(struct layer *layer)
         gzip->avail_in--;
         return;
     }
+
     const int status = inflate(gzip, Z_NO_FLUSH);
     layer->in_member = status != Z_STREAM_END;
     if (status == Z_STREAM_END) {
@@ -154,6 +155,7 @@ static size_t produce_gzip(struct layer *layer, uint8_t *out, size_t size)
         }
         inflate_piece(layer);
     }
+
     if (gzip->avail_out > 0 && layer->in_member) {
         fail_layer(layer, NULL);
     }
@@ -195,6 +197,7 @@ static void open_other(struct layer *layer)
         fail_memory(layer->stream);
         return;
     }
+
     (void)archive_read_support_filter_zstd(layer->archive);
     (void)archive_read_support_filter_xz(layer->archive);
     (void)archive_read_support_filter_bzip2(layer->archive);
@@ -224,6 +227,7 @@ struct input_stream *input_stream_new(int source)
     if (stream == NULL) {
         return NULL;
     }
+
     stream->source = source;
     add_layer(stream)->produce = produce_source;
     ssize_t size = input_stream_peek(stream, &head);
@@ -235,6 +239,7 @@ struct input_stream *input_stream_new(int source)
             (has_magic(head, (size_t)size, GZIP_MAGIC) ? open_gzip : open_other)(add_layer(stream));
         }
     }
+
     if (size == 0) {
         fail_incomplete(stream, "it is empty; check the command that wrote it");
     }

@@ -112,6 +112,7 @@ static bool member_path(struct unpack *unpack, const char *member, char path[PAT
         }
         member += length + (member[length] == '/' ? 1 : 0);
     }
+
     if (used >= PATH_MAX) {
         (void)dgraft_why_set(fail(unpack, INPUT_FAILED), DGRAFT_STATUS_CONFIG,
                              "a path in it is longer than the limit of %u bytes; unpack it yourself", PATH_MAX - 1);
@@ -135,6 +136,7 @@ static bool store_member(struct unpack *unpack, struct archive *tar, struct arch
     if (archive_entry_filetype(entry) != AE_IFREG) {
         return true;
     }
+
     bool good = count_bytes(unpack, &unpack->member_bytes, size) && check_stored(unpack, input_store_add(path));
     while (good) {
         const void *bytes = NULL;
@@ -157,6 +159,7 @@ static bool store_members(struct unpack *unpack, struct archive *tar)
         archive_read_open(tar, unpack, NULL, read_stream, NULL) != ARCHIVE_OK) {
         return fail_reader(unpack, tar);
     }
+
     for (unsigned count = 0;; count++) {
         struct archive_entry *entry = NULL;
         const int status = archive_read_next_header(tar, &entry);
@@ -213,11 +216,13 @@ enum input_unpacked input_unpack(int source, const char *name, uint64_t bytes_ma
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         return INPUT_FAILED;
     }
+
     (void)input_store_files(&before);
     const ssize_t size = input_stream_peek(unpack.stream, &head);
     if (size > 0) {
         (is_tar(head, (size_t)size) ? store_tar : store_plain)(&unpack);
     }
+
     const struct input_failure *failure = input_stream_failure(unpack.stream);
     if (failure != NULL) {
         unpack.result = failure->incomplete ? INPUT_INCOMPLETE : INPUT_FAILED;
@@ -226,6 +231,7 @@ enum input_unpacked input_unpack(int source, const char *name, uint64_t bytes_ma
     if (unpack.result != INPUT_UNPACKED) {
         input_store_keep(before);
     }
+
     input_stream_free(unpack.stream);
     return unpack.result;
 }

@@ -89,6 +89,7 @@ static void check(struct arguments *arguments, const struct argp_state *state)
     if (arguments->path_count == 0) {
         argp_error(state, "which directory or file?");
     }
+
     check_follow(arguments, state);
     if (arguments->view.from > arguments->view.to) {
         argp_error(state, "--from must not be greater than --to");
@@ -96,6 +97,7 @@ static void check(struct arguments *arguments, const struct argp_state *state)
     if (arguments->view.payload != INSPECT_PAYLOAD_HINT && arguments->view.rows == INSPECT_ROWS_NONE) {
         argp_error(state, "--payload shows what is in records, which --no-records leaves out");
     }
+
     part = part || arguments->view.payload != INSPECT_PAYLOAD_HINT;
     if (part && arguments->view.rows == INSPECT_ROWS_NONE) {
         argp_error(state, "--from and --to choose records, which --no-records leaves out");
@@ -175,6 +177,7 @@ static bool inspect_path(struct arguments *arguments, const char *path)
     if (!opened) {
         print_unopened(arguments, input_name(path), &input);
     }
+
     for (unsigned i = 0; opened && i < input.count; i++) {
         if (i > 0 && !arguments->json && !arguments->view.quiet) {
             (void)putchar('\n');
@@ -183,6 +186,7 @@ static bool inspect_path(struct arguments *arguments, const char *path)
                                                                                    &arguments->view);
         healthy = healthy && one;
     }
+
     input_close();
     return healthy;
 }
@@ -218,6 +222,7 @@ int command_inspect(int argc, char **argv)
                                         .json = arguments.json};
         return inspect_follow_run(&follow, arguments.duration_ns) ? EXIT_SUCCESS : EXIT_FAILURE;
     }
+
     for (int i = 0; i < arguments.path_count; i++) {
         healthy = inspect_path(&arguments, arguments.paths[i]) && healthy;
         if (!arguments.json && !arguments.view.quiet && i + 1 < arguments.path_count) {

@@ -41,12 +41,14 @@ static void on_batch(void *context, const char *path, const struct dgraft_batch 
         (void)fprintf(stderr, "raftctl inspect: batches %" PRIu64 " to %" PRIu64 " were skipped: removed or damaged\n",
                       follow->number + 1, batch->number - 1);
     }
+
     follow->number = batch->number;
     follow->sequence = follow->reading; /* earlier segments are complete */
     follow->commit = batch->commit;
     if (follow->quiet || !inspect_wants_batch(follow->options, batch)) {
         return;
     }
+
     follow->wanted = true;
     follow->shown++;
     follow->last = batch->count == 0 ? batch->keep : batch->first + batch->count - 1;
@@ -64,6 +66,7 @@ static void on_record(void *context, const char *path, uint64_t offset, const st
     if (!follow->wanted || !inspect_wants_record(follow->options, record)) {
         return;
     }
+
     const enum inspect_status status = record->entry.index > follow->commit ? INSPECT_STATUS_UNCOMMITTED
                                        : record->flags != 0                 ? INSPECT_STATUS_UNVERIFIED
                                                                             : INSPECT_STATUS_OK;
@@ -88,6 +91,7 @@ static int note_name(void *context, const char *name)
     if (!dgraft_name_is_segment(name) || sequence < sequences->from) {
         return 0;
     }
+
     unsigned at = sequences->count < SEQUENCES_MAX ? sequences->count++ : SEQUENCES_MAX;
     while (at > 0 && sequences->items[at - 1] > sequence) { /* keeps the lowest; others are read later */
         if (at < SEQUENCES_MAX) {
@@ -95,6 +99,7 @@ static int note_name(void *context, const char *name)
         }
         at--;
     }
+
     if (at < SEQUENCES_MAX) {
         sequences->items[at] = sequence;
     }
@@ -160,6 +165,7 @@ static bool print_end(struct inspect_follow *follow, enum dgraft_status status, 
     if (follow->json) {
         return fflush(follow->stream) == 0;
     }
+
     (void)fprintf(follow->stream, "%s: followed; %" PRIu64 " batch%s shown",
                   cli_escape_text(follow->path, escaped, sizeof(escaped)), follow->shown,
                   follow->shown == 1 ? "" : "es");

@@ -69,6 +69,7 @@ static void hint_bytes(const uint8_t *bytes, size_t size, char *text, size_t tex
         }
         return;
     }
+
     for (size_t i = 0; i < shown; i++) {
         text[3 * i] = digits[bytes[i] >> 4];
         text[3 * i + 1] = digits[bytes[i] & 15];
@@ -92,6 +93,7 @@ void inspect_hint_members(const struct dgraft_members *members, char *text, size
                               cli_escape_text(member->address, address, sizeof(address)), suffix);
         used += length < 0 ? 0 : (size_t)length;
     }
+
     if (used >= text_bytes) {
         memcpy(text + text_bytes - 4, "...", 4);
     }
@@ -146,6 +148,7 @@ char *inspect_hint_foreign(const struct dgraft_record *record, enum dgraft_refus
     size_t size = record->entry.payload_bytes;
     struct dgraft_members members;
     struct dgraft_session_entry session;
+
     text[0] = '\0';
     if (refusal != DGRAFT_ACCEPT || payload == NULL || size == 0) {
         return text;

@@ -53,6 +53,7 @@ static void add_truncation(struct inspect_history *history, dgraft_index kept_to
         history->truncations = larger;
         history->capacity = capacity;
     }
+
     for (size_t i = history->count; i-- > 0;) {
         struct inspect_truncation *earlier = &history->truncations[i];
         if (earlier->kept_to <= kept_to && earlier->sure_to <= sure_to) {
@@ -95,6 +96,7 @@ void inspect_history_batch(struct inspect_history *history, const struct dgraft_
         const struct dgraft_record floor = {.entry = {.term = batch->floor.term}};
         inspect_history_close_gap(history, &floor);
     }
+
     history->last.index = batch->mends ? batch->keep : batch->keep + batch->count;
     history->commit = dgraft_min(dgraft_max(batch->commit, history->commit), history->last.index);
     history->number = batch->number;
@@ -135,6 +137,7 @@ void inspect_judge_batch(struct inspect_judge *judge, const struct dgraft_batch 
     const struct inspect_history *history = judge->history;
     size_t begin = 0;
     size_t end = history->count;
+
     judge->reading.offset = batch->offset;
     judge->intact = batch->refusal == DGRAFT_ACCEPT;
     judge->repair = batch->mends;
@@ -146,6 +149,7 @@ void inspect_judge_batch(struct inspect_judge *judge, const struct dgraft_batch 
             begin = middle + 1;
         }
     }
+
     const bool truncated = begin < history->count;
     judge->kept_to = truncated ? history->truncations[begin].kept_to : UINT64_MAX;
     judge->committed_to = dgraft_min(history->commit, truncated ? history->truncations[begin].sure_to : UINT64_MAX);
@@ -163,10 +167,12 @@ enum inspect_status inspect_judge_record(struct inspect_judge *judge, const stru
     if (record->entry.index > judge->kept_to) {
         return INSPECT_STATUS_REPLACED;
     }
+
     enum inspect_status status = record->flags != 0 ? INSPECT_STATUS_UNVERIFIED : INSPECT_STATUS_OK;
     if (!judge->repair) { /* repaired entries come out of order */
         status = inspect_sessions_apply(&judge->sessions, record);
     }
+
     const bool never_applied = status == INSPECT_STATUS_DUPLICATE || status == INSPECT_STATUS_REJECTED;
     return never_applied || record->entry.index <= judge->committed_to ? status : INSPECT_STATUS_UNCOMMITTED;
 }

@@ -75,6 +75,7 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
     struct json_view *view = context;
     struct dgraft_members members;
     json_t *object = output_object("snapshot", path);
+
     inspect_judge_snapshot(&view->judge, view->fs, path, header);
     set_verdict(object, header->refusal);
     output_set_number(object, "file_bytes", header->file_bytes);
@@ -228,6 +229,7 @@ static void set_findings(json_t *object, const struct inspect_result *result)
     const struct dgraft_history_report *history = &verdict->history;
     json_t *spans = json_array();
     json_t *findings = json_array();
+
     for (const struct dgraft_history_span *span = history->earlier.items;
          span < history->earlier.items + history->earlier.count; span++) {
         json_array_append_new(spans, json_pack("{so so so so}", "first", output_number(span->first), "last",
@@ -235,9 +237,11 @@ static void set_findings(json_t *object, const struct inspect_result *result)
                                                output_number(span->first_wall_ns / NS_PER_MS), "last_time_ms",
                                                output_number(span->last_wall_ns / NS_PER_MS)));
     }
+
     for (uint32_t i = 0; i < verdict->count; i++) {
         json_array_append_new(findings, finding_json(&verdict->findings[i]));
     }
+
     output_set_number(object, "history_first", history->unbroken.first);
     output_set_number(object, "history_time_ms", history->unbroken.wall_ns / NS_PER_MS);
     output_set_number(object, "kept_segments", history->unbroken.kept_segments);
@@ -255,6 +259,7 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
     const struct dgraft_inspect_summary *summary = &verdict->summary;
     char line[INSPECT_VERDICT_BYTES];
     json_t *object = output_object("summary", path);
+
     json_object_set_new(object, "verdict", json_string(inspect_verdict_word(result)));
     json_object_set_new(object, "status", json_string(dgraft_status_name(result->status)));
     json_object_set_new(object, "text", json_string(inspect_verdict(result, line, sizeof(line))));

@@ -17,6 +17,7 @@ void inspect_object_entry(json_t *object, const struct dgraft_record *record, en
     if (refusal != DGRAFT_ACCEPT) {
         return;
     }
+
     const struct dgraft_session_head head = inspect_session_of(record);
     if (head.session != 0) {
         json_object_set_new(object, "session", json_integer((json_int_t)head.session));
@@ -32,9 +33,11 @@ static size_t print_character(FILE *stream, const uint8_t *bytes)
     const size_t length = bytes[0] >= 0xf0 ? 4 : bytes[0] >= 0xe0 ? 3 : bytes[0] >= 0xc0 ? 2 : 1;
     uint32_t code = length == 1 ? bytes[0] : bytes[0] & (0x7fu >> length);
     char escaped[24];
+
     for (size_t i = 1; i < length; i++) {
         code = code << 6 | (bytes[i] & 0x3fu);
     }
+
     if (cli_escape(bytes, length, escaped, sizeof escaped)[0] != '\\') {
         (void)fputs(escaped, stream);
     } else if (code < 0x10000) {

@@ -29,6 +29,7 @@ const char *inspect_other(struct dgraft_fs *fs, const char *path)
     if (file < 0) {
         return NULL;
     }
+
     const ssize_t got = fs->ops->pread(fs, file, begin, sizeof begin, 0);
     (void)fs->ops->close(fs, file);
     for (size_t i = 0; got > 0 && i < sizeof others / sizeof others[0]; i++) {
@@ -36,6 +37,7 @@ const char *inspect_other(struct dgraft_fs *fs, const char *path)
             return others[i].text;
         }
     }
+
     return got == 0 && strcmp(slash == NULL ? path : slash + 1, DGRAFT_LOCK_FILE) == 0
                ? "the lock of a node's directory: always empty, and held while the node runs"
                : NULL;

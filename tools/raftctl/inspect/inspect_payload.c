@@ -115,6 +115,7 @@ json_t *inspect_payload_value(enum inspect_payload how, const struct dgraft_reco
     if (refusal != DGRAFT_ACCEPT || record->payload == NULL) {
         return NULL;
     }
+
     switch (how) {
     case INSPECT_PAYLOAD_HINT:
         return NULL;
@@ -143,6 +144,7 @@ void inspect_payload_print(FILE *stream, enum inspect_payload how, const struct 
     if (refusal != DGRAFT_ACCEPT || record->payload == NULL || record->entry.payload_bytes == 0) {
         return;
     }
+
     switch (how) {
     case INSPECT_PAYLOAD_HINT:
         break;

@@ -43,6 +43,7 @@ void inspect_sessions_load(struct inspect_sessions **sessions, struct dgraft_fs 
     if (file < 0) {
         return;
     }
+
     const uint64_t size = dgraft_snapshot_front_find(fs, file).bytes;
     const bool possible = size > 0 && size <= snapshot->size && size <= SNAPSHOT_STATE_FRONT_MAX + SESSIONS_ENCODED_MAX;
     uint8_t *front = possible ? malloc((size_t)size) : NULL;
@@ -83,6 +84,7 @@ static enum inspect_status apply_older(struct inspect_sessions *sessions, const 
         dgraft_sessions_look(&sessions->stored, &head, &done) == SESSION_DONE) {
         return done->position.index == record->entry.index ? INSPECT_STATUS_OK : INSPECT_STATUS_DUPLICATE;
     }
+
     switch (verdict) {
     case FORMAT_FRESH:
         return INSPECT_STATUS_OK;
@@ -119,6 +121,7 @@ enum inspect_status inspect_sessions_apply(struct inspect_sessions **sessions, c
     if (self == NULL) {
         return INSPECT_STATUS_UNVERIFIED;
     }
+
     move_to(self, record->entry.index - 1);
     self->last = record->entry.index;
     dgraft_sessions_advance(&self->table, record->log_time_ns);
@@ -134,6 +137,7 @@ enum inspect_status inspect_sessions_apply(struct inspect_sessions **sessions, c
     if (head.session <= self->older.unknown_to) {
         return apply_older(self, record);
     }
+
     const struct dgraft_position position = {record->entry.index, record->entry.term};
     switch (dgraft_sessions_take(&self->table, &head, position, NULL)) {
     case SESSION_FRESH:

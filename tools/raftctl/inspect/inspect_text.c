@@ -85,13 +85,16 @@ static void rows_print(FILE *stream, const struct rows *rows)
     if (rows->count == 0) {
         return;
     }
+
     (void)fprintf(stream, "\n%s (%" PRIu64 ")\n%s\n", rows->title, rows->count, rows->heading);
     for (uint64_t i = 0; i < rows->count && i < HEAD_ROWS; i++) {
         (void)fprintf(stream, "%s\n", rows->head[i]);
     }
+
     if (tail > TAIL_ROWS) {
         (void)fprintf(stream, "  ... %" PRIu64 " more\n", tail - TAIL_ROWS);
     }
+
     for (uint64_t i = dgraft_sub_or_zero(tail, TAIL_ROWS); i < tail; i++) {
         (void)fprintf(stream, "%s\n", rows->tail[i % TAIL_ROWS]);
     }
@@ -174,6 +177,7 @@ static void stream_record(void *context, const char *path, uint64_t offset, cons
     if (!inspect_wants_record(view->options, record)) {
         return;
     }
+
     const uint64_t row = view->records_passed++;
     if (view->options->rows == INSPECT_ROWS_ALL || row < HEAD_ROWS ||
         (row < view->records && view->records - row <= TAIL_ROWS)) {
@@ -200,6 +204,7 @@ static void on_finding(void *context, const char *path, uint64_t offset, enum dg
     if (view->findings == NULL) {
         return;
     }
+
     char line[sizeof(where) + sizeof(what) + 64];
     (void)snprintf(line, sizeof(line), "%s at %" PRIu64 ": %s", cli_escape_text(path, where, sizeof(where)), offset,
                    cli_escape_text(text, what, sizeof(what)));
@@ -232,6 +237,7 @@ static void print_identity(const struct view *view, const char *path, const stru
         (void)fprintf(view->stream, "  its owner cannot be read\n");
         return;
     }
+
     (void)fprintf(view->stream, "  node %u of cluster %s\n  cluster id %016" PRIx64 ", store %016" PRIx64 "%s\n",
                   summary->identity.node, cli_escape_text(summary->identity.cluster_name, escaped, sizeof(escaped)),
                   summary->identity.cluster, summary->identity.store,
@@ -245,6 +251,7 @@ static void print_identity(const struct view *view, const char *path, const stru
         print_snapshot(view, summary);
         return;
     }
+
     (void)fprintf(view->stream, "  term %" PRIu64 ", vote ", summary->term);
     (void)fprintf(view->stream, summary->vote == 0 ? "none" : "for node %u", summary->vote);
     (void)fprintf(view->stream, "; floor %" PRIu64 " of term %" PRIu64 ", commit at least %" PRIu64 "\n",
@@ -254,9 +261,11 @@ static void print_identity(const struct view *view, const char *path, const stru
         (void)fputs("  its history ", view->stream);
         status_print_history(view->stream, &history->unbroken);
     }
+
     for (uint32_t i = history->earlier.count; i-- > 0;) {
         status_print_span(view->stream, &history->earlier.items[i]);
     }
+
     if (summary->spares > 0) {
         (void)fprintf(view->stream, "  %" PRIu64 " segment%s prepared for later\n", summary->spares,
                       summary->spares == 1 ? "" : "s");
@@ -363,6 +372,7 @@ bool inspect_show_text(FILE *stream, struct dgraft_fs *fs, const char *path, con
         (void)fputs("raftctl inspect: out of memory\n", stderr);
         return false;
     }
+
     struct inspect_result *result = &view->result;
     view->stream = stream;
     view->fs = fs;

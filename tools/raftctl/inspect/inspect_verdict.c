@@ -58,6 +58,7 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
     const struct dgraft_inspect_summary *summary = &result->verdict.summary;
     char crash[APPLY_MARKER_TEXT_BYTES];
     char entries[192];
+
     (void)snprintf(entries, sizeof(entries), "%s", summary->segments == 0 ? name_file(summary) : "no entries");
     char torn[128] = "";
     char repaired[160] = "";
@@ -81,6 +82,7 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
                        "; %u place%s damaged, but what was needed of %s was written again or was replaced since",
                        summary->mended, summary->mended == 1 ? " is" : "s are", summary->mended == 1 ? "it" : "them");
     }
+
     (void)snprintf(text, text_bytes, "healthy: %s%s%s%s; %s", entries,
                    summary->running ? " (a node is running here)" : "", torn, repaired,
                    inspect_verdict_has_crash(result) ? dgraft_apply_marker_describe(&result->interruption, crash)

@@ -88,10 +88,12 @@ static enum dgraft_status key_make(const struct arguments *arguments, struct dgr
         (void)snprintf(why, why_bytes, "the system gives no random numbers");
         return dgraft_key_draw(key);
     }
+
     enum dgraft_status status = dgraft_key_read(arguments->words[1], key, why, why_bytes);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     derivation->derive(key, key);
     if (key->kind != derivation->kind) {
         (void)snprintf(why, why_bytes, "the %s cannot be derived from a %s; name the cluster's key",
@@ -169,6 +171,7 @@ int command_key(int argc, char **argv)
     struct dgraft_key key;
     char why[CLIENT_WHY_BYTES] = "";
     char escaped[2 * CLIENT_WHY_BYTES];
+
     cli_subcommand_parse(&command_key_argp, subcommands, argc, argv, &arguments);
     const char *file = arguments.words[arguments.count - 1];
     const bool shows = strcmp(arguments.words[0], "show") == 0;
@@ -177,6 +180,7 @@ int command_key(int argc, char **argv)
     if (status == DGRAFT_OK && !shows) {
         status = dgraft_key_write(file, &key, why, sizeof(why));
     }
+
     explicit_bzero(&key, sizeof(key));
     if (status != DGRAFT_OK) {
         (void)fprintf(stderr, "%s: %s\n", argv[0], cli_escape_text(why, escaped, sizeof(escaped)));
@@ -185,6 +189,7 @@ int command_key(int argc, char **argv)
     if (shows) {
         return cli_standard_written() ? EXIT_SUCCESS : EXIT_FAILURE;
     }
+
     (void)cli_escape_text(file, escaped, sizeof(escaped));
     if (arguments.count == 2) {
         (void)printf("%s: a new cluster's key; copy it to every node over a secure channel, and start each with "

@@ -115,6 +115,7 @@ static error_t parse_filter(int key, char *argument, const struct argp_state *st
                                         "noop", "put-if", "delete-if", NULL};
     struct arguments *arguments = state->input;
     struct log_filter *filter = &arguments->show.filter;
+
     arguments->show.only_new &= key != OPTION_FROM && key != OPTION_INDEX && key != OPTION_SINCE;
     switch (key) {
     case OPTION_FROM:
@@ -271,6 +272,7 @@ static bool show_path(struct log_options show, const char *path)
     if (!input_open_or_report("raftctl log", path, &input)) {
         return false;
     }
+
     bool good = true;
     show.with_path = show.with_path || input.count > 1;
     for (unsigned i = 0; i < input.count; i++) {
@@ -308,12 +310,14 @@ int command_log(int argc, char **argv)
     struct log_options *show = &arguments.show;
     struct log_decoder decoder = {.process = 0};
     bool good = true;
+
     show->filter = LOG_FILTER_ALL;
     cli_parse(&command_log_argp, argc, argv, &arguments);
     if (show->mode == LOG_MODE_RAW && isatty(STDOUT_FILENO) == 1) {
         (void)fputs("raftctl log: --raw does not write to a terminal; redirect it to a file or a pipe\n", stderr);
         return 2;
     }
+
     show->terminal = !show->json && isatty(STDOUT_FILENO) == 1;
     show->with_path = arguments.path_count > 1;
     if (arguments.decoder[0] != NULL) {
@@ -322,10 +326,12 @@ int command_log(int argc, char **argv)
         }
         show->decoder = &decoder;
     }
+
     for (int i = 0; i < arguments.path_count; i++) {
         good = show_path(*show, arguments.paths[i]) && good;
         input_close();
     }
+
     (void)fflush(stdout);
     return log_decoder_stop(&decoder) && good ? EXIT_SUCCESS : EXIT_FAILURE;
 }

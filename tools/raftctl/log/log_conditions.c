@@ -162,6 +162,7 @@ static void load_outcome(void *context, struct dgraft_position position, enum kv
         conditions->outcomes = larger;
         conditions->outcome_capacity = capacity;
     }
+
     conditions->outcomes[conditions->outcome_count++] =
         (struct outcome){position, outcome == KV_CONDITION_HELD ? LOG_CONDITION_HELD : LOG_CONDITION_FAILED};
 }
@@ -281,9 +282,11 @@ static enum log_condition apply_write(const struct log_conditions *conditions, s
             condition = check_condition(before, &entry->command);
         }
     }
+
     const struct value after = value_after(before, &entry->command, condition);
     key->run = conditions->run;
     key->now = status == INSPECT_STATUS_OK ? after : either_value(before, after);
+
     /* If it is a retry, its condition was checked at another time. */
     return status == INSPECT_STATUS_OK ? condition : LOG_CONDITION_UNKNOWN;
 }
@@ -295,6 +298,7 @@ enum log_condition log_conditions_apply(struct log_conditions *conditions, const
     if (watches_nothing(conditions) || !log_entry_is_intact(entry)) {
         return LOG_CONDITION_UNKNOWN;
     }
+
     advance_to(conditions, entry->record->entry.index);
     if (entry->kind == LOG_KIND_SESSION &&
         dgraft_session_entry_decode(entry->bytes, entry->size, &session) == DGRAFT_ACCEPT &&
@@ -307,6 +311,7 @@ enum log_condition log_conditions_apply(struct log_conditions *conditions, const
     if (entry->kind == LOG_KIND_COMMAND) { /* a newer version's command may have changed any key */
         log_conditions_forget(conditions);
     }
+
     struct key *key =
         log_entry_has_key(entry) ? watched_key(conditions, entry->command.key, entry->command.key_bytes) : NULL;
     return key != NULL ? apply_write(conditions, key, entry, status) : LOG_CONDITION_UNKNOWN;

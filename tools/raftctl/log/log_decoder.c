@@ -33,6 +33,7 @@ bool log_decoder_split(char *command, char *words[LOG_DECODER_WORDS_MAX + 1])
     size_t count = 0;
     char *out = command;
     const char *at = command + strspn(command, " \t");
+
     while (*at != '\0' && count < LOG_DECODER_WORDS_MAX) {
         char quote = '\0';
         words[count++] = out;
@@ -53,6 +54,7 @@ bool log_decoder_split(char *command, char *words[LOG_DECODER_WORDS_MAX + 1])
         at += strspn(at, " \t");
         *out++ = '\0';
     }
+
     words[count] = NULL;
     return count > 0 && *at == '\0';
 }
@@ -64,6 +66,7 @@ static int spawn(pid_t *process, char *const *words, int input, int output)
     if (error != 0) {
         return error;
     }
+
     error = posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
     if (error == 0) {
         error = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
@@ -71,6 +74,7 @@ static int spawn(pid_t *process, char *const *words, int input, int output)
     if (error == 0) {
         error = posix_spawnp(process, words[0], &actions, NULL, words, environ);
     }
+
     (void)posix_spawn_file_actions_destroy(&actions);
     return error;
 }
@@ -103,6 +107,7 @@ bool log_decoder_start(struct log_decoder *decoder, char *const *words, uint64_t
     int output[2] = {-1, -1};
     char escaped[256];
     pid_t process = 0;
+
     *decoder = (struct log_decoder){.timeout_ns = timeout_ns, .answer = malloc(LOG_DECODER_ANSWER_BYTES_MAX + 1)};
     const bool ready = decoder->answer != NULL && pipe2(input, O_CLOEXEC) == 0 && pipe2(output, O_CLOEXEC) == 0 &&
                        fcntl(input[1], F_SETFL, O_NONBLOCK) == 0;
@@ -117,6 +122,7 @@ bool log_decoder_start(struct log_decoder *decoder, char *const *words, uint64_t
         release(decoder);
         return false;
     }
+
     decoder->process = process;
     return true;
 }
@@ -148,10 +154,12 @@ static const char *receive_some(const struct log_decoder *decoder, struct exchan
     if (got <= 0) {
         return got < 0 && errno == EINTR ? NULL : "has ended";
     }
+
     const char *newline = memchr(at, '\n', (size_t)got);
     if (exchange->answered || (newline != NULL && newline != at + got - 1)) {
         return too_many;
     }
+
     exchange->answered = newline != NULL;
     exchange->received += (size_t)got - (exchange->answered ? 1 : 0);
     return exchange->received > LOG_DECODER_ANSWER_BYTES_MAX ? "printed a line of more than 16 MiB" : NULL;
@@ -166,6 +174,7 @@ static const char *converse(const struct log_decoder *decoder, struct exchange *
     if (poll(&unasked, 1, 0) == 1 && (unasked.revents & POLLIN) != 0) {
         return too_many;
     }
+
     while (problem == NULL && (!exchange->answered || exchange->unsent > 0)) {
         struct pollfd ends[2] = {{.fd = decoder->output, .events = POLLIN},
                                  {.fd = exchange->unsent > 0 ? decoder->input : -1, .events = POLLOUT}};
@@ -190,6 +199,7 @@ const uint8_t *log_decoder_ask(struct log_decoder *decoder, const struct log_ent
     if (decoder->process == 0) {
         return NULL;
     }
+
     const dgraft_index index = entry->record->entry.index;
     char *line = malloc(NUMBERS_BYTES + 2 * entry->size);
     struct exchange exchange = {.question = line};
@@ -201,6 +211,7 @@ const uint8_t *log_decoder_ask(struct log_decoder *decoder, const struct log_ent
         }
         line[exchange.unsent++] = '\n';
     }
+
     const char *problem = line == NULL ? "cannot be asked: out of memory" : converse(decoder, &exchange);
     free(line);
     if (problem != NULL) {
@@ -211,6 +222,7 @@ const uint8_t *log_decoder_ask(struct log_decoder *decoder, const struct log_ent
         release(decoder);
         return NULL;
     }
+
     *size = exchange.received - (exchange.received > 0 && decoder->answer[exchange.received - 1] == '\r' ? 1 : 0);
     return *size == 0 ? NULL : (const uint8_t *)decoder->answer;
 }

@@ -89,6 +89,7 @@ bool log_filter_finds(const struct log_filter *filter, const uint8_t *bytes, siz
         return size >= length && memchr(bytes, filter->text[0], size) != NULL &&
                memmem(bytes, size, filter->text, length) != NULL;
     }
+
     const uint8_t *text = (const uint8_t *)filter->text;
     const block first = (block){0} + text[0];
     const block middle = (block){0} + text[length / 2];

@@ -24,6 +24,7 @@ bool log_pending_add(struct log_pending *pending, const struct log_options *opti
         pending->entries = larger;
         pending->capacity = capacity;
     }
+
     json_t *object = options->json ? log_line_object(line, "committed", path) : NULL;
     pending->entries[pending->count++] =
         (struct log_pending_entry){place, line->entry.record->entry.index, log_line_status(line), object};
@@ -69,6 +70,7 @@ void log_pending_confirm(struct log_pending *pending, const struct log_options *
             run = (struct run){entry.index, entry.index, entry.status};
         }
     }
+
     report_run(options, path, run);
     pending->count = waiting;
 }

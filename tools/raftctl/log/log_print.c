@@ -59,11 +59,13 @@ char *log_line_text(const struct log_line *line, size_t content_bytes_max)
     if (record->payload != NULL && inspect_session_of(record).session != 0) {
         (void)snprintf(session, sizeof session, "%" PRIu64, inspect_session_of(record).session);
     }
+
     const size_t size = strlen(content);
     size_t shown = content_bytes_max != 0 && size > content_bytes_max ? content_bytes_max : size;
     while (shown > 0 && (content[shown] & 0xc0) == 0x80) { /* within a character */
         shown--;
     }
+
     char *text = malloc(COLUMNS_BYTES + shown);
     if (text != NULL) {
         (void)snprintf(text, COLUMNS_BYTES + shown, "%8" PRIu64 "  %-27s %5" PRIu64 "  %-10s %8s  %-*s%.*s%s",
@@ -71,6 +73,7 @@ char *log_line_text(const struct log_line *line, size_t content_bytes_max)
                        inspect_kind_name(record->entry.kind), session, size == 0 ? 0 : 13, log_line_status(line),
                        (int)shown, content, shown < size ? "..." : "");
     }
+
     free(content);
     return text;
 }
@@ -86,6 +89,7 @@ static bool print_text(const struct log_options *options, const char *path, cons
         char escaped[PATH_MAX];
         (void)fprintf(options->stream, "%s: ", cli_escape_text(path, escaped, sizeof escaped));
     }
+
     (void)fprintf(options->stream, "%s\n", text);
     free(text);
     return true;
@@ -105,6 +109,7 @@ static bool add_content(json_t *object, const struct log_line *line)
         output_set_bytes(object, "command", entry->bytes, entry->size);
         return true;
     }
+
     char *text = log_line_content(line);
     const bool added = json_object_set_new(object, "text", text == NULL ? NULL : json_string(text)) == 0;
     output_set_bytes(object, "payload", entry->bytes, entry->size);
@@ -123,6 +128,7 @@ json_t *log_line_object(const struct log_line *line, const char *type, const cha
     if (object == NULL) {
         return NULL;
     }
+
     inspect_object_entry(object, record, record->payload != NULL ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_CHECKSUM,
                          line->status);
     if ((record->payload != NULL && !add_content(object, line)) ||

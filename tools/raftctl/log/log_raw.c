@@ -13,10 +13,12 @@ bool log_raw_add(struct log_raw *chosen, const struct log_line *line)
     if (entry->bytes == NULL || is_copy) {
         return true;
     }
+
     *(superseded ? &chosen->replaced : &chosen->matches) += 1;
     if (chosen->matches > (superseded ? 0 : 1)) {
         return true;
     }
+
     free(chosen->bytes);
     chosen->index = entry->record->entry.index;
     chosen->term = entry->record->entry.term;
@@ -41,6 +43,7 @@ bool log_raw_write(const struct log_raw *chosen, const struct log_options *optio
                           count);
         return false;
     }
+
     (void)fwrite(chosen->bytes, 1, chosen->size, options->stream);
     const char *doubt = chosen->condition == LOG_CONDITION_FAILED ? "; its condition did not hold"
                         : chosen->condition == LOG_CONDITION_UNKNOWN
@@ -50,6 +53,7 @@ bool log_raw_write(const struct log_raw *chosen, const struct log_options *optio
         log_print_message(options, path, "the status of entry %" PRIu64 " is \"%s\"%s", chosen->index,
                           chosen->status_name, doubt != NULL ? doubt : "");
     }
+
     /* A script must not take the bytes for those of a write that took effect. */
     return doubt == NULL && (chosen->status == INSPECT_STATUS_OK || chosen->status == INSPECT_STATUS_UNCOMMITTED ||
                              chosen->status == INSPECT_STATUS_UNVERIFIED);

@@ -91,6 +91,7 @@ static void read_batch(void *context, const char *path, const struct dgraft_batc
     const bool summarized = !inspect_place_before(reader->summary->history.end, place);
     const bool intact = batch->refusal == DGRAFT_ACCEPT;
     (void)path;
+
     reader->batch = *batch;
     if (intact) {
         reader->skipping = !summarized || !inspect_place_before(reader->judged_to, place);
@@ -107,10 +108,12 @@ static void read_batch(void *context, const char *path, const struct dgraft_batc
     if (intact) {
         reader->number = batch->number;
     }
+
     judge_batch(reader, batch);
     if (intact) {
         reader->judged_to = place;
     }
+
     reader->repeating = intact && !inspect_place_before(reader->shown_to, place);
     if (intact && !reader->repeating) {
         reader->shown_to = place;
@@ -133,6 +136,7 @@ static void judge_line(struct log_reader *reader, struct log_line *line, enum dg
             condition = log_conditions_apply(reader->summary->conditions, &line->entry, status);
         }
     }
+
     line->condition = log_entry_has_condition(&line->entry) ? condition : LOG_CONDITION_NONE;
     line->once_committed = status;
     line->status = applied && record->entry.index > reader->committed_to ? INSPECT_STATUS_UNCOMMITTED : status;
@@ -154,6 +158,7 @@ static void offer_line(struct log_reader *reader, struct log_line *line)
         line->status = INSPECT_STATUS_DAMAGED; /* before it was written: the batch's checksum is correct */
         reader->damaged = true;
     }
+
     struct log_line later = *line; /* --follow --grep failed must not miss a write that is not committed yet */
     later.status = line->once_committed;
     if (log_grep_matches(&options->filter, line) || (options->mode == LOG_MODE_FOLLOW && later.status != line->status &&
@@ -168,11 +173,13 @@ static void read_record(void *context, const char *path, uint64_t offset, const 
     struct log_reader *reader = context;
     struct dgraft_record readable = *record;
     struct log_line line = {.decoded = NULL};
+
     (void)path, (void)offset;
     if (reader->skipping || !log_batch_has(&reader->batch, record) ||
         (refusal != DGRAFT_ACCEPT && record->entry.term == 0)) {
         return;
     }
+
     readable.payload = refusal == DGRAFT_ACCEPT ? record->payload : NULL;
     log_entry_view(&readable, reader->summary->owner, &line.entry);
     judge_line(reader, &line, refusal);

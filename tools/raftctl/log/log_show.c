@@ -107,6 +107,7 @@ static bool skip_to_last(struct show *show)
         show->no_memory = true;
         return check_read(show, DGRAFT_OK, &why);
     }
+
     const bool good = check_read(show, log_reader_read(&counter, &why), &why);
     show->reader.begin = ring.marks[ring.count % ring.size]; /* all zero if the ring is not full */
     log_reader_free(&counter);
@@ -129,6 +130,7 @@ static void report_beginning(const struct log_summary *summary)
                           first - 1);
         return;
     }
+
     log_print_message(summary->options, summary->path,
                       "the log begins at entry %" PRIu64 " (%s); earlier entries are not here", first,
                       cli_rfc3339(summary->first_ns, time));
@@ -157,10 +159,12 @@ static void follow_log(struct show *show)
     if (options->only_new) {
         show->reader.begin.place.sequence = UINT64_MAX;
     }
+
     bool good = check_read(show, log_reader_read(&show->reader, &why), &why);
     if (good && options->only_new) {
         log_print_message(options, show->path, "following after entry %" PRIu64, show->summary.history.last.index);
     }
+
     show->reader.begin = (struct log_mark){.index = 0};
     while (good && !show->reader.passed_end && inspect_follow_wait(options->stream, deadline) &&
            check_read(show, log_summary_poll(&show->summary, &why), &why)) {
@@ -191,6 +195,7 @@ static void show_log(struct show *show)
 {
     const struct log_options *options = show->options;
     const bool follows = options->mode == LOG_MODE_FOLLOW;
+
     /* The summary is repeated if it took the first commands of another program for raftd's. */
     if (!summarize_log(show) ||
         (show->summary.has_keys && show->summary.owner == LOG_OWNER_OTHER && !summarize_log(show)) ||
@@ -218,12 +223,14 @@ bool log_show(const struct log_options *options, struct dgraft_fs *fs, const cha
         log_print_message(options, path, "out of memory");
         return false;
     }
+
     show_log(&show);
     const bool damaged = show.summary.damaged || show.reader.damaged;
     if (damaged) {
         log_print_message(options, path,
                           "parts cannot be read, so entries may be missing; `raftctl inspect` says what to do");
     }
+
     log_reader_free(&show.reader);
     log_pending_free(&show.pending);
     log_conditions_free(show.summary.conditions);

@@ -81,6 +81,7 @@ LOG_INLINE struct group *find_group(struct log_stats *stats, const uint64_t *wor
     for (size_t i = 0; 8 * i < size; i++) {
         hash = (hash ^ hash >> 32 ^ word_of(words, i, size)) * UINT64_C(0x9e3779b97f4a7c15);
     }
+
     size_t slot = (size_t)(hash >> (64 - SLOT_BITS));
     for (; stats->slots[slot] != 0; slot = (slot + 1) % SLOTS) {
         struct group *group = &stats->groups[stats->slots[slot] - 1];
@@ -92,11 +93,13 @@ LOG_INLINE struct group *find_group(struct log_stats *stats, const uint64_t *wor
             return group;
         }
     }
+
     struct group *added = &stats->groups[stats->group_count++];
     *added = (struct group){.size = (uint8_t)size, .separated = separated};
     for (size_t i = 0; 8 * i < size; i++) {
         added->words[i] = word_of(words, i, size);
     }
+
     stats->slots[slot] = (uint16_t)stats->group_count;
     return added;
 }
@@ -109,6 +112,7 @@ static void shorten(struct log_stats *stats)
     for (size_t i = 0; i < count; i++) {
         separated += stats->groups[i].separated;
     }
+
     stats->name_bytes_max[2 * separated > count ? 1 : 0]--;
     stats->group_count = 0;
     memset(stats->slots, 0, sizeof stats->slots);
@@ -134,6 +138,7 @@ LOG_INLINE void add_key(struct log_stats *stats, const struct kv_command *comman
     uint64_t words[NAME_BYTES / 8] = {0};
     size_t size = dgraft_min(left, NAME_BYTES);
     uint8_t separated = 0;
+
     for (size_t at = 0; at < size; at += 8) {
         const uint64_t word =
             left - at >= 8 ? dgraft_get_u64(name + at) : dgraft_get_u64(name + left - 8) >> 8 * (8 - (left - at));
@@ -146,6 +151,7 @@ LOG_INLINE void add_key(struct log_stats *stats, const struct kv_command *comman
             break;
         }
     }
+
     add(&find_group(stats, words, size, separated)->amount, amount);
     while (stats->group_count == GROUPS_MAX) {
         shorten(stats);
@@ -170,9 +176,11 @@ static int add_file(void *context, const char *name)
     struct dgraft_fs *fs = stats->fs;
     char path[PATH_MAX];
     size_t kind = 0;
+
     while (kind < FILE_KINDS - 1 && strncmp(name, file_kinds[kind], strlen(file_kinds[kind])) != 0) {
         kind++;
     }
+
     (void)snprintf(path, sizeof path, "%s/%s", stats->directory, name);
     const int file = fs->ops->open(fs, path, DGRAFT_FS_READ);
     if (file >= 0) {
@@ -216,6 +224,7 @@ static const struct row *sorted_rows(const struct log_stats *stats, enum table t
     static struct row rows[TAGS];
     const size_t sizes[TABLES] = {FILE_KINDS, LOG_KINDS, TAGS, stats->group_count};
     const struct amount *const arrays[TABLES] = {stats->files, stats->kinds, stats->tags, NULL};
+
     *count = 0;
     for (size_t i = 0; i < sizes[table]; i++) {
         const struct amount amount = arrays[table] != NULL ? arrays[table][i] : stats->groups[i].amount;
@@ -238,6 +247,7 @@ static size_t row_name(const struct log_stats *stats, enum table table, size_t n
         const char *word = table == TABLE_FILE ? file_kinds[number] : log_kind_name((enum log_kind)number);
         return (size_t)snprintf((char *)name, NAME_BYTES, "%s", word);
     }
+
     const size_t base = stats->filter->prefix_bytes; /* a key began with it, so it fits */
     memcpy(name, base == 0 ? "" : stats->filter->prefix, base);
     for (size_t i = 0; i < NAME_BYTES / 8; i++) {
@@ -254,14 +264,17 @@ static void print_table(const struct log_stats *stats, FILE *stream, enum table 
     struct amount rest = {0, 0};
     size_t count;
     const struct row *rows = sorted_rows(stats, table, &count);
+
     for (size_t i = 0; i < count; i++) {
         add(&total, rows[i].amount);
         add(&rest, i < TEXT_ROWS_MAX ? (struct amount){0, 0} : rows[i].amount);
     }
+
     if (count > 0) {
         (void)fprintf(stream, "\n%14s %6s %11s  %s\n", "bytes", "share", table == TABLE_FILE ? "files" : "entries",
                       table_names[table]);
     }
+
     for (size_t i = 0; i < count && i <= TEXT_ROWS_MAX; i++) {
         const struct amount amount = i < TEXT_ROWS_MAX ? rows[i].amount : rest;
         (void)cli_escape(name, row_name(stats, table, rows[i].number, name), escaped, sizeof escaped);

@@ -69,6 +69,7 @@ static void summarize_batch(void *context, const char *path, const struct dgraft
     if (batch->refusal == DGRAFT_ACCEPT && summary->history.number != 0 && batch->keep > summary->history.last.index) {
         summary->has_gap = true;
     }
+
     summary->interrupted |=
         batch->keep != summary->history.last.index || batch->restart || batch->number != summary->history.number + 1;
     inspect_history_batch(&summary->history, batch);
@@ -85,11 +86,13 @@ LOG_INLINE void examine(struct log_summary *summary, const struct dgraft_record 
     } else if (log_entry_has_key(&entry)) {
         summary->has_keys = true;
     }
+
     const bool watch = log_entry_has_condition(&entry) && !summary->following && summary->stats == NULL;
     if ((summary->may_match && summary->stats == NULL && !watch) || !log_filter_selects(filter, &entry) ||
         (summary->needle.text != NULL && !log_filter_finds(&summary->needle, entry.bytes, entry.size))) {
         return;
     }
+
     summary->may_match = true;
     if (watch) {
         log_conditions_watch(summary->conditions, &entry.command);
@@ -141,6 +144,7 @@ static void summarize_records(void *context, const uint8_t *bytes, size_t size, 
     dgraft_index index = summary->batch.first;
     const bool whole = may_match || (snapshot > index && snapshot <= last);
     const dgraft_index end = whole || last < index ? last : index;
+
     for (const uint8_t *at = bytes; index <= end; index++) {
         const uint32_t payload_bytes = dgraft_get_u32(at);
         if (at == bytes || index == snapshot || at[RECORD_KIND_AT] != DGRAFT_ENTRY_COMMAND) {
@@ -158,6 +162,7 @@ static void summarize_records(void *context, const uint8_t *bytes, size_t size, 
         }
         at += dgraft_record_bytes(payload_bytes);
     }
+
     if (size > 0 && summary->history.intact) {
         summary->history.last.term = last_term;
     }
@@ -193,6 +198,7 @@ enum dgraft_status log_summary_read(struct log_summary *summary, struct dgraft_w
     if (status != DGRAFT_OK) {
         return status;
     }
+
     summary->store = inspected.identity.store;
     if (inspected.torn_bytes != 0 && !inspected.running && summary->options->mode != LOG_MODE_FOLLOW) {
         log_print_message(summary->options, summary->path, "an unfinished write after entry %" PRIu64 " is not shown",

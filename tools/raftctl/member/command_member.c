@@ -134,6 +134,7 @@ static int change(const char *program, struct client_engine *client, const struc
     if (change.address == NULL) {
         return EXIT_MISUSE;
     }
+
     struct dgraft_members parsed;
     char why[CLIENT_WHY_BYTES] = "";
     if (dgraft_address_check(change.address, why, sizeof(why)) != DGRAFT_OK ||
@@ -150,11 +151,13 @@ static int change(const char *program, struct client_engine *client, const struc
                                                                   arguments->client.timeout_seconds, &change)) {
         return EXIT_FAILURE;
     }
+
     bool already = false;
     const int exit_code = member_change_request(program, client, arguments->client.timeout_seconds, &change, &already);
     if (exit_code != EXIT_SUCCESS) {
         return exit_code;
     }
+
     const uint32_t kind = change.kind;
     const uint64_t node = change.node;
     const bool votes = kind == DGRAFT_CHANGE_ADD_VOTER || kind == DGRAFT_CHANGE_PROMOTE;
@@ -168,6 +171,7 @@ static int change(const char *program, struct client_engine *client, const struc
     if (already) {
         (void)printf("nothing to change: node %" PRIu64 " is such a member already\n", node);
     }
+
     /* Wait even if the change was in force already: the node may still be catching up. */
     if (votes && !arguments->no_wait) {
         return member_report_wait(program, client, node, arguments->patience);
@@ -175,6 +179,7 @@ static int change(const char *program, struct client_engine *client, const struc
     if (already) {
         return EXIT_SUCCESS;
     }
+
     (void)printf("node %" PRIu64 " %s\n", node,
                  kind == DGRAFT_CHANGE_REMOVE   ? "is removed; its process can be stopped"
                  : kind == DGRAFT_CHANGE_DEMOTE ? "is a learner now"
@@ -194,9 +199,11 @@ static int move_in_directory(const char *program, const struct arguments *argume
         (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why.text, escaped, sizeof(escaped)));
         return status == DGRAFT_STATUS_CONFIG ? EXIT_MISUSE : EXIT_FAILURE;
     }
+
     for (uint32_t i = 0; i < members.count; i++) {
         (void)printf("%4u  %s\n", members.items[i].id, members.items[i].address);
     }
+
     (void)printf("next: the same for the directories of the other members, then start them\n");
     return EXIT_SUCCESS;
 }
@@ -238,6 +245,7 @@ int command_member(int argc, char **argv)
     } else {
         arguments.client.timeout_seconds = TIMEOUT_SECONDS; /* it was not given */
     }
+
     const bool list = strcmp(arguments.verb, "list") == 0;
     if (list && arguments.what != NULL) {
         char escaped[64];
@@ -247,10 +255,12 @@ int command_member(int argc, char **argv)
     if (arguments.directory != NULL) {
         return move_in_directory(argv[0], &arguments);
     }
+
     struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }
+
     exit_code = list ? member_report_list(argv[0], client, arguments.json ? MEMBER_LIST_JSON : MEMBER_LIST_TABLE)
                      : change(argv[0], client, &arguments);
     dgraft_client_close(client);

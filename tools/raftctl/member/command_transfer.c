@@ -115,16 +115,19 @@ int command_transfer(int argc, char **argv)
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     int exit_code = EXIT_SUCCESS;
     uint64_t node = 0;
+
     cli_parse(&command_transfer_argp, argc, argv, &arguments);
     if (arguments.to != NULL && !cli_number(arguments.to, 1, DGRAFT_NODE_ID_MAX, &node)) {
         (void)fprintf(stderr, "%s: NODE is a node's number, from 1 to %u; `raftctl status` shows them\n", argv[0],
                       DGRAFT_NODE_ID_MAX);
         return EXIT_MISUSE;
     }
+
     struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }
+
     const dgraft_time_ns deadline = dgraft_client_clock() + (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
     exit_code = transfer(argv[0], client, node, deadline);
     dgraft_client_close(client);

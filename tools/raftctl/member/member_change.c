@@ -40,6 +40,7 @@ static void warn_silent(const char *program, struct client_engine *client, const
     char key[1024 + 8];
     struct member_view cluster;
     const bool is_program = member_view_of_any(client, &cluster) && !cluster.raftd;
+
     (void)cli_escape_text(change->address, shown, sizeof(shown));
     if (dgraft_words()->replace != NULL) {
         (void)fprintf(
@@ -58,6 +59,7 @@ static void warn_silent(const char *program, struct client_engine *client, const
                       program, shown, change->node, member_view_is_replica(&cluster) ? "" : node_h);
         return;
     }
+
     (void)fprintf(
         stderr,
         "%s: no node answers at %s; make its directory with `raftctl format DIR --node %" PRIu64
@@ -125,6 +127,7 @@ bool member_change_check_address(const char *program, struct client_engine *clie
     const uint64_t node = change->node;
     const bool moves = change->kind == DGRAFT_CHANGE_MOVE;
     const bool by_tcp = dgraft_client_scheme(client)[0] != '\0'; /* one of the servers may be a tunnel to the node */
+
     (void)cli_escape_text(change->address, shown, sizeof(shown));
     change->answers = member_view_ask_at(client, change->address, key_file, &there, why, sizeof(why));
     change->apart = !change->answers && member_view_of_node(client, node, &there) && (there.clients_apart || by_tcp);
@@ -146,6 +149,7 @@ bool member_change_check_address(const char *program, struct client_engine *clie
     if (change->answers && moves) { /* the leader itself may have moved there, where the other members do not know it */
         (void)dgraft_client_server_add(client, change->address);
     }
+
     const dgraft_time_ns deadline_ns = dgraft_client_clock() + (dgraft_time_ns)(timeout_seconds * 1e9);
     if (there.node != node) {
         (void)fprintf(stderr, "%s: at %s is node %" PRIu64 ", not node %" PRIu64 "\n", program, shown, there.node,
@@ -211,6 +215,7 @@ static bool is_in_force(struct client_engine *client, const struct member_change
     if (change->kind == DGRAFT_CHANGE_REMOVE || leader->membership == 0) {
         return false;
     }
+
     other.membership_checksum ^= 1;
     struct client_request ask = {.kind = DGRAFT_ADMIN_CHANGE,
                                  .payload = payload,
@@ -240,6 +245,7 @@ int member_change_request(const char *program, struct client_engine *client, dou
     const dgraft_time_ns deadline = dgraft_client_clock() + (dgraft_time_ns)(timeout_seconds * 1e9);
     bool unnamed = false;
     bool may_be_made = false; /* by a request that has become outdated; somebody else may have undone it since */
+
     for (;;) {
         struct member_view leader;
         if (!member_view_of_leader(client, deadline, &leader)) {

@@ -38,6 +38,7 @@ static void print_member(const json_t *member, uint64_t leader, uint64_t last)
     char match[32];
     char role[32];
     const bool foreign = json_is_string(json_object_get(member, "foreign_store"));
+
     (void)printf("%4" PRIu64 "  %-24s %-9s", status_number(member, "id"),
                  cli_escape_text(status_string(member, "address", ""), address, sizeof(address)),
                  cli_escape_text(status_string(member, "role", ""), role, sizeof(role)));
@@ -157,6 +158,7 @@ static void print_standstill(const struct wait *wait, const json_t *status, dgra
         (void)fprintf(stderr, "node %" PRIu64 " reports: %s\n", status_number(status, "node"),
                       cli_escape_text(why, escaped, sizeof(escaped)));
     }
+
     (void)fprintf(stderr,
                   "%s: node %" PRIu64 " has not come further for %g seconds; %s. It becomes a voter by itself when it "
                   "has caught up. See `raftctl status`\n",

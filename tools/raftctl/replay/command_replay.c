@@ -176,6 +176,7 @@ static int replay(struct run *run, const char *path)
             replay_text_state(&run->view, &summary);
         }
     }
+
     const enum replay_verdict verdict = replay_verdict(&summary);
     say(run, replay_verdict_name(verdict), replay_verdict_text(&summary, text, sizeof(text)), &summary);
     return verdict == REPLAY_EQUAL ? EXIT_SUCCESS : EXIT_FAILURE;
@@ -223,16 +224,19 @@ int command_replay(int argc, char **argv)
     struct arguments arguments = {.view = {.from = 1, .until = UINT64_MAX}};
     struct run run = {.view = {.stream = stdout, .options = &arguments.view}};
     int status = 0;
+
     cli_parse(&command_replay_argp, argc, argv, &arguments);
     struct input input;
     if (!input_open(arguments.path, &input)) {
         return print_unopened(&run, arguments.path, &input);
     }
+
     run.progress = mmap(NULL, sizeof(*run.progress), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (run.progress == MAP_FAILED) {
         (void)fputs("raftctl replay: out of memory\n", stderr);
         return EXIT_FAILURE;
     }
+
     (void)fflush(stdout);
     const pid_t pid = fork();
     if (pid == 0) {
@@ -248,6 +252,7 @@ int command_replay(int argc, char **argv)
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPIPE) {
         (void)raise(SIGPIPE); /* nobody reads the output any more */
     }
+
     const int code = WIFEXITED(status) ? WEXITSTATUS(status) : print_died(&run, WTERMSIG(status));
     (void)munmap(run.progress, sizeof(*run.progress));
     return code;

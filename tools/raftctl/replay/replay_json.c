@@ -66,6 +66,7 @@ void replay_json_step(struct replay_view *view, uint64_t number_, const struct d
     json_t *list = json_array();
     struct field_object numbers = {.object = json_object()};
     const struct dgraft_flight_field_visitor fields = {&numbers, on_field};
+
     output_set_number(object, "number", number_);
     json_object_set_new(object, "kind", json_string(dgraft_flight_event_name(event->kind)));
     output_set_number(object, "now_ns", event->now_ns);
@@ -82,6 +83,7 @@ void replay_json_step(struct replay_view *view, uint64_t number_, const struct d
         json_object_set_new(action, "fields", numbers.object);
         json_array_append_new(list, action);
     }
+
     json_object_set_new(object, "actions", list);
     output_print(view->stream, object, JSON_COMPACT);
 }

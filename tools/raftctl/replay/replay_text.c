@@ -145,6 +145,7 @@ void replay_text_state(struct replay_view *view, const struct dgraft_flight_summ
     if (state->transfer_target != 0) {
         (void)fprintf(stream, "  leadership is being handed to node %u\n", state->transfer_target);
     }
+
     print_log(stream, state);
     (void)fprintf(stream, "  members since entry %" PRIu64 ":", state->membership.index);
     print_named_set(stream, " voters ", state->membership.voters);

@@ -15,6 +15,7 @@ enum replay_verdict replay_verdict(const struct dgraft_flight_summary *summary)
     case DGRAFT_FLIGHT_UNTIL:
         break;
     }
+
     if (summary->damages > 0) {
         return REPLAY_DAMAGED;
     }

@@ -55,6 +55,7 @@ static int serve(const char *program, const struct http_address *address, struct
         (void)fprintf(stderr, "%s: %s\n", program, why);
         return EXIT_FAILURE;
     }
+
     http_watch_await(watch);
     (void)printf("%s: ready on %s\n", program, http_server_url(server));
     (void)fflush(stdout);
@@ -82,6 +83,7 @@ int command_serve(int argc, char **argv)
     struct arguments arguments = {.client = {.timeout_seconds = 1}};
     int exit_code = EXIT_FAILURE;
     sigset_t signals;
+
     cli_parse(&command_serve_argp, argc, argv, &arguments);
     (void)sigemptyset(&signals);
     (void)sigaddset(&signals, SIGTERM);
@@ -91,12 +93,14 @@ int command_serve(int argc, char **argv)
     if (client == NULL) {
         return exit_code;
     }
+
     struct http_watch *watch = http_watch_open(arguments.client.servers, arguments.client.key_file,
                                                arguments.client.timeout_seconds, client, 0);
     if (watch == NULL) {
         (void)fprintf(stderr, "%s: out of memory or threads\n", argv[0]);
         return EXIT_FAILURE;
     }
+
     exit_code = serve(argv[0], &arguments.http, watch, &signals);
     http_watch_close(watch);
     return exit_code;

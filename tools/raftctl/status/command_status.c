@@ -61,6 +61,7 @@ static json_t *causes_json(const struct status_judgement *judged, const char *ve
     static const char *const severities[] = {"", "fault", "passing", "note", "fault"};
     char text[VERDICT_BYTES];
     json_t *causes = json_array();
+
     for (unsigned i = 0; i < judged->count; i++) {
         const struct status_cause *cause = &judged->causes[i];
         json_t *object = json_object();
@@ -88,6 +89,7 @@ static void print_json(const struct status_view *view, const char *verdict, cons
         json_object_set_new(server, "status", row->json != NULL ? json_incref(row->json) : json_null());
         json_array_append_new(servers, server);
     }
+
     json_object_set_new(root, "healthy", json_boolean(judged->healthy));
     json_object_set_new(root, "verdict", json_string(verdict));
     json_object_set_new(root, "servers", servers);
@@ -156,12 +158,14 @@ int command_status(int argc, char **argv)
         status_view_print(view, stdout);
         (void)printf("%s\n", verdict);
     }
+
     const bool is_unfinished = arguments.waits && judged.healthy && status_members_are_changing(&judged);
     if (is_unfinished) {
         (void)fflush(stdout);
         (void)fprintf(stderr, "%s: the members are still changing after %g s: stop no voter yet, and wait again\n",
                       argv[0], arguments.client.timeout_seconds);
     }
+
     status_polls_clear(&polls);
     dgraft_client_close(client);
     return judged.healthy && !is_unfinished ? EXIT_SUCCESS : EXIT_FAILURE;

@@ -72,10 +72,12 @@ int command_delete(int argc, char **argv)
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     uint64_t index = 0;
     char escaped[256];
+
     cli_parse(&command_delete_argp, argc, argv, &arguments);
     if (!client_key_valid(argv[0], arguments.key)) {
         return EXIT_MISUSE;
     }
+
     const struct kv_request request = {.kind = arguments.expected != NULL ? KV_DELETE_IF_VALUE : KV_DELETE,
                                        .key = arguments.key,
                                        .key_bytes = strlen(arguments.key),

@@ -99,11 +99,13 @@ static int write_json(const char *program, const struct arguments *arguments, co
     const bool made = output_set_bytes(object, "key", (const uint8_t *)arguments->key, strlen(arguments->key)) &&
                       output_set_bytes(object, "value", value, size);
     char *line = made ? json_dumps(object, OUTPUT_LINE) : NULL;
+
     json_decref(object);
     if (line == NULL) {
         (void)fprintf(stderr, "%s: out of memory\n", program);
         return EXIT_FAILURE;
     }
+
     const size_t length = strlen(line);
     line[length] = '\n';
     const int exit_code = write_value(program, arguments, (const uint8_t *)line, length + 1);
@@ -134,6 +136,7 @@ static int take_answer(const char *program, const struct arguments *arguments, c
                       cli_escape_text(arguments->key, escaped, sizeof(escaped)));
         return EXIT_FAILURE;
     }
+
     return write_result(program, arguments, ask->outcome.answer + KV_FOUND_HEAD_BYTES,
                         ask->outcome.answer_bytes - KV_FOUND_HEAD_BYTES);
 }
@@ -159,14 +162,17 @@ int command_get(int argc, char **argv)
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     int exit_code = EXIT_SUCCESS;
     uint8_t payload[8 + KV_KEY_BYTES_MAX];
+
     cli_parse(&command_get_argp, argc, argv, &arguments);
     if (!client_key_valid(argv[0], arguments.key)) {
         return EXIT_MISUSE;
     }
+
     struct client_engine *client = client_open(argv[0], &arguments.client, &exit_code);
     if (client == NULL) {
         return exit_code;
     }
+
     size_t bytes = dgraft_client_payload_begin(payload, arguments.key, (uint32_t)strlen(arguments.key));
     struct client_request ask = store_read_request(KV_GET, arguments.scope, payload, bytes);
     dgraft_client_call(client, &ask);

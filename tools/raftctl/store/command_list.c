@@ -175,6 +175,7 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
     char text[POINT_TEXT_BYTES];
     struct dgraft_why doubts;
     struct kv_stats stats;
+
     kv_stats(kv, &stats);
     const dgraft_index known = dgraft_max(summary->commit, summary->snapshot.index);
     if (files->last_time_ns != 0 || files->last_index != 0) {
@@ -197,6 +198,7 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
     if (unreadable || end_lost) {
         return false;
     }
+
     /* `stats.applied` is the last command. Other uncommitted entries do not change the list. */
     if (!state->committed && stats.applied > known) {
         (void)fprintf(stderr,
@@ -229,12 +231,14 @@ static int list_files(const char *program, const struct arguments *arguments, st
         char escaped[2 * DGRAFT_WHY_BYTES];
         (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why.text, escaped, sizeof(escaped)));
     }
+
     for (bool more = done; more && done;) {
         struct kv_command asked;
         const char *wrong = kv_request_parse(listing->kind, listing->payload, listing->payload_end, &asked);
         done =
             wrong == NULL && take_page(program, listing, page, kv_list_write(kv, listing->kind, &asked, page), &more);
     }
+
     done = done && tell_limits(program, kv, &arguments->files, &state);
     free(page);
     kv_free(kv);
@@ -269,6 +273,7 @@ int command_list(int argc, char **argv)
     if (arguments.files.path != NULL && !point_open(argv[0], &arguments.files)) {
         return EXIT_FAILURE;
     }
+
     listing_begin(&listing, &arguments);
     return arguments.files.path == NULL ? list_servers(argv[0], &arguments, &listing)
                                         : list_files(argv[0], &arguments, &listing);

@@ -141,6 +141,7 @@ static bool payload_read(struct load *load, const struct load_entry *entry, uint
         print_failed(load, entry->path, strerror(errno));
         return false;
     }
+
     size_t expected = dgraft_min(entry->bytes, KV_VALUE_BYTES_MAX);
     enum value_file_result result = value_file_read(descriptor, entry->path, expected, payload, bytes);
     int error = errno;
@@ -182,6 +183,7 @@ static bool lane_prepare(struct load *load, struct lane *lane, const struct load
     if (load->check ? !payload_key(load, entry, &payload, &bytes) : !payload_read(load, entry, &payload, &bytes)) {
         return false;
     }
+
     *lane = (struct lane){.busy = true, .payload = payload, .path = strdup(entry->path), .file_bytes = entry->bytes};
     if (lane->path == NULL) {
         print_failed(load, entry->path, strerror(ENOMEM));
@@ -192,6 +194,7 @@ static bool lane_prepare(struct load *load, struct lane *lane, const struct load
     if (!load->check) {
         lane->file_bytes = bytes - 8 - strlen(lane->path); /* its size when it was read */
     }
+
     lane->ask = (struct client_request){.kind = load->check ? KV_GET : KV_PUT,
                                         .payload = payload,
                                         .payload_bytes = (uint32_t)bytes,
@@ -235,6 +238,7 @@ static bool lane_prepare_pair(struct load *load, struct lane *lane)
         load->ended = true;
         return false;
     }
+
     const uint32_t key_end = 8 + dgraft_get_u32(pair->payload);
     *lane = (struct lane){.busy = true,
                           .ask = {.kind = load->check ? KV_GET : KV_PUT,
@@ -269,10 +273,12 @@ static int64_t find_difference(const struct load *load, const struct lane *lane,
         }
         return same == bytes && same == lane->file_bytes ? -1 : (int64_t)same;
     }
+
     const int descriptor = open(lane->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (descriptor < 0) {
         return -2;
     }
+
     const int64_t offset = value_file_compare(descriptor, value, bytes);
     const int error = errno;
     (void)close(descriptor);
@@ -294,6 +300,7 @@ static bool compare(struct load *load, struct lane *lane)
         say(load, lane->path, "is not stored");
         return false;
     }
+
     const int64_t offset =
         find_difference(load, lane, ask->outcome.answer + FOUND_BYTES, ask->outcome.answer_bytes - FOUND_BYTES);
     if (offset == -2) {
@@ -417,6 +424,7 @@ static int conclude(const struct load *load)
     char rate[32];
     double seconds = (double)(dgraft_client_clock() - load->progress.begun_ns) / 1e9;
     bool whole = load->skipped == 0 && load->failed == 0 && load->differ == 0;
+
     load_progress_bytes((double)load->progress.bytes, bytes, sizeof(bytes));
     load_progress_bytes(seconds > 0 ? (double)load->progress.bytes / seconds : 0, rate, sizeof(rate));
     (void)printf("%s %" PRIu64 " %s, %s in %.1f s (%s/s)", load->check ? "compared, and found the same:" : "loaded",
@@ -433,6 +441,7 @@ static int conclude(const struct load *load)
     if (load->others > 0) {
         (void)printf(", %" PRIu64 " left out that are no files (links and the like)", load->others);
     }
+
     (void)printf("\n");
     return whole ? EXIT_SUCCESS : EXIT_FAILURE;
 }
@@ -460,6 +469,7 @@ int command_load(int argc, char **argv)
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     struct load load = {.program = argv[0]};
     int exit_code = EXIT_SUCCESS;
+
     cli_parse(&command_load_argp, argc, argv, &arguments);
     load.check = arguments.check;
     load.interval_ns = arguments.rate != 0 ? NS_PER_S / arguments.rate : 0;
@@ -468,6 +478,7 @@ int command_load(int argc, char **argv)
     if (load.progress.bar && !arguments.json) {
         load_walk_count(arguments.paths, &load.progress.files_total, &load.progress.bytes_total);
     }
+
     load.client = client_open(argv[0], &arguments.client, &exit_code);
     if (load.client == NULL) {
         return exit_code;
@@ -481,6 +492,7 @@ int command_load(int argc, char **argv)
         dgraft_client_close(load.client);
         return EXIT_FAILURE;
     }
+
     load.progress.begun_ns = dgraft_client_clock();
     run(&load);
     if (arguments.json) {
@@ -489,6 +501,7 @@ int command_load(int argc, char **argv)
     } else {
         load_walk_close(load.walk);
     }
+
     dgraft_client_close(load.client);
     return conclude(&load);
 }

@@ -79,10 +79,12 @@ static enum value_file_result copy_text(const char *key, const char *value, uint
     if (size > KV_VALUE_BYTES_MAX) {
         return VALUE_FILE_TOO_LARGE;
     }
+
     *payload = malloc(8 + key_bytes + size);
     if (*payload == NULL) {
         return VALUE_FILE_ERROR;
     }
+
     size_t head = dgraft_client_payload_begin(*payload, key, (uint32_t)key_bytes);
     memcpy(*payload + head, value, size);
     *payload_bytes = head + size;
@@ -111,6 +113,7 @@ static uint8_t *payload_make(const char *program, const struct arguments *argume
         source = "the argument";
         result = copy_text(arguments->key, value, &payload, bytes);
     }
+
     /* A script that forgets the value must not overwrite the old one with its empty standard input. */
     if (result == VALUE_FILE_OK && arguments->value == NULL && *bytes == KV_KEY_HEAD_BYTES + strlen(arguments->key)) {
         (void)fprintf(stderr,
@@ -158,14 +161,17 @@ int command_put(int argc, char **argv)
     struct arguments arguments = {.client = {.timeout_seconds = 10}};
     int exit_code = EXIT_SUCCESS;
     size_t bytes = 0;
+
     cli_parse(&command_put_argp, argc, argv, &arguments);
     if (!client_key_valid(argv[0], arguments.key)) {
         return EXIT_MISUSE;
     }
+
     uint8_t *payload = payload_make(argv[0], &arguments, &bytes, &exit_code);
     if (payload == NULL) {
         return exit_code;
     }
+
     const size_t key_bytes = strlen(arguments.key);
     const struct kv_request request = {.kind = arguments.if_absent          ? KV_PUT_IF_ABSENT
                                                : arguments.expected != NULL ? KV_PUT_IF_VALUE
@@ -185,6 +191,7 @@ int command_put(int argc, char **argv)
         (void)printf("put %s: %zu bytes, entry %" PRIu64 "\n", cli_escape_text(arguments.key, escaped, sizeof(escaped)),
                      request.value_bytes, index);
     }
+
     free(payload);
     return exit_code;
 }

@@ -30,6 +30,7 @@ bool list_print(FILE *stream, enum list_form form, bool sizes, const struct kv_p
     if (form == LIST_FORM_ZEROS) {
         return fwrite(pair->key, 1, pair->key_bytes, stream) == pair->key_bytes && fputc('\0', stream) != EOF;
     }
+
     return fputs(cli_escape(pair->key, pair->key_bytes, escaped, sizeof(escaped)), stream) != EOF &&
            fputc('\n', stream) != EOF;
 }

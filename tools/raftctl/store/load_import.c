@@ -35,6 +35,7 @@ static bool copy_pairs(const char *program, const char *path, FILE *import, stru
     const bool standard = strcmp(path, "-") == 0;
     FILE *stream = standard ? stdin : fopen(path, "re");
     const int error = errno;
+
     memset(&pair, 0, sizeof pair);
     pair.path = standard ? "standard input" : path;
     (void)cli_escape_text(pair.path, escaped[0], sizeof escaped[0]);
@@ -42,6 +43,7 @@ static bool copy_pairs(const char *program, const char *path, FILE *import, stru
         (void)fprintf(stderr, "%s: %s: %s; nothing was stored\n", program, escaped[0], strerror(error));
         return false;
     }
+
     load_json_begin(&json, stream);
     while (ferror(import) == 0 &&
            (result = load_json_next(&json, &pair.payload, &pair.payload_bytes)) == LOAD_JSON_PAIR) {
@@ -52,6 +54,7 @@ static bool copy_pairs(const char *program, const char *path, FILE *import, stru
         (void)fwrite(pair.payload, pair.payload_bytes, 1, import);
         free(pair.payload);
     }
+
     if (!standard) {
         (void)fclose(stream);
     }
@@ -71,9 +74,11 @@ FILE *load_import_open(const char *program, char *const *paths, struct load_prog
             return NULL;
         }
     }
+
     if (import != NULL && ferror(import) == 0 && fseeko(import, 0, SEEK_SET) == 0) {
         return import;
     }
+
     (void)fprintf(stderr, "%s: cannot write a temporary copy of the input: %s; nothing was stored; check TMPDIR\n",
                   program, strerror(errno));
     if (import != NULL) {
@@ -89,6 +94,7 @@ bool load_import_next(FILE *import, struct load_pair *pair)
         pair->payload = NULL;
         return false;
     }
+
     pair->payload = malloc(pair->payload_bytes);
     if (pair->payload != NULL && fread(pair->payload, pair->payload_bytes, 1, import) != 1) {
         free(pair->payload);

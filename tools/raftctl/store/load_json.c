@@ -62,6 +62,7 @@ static int convert_byte(struct load_json *json)
     if (json->decoded_count > 0) {
         return json->decoded[--json->decoded_count];
     }
+
     int32_t code = read_unit(json);
     if (code >= 0xd800 && code < 0xe000) {
         const int32_t low = code < 0xdc00 ? read_unit(json) : 0;
@@ -70,6 +71,7 @@ static int convert_byte(struct load_json *json)
         }
         code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
     }
+
     const unsigned more = (code >= 0x80 ? 1u : 0u) + (code >= 0x800 ? 1u : 0u) + (code >= 0x10000 ? 1u : 0u);
     for (; json->decoded_count < more; code >>= 6) {
         json->decoded[json->decoded_count++] = (uint8_t)(0x80 | (code & 0x3f));
@@ -132,6 +134,7 @@ static bool find_field(struct load_json *json, const json_t *object, const char 
     if (field->hex && (field->bytes % 2 != 0 || strspn(field->text, "0123456789abcdefABCDEF") != field->bytes)) {
         return refuse(json, "\"%s\" needs two hexadecimal digits for each byte", hex_name);
     }
+
     field->bytes /= field->hex ? 2 : 1;
     return true;
 }
@@ -165,11 +168,13 @@ static bool make_payload(struct load_json *json, const json_t *object, uint8_t *
     if (value.bytes > KV_VALUE_BYTES_MAX) {
         return refuse(json, "the value has %zu bytes; values have at most %u", value.bytes, KV_VALUE_BYTES_MAX);
     }
+
     *payload_bytes = (uint32_t)(8 + key.bytes + value.bytes);
     *payload = malloc(*payload_bytes);
     if (*payload == NULL) {
         return refuse(json, "out of memory");
     }
+
     dgraft_put_u64(*payload, 0);
     dgraft_put_u32(*payload, (uint32_t)key.bytes);
     copy_field(&key, *payload + 8);
@@ -190,6 +195,7 @@ static bool read_pair(struct load_json *json, uint8_t **payload, uint32_t *paylo
         return refuse(json, "invalid JSON: %s%s", error.text,
                       json_error_code(&error) == json_error_invalid_utf8 ? "; save the file as UTF-8" : "");
     }
+
     const bool made = make_payload(json, object, payload, payload_bytes);
     json_decref(object);
     return made;

@@ -30,14 +30,17 @@ void load_progress_draw(struct load_progress *progress, dgraft_time_ns now_ns)
     if (!progress->bar || now_ns - progress->drawn_ns < DRAW_EVERY_NS) {
         return;
     }
+
     progress->drawn_ns = now_ns;
     double seconds = (double)(now_ns - progress->begun_ns) / 1e9;
+
     /* It may exceed 1 if files were added or grew meanwhile. */
     double share = progress->files_total == 0 ? 1 : (double)progress->files / (double)progress->files_total;
     unsigned filled = share < 1 ? (unsigned)(share * BAR_WIDTH) : BAR_WIDTH;
     for (unsigned i = 0; i < BAR_WIDTH; i++) {
         bar[i] = i < filled ? '#' : '-';
     }
+
     bar[BAR_WIDTH] = '\0';
     load_progress_bytes((double)progress->bytes, done, sizeof(done));
     load_progress_bytes((double)progress->bytes_total, total, sizeof(total));

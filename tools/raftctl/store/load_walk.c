@@ -66,6 +66,7 @@ void load_walk_count(char *const *paths, uint64_t *files, uint64_t *bytes)
     if (walk == NULL) {
         return;
     }
+
     for (struct load_entry entry = load_walk_next(walk); entry.kind != LOAD_WALK_END; entry = load_walk_next(walk)) {
         if (entry.kind == LOAD_WALK_FILE) {
             *files += 1;

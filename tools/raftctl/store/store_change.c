@@ -11,6 +11,7 @@ static int take_answer(const char *program, const struct client_request *ask)
     if (ask->outcome.state != CLIENT_DONE) {
         return client_failed(program, ask);
     }
+
     switch (dgraft_client_outcome_read(ask->kind, ask->outcome.answer, ask->outcome.answer_bytes)) {
     case KV_CONDITION_HELD:
         return EXIT_SUCCESS;
@@ -20,6 +21,7 @@ static int take_answer(const char *program, const struct client_request *ask)
     case KV_CONDITION_UNDECIDED:
         break;
     }
+
     (void)fprintf(stderr, "%s: a server's answer is invalid, and the change may have been made\n", program);
     return EXIT_FAILURE;
 }
@@ -34,11 +36,13 @@ int store_change(const char *program, const struct client_options *options, cons
                       program, KV_VALUE_BYTES_MAX);
         return EXIT_MISUSE;
     }
+
     uint8_t *payload = dgraft_client_kv_encode(request, &ask.payload_bytes);
     if (payload == NULL) {
         (void)fprintf(stderr, "%s: out of memory\n", program);
         return EXIT_FAILURE;
     }
+
     struct client_engine *client = client_open(program, options, &exit_code);
     if (client != NULL) {
         ask.payload = payload;
@@ -48,6 +52,7 @@ int store_change(const char *program, const struct client_options *options, cons
         dgraft_client_clear(&ask);
         dgraft_client_close(client);
     }
+
     free(payload);
     return exit_code;
 }

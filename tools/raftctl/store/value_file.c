@@ -33,6 +33,7 @@ enum value_file_result value_file_read(int descriptor, const char *key, size_t e
     size_t capacity = dgraft_min(expected, KV_VALUE_BYTES_MAX) + 1; /* one more byte shows the end */
     size_t got = 0;
     uint8_t *bytes = NULL;
+
     for (;;) {
         uint8_t *larger = realloc(bytes, head + capacity);
         if (larger == NULL) {
@@ -56,6 +57,7 @@ enum value_file_result value_file_read(int descriptor, const char *key, size_t e
         }
         capacity = capacity < KV_VALUE_BYTES_MAX / 2 ? capacity * 2 : (size_t)KV_VALUE_BYTES_MAX + 1;
     }
+
     (void)dgraft_client_payload_begin(bytes, key, (uint32_t)strlen(key));
     *payload = bytes;
     *payload_bytes = head + got;

@@ -41,6 +41,7 @@ static bool open_paths(const char *program, struct arguments *arguments)
             arguments->found[arguments->found_count++] = input.paths[k];
         }
     }
+
     if (arguments->found_count == 0) {
         (void)fprintf(stderr, "%s: which directories? Those of different nodes of one cluster, and any backups\n",
                       program);

@@ -69,6 +69,7 @@ static bool compare_entry(struct comparison *comparison, dgraft_term term, uint6
     if (term == state->applied.term && time_ns == state->log_time_ns) {
         return true;
     }
+
     (void)snprintf(how, sizeof how, "the backup has %s of term %" PRIu64 ", the other %s of term %" PRIu64,
                    point_text(index, state->log_time_ns, texts[0]), state->applied.term,
                    point_text(index, time_ns, texts[1]), term);
@@ -114,6 +115,7 @@ static void compare_keys(struct comparison *comparison, const struct kv *keys)
         report_different(comparison, how);
         return;
     }
+
     comparison->finding.kind = VERIFY_BACKUP_MATCHES;
     comparison->finding.severity = DGRAFT_SEVERITY_NOTE;
     verify_tell(comparison->report, comparison->finding, "nothing", "%.200s matches %.200s at entry %" PRIu64 ": %s",
@@ -129,6 +131,7 @@ static void compare_with_other(struct comparison *comparison)
     struct dgraft_walk_step step;
     struct dgraft_stored_state state;
     struct dgraft_why why = {.text = ""};
+
     /* The log may have the entry although it is too short to rebuild the state. */
     dgraft_walk_seek(walk, index);
     const bool contradicts = dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
@@ -138,6 +141,7 @@ static void compare_with_other(struct comparison *comparison)
     if (contradicts) {
         return;
     }
+
     struct kv *keys = comparison->keys != NULL ? kv_new() : NULL;
     if (comparison->keys != NULL && keys == NULL) {
         report_not_compared(comparison, "out of memory");
@@ -155,6 +159,7 @@ static void compare_backup(struct verify_report *report, unsigned number)
     const dgraft_index index = comparison.backup->summary.snapshot.index;
     struct dgraft_why why = {.text = "out of memory"};
     const bool foreign = kv_foreign(report->fs, comparison.backup->path, NULL);
+
     comparison.keys = foreign ? NULL : kv_new();
     const bool loaded =
         (foreign || comparison.keys != NULL) &&

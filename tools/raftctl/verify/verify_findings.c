@@ -63,6 +63,7 @@ void verify_report_repair(struct merge *merge, const struct run *run)
     char who[128];
     char from[256];
     char what[64];
+
     (void)verify_names(merge->report, run->of, who, sizeof(who));
     (void)verify_names(merge->report, run->holders, from, sizeof(from));
     const char *remedy = merge->contradicted ? SIDES_TEXT : run->stuck ? RESCUE_TEXT : FETCH_TEXT;

@@ -64,6 +64,7 @@ static void on_finding(void *context, const struct verify_finding *finding)
     if (view->quiet) {
         return;
     }
+
     json_t *object = output_object("finding", NULL);
     json_object_set_new(object, "kind", json_string(kind_name(finding)));
     json_object_set_new(object, "severity",
@@ -76,6 +77,7 @@ static void on_finding(void *context, const struct verify_finding *finding)
             output_set_number(object, "last", finding->last);
         }
     }
+
     json_object_set_new(object, "text", output_text(finding->text));
     json_object_set_new(object, "remedy", output_text(finding->remedy));
     output_print(view->stream, object, JSON_COMPACT);
@@ -93,6 +95,7 @@ static void print_replica(FILE *stream, const struct verify_replica *replica)
         output_set_number(object, "node", summary->identity.node);
         output_set_number(object, "group", summary->identity.group);
     }
+
     json_object_set_new(object, "running", json_boolean(summary->running));
     output_set_number(object, "term", summary->term);
     output_set_number(object, "first", summary->first.index);
@@ -111,6 +114,7 @@ enum verify_result verify_show_json(FILE *stream, struct dgraft_fs *fs, const ch
     struct json_view view = {.stream = stream, .quiet = options->quiet, .report = &report};
     struct dgraft_why why = {.text = ""};
     char line[2 * DGRAFT_WHY_BYTES + 256];
+
     report.context = &view;
     enum verify_result result = verify_open(&report, fs, paths, count, &why);
     if (result == VERIFY_FINE) {
@@ -120,6 +124,7 @@ enum verify_result verify_show_json(FILE *stream, struct dgraft_fs *fs, const ch
         verify_judge(&report);
         result = verify_logs(&report, &why);
     }
+
     json_t *object = output_object("summary", NULL);
     json_object_set_new(object, "verdict", json_string(verify_verdict_word(result)));
     json_object_set_new(object, "text", output_text(verify_verdict(&report, result, &why, line, sizeof(line))));
@@ -132,6 +137,7 @@ enum verify_result verify_show_json(FILE *stream, struct dgraft_fs *fs, const ch
         json_object_set_new(object, "survivor",
                             report.survivor != NULL ? output_text(report.survivor->path) : json_null());
     }
+
     output_print(stream, object, JSON_COMPACT);
     verify_close(&report);
     return result;

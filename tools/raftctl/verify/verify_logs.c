@@ -60,6 +60,7 @@ static void find_fork(struct merge *merge)
     const unsigned count = merge->report->count;
     verify_set of = 0;
     bool exact = true;
+
     for (unsigned a = 0; a < count; a++) {
         for (unsigned b = a + 1; in(merge->entries, a) && b < count; b++) {
             if (!in(merge->entries & ~merge->forked[a], b)) {
@@ -74,6 +75,7 @@ static void find_fork(struct merge *merge)
             exact = exact && (in(merge->agreed[a], b) || merge->first == 1);
         }
     }
+
     if (of != 0 && merge->fork_count < VERIFY_DIRECTORIES_MAX) {
         struct fork *fork = &merge->forks[merge->fork_count++];
         *fork = (struct fork){.index = merge->first, .of = of, .exact = exact};
@@ -111,6 +113,7 @@ static void compare(struct merge *merge)
             }
         }
     }
+
     if (differ != 0) {
         merge->contradicted = true;
         const struct run now = run_now(merge, differ, 0);
@@ -128,6 +131,7 @@ static verify_set holders_of(struct merge *merge)
     unsigned best_count = 0;
     dgraft_term best_term = 0;
     bool twice = false;
+
     for (unsigned i = 0; i < report->count; i++) {
         const dgraft_term term = term_of(merge, i);
         if (!in(merge->entries, i)) {
@@ -150,6 +154,7 @@ static verify_set holders_of(struct merge *merge)
             best_term = term;
         }
     }
+
     /* Entries of different terms are committed at this index. Either may be wrong, so the finding names all
      * directories that hold a committed one. */
     if (twice) {
@@ -216,6 +221,7 @@ static bool look(struct merge *merge)
     const struct verify_report *report = merge->report;
     const dgraft_index first = merge->first;
     bool more = first <= report->commit;
+
     merge->last = more ? report->commit : UINT64_MAX;
     merge->entries = merge->lost = merge->snapshots = merge->gone = 0;
     merge->stuck = false;
@@ -261,9 +267,11 @@ static void tell_rest(struct merge *merge)
     for (unsigned i = 0; i < merge->report->count; i++) {
         end(merge, &merge->repairs[i], verify_report_repair);
     }
+
     for (unsigned i = 0; i < merge->fork_count; i++) {
         verify_report_fork(merge, &merge->forks[i]);
     }
+
     merge->report->fork = merge->forks[0].index;
     end(merge, &merge->differ, verify_report_differ);
     end(merge, &merge->committed, verify_report_committed);
@@ -302,6 +310,7 @@ enum verify_result verify_logs(struct verify_report *report, struct dgraft_why *
         repair(&merge, holders);
         merge.first = merge.last + 1;
     }
+
     tell_rest(&merge);
     return report->damages == 0 ? VERIFY_FINE : VERIFY_FINDINGS;
 }

@@ -8,6 +8,7 @@ static bool decode(struct dgraft_walk *walk, dgraft_index index, struct dgraft_m
     struct dgraft_walk_step step;
     struct dgraft_members members;
     struct dgraft_why why;
+
     dgraft_walk_seek(walk, index);
     const bool read =
         index != 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
@@ -16,6 +17,7 @@ static bool decode(struct dgraft_walk *walk, dgraft_index index, struct dgraft_m
     if (read) {
         dgraft_membership_of(&members, index, out);
     }
+
     dgraft_walk_seek(walk, 1);
     return read;
 }
@@ -58,6 +60,7 @@ void verify_find_members(struct verify_report *report, struct dgraft_fs *fs)
             sure = true;
         }
     }
+
     for (unsigned i = 0; i < report->count && report->members_known; i++) {
         struct dgraft_walk *walk = report->replicas[i].walk;
         struct dgraft_membership found;
@@ -97,11 +100,14 @@ bool verify_decides(const struct verify_report *report, verify_set set, dgraft_n
         named |= replica->backup ? 0 : bit;
         nodes |= (set >> i & 1) != 0 && replica->counts ? bit : 0;
     }
+
     if (!report->members_known) {
         return majority(nodes, named);
     }
+
     const struct dgraft_membership *now = &report->members;
     const struct dgraft_membership *next = &report->members_next;
+
     /* A leader uses the newest membership in its log, committed or not, so the next one may have decided. */
     return (majority(nodes, now->voters) && majority(nodes, now->outgoing)) ||
            (next->index != 0 && majority(nodes, next->voters) && majority(nodes, next->outgoing));

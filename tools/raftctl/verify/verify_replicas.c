@@ -157,6 +157,7 @@ static void judge_one(struct verify_report *report, unsigned number)
     const dgraft_node_id node = replica->summary.identity.node;
     struct verify_finding finding = {.severity = DGRAFT_SEVERITY_DAMAGE, .of = UINT64_C(1) << number};
     const uint64_t store = disk_id_of(&report->members, node);
+
     replica->counts = replica->summary.has_identity && !replica->backup;
     for (uint32_t i = 0; i < replica->verdict.count; i++) {
         const struct dgraft_finding *own = &replica->verdict.findings[i];
@@ -164,6 +165,7 @@ static void judge_one(struct verify_report *report, unsigned number)
         finding.own_kind = own->kind;
         verify_tell(report, finding, own->remedy, "%.200s: %s", replica->path, own->text);
     }
+
     if (replica->backup) {
         return;
     }
@@ -207,6 +209,7 @@ enum verify_result verify_open(struct verify_report *report, struct dgraft_fs *f
         (void)snprintf(why->text, sizeof(why->text), "out of memory");
         return VERIFY_IMPOSSIBLE;
     }
+
     report->fs = fs;
     report->count = count;
     for (unsigned i = 0; i < count; i++) {
@@ -215,13 +218,16 @@ enum verify_result verify_open(struct verify_report *report, struct dgraft_fs *f
             return VERIFY_IMPOSSIBLE;
         }
     }
+
     for (unsigned i = 0; i < count; i++) {
         if (open_one(&report->replicas[i], fs, why) != DGRAFT_OK) {
             return VERIFY_IMPOSSIBLE;
         }
         running = running || report->replicas[i].summary.running;
     }
+
     report->commit = highest_commit(report);
+
     /* Entries that were committed when the first directory was read are in the others at any later time, but may not
      * have been there when those were read before. */
     for (unsigned i = 0; running && i < count; i++) {
@@ -229,9 +235,11 @@ enum verify_result verify_open(struct verify_report *report, struct dgraft_fs *f
             return VERIFY_IMPOSSIBLE;
         }
     }
+
     if (!are_replicas(report, why)) {
         return VERIFY_IMPOSSIBLE;
     }
+
     verify_find_members(report, fs);
     return VERIFY_FINE;
 }

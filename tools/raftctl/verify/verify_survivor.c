@@ -46,6 +46,7 @@ static void tell_survivor(struct verify_report *report, const struct verify_repl
         (void)snprintf(other, sizeof other, "; %.200s goes on to entry %" PRIu64 ", but is damaged or suspect",
                        latest->path, end_of(latest).index);
     }
+
     (void)snprintf(remedy, sizeof remedy,
                    "start the other members if you can. Only if they are lost for good, stop all nodes, keep their "
                    "directories, and restore %s: %s",
@@ -72,6 +73,7 @@ static uint32_t list_disks(const struct verify_report *report, const struct veri
         !dgraft_snapshot_members_in(report->fs, replica->path, end_of(replica).index, &members, &index)) {
         return 0;
     }
+
     for (uint32_t i = 0; i < members.count; i++) {
         disks[count] = members.items[i].store;
         count += disks[count] != 0;
@@ -115,6 +117,7 @@ void verify_find_survivor(struct verify_report *report)
     const struct verify_replica *latest = NULL;
     verify_set voting = 0;
     bool has_directory = false;
+
     for (unsigned i = 0; i < report->count; i++) {
         const struct verify_replica *replica = &report->replicas[i];
         if (end_of(replica).index == 0) {
@@ -131,6 +134,7 @@ void verify_find_survivor(struct verify_report *report)
             fit = replica;
         }
     }
+
     if (has_directory && !verify_decides(report, voting, 0) && !report->may_be_two_clusters) {
         tell_survivor(report, fit, latest);
     }

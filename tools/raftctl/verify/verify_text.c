@@ -50,6 +50,7 @@ static void print_table(const struct verify_report *report, FILE *stream)
         const struct dgraft_identity *identity = &report->replicas[i].summary.identity;
         (void)snprintf(name, sizeof(name), "%.63s", identity->cluster_name);
     }
+
     (void)fprintf(stream, "replicas of cluster %s\n", cli_escape_text(name, escaped, sizeof(escaped)));
     (void)fprintf(stream, "  node        first         last     term       commit     snapshot  state\n");
     for (unsigned i = 0; i < report->count; i++) {
@@ -58,6 +59,7 @@ static void print_table(const struct verify_report *report, FILE *stream)
                       summary->identity.node, summary->first.index, summary->last.index, summary->last.term,
                       summary->commit, summary->snapshot.index, state_of(&report->replicas[i]));
     }
+
     for (unsigned i = 0; i < report->count; i++) {
         (void)fprintf(stream, "  %4u = %s\n", report->replicas[i].summary.identity.node,
                       cli_escape_text(report->replicas[i].path, escaped, sizeof(escaped)));
@@ -86,6 +88,7 @@ enum verify_result verify_show_text(FILE *stream, struct dgraft_fs *fs, const ch
     if (view.findings > 0) {
         (void)fputs("\n", stream);
     }
+
     (void)fprintf(stream, "%s\n", verify_verdict(&report, result, &why, line, sizeof(line)));
     verify_close(&report);
     return result;

@@ -38,14 +38,17 @@ char *verify_verdict(const struct verify_report *report, enum verify_result resu
         (void)snprintf(text, text_bytes, "impossible: %s", cli_escape_text(why->text, reason, sizeof(reason)));
         break;
     }
+
     size_t used = strlen(text);
     if (result != VERIFY_IMPOSSIBLE && report->fork != 0) {
         (void)snprintf(text + used, text_bytes - used, "; the logs part at entry %" PRIu64, report->fork);
     }
+
     used = strlen(text);
     if (result != VERIFY_IMPOSSIBLE && report->backups_not_compared != 0) {
         (void)snprintf(text + used, text_bytes - used, "; a backup could not be compared");
     }
+
     used = strlen(text);
     if (result != VERIFY_IMPOSSIBLE && report->survivor != NULL) {
         (void)snprintf(text + used, text_bytes - used, "; if the other members are lost for good, restore %s",

@@ -47,6 +47,7 @@ bool sql_beside_check_journals(const char *path, struct sql_why *why)
     static const char *const suffixes[] = {"-wal", "-journal"};
     char name[PATH_MAX];
     struct stat found;
+
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
         if (stat(sql_beside_name(path, suffixes[i], name), &found) == 0 && found.st_size > 0) {
             return SQL_FAIL(
@@ -68,6 +69,7 @@ bool sql_beside_check_new(const char *path, struct sql_why *why)
     if (sql_beside_is_unfinished(path)) {
         return SQL_FAIL(why, false, "`" SQL_PROGRAM " import` or `restore` has not finished here: run it again");
     }
+
     return SQL_FAIL(why, false,
                     "%s" SQL_DIRECTORY_SUFFIX
                     " has a member's data, but this file is not its card: put the card back, or write `" SQL_PROGRAM

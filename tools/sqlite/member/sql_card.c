@@ -83,6 +83,7 @@ bool sql_card_set(struct sql_card *card, enum sql_setting setting, const char *v
         return SQL_FAIL(why, false, "`%s` must be one line of at most %u bytes of UTF-8, without quotes", kind->name,
                         VALUE_BYTES_MAX);
     }
+
     free(card->values[setting]);
     return (card->values[setting] = strdup(value)) != NULL || SQL_FAIL(why, false, "out of memory");
 }
@@ -148,6 +149,7 @@ bool sql_card_check_new(const struct sql_card *card, struct sql_why *why)
     if (key == NULL || eaccess(key, R_OK) == 0) {
         return true;
     }
+
     const int error = errno;
     return SQL_FAIL(why, false, "cannot read the key %s: %s; %s", key, strerror(error),
                     error == EACCES ? "give this user access to it" : "check the path, or copy the members' key there");
@@ -172,6 +174,7 @@ static bool take_setting(const struct cli_setting *found, const char *folder, st
     if (strcmp(found->name, SQL_PROGRAM) == 0) {
         return strcmp(found->value, "1") == 0 || SQL_FAIL(why, false, "this format needs a newer version of dgraft");
     }
+
     for (enum sql_setting setting = 0; setting < SQL_SETTINGS; setting++) {
         names[setting] = sql_setting_kinds[setting].name;
         if (strcmp(found->name, sql_setting_kinds[setting].option) != 0) {
@@ -182,6 +185,7 @@ static bool take_setting(const struct cli_setting *found, const char *folder, st
         }
         return sql_card_set(card, setting, found->value, folder, why);
     }
+
     return SQL_FAIL(why, false, "no setting is called `%.80s`%s", found->name,
                     cli_nearest(found->name, names, SQL_SETTINGS, "", nearest));
 }
@@ -200,6 +204,7 @@ bool sql_card_parse(const uint8_t *bytes, size_t size, const char *folder, struc
     if (size > SQL_CARD_BYTES_MAX) {
         return SQL_FAIL(why, false, "the card has more than %u bytes: shorten it", SQL_CARD_BYTES_MAX);
     }
+
     for (unsigned line = 1; (fault = parse_line(&text, &setting)) != NULL; line++) {
         if (fault[0] != '\0' || (setting.name[0] != '\0' && !take_setting(&setting, folder, card, &cause))) {
             return SQL_FAIL(why, false, "line %u: %s", line, fault[0] != '\0' ? fault : cause.text);
@@ -258,20 +263,25 @@ bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card
             size += print_line(sql_setting_kinds[setting].name, card->values[setting], text + size);
         }
     }
+
     memset(text + size, '\n', sizeof text - size);
+
     /* The first start adds a line, and should not have to grow the file for it. */
     if (sql_card_text(card, SQL_SETTING_STARTED) == NULL) {
         size += (size_t)snprintf(NULL, 0, "%s = %u\n", sql_setting_kinds[SQL_SETTING_STARTED].name,
                                  sql_card_number(card, SQL_SETTING_ID));
     }
+
     const int file = sql_above_stdio(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, mode));
     if (file < 0) {
         return SQL_FAIL(why, false, "cannot write it: %s", strerror(errno));
     }
+
     int error = overwrite(file, text, size);
     if (error == 0 && !dgraft_draft_sync_name(file, path)) {
         error = errno;
     }
+
     (void)close(file);
     return sql_fail_io(why, error, "cannot write it") == SQLITE_OK;
 }

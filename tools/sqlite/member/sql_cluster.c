@@ -145,6 +145,7 @@ static void note_caught_up(void *state, void *argument)
     if (!atomic_exchange(&cluster->has_caught_up, true)) {
         atomic_store(&cluster->old_data_is_spent, sql_ahead_settle(cluster->path, cluster->machine.directory));
     }
+
     (void)pthread_mutex_lock(&cluster->machine.lock);
     cluster->machine.unconfirmed = false;
     if (cluster->settled_epoch == 0) {
@@ -198,7 +199,9 @@ static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct s
     if (!unconfirmed) {
         return await_state(cluster, SQL_FRESHNESS_LOCAL, wait_ms, why);
     }
+
     const int code = sql_cluster_catch_up(cluster, wait_ms, why);
+
     /* A replay that stops early may leave the file whole at an older version. */
     const bool is_confirmed =
         code == SQLITE_FULL &&
@@ -214,6 +217,7 @@ int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshn
     if (freshness == SQL_FRESHNESS_NEWEST && (code = sql_cluster_settle(cluster, wait_ms, why)) == SQLITE_OK) {
         code = await_state(cluster, freshness, wait_ms, why);
     }
+
     for (uint64_t end_ns = 0; code == SQLITE_OK && !sql_machine_open_view(&cluster->machine, view);) {
         if (freshness == SQL_FRESHNESS_STORED || (end_ns != 0 && sql_now_ns() >= end_ns)) {
             return SQL_FAIL(why, SQL_NOT_DONE, "this member is still rebuilding its file");
@@ -269,6 +273,7 @@ static int find_outcome(struct sql_cluster *cluster, const struct sql_sending *s
     const unsigned try_ms = dgraft_max32(sending->caller.wait_ms, FENCE_MIN_MS);
     const uint64_t end_ns = sql_now_ns() + FIND_OUT_NS;
     struct sql_why ignored;
+
     cluster->settled_epoch = sending->epoch + UINT64_C(1);
     bool tries = true;
     while (tries && sql_outcome_from_ledger(read_ledger(sending)) == SQL_UNKNOWN && !has_died(&sending->caller)) {
@@ -346,6 +351,7 @@ int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *co
     if (code != SQLITE_OK) {
         return code;
     }
+
     (void)pthread_mutex_lock(&machine->lock);
     machine->awaited = &sending.awaited;
     cluster->sending = &sending;
@@ -374,10 +380,12 @@ void sql_cluster_describe(struct sql_cluster *cluster, struct sql_long_writer wr
     if (!cluster->closed) {
         dgraft_replica_get_status(cluster->replica, &status);
     }
+
     for (const char *at = status.states_differ ? status.difference : status.why; *at != '\0'; at++) {
         const bool plain = (unsigned char)*at >= ' ' && *at != '"' && *at != '\\';
         end += snprintf(end, 7, plain ? "%c" : "\\u%04x", (unsigned char)*at);
     }
+
     (void)pthread_mutex_lock(&cluster->machine.lock);
     const struct sql_ledger *ledger = &cluster->machine.state.ledger;
     (void)snprintf(

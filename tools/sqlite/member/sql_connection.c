@@ -48,6 +48,7 @@ static int begin_read(struct sql_connection *connection, enum sql_freshness fres
     if (code == SQLITE_OK) {
         code = sql_cluster_fail_read(cluster, view, sql_view_read_header(view, header), &connection->why);
     }
+
     connection->reads = true;
     cluster->gate.transactions++;
     if (code != SQLITE_OK) {
@@ -66,6 +67,7 @@ static int begin_write(struct sql_connection *connection)
     if (!connection->access.may_write) {
         return SQL_FAIL(&connection->why, SQLITE_READONLY, "this connection may not write");
     }
+
     int code = view->image != NULL
                    ? sql_queue_acquire(queue, &connection->waiter, view->version, wait_ms, &connection->why)
                    : SQLITE_BUSY;
@@ -122,6 +124,7 @@ static int carry_out(struct sql_connection *connection, const struct sql_call *c
     if (!is_allowed(connection, call)) {
         return SQL_FAIL(&connection->why, SQLITE_IOERR, "call %u is unknown, or comes at the wrong time", call->kind);
     }
+
     switch ((enum sql_call_kind)call->kind) {
     case SQL_CALL_PEEK:
         (void)begin_read(connection, SQL_FRESHNESS_STORED, bytes);

@@ -81,9 +81,11 @@ static int receive_answer(struct sql_guest *guest, const struct sql_call *call, 
             memcpy(&answer, guest->answer, sizeof answer);
         }
     }
+
     if (answer.code != SQLITE_OK) {
         sql_explain(why, "%.*s", (int)sizeof *why, (const char *)guest->answer + sizeof answer);
     }
+
     *file_bytes = answer.file_bytes;
     return (int)answer.code;
 }
@@ -99,6 +101,7 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
         free(made);
         return code;
     }
+
     made->directory = directory;
     made->spin = (struct sql_spin){.short_waits = 0};
     made->unsent = 0;
@@ -110,6 +113,7 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
                                card)) {
         (void)shutdown(made->socket, SHUT_RDWR); /* a refusal may have come already */
     }
+
     const int code = receive_answer(made, &(struct sql_call){.size = 0}, &unused, why);
     if (code == SQLITE_OK) {
         *guest = made;
@@ -153,6 +157,7 @@ static int send_call(struct sql_guest *guest, const struct sql_call *call, const
     if (guest->unsent + sizeof *call + taken > sizeof guest->buffer && !flush_calls(guest, why)) {
         return SQL_MEMBER_GONE;
     }
+
     uint8_t *end = mempcpy(guest->buffer + guest->unsent, call, sizeof *call);
     guest->unsent += sizeof *call + taken;
     if (call->kind == SQL_CALL_WRITE) {
@@ -190,6 +195,7 @@ static int read_ahead(struct sql_guest *guest, const struct sql_call *call, uint
         }
         sql_cache_put(&guest->cache, window->offset, fetched, window->size);
     }
+
     memcpy(bytes, fetched + (call->number - window->offset), call->size);
     return SQLITE_OK;
 }
@@ -208,10 +214,12 @@ int sql_guest_call(struct sql_guest *guest, const struct sql_call *call, uint8_t
     } else {
         sql_cache_clear(&guest->cache);
     }
+
     const bool is_beside = call->number >= window->offset + window->size || call->number + call->size <= window->offset;
     if (call->kind != SQL_CALL_WRITE || !is_beside) {
         window->size = 0;
     }
+
     const int code = send_call(guest, call, bytes, file_bytes, why);
     if (code == SQLITE_OK && call->size > 0 && sql_call_is_answered(call)) {
         memcpy(bytes, guest->answer + sizeof(struct sql_answer), call->size);

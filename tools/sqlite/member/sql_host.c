@@ -76,6 +76,7 @@ static bool admit_guest(const struct sql_host *host, int socket, struct sql_acce
                         ? "the guest was silent after it had connected: open the database again"
                         : "the guest has not passed its descriptor of the card: check that it may pass descriptors");
     }
+
     sql_socket_limit(socket, 0);
     const int mode = fcntl(file, F_GETFL) & (O_ACCMODE | O_PATH);
     const bool is_card = sql_is_file_at(file, host->queue->cluster->path);
@@ -86,6 +87,7 @@ static bool admit_guest(const struct sql_host *host, int socket, struct sql_acce
     if (!is_card || (mode != O_RDONLY && mode != O_RDWR)) {
         return refuse_guest(socket, "the member knows another file as its card; if that was moved, restart the member");
     }
+
     *access = (struct sql_access){.may_write = mode == O_RDWR, .local = hello.local != 0, .wait_ms = hello.wait_ms};
     return dgraft_send_all(socket, &(struct sql_answer){.code = SQLITE_OK}, sizeof(struct sql_answer));
 }
@@ -96,11 +98,13 @@ static bool serve_call(struct visit *visit, const struct sql_call *call)
     if (call->size > SQL_CALL_BYTES_MAX || (call->kind == SQL_CALL_WRITE && !receive_bytes(visit, bytes, call->size))) {
         return false;
     }
+
     const int code = sql_connection_call(&visit->connection, call, bytes);
     const struct sql_answer answer = {code, visit->connection.transaction.view.size};
     if (!sql_call_is_answered(call)) {
         return true;
     }
+
     memcpy(visit->output, &answer, sizeof answer);
     return code == SQLITE_OK ? dgraft_send_all(visit->socket, visit->output, sizeof answer + call->size)
                              : send_failure(visit->socket, answer, &visit->connection.why);
@@ -121,6 +125,7 @@ void sql_host_serve(struct sql_host *host, int socket)
     if (visit == NULL) {
         return;
     }
+
     visit->socket = socket;
     visit->spin = (struct sql_spin){.short_waits = 0};
     visit->begin = visit->end = 0;
@@ -135,6 +140,7 @@ void sql_host_serve(struct sql_host *host, int socket)
         }
         host->busy_guests--;
     }
+
     sql_connection_close(&visit->connection);
     free(visit);
 }
@@ -175,6 +181,7 @@ static void *accept_guests(void *argument)
             sql_pause_ms(10); /* until a descriptor is free */
         }
     }
+
     sql_process_close(host->listener);
     return NULL;
 }

@@ -24,6 +24,7 @@ static void drop_member(struct sql_link *link)
     } else if (link->connection != NULL && !inherited) {
         sql_connection_close(link->connection);
     }
+
     sql_guest_free(link->guest);
     free(link->connection);
     link->guest = NULL;
@@ -79,6 +80,7 @@ static int try_member(struct sql_link *link, const struct sql_start *start, int 
     if (found != SQLITE_BUSY && found != SQLITE_PERM) {
         return SQL_FAIL(&link->why, found, "%s", search->as_member.text);
     }
+
     const int code = sql_guest_open(link->directory, card, link->access, &link->guest, &as_guest);
     if (code == SQL_MEMBER_GONE) {
         return SQL_FAIL(&link->why, found == SQLITE_BUSY ? found : code, "%s; %s", as_guest.text,
@@ -95,6 +97,7 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
     if (card < 0) {
         return SQL_FAIL(&link->why, SQLITE_CANTOPEN, "cannot open it: %s", strerror(errno));
     }
+
     int code;
     uint64_t progress = 0;
     uint64_t renewed_ns = 0;
@@ -116,6 +119,7 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
         }
         sql_pause_ms(waits ? 5 : 50);
     }
+
     (void)close(card);
     return code == SQLITE_OK ? code : SQLITE_CANTOPEN;
 }
@@ -133,6 +137,7 @@ static int check_corrections(struct sql_link *link, const struct sql_card *corre
                     sql_setting_kinds[setting].name);
         sql_log(SQLITE_WARNING, link->path, link->why.text);
     }
+
     sql_card_clear(&card);
     return code;
 }
@@ -145,6 +150,7 @@ int sql_link_open(struct sql_link *link, const struct sql_start *start)
     const bool valid = sql_card_read(link->path, &card, &link->why);
     const unsigned id = sql_card_number(&card, SQL_SETTING_ID);
     const bool other_id = sql_card_differs(&card, given, SQL_SETTING_ID);
+
     link->access.wait_ms = sql_card_number(given->values[SQL_SETTING_WAIT] != NULL ? given : &card, SQL_SETTING_WAIT);
     const bool has_started = sql_card_text(&card, SQL_SETTING_STARTED) != NULL;
     const uint64_t start_ns = has_started ? 0 : sql_card_number(&card, SQL_SETTING_FIRST_START) * NS_PER_MS;
@@ -158,15 +164,18 @@ int sql_link_open(struct sql_link *link, const struct sql_start *start)
     if ((link->directory = strdup(sql_member_directory(link->path, directory))) == NULL) {
         return SQL_FAIL(&link->why, SQLITE_NOMEM, "out of memory");
     }
+
     /* Three shells in one folder must not become one member and two guests. */
     if (other_id && (has_started ? access(directory, F_OK) == 0 : sql_member_is_locked(directory))) {
         return SQL_FAIL(&link->why, SQLITE_CANTOPEN,
                         "this is the database of member %u: correct `id`, or give each member a file of its own", id);
     }
+
     const int code = find_member(link, start, end_ns, end_ns + start_ns);
     if (code != SQLITE_OK) {
         return code;
     }
+
     link->log =
         sql_above_stdio(open(sql_directory_path(link->directory, SQL_REPLICA_NAME, directory), O_PATH | O_CLOEXEC));
     return check_corrections(link, given);
@@ -199,6 +208,7 @@ static int call_member(struct sql_link *link, const struct sql_call *call, uint8
     if (link->connection == NULL) {
         return SQL_FAIL(&link->why, SQL_MEMBER_GONE, "the member's process has ended");
     }
+
     const int code = sql_connection_call(link->connection, call, bytes);
     link->file_bytes = link->connection->transaction.view.size;
     if (code != SQLITE_OK && code != SQLITE_BUSY) {
@@ -212,6 +222,7 @@ int sql_link_call(struct sql_link *link, const struct sql_call *call, uint8_t *b
     const bool may_reconnect = !link->in_transaction && call->kind != SQL_CALL_SLEEP;
     const uint64_t end_ns = may_reconnect ? sql_now_ns() + link->access.wait_ms * NS_PER_MS : 0;
     int code;
+
     link->in_transaction = link->in_transaction && call->kind != SQL_CALL_END_READ;
     while ((code = call_member(link, call, bytes)) == SQL_MEMBER_GONE) {
         drop_member(link);
@@ -219,6 +230,7 @@ int sql_link_call(struct sql_link *link, const struct sql_call *call, uint8_t *b
             return SQL_NOT_DONE;
         }
     }
+
     link->in_transaction = link->in_transaction || (call->kind == SQL_CALL_BEGIN_READ && code == SQLITE_OK);
     return code;
 }

@@ -152,6 +152,7 @@ static void *run_handover(void *argument)
     struct sql_member *member = argument;
     const uint64_t end_ns = sql_now_ns() + member->wait_ms * NS_PER_MS;
     struct sql_startup *startup = sql_startup_begin(member->directory);
+
     sql_host_stop(&member->host);
     sql_gate_shut(&member->cluster.gate, end_ns);
     sql_process_lock();
@@ -161,6 +162,7 @@ static void *run_handover(void *argument)
     if (runs) {
         close_member(member);
     }
+
     sql_startup_end(startup);
     return NULL;
 }
@@ -174,6 +176,7 @@ static int hand_over(struct sql_cluster *cluster, struct sql_why *why)
     if (!runs) {
         return SQL_FAIL(why, SQLITE_BUSY, "the member is starting or ending");
     }
+
     const enum sql_gate_state before = member->serves || !sql_claim_is_held(member->directory)
                                            ? SQL_GATE_PINNED
                                            : sql_gate_change(&cluster->gate, SQL_GATE_DRAINING);
@@ -328,6 +331,7 @@ static bool open_machine(struct sql_member *member, bool is_new, struct sql_why 
     struct sql_cluster *cluster = &member->cluster;
     struct protection protection = {member, .has_log = !is_new};
     const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
+
     cluster->first_counter = counter.is_damaged ? 0 : counter.value;
     const int error = sql_machine_open(&cluster->machine, member->directory, protect_files, &protection);
     cluster->machine.free_room = sql_ahead_free_room;
@@ -358,6 +362,7 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
     unsigned attempt = 0;
+
     do {
         options.bookmark = memcpy(bookmark, machine->bookmark, sizeof bookmark);
         cluster->replica = dgraft_open_replica(&options, &extras, &cause);
@@ -377,6 +382,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     struct sql_cluster *cluster = &member->cluster;
     char directory[PATH_MAX];
     struct dgraft_replica_options options = sql_machine_options(&cluster->machine);
+
     options.directory = sql_directory_path(member->directory, SQL_REPLICA_NAME, directory);
     options.id = cluster->id = sql_card_number(card, SQL_SETTING_ID);
     options.members = sql_card_text(card, SQL_SETTING_MEMBERS);
@@ -405,6 +411,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
                                       : REPLICA_PAST_UNKNOWN,
                      why);
     }
+
     (void)chmod(directory, 0700); /* only the card says who may read */
     if (cluster->replica == NULL) {
         if (is_open && has_run_before && start->directory_lost && cluster->machine.state.ledger.version == 0) {
@@ -414,6 +421,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
         sql_machine_close(&cluster->machine);
         return false;
     }
+
     sql_machine_keep_room(&cluster->machine);
     member->may_be_lost = is_new && start->directory_lost;
     warn_of_risks(member, card);
@@ -428,12 +436,14 @@ static bool open_with_card(struct sql_member *member, const struct sql_start *st
     const bool changed = memcmp(&card, &stored, sizeof card) != 0;
     char id[12];
     const bool opened = valid && open_cluster(member, start, &card, why);
+
     (void)snprintf(id, sizeof id, "%u", member->cluster.id);
     card.values[SQL_SETTING_STARTED] = id;
     if (opened && (changed || sql_card_differs(&stored, &card, SQL_SETTING_STARTED)) &&
         !sql_card_write(member->path, 0600, &card, why)) {
         sql_log(SQLITE_WARNING, member->path, why->text);
     }
+
     sql_card_clear(&stored);
     return opened;
 }
@@ -496,6 +506,7 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
     if (member == NULL) {
         return SQL_FAIL(why, SQLITE_NOMEM, "out of memory");
     }
+
     member->lock = lock;
     member->serves = start->serves;
     member->generation = sql_process_generation();
@@ -512,6 +523,7 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
         free(member);
         return code;
     }
+
     start_closer();
     sql_explain(why, "cannot start a thread");
     const bool runs = sql_queue_start(&member->queue, &member->cluster) && sql_thread_start(tend_member, member) &&
@@ -519,6 +531,7 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
     if (!runs) {
         close_cluster(&member->cluster);
     }
+
     sql_process_lock();
     member->runs = runs;
     member->next = members;
@@ -548,10 +561,12 @@ static bool check_data(const struct sql_start *start, const char *directory, str
     const struct sql_card card = sql_card_corrected(&stored, start->corrections);
     const bool alone = sql_card_member_count(&card) == 1;
     const bool may_start = start->directory_lost ? !alone : !has_run(&card, directory);
+
     sql_card_clear(&stored);
     if (!valid || may_start || has_log(directory)) {
         return valid;
     }
+
     return SQL_FAIL(why, false,
                     "this file has only settings, and %s/" SQL_REPLICA_NAME
                     " is missing or incomplete: put it back. If it is lost, %s. " ALL_LOST_TEXT,
@@ -592,6 +607,7 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
                         "`chown -R` the card and its directory",
                         (unsigned)found.st_uid);
     }
+
     /* The lock is free for a moment during a handover, and a program must not take it before `serve` does. */
     if (!start->serves && sql_claim_is_held(directory)) {
         return SQL_FAIL(why, SQLITE_BUSY, "`" SQL_PROGRAM " serve` is about to be the member");
@@ -599,10 +615,12 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
     if (!check_data(start, directory, why)) {
         return SQLITE_CANTOPEN;
     }
+
     /* A program that cannot read the key can still be a guest, which it tries after SQLITE_PERM. */
     if (!start->serves && has_log(directory) && lacks_key(start, why)) {
         return SQLITE_PERM;
     }
+
     /* Another process may make the directory first, so an error matters only if locking fails, too. */
     const int error = exists ? 0 : sql_member_make_directory(directory);
     const int lock = open_lock(directory);

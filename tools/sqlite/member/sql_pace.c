@@ -35,6 +35,7 @@ void sql_pace_note(struct sql_pace *pace, size_t bytes, uint64_t begin_ns, uint6
     if (bytes < sql_pace_part_bytes(pace, begin_ns) / 4) {
         return; /* it says little about a whole part */
     }
+
     const uint64_t fitting = dgraft_min(bytes * (pace->base_ns + PART_NS) / took_ns, bytes * GROWTH_MAX);
     const uint64_t wanted = fitting + SQL_CHANGE_BYTES_MAX; /* a part ends when another change might not fit */
     pace->part_bytes = dgraft_max(PART_BYTES_MIN, dgraft_min(wanted, PART_BYTES_MAX));

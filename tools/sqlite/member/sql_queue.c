@@ -254,6 +254,7 @@ static int ask_for_write_token(struct sql_queue *queue, unsigned wait_ms, struct
     if (code == SQLITE_OK) {
         give_for_silent_holder(queue, wait_ms);
     }
+
     (void)pthread_mutex_lock(lock_of(queue));
     queue->taking = false;
     queue->asked_ns = code == SQLITE_OK ? sql_now_ns() : 0;

@@ -31,6 +31,7 @@ static int open_socket(const char *directory, enum socket_end end)
     if ((size_t)snprintf(path, sizeof address.sun_path, "%s/" SQL_SOCKET_NAME, directory) >= sizeof address.sun_path) {
         (void)snprintf(path, sizeof address.sun_path, "/proc/self/fd/%d/" SQL_SOCKET_NAME, folder);
     }
+
     sql_process_lock();
     const int made = sql_process_adopt(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
     bool ready = made >= 0;
@@ -41,11 +42,13 @@ static int open_socket(const char *directory, enum socket_end end)
     } else if (ready) {
         ready = connect(made, (const struct sockaddr *)&address, sizeof address) == 0 && fcntl(made, F_SETFL, 0) == 0;
     }
+
     const int error = errno;
     (void)close(folder);
     if (!ready) {
         sql_process_close(made);
     }
+
     errno = error;
     return ready ? made : -1;
 }
@@ -98,6 +101,7 @@ int sql_socket_receive_hello(int socket, struct sql_hello *hello)
     struct iovec part = {hello, sizeof *hello};
     struct msghdr message = message_of(&part, &control);
     int card = -1;
+
     *hello = (struct sql_hello){.format = 0};
     ssize_t got;
     while ((got = recvmsg(socket, &message, MSG_CMSG_CLOEXEC)) < 0 && errno == EINTR) {
@@ -117,6 +121,7 @@ ssize_t sql_spin_receive(struct sql_spin *spin, int socket, void *bytes, size_t 
         struct pollfd file = {.fd = socket, .events = POLLIN};
         (void)poll_briefly(polling, &file, 1, begun_ns + SHORT_WAIT_NS, &spin->not_before_ns);
     }
+
     const ssize_t got = recv(socket, bytes, size, 0);
     if (sql_now_ns() - begun_ns >= SHORT_WAIT_NS) {
         spin->short_waits = 0;

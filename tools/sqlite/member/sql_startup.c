@@ -34,6 +34,7 @@ struct sql_startup *sql_startup_begin(const char *directory)
     if (startup == NULL) {
         return NULL;
     }
+
     atomic_init(&startup->ended, false);
     memcpy(startup->directory, directory, size);
     if (!sql_thread_start(touch_directory, startup)) {

@@ -127,10 +127,12 @@ static int finish_file(struct sql_transaction *transaction, uint64_t *file_bytes
     if (code != SQLITE_OK || (code = sql_transaction_read(transaction, 0, after, sizeof after, why)) != SQLITE_OK) {
         return code;
     }
+
     const uint32_t counter = header_field(after, AT_COUNTER);
     if (view->size > 0 ? counter != header_field(before, AT_COUNTER) + 1 : counter == 0) {
         return SQLITE_EMPTY;
     }
+
     const uint64_t page_bytes = (uint64_t)after[AT_PAGE_BYTES] << 8 | (uint64_t)after[AT_PAGE_BYTES + 1] << 16;
     *file_bytes = page_bytes * header_field(after, AT_PAGE_COUNT);
     if (*file_bytes == 0 || !sql_header_has_magic(after)) {
@@ -140,6 +142,7 @@ static int finish_file(struct sql_transaction *transaction, uint64_t *file_bytes
         sql_header_rewrite(after, counter + 1); /* so that this connection drops its cache, too */
         code = sql_transaction_write(transaction, 0, after, sizeof after, why);
     }
+
     return code != SQLITE_OK ? code
                              : sql_transaction_write(transaction, *file_bytes, zeros, -*file_bytes % sizeof zeros, why);
 }
@@ -159,6 +162,7 @@ static int submit_changes(struct sql_transaction *transaction, struct sql_comman
     if (code == SQLITE_OK && (command->kind == SQL_COMMAND_PART || command->staged_bytes == 0)) {
         sql_pace_note(&transaction->queue->pace, command->change_bytes, begin_ns, sql_now_ns());
     }
+
     command->staged_bytes += command->change_bytes;
     command->change_bytes = 0;
     return code;
@@ -172,6 +176,7 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
                                                      command.file_bytes, why)) != SQLITE_OK) {
         return code;
     }
+
     const size_t room = dgraft_min((uint64_t)sql_block_count(transaction->written.size) * SQL_CHANGE_BYTES_MAX,
                                    DGRAFT_REPLICA_COMMAND_BYTES_MAX - SQL_COMMAND_HEAD_BYTES);
     uint8_t *bytes = malloc(SQL_COMMAND_HEAD_BYTES + room);
@@ -179,6 +184,7 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
         free(bytes);
         return SQL_FAIL(why, SQL_NOT_DONE, "not committed: %s", strerror(errno));
     }
+
     command.transaction |= 1;
     const uint32_t count = sql_block_count(command.file_bytes);
     size_t part_bytes = sql_pace_first_bytes(&transaction->queue->pace, sql_now_ns());
@@ -195,10 +201,12 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
             command.change_bytes += sql_change_encode(block, before, after, end);
         }
     }
+
     command.kind = SQL_COMMAND_COMMIT;
     if (code == SQLITE_OK) {
         code = submit_changes(transaction, &command, bytes, why);
     }
+
     free(bytes);
     return code;
 }

@@ -51,6 +51,7 @@ static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct 
     if (!sql_card_check_new(&arguments->card, why)) {
         return false;
     }
+
     bool done = sql_target_begin(&job.target, why);
     if (done) {
         done = open_state(&job) && steps(&job);
@@ -59,6 +60,7 @@ static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct 
     if (original != NULL) {
         sql_original_release(original);
     }
+
     sql_target_end(&job.target);
     return done;
 }
@@ -128,6 +130,7 @@ static bool is_sound(const struct conversion *job, sqlite3 *database)
     if (sqlite3_exec(database, "PRAGMA quick_check(1)", note_check, &verdict, NULL) == SQLITE_CORRUPT) {
         return false;
     }
+
     const bool is_excused = unparsed.text[0] != '\0' && strstr(verdict.text, "never used") != NULL;
     if (strncmp(verdict.text, "***", 3) == 0 && !is_excused) {
         return false;
@@ -200,6 +203,7 @@ static void warn_of_member_file(const char *from)
         strncmp(slash - suffix, SQL_DIRECTORY_SUFFIX, suffix) != 0) {
         return;
     }
+
     *slash = '\0';
     if (strcmp(slash + 1, SQL_DATA_NAME) != 0 || access(sql_directory_path(folder, SQL_CLOSED_NAME, path), F_OK) != 0) {
         sql_log(SQLITE_WARNING, from,
@@ -214,6 +218,7 @@ static bool import_plain(struct conversion *job)
     const struct sql_original *original = job->target.original;
     char bytes[PATH_MAX];
     char copy[PATH_MAX];
+
     warn_of_member_file(job->from);
     if (original == NULL && sql_original_is_in_use(job->from)) {
         sql_log(SQLITE_WARNING, job->from, "another process has it open, and its later commits are not imported");
@@ -221,6 +226,7 @@ static bool import_plain(struct conversion *job)
     if (original == NULL && !sql_wal_check(job->from, job->why)) {
         return false;
     }
+
     (void)sql_directory_path(job->target.work, "bytes", bytes);
     (void)sql_directory_path(job->target.work, "copy", copy);
     bool done = (original == NULL || sql_original_copy(original, bytes, job->why)) &&
@@ -261,6 +267,7 @@ static bool use_stored(struct conversion *job, const struct sql_state *stored, u
     if (!open_state(job)) {
         return false;
     }
+
     sql_state_open_view(stored, &view);
     const int error = load_blocks(&job->machine.state, -1, &view);
     sql_view_close(&view);
@@ -276,15 +283,19 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
     struct sql_state stored = {.directory = find_member(job->from, directory)};
     const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
     const uint32_t in_file = counter.is_damaged ? 0 : counter.value;
+
     sql_rescue_log_findings(source->path);
     bool done = run_restore(job, source);
+
     /* The file cannot go back to an earlier point, and makes up for a failure only if the log is damaged. */
     if (source->last_index != 0 || source->last_time_ns != 0 ||
         (!done && (!source->accept_loss || !sql_rescue_is_log_damaged(directory)))) {
         return done;
     }
+
     const uint32_t in_log = done ? sql_beside_counter(job->target.work, SQL_DATA_NAME).value : 0;
     const uint64_t logged = done ? job->machine.state.ledger.version : 0;
+
     /* A running member may change its file while it is being copied. */
     if (in_file > in_log && sql_member_is_locked(directory)) {
         return SQL_FAIL(job->why, false,
@@ -297,6 +308,7 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
             "the member's database file has commits that its log does not give: add --accept-loss, which uses "
             "that file if it is whole");
     }
+
     const uint32_t rescued = in_file > in_log ? sql_rescue_open(&stored, job->target.work, source->accept_suspect) : 0;
     if (rescued == 0 || (done && stored.ledger.version <= logged)) {
         sql_rescue_warn(directory, in_log);
@@ -308,6 +320,7 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
         done = use_stored(job, &stored, logged) &&
                (source->state_only || run_restore(job, &(struct dgraft_replica_source){.from_state = true}));
     }
+
     sql_state_clear(&stored);
     return done;
 }
@@ -328,6 +341,7 @@ static bool fetch_from_member(struct conversion *job)
     if (code == SQLITE_OK) {
         code = sql_link_call(&link, &(struct sql_call){.kind = SQL_CALL_BEGIN_READ, .size = SQL_HEADER_BYTES}, bytes);
     }
+
     for (uint64_t at = 0; code == SQLITE_OK && at < link.file_bytes; at += SQL_BLOCK_BYTES) {
         const uint8_t *block = bytes + at % sizeof bytes;
         if (block == bytes) {
@@ -338,6 +352,7 @@ static bool fetch_from_member(struct conversion *job)
             code = sql_fail_io(&link.why, sql_image_change(image, &change), job->target.path);
         }
     }
+
     sql_explain(job->why, "%s%s", link.why.text,
                 code == SQL_NOT_DONE ? "; --accept-loss reads the member's log instead" : "");
     sql_link_close(&link);
@@ -367,6 +382,7 @@ static bool export_plain(struct conversion *job)
     char directory[PATH_MAX];
     struct dgraft_replica_source source = source_of(job, path);
     const bool wants_files = source.last_index != 0 || source.last_time_ns != 0 || source.accept_loss;
+
     source.state_only = true;
     source.accept_loss = source.accept_loss || job->arguments->local;
     const bool asks_member = !wants_files && sql_member_is_locked(sql_member_directory(job->from, directory));

@@ -26,6 +26,7 @@ bool sql_program_decode(const struct sql_arguments *arguments, struct sql_why *w
     static char line[2 * DGRAFT_REPLICA_COMMAND_BYTES_MAX + 64];
     char text[256];
     (void)arguments;
+
     while (fgets(line, sizeof line, stdin) != NULL) {
         if (strlen(line) == sizeof line - 1) {
             return SQL_FAIL(why, false, "a line is longer than the largest command, which has 1 MiB");

@@ -109,6 +109,7 @@ static bool remove_journals(const char *path, struct sql_why *why)
         }
         (void)close(journal);
     }
+
     return sql_beside_check_journals(path, why) || SQL_FAIL(why, false,
                                                             "SQLite has not taken its WAL file or journal in: check "
                                                             "that the disk has room, and that no program uses it");
@@ -125,10 +126,12 @@ static bool check_file(const char *path, struct sql_why *why)
     if (stat(path, &found) != 0 || !S_ISREG(found.st_mode) || (geteuid() != 0 && geteuid() != found.st_uid)) {
         return SQL_FAIL(why, false, "only a regular file can be converted in place, and only by its owner or root");
     }
+
     const bool is_kept = lstat(sql_beside_name(path, SQL_ORIGINAL_SUFFIX, kept), &other) == 0;
     if (is_kept && (other.st_dev != found.st_dev || other.st_ino != found.st_ino)) {
         return SQL_FAIL(why, false, "%s exists, and the original is to be kept under that name: move it away", kept);
     }
+
     return found.st_nlink <= (is_kept ? 2 : 1) ||
            SQL_FAIL(why, false, "it has another hard link, which would stay a plain database: remove that");
 }

@@ -206,12 +206,14 @@ static int run_without_command(const char *word)
     if (!asks && word[0] != '\0') {
         (void)fprintf(stream, SQL_PROGRAM ": no command is called `%s`\n", word);
     }
+
     (void)fputs("Usage: " SQL_PROGRAM
                 " COMMAND [OPTION...]\nSets up, runs and exports replicated SQLite databases.\n\n",
                 stream);
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
         (void)fprintf(stream, "  %-8s %s\n", commands[i].name, commands[i].summary);
     }
+
     (void)fputs("\nEach command has --help. For status, members and backups, use raftctl.\n"
                 "Exit code: 0 done; 1 failed; 2 misuse.\n",
                 stream);
@@ -234,9 +236,11 @@ int main(int argc, char **argv)
             command = &commands[i];
         }
     }
+
     if (command == NULL) {
         return run_without_command(argc > 1 ? argv[1] : "");
     }
+
     const struct argp groups[] = {{.options = command->options[0], .parser = parse_option},
                                   {.options = command->options[1], .parser = parse_option}};
     const struct argp_child children[] = {{.argp = &groups[0]}, {.argp = &groups[1]}, {0}};

@@ -35,10 +35,12 @@ static int apply_command(struct sql_state *state, const struct sql_command *comm
     if (!sql_rules_apply(&next, command, 0)) {
         return 0;
     }
+
     int error = command->kind == SQL_COMMAND_COMMIT ? sql_image_allocate(state->image, command->file_bytes) : 0;
     if (error == 0) {
         error = sql_state_store(state, command, &progress);
     }
+
     state->ledger = next;
     return error != 0 ? error : sql_state_trim(state, old_bytes);
 }
@@ -68,6 +70,7 @@ static int apply_log(struct sql_state *state, const char *directory, dgraft_inde
                          &(struct dgraft_inspect_visitor){.context = NULL}, &summary, &walk, &why) != DGRAFT_OK) {
         return EBADMSG;
     }
+
     struct sql_filter filter = {.last = 0};
     struct sql_peek unused;
     (void)sql_filter_skip_snapshot(&filter, path, after, &unused);
@@ -102,6 +105,7 @@ int sql_replay_copy(struct sql_state *state, const char *work, bool *is_doubtful
     struct dgraft_bookmark bookmark;
     uint64_t committed = 0;
     int error = open_copy(state, work);
+
     state->directory = work; /* for staged changes */
     if (error == 0) {
         error = sql_checkpoint_load(state, directory, bytes);
@@ -111,6 +115,7 @@ int sql_replay_copy(struct sql_state *state, const char *work, bool *is_doubtful
                     ? apply_log(state, directory, bookmark.position.index, &committed)
                     : EBADMSG;
     }
+
     state->directory = directory;
     *is_doubtful = error == 0 && state->ledger.version > committed &&
                    sql_replay_whole_counter(state, sql_beside_counter(directory, SQL_DATA_NAME).value + 1) != 0;

@@ -38,17 +38,20 @@ uint32_t sql_rescue_open(struct sql_state *state, const char *work, bool accepts
     if (has_mark(directory, DGRAFT_LOST_FILE) || (!accepts_suspect && has_mark(directory, DGRAFT_SUSPECT_FILE))) {
         return 0;
     }
+
     const uint32_t counter = counter_if_whole(state, sql_checkpoint_read(state, O_RDONLY, bookmark));
     const int error = sql_replay_copy(&replayed, work, &is_doubtful);
     if (sql_is_full(error)) {
         (void)sql_fail_io(&why, error, "cannot apply the log to a copy of the database file");
         sql_log(SQLITE_WARNING, work, why.text);
     }
+
     const uint32_t completed = counter_if_whole(&replayed, error);
     if (completed <= counter) {
         sql_state_clear(&replayed);
         return counter;
     }
+
     sql_log(SQLITE_WARNING, directory,
             is_doubtful ? "a copy of the database file is completed from the log. Its last commits may never have been "
                           "confirmed"

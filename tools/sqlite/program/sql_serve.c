@@ -74,6 +74,7 @@ static bool become_owner(const char *path, struct sql_why *why)
     if (geteuid() != 0 || found.st_uid == 0) {
         return true;
     }
+
     const struct passwd *user = getpwuid(found.st_uid);
     const gid_t group = user != NULL ? user->pw_gid : found.st_gid;
     if ((user != NULL ? initgroups(user->pw_name, group) : setgroups(0, NULL)) != 0 || setgid(group) != 0 ||
@@ -128,6 +129,7 @@ static bool check_settings(const struct sql_start *start, struct sql_why *why)
     const char *list = sql_card_text(&corrected, SQL_SETTING_MEMBERS);
     const unsigned id = sql_card_number(&corrected, SQL_SETTING_ID);
     const unsigned started_as = sql_card_number(&card, SQL_SETTING_STARTED);
+
     valid = valid && (started_as == 0 || started_as == id ||
                       SQL_FAIL(why, false, "this is the database of member %u: correct --id", started_as));
     valid =
@@ -147,12 +149,14 @@ static int ask_for_handover(const char *path, const char *directory, struct sql_
     if (card < 0) {
         return SQL_FAIL(why, SQLITE_CANTOPEN, "cannot open it: %s", strerror(errno));
     }
+
     int code = sql_guest_open(directory, card, (struct sql_access){.wait_ms = 1000}, &guest, why);
     (void)close(card);
     if (code == SQLITE_OK) {
         code = sql_guest_call(guest, &(struct sql_call){.kind = SQL_CALL_HAND_OVER}, NULL, &unused, why);
         sql_guest_close(guest);
     }
+
     return code == SQLITE_IOERR ? SQL_FAIL(why, SQLITE_PERM,
                                            "a program keeps the member, because it runs version 0.3.0 of the extension")
                                 : code;
@@ -168,6 +172,7 @@ static int take_over(const struct sql_start *start, struct sql_queue **queue, st
     int claim = -1;
     uint64_t progress = sql_startup_progress(sql_member_directory(start->path, directory));
     uint64_t silent_ns = sql_now_ns() + SILENCE_NS;
+
     sql_log(SQLITE_NOTICE, start->path, "another process is the member; waiting for it to hand over");
     for (unsigned polls = 0; code == SQLITE_BUSY && !ending; polls++) {
         if (polls % (ASK_EVERY_MS / POLL_MS) == 0) {
@@ -192,6 +197,7 @@ static int take_over(const struct sql_start *start, struct sql_queue **queue, st
         sql_pause_ms(POLL_MS);
         code = sql_member_find(start, queue, why);
     }
+
     if (claim >= 0) {
         (void)close(claim);
     }
@@ -203,6 +209,7 @@ static void notify_health(struct sql_queue *queue)
     const struct sql_long_writer writer = sql_queue_long_writer(queue);
     struct dgraft_replica_status status;
     struct sql_why why;
+
     dgraft_replica_get_status(queue->cluster->replica, &status);
     if (!status.healthy) {
         sql_explain(&why, "member %u is not healthy: %s", status.id, status.why);
@@ -268,6 +275,7 @@ static bool run_member(const struct sql_start *start, struct http_node *http, st
     if (code != SQLITE_OK) {
         return ending != 0;
     }
+
     struct dgraft_node *node = service->queue->cluster->replica->node;
     service->alive_ns = sql_now_ns();
     if (http->server != NULL) {
@@ -279,6 +287,7 @@ static bool run_member(const struct sql_start *start, struct http_node *http, st
             return SQL_FAIL(why, false, "cannot serve HTTP");
         }
     }
+
     sql_explain(why, "member %u is ready", service->queue->cluster->id);
     sql_log(SQLITE_NOTICE, start->path, why->text);
     return watch_member(service, node, why);
@@ -296,6 +305,7 @@ bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *wh
                              .find_hang = find_hang,
                              .starting = "this member is starting, or another process still runs it: see its log"};
     struct sql_card card = {{NULL}};
+
     (void)signal(SIGINT, note_signal);
     (void)signal(SIGTERM, note_signal);
     (void)signal(SIGHUP, SIG_IGN); /* as raftd, it outlives its terminal */
@@ -303,10 +313,12 @@ bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *wh
     if (arguments->as_owner && !become_owner(start.path, why)) {
         return false;
     }
+
     raise_descriptor_limit(start.path);
     if (arguments->http != NULL && !http_node_open(&http, arguments->http)) {
         return SQL_FAIL(why, false, "the member was not started");
     }
+
     const bool ended_well = ensure_card(start.path, start.corrections, why) && run_member(&start, &http, &card, why);
     http_node_close(&http);
     sql_card_clear(&card);

@@ -54,6 +54,7 @@ static bool take_lock(struct sql_target *target, struct sql_why *why)
     if (mkdir(sql_beside_name(target->path, LOCK_SUFFIX, target->work), 0700) != 0 && errno != EEXIST) {
         return SQL_FAIL(why, false, "cannot write %s: %s", target->path, strerror(errno));
     }
+
     const int lock = open(target->work, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (lock >= 0 && fstat(lock, &found) == 0 && found.st_uid == geteuid() && flock(lock, LOCK_EX | LOCK_NB) == 0 &&
         sql_is_file_at(lock, target->work)) {
@@ -112,6 +113,7 @@ bool sql_target_begin(struct sql_target *target, struct sql_why *why)
         !check_free(target, why)) {
         return false;
     }
+
     owner = target->model;
     if (target->original == NULL && owner.st_uid == 0 &&
         stat(sql_directory_path(target->work, "..", directory), &folder) == 0 && folder.st_uid != 0) {
@@ -120,6 +122,7 @@ bool sql_target_begin(struct sql_target *target, struct sql_why *why)
     if (access(sql_member_directory(target->path, directory), F_OK) != 0) {
         return true;
     }
+
     remove_beside(target->path, VOLUME_SUFFIX);
     return mkdir(sql_beside_name(target->path, VOLUME_SUFFIX, target->work), 0700) == 0 ||
            SQL_FAIL(why, false, "cannot write into %s: %s", directory, strerror(errno));
@@ -140,6 +143,7 @@ static int move_replica(const struct sql_target *target)
     if (error != 0 && error != EEXIST) {
         return error;
     }
+
     (void)copy_owner(sql_directory_path(directory, ".", to), NULL, 0, NULL);
     if (chmod(sql_directory_path(target->work, SQL_REPLICA_NAME, from), 0700) != 0 ||
         nftw(from, copy_owner, 8, FTW_DEPTH | FTW_PHYS) != 0 ||
@@ -169,6 +173,7 @@ static bool replace_original(const struct sql_target *target, int file, const ch
                  fsync(file) == 0) ||
                 SQL_FAIL(why, false, "cannot give its card the same owner, group and mode: %s; try it as root",
                          strerror(errno));
+
     done = done && sql_original_keep(target->original, why);
     done = done && (dgraft_draft_publish(file, draft, target->path) == DRAFT_PUBLISHED ||
                     SQL_FAIL(why, false, "cannot write its card: %s", strerror(errno)));
@@ -196,14 +201,17 @@ static bool publish_card(const struct sql_target *target, const char *draft, str
     if (file < 0) {
         return sql_fail_io(why, errno, draft) == SQLITE_OK;
     }
+
     (void)copy_owner(draft, NULL, 0, NULL);
     if (target->original == NULL && cli_card_is_at(target->source)) {
         (void)fchmod(file, mode_of(target));
     }
+
     int error = move_replica(target);
     if (error == 0 && target->original == NULL) {
         error = publish_new(file, draft, target->path);
     }
+
     const bool done = error != 0 ? SQL_FAIL(why, false, "cannot write %s: %s", target->path, strerror(error))
                                  : target->original == NULL || replace_original(target, file, draft, why);
     (void)close(file);

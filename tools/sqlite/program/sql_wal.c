@@ -82,6 +82,7 @@ static struct frame_counts count_frames(FILE *file, const struct wal_header *hea
     struct frame_counts counts = {.readable = 0};
     bool has_ended = false;
     bool follows_hidden = false;
+
     memcpy(frame.checksum, header->checksum, sizeof frame.checksum);
     for (uint32_t number = 1;; number++) {
         uint32_t sum[2] = {be32toh(frame.checksum[0]), be32toh(frame.checksum[1])};
@@ -140,6 +141,7 @@ enum sql_wal_state sql_wal_judge(const char *path, const char *index_path)
     if (file == NULL) {
         return errno == ENOENT && is_needed ? SQL_WAL_HIDES_COMMITS : SQL_WAL_READABLE;
     }
+
     const enum sql_wal_state state = fread(&header, sizeof header, 1, file) == 1 && is_intact(&header)
                                          ? judge_frames(file, &header, &index)
                                      : is_needed || getc(file) != EOF ? SQL_WAL_HIDES_COMMITS

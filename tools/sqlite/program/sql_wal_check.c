@@ -44,10 +44,12 @@ bool sql_wal_check(const char *path, struct sql_why *why)
     if (realpath(path, real) == NULL) {
         return true;
     }
+
     for (int i = 0; state != SQL_WAL_READABLE && i < WAL_READS; i++) {
         state = sql_wal_judge(sql_beside_name(real, "-wal", wal),
                               is_in_wal_mode(real) ? sql_beside_name(real, "-shm", other) : "");
     }
+
     const char *name = strrchr(real, '/') + 1;
     const char *mark = sql_beside_name(real, REFUSAL_SUFFIX, other);
     if (state == SQL_WAL_READABLE) {
@@ -57,6 +59,7 @@ bool sql_wal_check(const char *path, struct sql_why *why)
                         "is, delete %.600s",
                         mark);
     }
+
     mark_refusal(mark);
     if (state == SQL_WAL_SPENT) {
         return SQL_FAIL(why, false,
@@ -64,6 +67,7 @@ bool sql_wal_check(const char *path, struct sql_why *why)
                         "%.200s" REFUSAL_SUFFIX ", and try again",
                         name, name);
     }
+
     return SQL_FAIL(why, false,
                     "%.200s-wal is damaged or missing, so SQLite would drop commits. Copy the database and any -wal "
                     "file now, because opening it, even read-only, discards them. To import without them, run `sqlite3 "

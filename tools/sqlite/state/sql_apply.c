@@ -56,12 +56,14 @@ static int publish_ledger(struct sql_machine *machine, const struct sql_command 
     if (command->member - 1 < SQL_MEMBERS_MAX && command->kind != SQL_COMMAND_GIVE) { /* that may come from another */
         machine->active_ns[command->member - 1] = time_ns;
     }
+
     note_version(machine);
     sql_view_close(&machine->before);
     if (commits && awaited != NULL && awaited->committed && awaited->transaction == command->transaction) {
         sql_view_close(awaited->view);
         sql_state_open_view(state, awaited->view);
     }
+
     (void)pthread_mutex_unlock(&machine->lock);
     return sql_state_trim(state, old_bytes);
 }
@@ -100,6 +102,7 @@ size_t sql_apply_command(void *context, const void *bytes, size_t size, void *re
     struct sql_batch *batch = &machine->batch;
     struct dgraft_replica_context entry = {.index = 0};
     bool accepted = false;
+
     (void)dgraft_replica_get_context(&entry);
     batch->handed = entry.index;
     if (entry.index != 0 && entry.index <= batch->applied) {
@@ -111,6 +114,7 @@ size_t sql_apply_command(void *context, const void *bytes, size_t size, void *re
     } else {
         batch->handed = batch->bookmarked;
     }
+
     *(uint8_t *)result = accepted;
     return 1;
 }

@@ -31,6 +31,7 @@ int sql_block_read(int file, uint32_t block, uint8_t bytes[SQL_BLOCK_BYTES])
             done += (size_t)got;
         }
     }
+
     memset(bytes + done, 0, SQL_BLOCK_BYTES - done);
     return 0;
 }

@@ -52,6 +52,7 @@ bool sql_command_decode(const uint8_t *bytes, size_t size, struct sql_command *c
         bytes[2] < 1 || bytes[2] > SQL_MEMBERS_MAX || bytes[3] > (SQL_KEEPS_WRITE_TOKEN | SQL_WANTS_AGAIN)) {
         return false;
     }
+
     const uint8_t *at = bytes + 4;
     *command = (struct sql_command){
         .kind = bytes[1], .member = bytes[2], .flags = bytes[3], .epoch = (uint32_t)sql_get(&at, 4)};
@@ -61,6 +62,7 @@ bool sql_command_decode(const uint8_t *bytes, size_t size, struct sql_command *c
     if (size < SQL_COMMAND_HEAD_BYTES) {
         return false;
     }
+
     command->transaction = sql_get(&at, 8);
     command->version = sql_get(&at, 8);
     command->file_bytes = sql_get(&at, 8);
@@ -105,6 +107,7 @@ size_t sql_change_encode(uint32_t block, const uint8_t *before, const uint8_t *a
             size += SQL_LINE_BYTES;
         }
     }
+
     sql_put(&bytes, 4, block);
     sql_put(&bytes, 4, sql_block_checksum(after));
     sql_put(&bytes, 8, lines);

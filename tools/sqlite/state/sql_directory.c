@@ -250,10 +250,12 @@ int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
                          O_WRONLY | O_CREAT | O_TRUNC)) {
         return errno;
     }
+
     int error = write_bytes(&file, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
     if (error == 0) {
         error = sql_frozen_save(frozen, SQL_CONTENTS_CHECKSUMS, (struct sql_stream){write_bytes, &file});
     }
+
     sql_put(&(uint8_t *){hash}, sizeof hash, XXH3_64bits_digest(file.hash));
     if (error == 0) {
         error = write_bytes(&file, hash, sizeof hash);
@@ -261,10 +263,12 @@ int sql_checkpoint_write(const char *directory, struct sql_frozen *frozen,
     if (error == 0) {
         error = flush_block(&file, file.offset % SQL_BLOCK_BYTES);
     }
+
     (void)sql_directory_path(directory, SQL_CHECKPOINT_NAME, path);
     if (error == 0 && dgraft_draft_publish(file.descriptor, draft, path) != DRAFT_PUBLISHED) {
         error = errno;
     }
+
     close_checkpoint(&file);
     (void)unlink(draft);
     return error;
@@ -278,14 +282,17 @@ int sql_checkpoint_load(struct sql_state *state, const char *directory, uint8_t 
     if (!open_checkpoint(&file, sql_directory_path(directory, SQL_CHECKPOINT_NAME, path), O_RDONLY)) {
         return errno;
     }
+
     int error = read_bytes(&file, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
     if (error == 0) {
         error = sql_state_load(state, SQL_CONTENTS_CHECKSUMS, (struct sql_stream){read_bytes, &file});
     }
+
     const uint64_t expected = XXH3_64bits_digest(file.hash);
     if (error == 0) {
         error = read_bytes(&file, hash, sizeof hash);
     }
+
     close_checkpoint(&file);
     return error == 0 && sql_get(&(const uint8_t *){hash}, sizeof hash) != expected ? EBADMSG : error;
 }

@@ -55,11 +55,13 @@ bool sql_filter_skip_snapshot(struct sql_filter *filter, const char *replica, dg
     if (fs->ops->list(fs, replica, note_newest, &newest) < 0 || newest.index == 0 || newest.index > most) {
         return false;
     }
+
     (void)snprintf(name, sizeof name, DGRAFT_SNAPSHOT_FORMAT, newest.index, newest.term);
     const int file = fs->ops->open(fs, sql_directory_path(replica, name, path), DGRAFT_FS_READ);
     if (file < 0) {
         return false;
     }
+
     const bool is_read = read_beginning(file, &filter->sessions, peek);
     (void)fs->ops->close(fs, file);
     filter->last = is_read ? newest.index : 0;
@@ -102,12 +104,14 @@ bool sql_filter_take(struct sql_filter *filter, const struct dgraft_walk_step *s
     if (step->what != DGRAFT_WALKED_ENTRY) {
         return false;
     }
+
     dgraft_sessions_advance(&filter->sessions, record->log_time_ns);
     if (record->entry.kind == DGRAFT_ENTRY_SESSION && dgraft_sessions_reserve(&filter->sessions)) {
         dgraft_sessions_apply(&filter->sessions, record->entry.index, record->payload, record->entry.payload_bytes);
     } else if (record->entry.kind == DGRAFT_ENTRY_SESSION) {
         filter->has_gap = true;
     }
+
     *command = (struct sql_command){.transaction = 0};
     const bool is_command = sql_command_decode_record(record, command);
     const bool is_in_session =

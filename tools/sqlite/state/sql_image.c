@@ -76,6 +76,7 @@ static void unlock_and_free_unused(struct sql_image *image)
         sql_map_clear(&copies->users);
         copies->first_free = copies->count = 0;
     }
+
     (void)pthread_mutex_unlock(&image->lock);
     if (unused) {
         (void)pthread_mutex_destroy(&image->lock);
@@ -112,6 +113,7 @@ static int make_copy(struct sql_image *image, uint32_t block, const uint8_t *old
     if (copies->first_free == 0) {
         copies->count++;
     }
+
     copies->first_free = next_free;
     copies->in_use++;
     *made = copy;
@@ -148,6 +150,7 @@ static void keep_for_views(struct sql_image *image, uint32_t block, const uint8_
             view->error = use_copy(view, block, copy);
         }
     }
+
     if (copy != 0) {
         release_copy(&image->copies, copy);
     }
@@ -216,6 +219,7 @@ int sql_image_add(struct sql_image *image, const struct sql_change *change)
     const bool is_cached = cache->blocks[slot] == change->block + 1;
     const bool is_first = change->block == 0 && sql_map_get(&image->checksums, 0) == 0;
     const bool has_old = is_cached || change->lines != UINT64_MAX;
+
     cache->blocks[slot] = 0;
     if (error == 0 && has_old && !is_cached) {
         error = sql_block_read(image->file, change->block, bytes);
@@ -223,14 +227,17 @@ int sql_image_add(struct sql_image *image, const struct sql_change *change)
     if (error != 0 || (error = begin_change(image, change->block, has_old ? bytes : NULL, change->checksum)) != 0) {
         return error;
     }
+
     const uint8_t *line = change->bytes;
     for (uint64_t lines = change->lines; lines != 0; lines &= lines - 1, line += SQL_LINE_BYTES) {
         memcpy(bytes + SQL_LINE_BYTES * (size_t)__builtin_ctzll(lines), line, SQL_LINE_BYTES);
     }
+
     cache->blocks[slot] = change->block + 1;
     if (!continues) {
         cache->unwritten_begin = offset + SQL_LINE_BYTES * (size_t)__builtin_ctzll(change->lines);
     }
+
     cache->unwritten_end = offset + SQL_BLOCK_BYTES - SQL_LINE_BYTES * (size_t)__builtin_clzll(change->lines);
     return is_first ? sync_header(image) : 0;
 }
@@ -353,6 +360,7 @@ void sql_view_close(struct sql_view *view)
     if (image == NULL) {
         return;
     }
+
     (void)pthread_mutex_lock(&image->lock);
     LL_DELETE(image->views, view);
     for (uint32_t block = 0; sql_map_find(&view->copies, &block); block++) {
@@ -377,6 +385,7 @@ int sql_view_read(struct sql_view *view, uint32_t block, uint8_t bytes[SQL_BLOCK
         memset(bytes, 0, SQL_BLOCK_BYTES);
         return image == NULL ? ESTALE : 0;
     }
+
     int error = sql_block_read(image->file, block, bytes);
     (void)pthread_mutex_lock(&image->lock);
     const uint32_t copy = sql_map_get(&view->copies, block);

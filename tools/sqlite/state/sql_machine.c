@@ -209,6 +209,7 @@ static int load_file(struct sql_machine *machine, struct dgraft_replica_reader *
     if (error != 0) {
         return error;
     }
+
     sql_saving_forget(machine);
     return sql_directory_publish_data(machine->directory);
 }
@@ -231,6 +232,7 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
         sql_machine_stall(machine, ENOSPC);
         return false;
     }
+
     const int error = load_file(machine, reader, &loaded);
     if (error != 0) {
         sql_state_clear(&loaded);
@@ -242,6 +244,7 @@ static bool load_state(void *context, struct dgraft_replica_reader *reader)
         }
         return false;
     }
+
     (void)pthread_mutex_lock(&machine->lock);
     drop_state(machine);
     machine->state = loaded;
@@ -314,6 +317,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory, int (*p
         }
         machine->checkpoints.has_none = true;
     }
+
     sql_room_open(&machine->room, directory, machine->state.ledger.file_bytes);
     machine->checkpoints.has_parts = machine->state.ledger.staged_bytes != 0;
     machine->newest_version = machine->state.ledger.version;

@@ -24,6 +24,7 @@ static void pass_write_token(struct sql_ledger *ledger, unsigned flags, uint64_t
         ledger->holder = 0;
         return;
     }
+
     do {
         ledger->holder = (uint8_t)(ledger->holder % SQL_MEMBERS_MAX + 1);
     } while (!sql_rules_is_waiting(ledger, ledger->holder));

@@ -93,6 +93,7 @@ static bool try_checkpoint(struct saving *saving)
     if (!mark_rebuilding(machine)) {
         return false;
     }
+
     (void)pthread_mutex_lock(&checkpoints->lock);
     const bool is_wanted = may_checkpoint(saving);
     if (is_wanted) {
@@ -171,6 +172,7 @@ void sql_saving_note_batch(struct sql_machine *machine)
         frees && checkpoints->failed_with != 0 && checkpoints->failed_with == sql_room_free_bytes(&machine->room) + 1;
     const bool is_urgent = checkpoints->is_replaced || (frees && !is_futile) || is_first;
     const bool is_outdated = checkpoints->has_parts || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES;
+
     /* Within a large commit, each checkpoint would repeat all its parts. */
     const bool is_due =
         checkpoints->is_replaced || (machine->state.ledger.staged_bytes == 0 && (is_urgent || is_outdated));

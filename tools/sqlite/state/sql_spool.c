@@ -57,6 +57,7 @@ static struct spool_file *open_file(const char *directory)
         errno = EROFS;
         descriptor = other != NULL ? open_temporary(other) : -1;
     }
+
     struct spool_file *file = descriptor >= 0 ? calloc(1, sizeof *file) : NULL;
     if (file != NULL) {
         file->descriptor = descriptor;
@@ -126,6 +127,7 @@ static int write_to_file(struct spool_file *file, uint64_t offset, const uint8_t
         memcpy(file->open_bytes, next, sizeof next);
         file->open_block = block;
     }
+
     memcpy(file->open_bytes + offset % SQL_BLOCK_BYTES, bytes, size);
     return 0;
 }
@@ -152,6 +154,7 @@ int sql_spool_write(struct sql_spool *spool, uint64_t offset, const uint8_t *byt
     if (spool->size < dgraft_min(offset, SQL_SPOOL_MEMORY_BYTES)) {
         memset(spool->memory + spool->size, 0, dgraft_min(offset, SQL_SPOOL_MEMORY_BYTES) - spool->size);
     }
+
     for (size_t part; size > 0; offset += part, bytes += part, size -= part) {
         part = sql_block_part(offset, size);
         if (offset < SQL_SPOOL_MEMORY_BYTES) {
@@ -166,6 +169,7 @@ int sql_spool_write(struct sql_spool *spool, uint64_t offset, const uint8_t *byt
             return error;
         }
     }
+
     spool->size = dgraft_max(spool->size, offset);
     return 0;
 }
@@ -200,6 +204,7 @@ void sql_spool_clear(struct sql_spool *spool)
         }
         free((void *)spool->file->refused);
     }
+
     free(spool->file);
     free(spool->memory);
     *spool = (struct sql_spool){.directory = spool->directory};

@@ -149,10 +149,12 @@ static int load_block(struct sql_image *image, uint32_t block, enum sql_contents
     if (error != 0) {
         return error;
     }
+
     const uint32_t checksum = (uint32_t)sql_get(&at, 4);
     if (contents == SQL_CONTENTS_CHECKSUMS) {
         return sql_image_expect(image, block, checksum);
     }
+
     const struct sql_change change = {block, checksum, UINT64_MAX, at};
     return sql_block_checksum(at) == checksum ? sql_image_change(image, &change) : EBADMSG;
 }
@@ -168,9 +170,11 @@ int sql_state_load(struct sql_state *state, enum sql_contents contents, struct s
             error = stage_changes(state->directory, &state->staged, piece, size);
         }
     }
+
     for (uint32_t block = 0; error == 0 && block < sql_block_count(state->ledger.file_bytes); block++) {
         error = load_block(state->image, block, contents, stream);
     }
+
     return error != 0 || contents == SQL_CONTENTS_CHECKSUMS ? error
                                                             : sql_image_resize(state->image, state->ledger.file_bytes);
 }
@@ -186,12 +190,15 @@ int sql_state_peek(struct sql_stream stream, struct sql_peek *peek)
     if (staged != 0) {
         error = stream.transfer(stream.context, peek->staged, peek->staged_bytes);
     }
+
     for (uint64_t at = peek->staged_bytes; error == 0 && at < staged; at += sizeof skipped) {
         error = stream.transfer(stream.context, skipped, dgraft_min(sizeof skipped, staged - at));
     }
+
     if (error != 0 || peek->ledger.file_bytes == 0) {
         return error;
     }
+
     error = stream.transfer(stream.context, checksum, sizeof checksum);
     if (error == 0) {
         error = stream.transfer(stream.context, peek->first, sizeof peek->first);
@@ -245,6 +252,7 @@ int sql_frozen_save(struct sql_frozen *frozen, enum sql_contents contents, struc
             error = stream.transfer(stream.context, piece, size);
         }
     }
+
     for (uint32_t block = 0; error == 0 && block < sql_block_count(frozen->ledger.file_bytes); block++) {
         error = save_block(&frozen->view, block, contents, stream);
     }

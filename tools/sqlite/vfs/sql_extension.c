@@ -76,6 +76,7 @@ static const char *register_vfs(const sqlite3_api_routines *api, enum default_vf
     if (api->vfs_find(SQL_SYSTEM_VFS_NAME) != NULL) {
         system = api->vfs_find(SQL_SYSTEM_VFS_NAME);
     }
+
     sql_process_lock();
     struct sql_vfs_pair *pair = sql_vfs_over(system);
     if (sqlite3_api == NULL) {
@@ -87,6 +88,7 @@ static const char *register_vfs(const sqlite3_api_routines *api, enum default_vf
     if (pair == NULL) {
         return "dgraft is loaded into another copy of SQLite in this process";
     }
+
     int code = api->vfs_register(&pair->named, wanted == DEFAULT_IS_DGRAFT || api->vfs_find(NULL) == &pair->named);
     if (code == SQLITE_OK && wanted == DEFAULT_OPENS_CARDS && api->vfs_find(NULL) == system) {
         code = api->vfs_register(&pair->quiet, 1);

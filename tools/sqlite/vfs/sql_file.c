@@ -125,6 +125,7 @@ static int read_file(sqlite3_file *base, void *bytes, int amount, sqlite3_int64 
     } else if (code == SQLITE_OK) {
         code = transfer_bytes(file, SQL_CALL_READ, bytes, size, offset);
     }
+
     memset((uint8_t *)bytes + size, 0, (size_t)amount - size);
     return code == SQLITE_OK && size < (size_t)amount ? SQLITE_IOERR_SHORT_READ : code;
 }
@@ -151,6 +152,7 @@ static int write_file(sqlite3_file *base, const void *bytes, int amount, sqlite3
     case PHASE_UNKNOWN:
         return SQL_UNKNOWN;
     }
+
     file->phase = PHASE_WRITTEN;
     file->has_header = false;
     file->size = dgraft_max(file->size, end);
@@ -231,10 +233,12 @@ static int commit_second_phase(struct sql_file *file)
     if (file->phase != PHASE_SYNCED) {
         return file->phase == PHASE_READING || file->phase == PHASE_RESERVED ? SQLITE_OK : refuse_exclusive(file);
     }
+
     const int code = call_member(file, (struct sql_call){.kind = SQL_CALL_SYNC}, NULL);
     if (code == SQLITE_EMPTY) {
         return refuse_exclusive(file);
     }
+
     file->size = file->link.file_bytes;
     file->phase = code == SQL_UNKNOWN ? PHASE_UNKNOWN : PHASE_READING;
     if (code == SQLITE_OK) {
@@ -272,6 +276,7 @@ static int answer_pragma(struct sql_file *file, char **words)
         }
         return SQLITE_NOTFOUND;
     }
+
     words[0] = sqlite3_mprintf("%s", code == SQLITE_OK ? answer : file->last_error.text);
     return code;
 }
@@ -339,11 +344,13 @@ int sql_file_open(struct sql_handle *handle, struct sql_link *link, const struct
     if (file == NULL) {
         return SQL_FAIL(&link->why, SQLITE_NOMEM, "out of memory");
     }
+
     *file = (struct sql_file){.lock = PTHREAD_MUTEX_INITIALIZER, .link = *link};
     int code = sql_link_open(&file->link, start);
     if (code == SQLITE_OK) {
         code = fetch_header(file, SQL_CALL_PEEK);
     }
+
     link->access = file->link.access;
     link->why = file->link.why;
     if (code != SQLITE_OK) {
@@ -351,6 +358,7 @@ int sql_file_open(struct sql_handle *handle, struct sql_link *link, const struct
         free(file);
         return code;
     }
+
     sql_process_lock();
     DL_APPEND(open_files, file);
     sql_process_unlock();
@@ -383,11 +391,13 @@ bool sql_file_sleep(int microseconds)
     while (file != NULL && (uintptr_t)file != refused) {
         file = file->next;
     }
+
     const bool is_free = file != NULL && pthread_mutex_trylock(&file->lock) == 0;
     sql_process_unlock();
     if (!is_free) {
         return false;
     }
+
     const struct sql_call sleep = {.kind = SQL_CALL_SLEEP, .number = (uint64_t)microseconds};
     const int code = sql_link_call(&file->link, &sleep, NULL);
     (void)pthread_mutex_unlock(&file->lock);

@@ -112,6 +112,7 @@ int sql_journal_open(struct sql_journal *journal, const char *name)
     if (directory == NULL) {
         return SQLITE_NOMEM;
     }
+
     memcpy(mempcpy(directory, name, length), SQL_DIRECTORY_SUFFIX, sizeof SQL_DIRECTORY_SUFFIX);
     *journal = (struct sql_journal){{&methods}, directory, {.directory = directory}};
     return SQLITE_OK;

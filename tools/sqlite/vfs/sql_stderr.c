@@ -37,6 +37,7 @@ void sql_stderr_print(const char *line)
     if (poll(&output, 1, 0) != 1 || output.revents != POLLOUT) {
         return;
     }
+
     const int size = snprintf(text, sizeof text, "dgraft: %.*s\n", PIPE_BUF - 16, line);
     (void)sigemptyset(&broken_pipe);
     (void)sigaddset(&broken_pipe, SIGPIPE);

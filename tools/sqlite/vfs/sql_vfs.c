@@ -31,6 +31,7 @@ static enum file_kind find_kind(const char *name, sqlite3_file *scratch, int fla
     if (!S_ISREG(found.st_mode) || found.st_size == 0) {
         return S_ISREG(found.st_mode) ? KIND_EMPTY : KIND_OTHER;
     }
+
     const size_t size = dgraft_min((uint64_t)found.st_size, sizeof bytes);
     int code = system_vfs->xOpen(system_vfs, name, scratch,
                                  SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY | (flags & SQLITE_OPEN_URI), NULL);
@@ -38,6 +39,7 @@ static enum file_kind find_kind(const char *name, sqlite3_file *scratch, int fla
         code = scratch->pMethods->xRead(scratch, bytes, (int)size, 0);
         (void)scratch->pMethods->xClose(scratch);
     }
+
     scratch->pMethods = NULL;
     return (code == SQLITE_OK || code == SQLITE_IOERR_SHORT_READ) && cli_card_is_recognized(bytes, size) ? KIND_CARD
                                                                                                          : KIND_OTHER;
@@ -52,9 +54,11 @@ static bool check_names(const char *name, struct sql_why *why)
     const char *known[SQL_SETTING_STARTED + sizeof others / sizeof *others];
     char nearest[CLI_NEAREST_BYTES];
     const char *key;
+
     for (size_t i = 0; i < count; i++) {
         known[i] = i < SQL_SETTING_STARTED ? sql_setting_kinds[i].name : others[i - SQL_SETTING_STARTED];
     }
+
     for (int number = 0; (key = sqlite3_uri_key(name, number)) != NULL; number++) {
         size_t i = 0;
         while (i < count && strcmp(key, known[i]) != 0) {
@@ -82,6 +86,7 @@ static bool read_uri(const char *name, struct sql_card *given, struct sql_why *w
     if (asks_for_shared_cache(name) && sqlite3_uri_boolean(name, "local", 0)) {
         return SQL_FAIL(why, false, "with cache=shared, local=1 would hold for other connections, too: drop one");
     }
+
     for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
         const char *value = sqlite3_uri_parameter(name, sql_setting_kinds[setting].name);
         if (value != NULL && !sql_card_set(given, setting, value, NULL, why)) {
@@ -150,12 +155,14 @@ static void warn_of_shared_cache(const char *name)
     while (warned != NULL && strcmp(warned->name, name) != 0) {
         warned = warned->next;
     }
+
     const bool is_first = warned == NULL;
     if (is_first && (warned = malloc(sizeof *warned + strlen(name) + 1)) != NULL) {
         memcpy(warned->name, name, strlen(name) + 1);
         warned->next = all;
         all = warned;
     }
+
     sql_process_unlock();
     if (is_first) {
         sql_log(SQLITE_WARNING, name,
@@ -220,6 +227,7 @@ __attribute__((noinline)) static int open_replicated(const struct opening *openi
                (is_card || make_card(opening, &given, &link.why))) {
         code = sql_file_open((struct sql_handle *)file, &link, &start);
     }
+
     sql_card_clear(&given);
     if (code != SQLITE_OK) {
         sql_log(SQLITE_CANTOPEN, name, link.why.text);
@@ -250,6 +258,7 @@ static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file 
                                      "volume is mounted, or run `dgraft-sqlite import`");
         return SQLITE_CANTOPEN;
     }
+
     return is_plain(&opening, has_directory, has_data) ? open_plain(&opening, file, out_flags)
                                                        : open_replicated(&opening, has_data, file, out_flags);
 }

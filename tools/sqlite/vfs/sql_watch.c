@@ -55,6 +55,7 @@ static void check_database(const char *path, uint64_t now_ns)
     uint8_t header[SQL_HEADER_BYTES];
     const bool has_header = peek_header(path, header);
     bool warns = false;
+
     sql_process_lock();
     for (struct sql_watch *watch = watches; watch != NULL; watch = watch->next) {
         if (watch->due_ns <= now_ns + AGAIN_NS && strcmp(watch->path, path) == 0) {
@@ -64,11 +65,13 @@ static void check_database(const char *path, uint64_t now_ns)
             warns = warns || is_old;
         }
     }
+
     for (struct sql_watch *watch = watches; warns && watch != NULL; watch = watch->next) {
         if (watch->due_ns != NEVER && strcmp(watch->path, path) == 0) {
             watch->due_ns = now_ns + HELD_NS;
         }
     }
+
     sql_process_unlock();
     if (warns) {
         sql_log(SQLITE_WARNING, path,
@@ -110,6 +113,7 @@ static void start_watcher(void)
     if (watcher == here) {
         return;
     }
+
     sql_process_lock();
     const unsigned before = atomic_exchange(&watcher, here);
     for (struct sql_watch *watch = watches; before != 0 && before != here && watch != NULL; watch = watch->next) {

@@ -142,11 +142,13 @@ static void follow_host(struct dgraft_bus *bus, const struct dgraft_address *add
     char url[BUS_URL_BYTES];
     char why[1];
     nng_listener listener;
+
     dgraft_bus_url_join(bus->listen_scheme, address, url);
     if (!own_address(bus, &gone) || !dgraft_udp_host_moved(&gone, address) ||
         dgraft_nng_listen(bus->socket, url, &bus->tls, &listener, why, sizeof why) != DGRAFT_OK) {
         return;
     }
+
     (void)nng_listener_close(bus->listener);
     bus->listener = listener;
     dgraft_bus_url_text(url, listener, bus->local);
@@ -181,6 +183,7 @@ static enum dgraft_status bus_peer_add(struct dgraft_transport *transport, dgraf
     if (!dgraft_node_id_valid(id)) {
         return DGRAFT_STATUS_MISUSE;
     }
+
     enum dgraft_status status = dgraft_bus_peer_url(text, url, &scheme, &host_port);
     if (status == DGRAFT_STATUS_NOT_FOUND) {
         bus->schemes[id - 1] = scheme;
@@ -242,6 +245,7 @@ static void look_at_peers(struct dgraft_bus *bus)
     if (now < bus->look_at_ms) {
         return;
     }
+
     bus->look_at_ms = now + LOOK_MS;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         struct dgraft_nng_peer *peer = &bus->peers[id - 1];
@@ -256,6 +260,7 @@ static void look_at_peers(struct dgraft_bus *bus)
         answered |= now - bus->answered_ms[id - 1] < SILENT_MS ? dgraft_node_set_of(id) : 0;
         held |= connected ? dgraft_node_set_of(id) : 0;
     }
+
     bus->asked = 0;
     dgraft_udp_names_judge(bus->names, answered, held);
     check_host(bus);
@@ -278,6 +283,7 @@ static void bus_peer_heard(struct dgraft_transport *transport, dgraft_node_id id
     if (!dgraft_node_id_valid(id)) {
         return;
     }
+
     struct dgraft_nng_peer *peer = &bus->peers[id - 1];
     const uint64_t now = dgraft_nng_now_ms();
     bus->heard_ms[id - 1] = now;
@@ -287,6 +293,7 @@ static void bus_peer_heard(struct dgraft_transport *transport, dgraft_node_id id
     if (id > bus->self && now - bus->answered_ms[id - 1] < LOOK_MS) {
         return;
     }
+
     const struct bus_source *connection = peer->dialed ? connection_of(bus, source) : NULL;
     if (!peer->dialed || (connection != NULL && connection->dialer == nng_dialer_id(peer->dialer))) {
         bus->answered_ms[id - 1] = now;
@@ -340,10 +347,12 @@ static bool send_message(struct dgraft_bus *bus, struct dgraft_pieces *pieces, s
     for (unsigned i = 0; i < BUS_QUEUE_MESSAGES && send == NULL; i++) {
         send = atomic_load(&bus->sends[i].busy) ? NULL : &bus->sends[i];
     }
+
     if (send == NULL || nng_msg_alloc(&message, bytes) != 0) {
         atomic_fetch_add(&bus->send_failures, 1);
         return false;
     }
+
     dgraft_pieces_copy(pieces, nng_msg_body(message), bytes);
     bus->stats.sent_datagrams++;
     bus->stats.sent_bytes += bytes;
@@ -372,6 +381,7 @@ static enum dgraft_status bus_send(struct dgraft_transport *transport, const str
         atomic_fetch_add(&bus->send_failures, 1);
         return DGRAFT_OK;
     }
+
     bus->asked |= outgoing->to;
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     while (left > 0 && send_message(bus, &pieces, dgraft_min(left, unit))) {
@@ -405,6 +415,7 @@ static size_t bus_receive(struct dgraft_transport *transport, struct dgraft_data
     struct dgraft_bus *bus = bus_of(transport);
     size_t taken = 0;
     nng_msg *message = NULL;
+
     while (taken < count && nng_recvmsg(bus->socket, &message, NNG_FLAG_NONBLOCK) == 0) {
         const struct dgraft_address *source = remembered_source(bus, nng_msg_get_pipe(message));
         if (!dgraft_nng_datagram(message, &out[taken])) {
@@ -507,6 +518,7 @@ static int options_set(struct dgraft_bus *bus)
     if (error == 0) {
         error = dgraft_nng_receive_descriptor(socket, &bus->descriptor);
     }
+
     for (unsigned i = 0; i < BUS_QUEUE_MESSAGES && error == 0; i++) {
         bus->sends[i].bus = bus;
         error = nng_aio_alloc(&bus->sends[i].aio, send_done, &bus->sends[i]);
@@ -522,10 +534,12 @@ static enum dgraft_status start_listening(struct dgraft_bus *bus, const char *li
     if (status != DGRAFT_OK) {
         return status;
     }
+
     status = dgraft_nng_listen(bus->socket, url, &bus->tls, &bus->listener, why, why_bytes);
     if (status != DGRAFT_OK) {
         return status;
     }
+
     dgraft_bus_url_text(url, bus->listener, bus->local);
     if (dgraft_bus_peer_url(listen, url, &bus->listen_scheme, &name) == DGRAFT_STATUS_NOT_FOUND) {
         bus->listen_name = strdup(name); /* NULL: the host's address is not followed */
@@ -542,6 +556,7 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
                  DGRAFT_NNG_MESSAGE_BYTES, (unsigned)options->self);
         return DGRAFT_STATUS_CONFIG;
     }
+
     struct dgraft_bus *bus = calloc(1, sizeof *bus);
     struct dgraft_bus_drops *drops = calloc(1, sizeof *drops);
     if (bus == NULL || drops == NULL) {
@@ -550,6 +565,7 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
         snprintf(why, why_bytes, "out of memory for a socket");
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     bus->self = options->self;
     bus->drops = drops;
     bus->tls = (struct dgraft_nng_tls){.identity = options->tls_identity, .authority = options->tls_authority};
@@ -565,6 +581,7 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
     if (error == 0) {
         error = nng_bus0_open(&bus->socket);
     }
+
     dgraft_signals_restore(&signals);
     if (error != 0) {
         snprintf(why, why_bytes, "cannot make a bus: %s", dgraft_nng_error_text(error));
@@ -572,6 +589,7 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
         free(bus);
         return dgraft_nng_status(error);
     }
+
     enum dgraft_status status = DGRAFT_OK;
     error = options_set(bus);
     if (error != 0) {
@@ -584,6 +602,7 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
         bus_close(&bus->transport);
         return status;
     }
+
     *out = &bus->transport;
     return DGRAFT_OK;
 }

@@ -74,6 +74,7 @@ enum dgraft_status dgraft_bus_peer_url(const char *text, char url[BUS_URL_BYTES]
     if (is_name(text)) {
         return copy_name(text, url, why, sizeof why);
     }
+
     *scheme = take_scheme(&text);
     *host_port = text;
     const enum dgraft_status status = dgraft_udp_read_numbers(text, AF_UNSPEC, &address);
@@ -93,6 +94,7 @@ enum dgraft_status dgraft_bus_url(const char *text, enum dgraft_udp_port port, c
     if (is_name(text)) {
         return copy_name(text, url, why, why_bytes);
     }
+
     const char *scheme = take_scheme(&text);
     enum dgraft_status status = dgraft_udp_lookup(text, AF_UNSPEC, port, &address, why, why_bytes);
     if (status == DGRAFT_OK && is_link_local(&address)) {
@@ -123,12 +125,14 @@ enum dgraft_status dgraft_bus_url_beside(char url[BUS_URL_BYTES], char *why, siz
         memcpy(url + length, suffix, sizeof suffix);
         return DGRAFT_OK;
     }
+
     const unsigned long port = strtoul(colon + 1, NULL, 10) + BUS_SURVEY_PORTS;
     if (port > UINT16_MAX) {
         (void)snprintf(why, why_bytes, "%.80s has no port for surveys, which is %u above: listen below %u", url,
                        BUS_SURVEY_PORTS, UINT16_MAX - BUS_SURVEY_PORTS + 1);
         return DGRAFT_STATUS_ADDRESS;
     }
+
     (void)snprintf(colon + 1, BUS_URL_BYTES - (size_t)(colon + 1 - url), "%lu", port);
     return DGRAFT_OK;
 }

@@ -24,6 +24,7 @@ static void compare(struct dgraft_bus_drops *drops, int pipe, uint64_t sent)
         watch->dropped = 0;
         watch->seen = pipe;
     }
+
     const uint64_t given = atomic_load(&drops->handed_over) - atomic_load(&watch->before);
     if (given > sent + WAITING_MAX + watch->dropped) {
         watch->dropped = given - sent - WAITING_MAX;
@@ -48,6 +49,7 @@ uint64_t dgraft_bus_drops_count(struct dgraft_bus_drops *drops)
         }
         nng_stats_free(all);
     }
+
     uint64_t sum = drops->dropped;
     for (unsigned i = 0; i < BUS_WATCHED; i++) {
         sum += drops->watched[i].dropped;

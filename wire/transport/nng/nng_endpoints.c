@@ -96,6 +96,7 @@ static void connection_changed(nng_pipe pipe, nng_pipe_ev event, void *context)
         forget_dialed(connections, nng_pipe_id(pipe));
         return;
     }
+
     const bool allowed = atomic_fetch_add(&connections->count, 1) < CONNECTIONS_MAX;
     const int dialer = nng_dialer_id(nng_pipe_dialer(pipe));
     if (dialer > 0) {
@@ -192,6 +193,7 @@ enum dgraft_status dgraft_nng_peer_dial(struct dgraft_nng_peer *peer, nng_socket
     if (error != 0) {
         return error == NNG_ENOMEM ? DGRAFT_STATUS_NO_MEMORY : DGRAFT_STATUS_ADDRESS;
     }
+
     peer->dialed = true;
     peer->connected = false;
     peer->looks = 0;
@@ -199,6 +201,7 @@ enum dgraft_status dgraft_nng_peer_dial(struct dgraft_nng_peer *peer, nng_socket
         stop_dialing(peer);
         return DGRAFT_STATUS_CONFIG;
     }
+
     /* nng dials in the background and repeats it, so the peer need not be there yet. */
     if (nng_dialer_start(peer->dialer, NNG_FLAG_NONBLOCK) != 0) {
         stop_dialing(peer);
@@ -228,6 +231,7 @@ void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const
     if (unanswered == 0) {
         peer->patience = DIAL_LOOKS;
     }
+
     const bool silent = unanswered > peer->patience;
     peer->looks = here == peer->connected ? peer->looks + 1 : 0;
     peer->connected = here;
@@ -240,6 +244,7 @@ void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const
     if (here && peer->patience < PATIENCE_LOOKS_MAX) {
         peer->patience *= 2;
     }
+
     stop_dialing(peer);
     (void)dgraft_nng_peer_dial(peer, socket, tls);
 }

@@ -113,6 +113,7 @@ static bool answer(struct survey *survey, const struct dgraft_outgoing *outgoing
         dgraft_nng_now_ms() > asked->at_ms + ANSWER_LATE_MS) {
         return false;
     }
+
     asked->token = 0;
     nng_msg *message = message_of(survey, outgoing, bytes);
     if (message != NULL && nng_msg_header_append(message, asked->route, ROUTE_BYTES) != 0) {
@@ -155,6 +156,7 @@ static enum dgraft_status start_listening(struct survey *survey, char *why, size
     char text[BUS_URL_BYTES];
     char url[BUS_URL_BYTES];
     nng_listener listener;
+
     survey->bus->ops->local_address(survey->bus, text, sizeof text);
     enum dgraft_status status = dgraft_bus_url(text, DGRAFT_UDP_PORT_GIVEN, url, why, why_bytes);
     if (status == DGRAFT_OK) {
@@ -192,6 +194,7 @@ static void look_at_peers(struct survey *survey)
     if (now < survey->look_at_ms) {
         return;
     }
+
     survey->look_at_ms = now + DGRAFT_NNG_LOOK_MS;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         struct dgraft_nng_peer *peer = &survey->peers[id - 1];
@@ -211,12 +214,14 @@ static void survey_flush(struct dgraft_transport *transport)
     if (changes != survey->url_changes) {
         follow_host(survey);
     }
+
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX && changes != survey->url_changes; id++) {
         const char *url = dgraft_bus_url_in_use(survey->bus, id);
         if (url != NULL) {
             (void)follow_peer(survey, id, url);
         }
     }
+
     survey->url_changes = changes;
     look_at_peers(survey);
 }
@@ -400,6 +405,7 @@ static int descriptor_open(struct survey *survey)
     if (error == 0) {
         error = dgraft_nng_receive_descriptor(survey->respondent, &of[2]);
     }
+
     survey->answers = of[1];
     survey->descriptor = epoll_create1(EPOLL_CLOEXEC);
     for (int i = 0; i < 3 && error == 0; i++) {
@@ -416,12 +422,14 @@ static enum dgraft_status open_once(const struct dgraft_bus_options *options, st
     if (status != DGRAFT_OK) {
         return status;
     }
+
     struct survey *survey = calloc(1, sizeof *survey);
     if (survey == NULL) {
         bus->ops->close(bus);
         (void)snprintf(why, why_bytes, "out of memory for a socket");
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     survey->bus = bus;
     survey->tls = (struct dgraft_nng_tls){.identity = options->tls_identity, .authority = options->tls_authority};
     survey->next_token = 1;
@@ -436,12 +444,14 @@ static enum dgraft_status open_once(const struct dgraft_bus_options *options, st
     } else if (options->listen != NULL) {
         status = start_listening(survey, why, why_bytes);
     }
+
     survey->transport = *bus;
     survey->transport.ops = &survey_ops;
     if (status != DGRAFT_OK) {
         survey_close(&survey->transport);
         return status;
     }
+
     *out = &survey->transport;
     return DGRAFT_OK;
 }

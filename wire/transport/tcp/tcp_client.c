@@ -292,6 +292,7 @@ enum dgraft_status dgraft_tcp_client_open(struct dgraft_transport **out, char *w
         (void)snprintf(why, why_bytes, "out of memory");
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     *client = (struct tcp_client){.transport = {.ops = &ops, .datagram_bytes_max = TCP_CLIENT_BYTES},
                                   .links = {.ending = note_ending, .sort_item = sort_item}};
     if (!dgraft_tcp_links_open(&client->links, LINKS_MAX)) {
@@ -299,6 +300,7 @@ enum dgraft_status dgraft_tcp_client_open(struct dgraft_transport **out, char *w
         tcp_close(&client->transport);
         return DGRAFT_STATUS_NETWORK;
     }
+
     *out = &client->transport;
     return DGRAFT_OK;
 }

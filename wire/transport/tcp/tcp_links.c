@@ -24,9 +24,11 @@ bool dgraft_tcp_links_open(struct tcp_links *links, unsigned slot_count)
     if (links->slots == NULL || links->unflushed == NULL || links->scratch == NULL) {
         return false;
     }
+
     while (links->slot_count < slot_count) {
         links->slots[links->slot_count++] = (struct tcp_link){.descriptor = -1, .relay = -1};
     }
+
     links->poller = epoll_create1(EPOLL_CLOEXEC);
     return links->poller >= 0;
 }
@@ -143,6 +145,7 @@ static bool make_room(struct tcp_links *links, struct tcp_link *link, size_t byt
     if (link->queue_end + bytes <= link->queue_capacity) {
         return true;
     }
+
     const size_t queued = link->queue_end - link->queue_begin;
     if (queued + bytes > QUEUE_BYTES_MAX) {
         return false;
@@ -152,6 +155,7 @@ static bool make_room(struct tcp_links *links, struct tcp_link *link, size_t byt
         link->queue_begin = 0;
         link->queue_end = queued;
     }
+
     const size_t capacity = dgraft_min(dgraft_max(2 * (queued + bytes), SMALL_QUEUE_BYTES), QUEUE_BYTES_MAX);
     const bool may_grow = capacity == SMALL_QUEUE_BYTES || links->queue_bytes + capacity <= ALL_QUEUES_BYTES_MAX;
     uint8_t *grown = may_grow && capacity > link->queue_capacity ? realloc(link->queue, capacity) : NULL;
@@ -172,6 +176,7 @@ void dgraft_tcp_link_send(struct tcp_links *links, struct tcp_link *link, dgraft
         link->is_listed = true;
         links->unflushed[links->unflushed_count++] = slot_of(links, link);
     }
+
     do {
         const size_t size = outgoing->segment_bytes != 0 ? dgraft_min(outgoing->segment_bytes, left) : left;
         if (!make_room(links, link, tcp_item_bytes(size))) {
@@ -198,6 +203,7 @@ static void write_queue(struct tcp_links *links, struct tcp_link *link)
         (void)shutdown(link->descriptor, SHUT_RDWR);
         link->queue_begin = link->queue_end;
     }
+
     const bool is_full = link->queue_begin < link->queue_end;
     if (is_full != link->is_full) {
         link->is_full = is_full;
@@ -230,10 +236,12 @@ static bool keep_unfinished(struct tcp_links *links, struct tcp_link *link, cons
     if (size == 0) {
         return true;
     }
+
     link->unfinished = links->large_bytes + large_part(size) <= LARGE_BYTES_MAX ? malloc(size) : NULL;
     if (link->unfinished == NULL) {
         return false;
     }
+
     memcpy(link->unfinished, bytes, size);
     link->unfinished_bytes = size;
     links->large_bytes += large_part(size);
@@ -252,11 +260,13 @@ static bool read_link(struct tcp_links *links, struct tcp_link *link)
     if (kept > 0) {
         memcpy(links->scratch, link->unfinished, kept);
     }
+
     const size_t size = kept + (size_t)got;
     const size_t whole = dgraft_tcp_items_measure(links->scratch, size, !links->accepts);
     if (whole == TCP_STREAM_INVALID || !keep_unfinished(links, link, links->scratch + whole, size - whole)) {
         return false;
     }
+
     link->heard_at_ns = tcp_now_ns();
     link->asked_at_ns = 0;
     links->arrival = (struct tcp_arrival){
@@ -274,6 +284,7 @@ static void take_event(struct tcp_links *links, const struct epoll_event *event)
         links->other_event(links, event);
         return;
     }
+
     struct tcp_link *link = &links->slots[event->data.u32];
     if (link->is_full && (event->events & EPOLLOUT) != 0) {
         write_queue(links, link);
@@ -321,6 +332,7 @@ size_t dgraft_tcp_links_receive(struct tcp_links *links, struct dgraft_datagram 
         links->event_count = ready > 0 ? (unsigned)ready : 0;
         links->next_event = 0;
     }
+
     while (taken < count && (links->arrival.buffer != NULL || links->next_event < links->event_count)) {
         if (links->arrival.buffer == NULL && sorted_out >= SORTED_OUT_MAX) {
             break; /* the poller still shows the other links */

@@ -193,6 +193,7 @@ static void sweep(struct tcp_server *server, dgraft_time_ns now_ns)
         server->listener_rests =
             !dgraft_tcp_links_watch(links, EPOLL_CTL_MOD, server->listener, EPOLLIN, EVENT_LISTENER);
     }
+
     for (struct tcp_link *link = links->slots; link < links->slots + links->slot_count; link++) {
         const dgraft_time_ns end_ns = link->is_known ? link->heard_at_ns + IDLE_NS : link->opened_at_ns + UNKNOWN_NS;
         if (link->descriptor >= 0 && now_ns > end_ns) {
@@ -293,6 +294,7 @@ struct tcp_server *dgraft_tcp_server_open(int udp_socket, int other, const struc
     if (server == NULL) {
         return NULL;
     }
+
     *server = (struct tcp_server){
         .links = {.accepts = true, .ending = ignore_ending, .sort_item = sort_item, .other_event = take_other_event},
         .peers = peers,
@@ -303,6 +305,7 @@ struct tcp_server *dgraft_tcp_server_open(int udp_socket, int other, const struc
         dgraft_tcp_links_watch(&server->links, EPOLL_CTL_ADD, other, EPOLLIN, EVENT_OTHER)) {
         return server;
     }
+
     const int error = errno;
     dgraft_tcp_server_free(server);
     errno = error;

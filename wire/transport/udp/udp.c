@@ -76,6 +76,7 @@ void dgraft_udp_peer_heard(struct dgraft_transport *transport, dgraft_node_id id
     if (!dgraft_node_id_valid(id)) {
         return;
     }
+
     dgraft_udp_pause_end(udp, id);
     if (udp->names == NULL) {
         return;
@@ -102,6 +103,7 @@ static enum dgraft_status udp_peer_add(struct dgraft_transport *transport, dgraf
     if (!dgraft_node_id_valid(id)) {
         return DGRAFT_STATUS_MISUSE;
     }
+
     const int family = udp->both_families ? AF_UNSPEC : udp->family;
     struct dgraft_address address;
     const enum dgraft_status status = dgraft_udp_read_numbers(text, family, &address);
@@ -293,6 +295,7 @@ static enum dgraft_status listen_open(struct dgraft_udp *udp, const char *listen
     if (status != DGRAFT_OK) {
         return status;
     }
+
     struct sockaddr_in6 local;
     memcpy(&local, address.bytes, address.size);
     udp->family = local.sin6_family;
@@ -300,6 +303,7 @@ static enum dgraft_status listen_open(struct dgraft_udp *udp, const char *listen
     if (udp->descriptor < 0) {
         return socket_failed(listen, why, why_bytes);
     }
+
     int on = 1;
     if (udp->family == AF_INET6) { /* so that [::] and 0.0.0.0 with the same port are two addresses on every system */
         (void)setsockopt(udp->descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
@@ -331,6 +335,7 @@ static enum dgraft_status client_open(struct dgraft_udp *udp, char *why, size_t 
         }
         close(udp->descriptor);
     }
+
     struct sockaddr_in any_four = {.sin_family = AF_INET};
     udp->family = AF_INET;
     udp->descriptor = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -360,6 +365,7 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
         snprintf(why, why_bytes, "a datagram of %zu bytes is too large: at most %u", datagram, UDP_DATAGRAM_BYTES_MAX);
         return DGRAFT_STATUS_CONFIG;
     }
+
     const char *listen = options->listen != NULL ? dgraft_after_scheme(options->listen, TCP_LISTEN_SCHEME) : NULL;
     if (listen != NULL && dgraft_after_scheme(listen, TCP_SERVERS_SCHEME) != listen) {
         snprintf(why, why_bytes,
@@ -368,6 +374,7 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
                  listen);
         return DGRAFT_STATUS_ADDRESS;
     }
+
     struct dgraft_udp *udp = sparse_calloc(1, sizeof *udp);
     uint8_t *arena = sparse_malloc(UDP_SEND_ARENA_BYTES);
     if (udp == NULL || arena == NULL || !dgraft_udp_inbox_open(&udp->in)) {
@@ -376,6 +383,7 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
         snprintf(why, why_bytes, "out of memory for a socket's buffers");
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     enum dgraft_status status =
         listen != NULL ? listen_open(udp, listen, why, why_bytes) : client_open(udp, why, why_bytes);
     if (status != DGRAFT_OK) {
@@ -384,6 +392,7 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
         free(arena);
         return status;
     }
+
     udp->self = options->self;
     udp->report = options->report;
     udp->report_context = options->report_context;
@@ -392,12 +401,14 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
     udp->follows_paths = options->datagram_bytes_max == 0 && options->listen != NULL;
     udp->out.arena = arena;
     udp->out.arena_bytes = UDP_SEND_ARENA_BYTES;
+
     /* udp_close cleans up after any later failure, and must not take 0 for an open descriptor. */
     udp->group = (struct dgraft_udp_group){.descriptor = -1, .either = -1};
     dgraft_udp_options_set(udp, options->receive_buffer_bytes, options->send_buffer_bytes);
     if (options->multicast != NULL) {
         status = dgraft_udp_group_open(udp, options->multicast, udp->stats.receive_buffer_bytes, why, why_bytes);
     }
+
     /* The pointers differ if the address began with TCP_LISTEN_SCHEME. */
     if (status == DGRAFT_OK && listen != options->listen) {
         status = accept_tcp(udp, listen, why, why_bytes);
@@ -406,6 +417,7 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
         udp_close(&udp->transport);
         return status;
     }
+
     *out = &udp->transport;
     return DGRAFT_OK;
 }

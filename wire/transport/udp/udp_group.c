@@ -26,7 +26,9 @@ static unsigned interface_of(const struct sockaddr_in6 *local)
     struct sockaddr_in wanted;
     struct ifaddrs *list = NULL;
     unsigned number = 0;
+
     memcpy(&wanted, local, sizeof wanted);
+
     /* The loopback interface has all of 127.0.0.0/8, but lists only 127.0.0.1. */
     if (four && ntohl(wanted.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET) {
         wanted.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -34,6 +36,7 @@ static unsigned interface_of(const struct sockaddr_in6 *local)
     if (getifaddrs(&list) != 0) {
         return 0;
     }
+
     for (const struct ifaddrs *item = list; item != NULL && number == 0; item = item->ifa_next) {
         struct sockaddr_in6 has = {0};
         struct sockaddr_in has_four;
@@ -47,6 +50,7 @@ static unsigned interface_of(const struct sockaddr_in6 *local)
             number = if_nametoindex(item->ifa_name);
         }
     }
+
     freeifaddrs(list);
     return number;
 }
@@ -63,6 +67,7 @@ static bool join(struct dgraft_udp *udp, struct sockaddr_in6 *group, unsigned in
         return (setsockopt(hears, IPPROTO_IP, IP_ADD_MEMBERSHIP, &at, sizeof at) == 0 || errno == EADDRINUSE) &&
                setsockopt(udp->descriptor, IPPROTO_IP, IP_MULTICAST_IF, &at, sizeof at) == 0;
     }
+
     const struct ipv6_mreq at = {.ipv6mr_multiaddr = group->sin6_addr, .ipv6mr_interface = interface};
     const int number = (int)interface;
     group->sin6_scope_id = interface;
@@ -108,13 +113,16 @@ enum dgraft_status dgraft_udp_group_open(struct dgraft_udp *udp, const char *tex
     if (status != DGRAFT_OK) {
         return status;
     }
+
     memcpy(&address, group->address.bytes, group->address.size);
     if (!is_group(&address)) {
         snprintf(why, why_bytes, "%.80s is no multicast group: take one of 239.0.0.0/8 or ff05::/16", text);
         return DGRAFT_STATUS_ADDRESS;
     }
+
     group->descriptor = socket(udp->family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     group->either = epoll_create1(EPOLL_CLOEXEC);
+
     /* Several nodes on one machine may join it. */
     if (group->descriptor < 0 || group->either < 0 ||
         setsockopt(group->descriptor, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
@@ -125,6 +133,7 @@ enum dgraft_status dgraft_udp_group_open(struct dgraft_udp *udp, const char *tex
         epoll_ctl(group->either, EPOLL_CTL_ADD, group->descriptor, &event) != 0) {
         return listen_failed(text, why, why_bytes);
     }
+
     memcpy(group->address.bytes, &address, group->address.size);
     (void)dgraft_udp_source(&local, size, &group->self);
     (void)setsockopt(group->descriptor, IPPROTO_UDP, UDP_GRO, &on, sizeof on);

@@ -42,11 +42,13 @@ static bool split(const char *text, char host[HOST_BYTES_MAX + 1], const char **
         snprintf(why, why_bytes, "%.80s is not an address: write an IPv6 address in brackets, as [::1]:7001", text);
         return false;
     }
+
     size_t size = (size_t)(end - begin);
     if (size > HOST_BYTES_MAX) {
         snprintf(why, why_bytes, "the host's name in %.80s... is too long", text);
         return false;
     }
+
     memcpy(host, begin, size);
     host[size] = 0;
     *port = colon + 1;
@@ -102,6 +104,7 @@ static enum dgraft_status look_up(const char *text, int family, int flags, enum 
                  kind == DGRAFT_UDP_PORT_ANY ? 0 : 1);
         return DGRAFT_STATUS_ADDRESS;
     }
+
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICSERV | flags};
     struct addrinfo *list = NULL;
     int error = getaddrinfo(host, port, &hints, &list);
@@ -109,6 +112,7 @@ static enum dgraft_status look_up(const char *text, int family, int flags, enum 
         snprintf(why, why_bytes, "the host in %.80s is unknown: %s", text, gai_strerror(error));
         return error == EAI_NONAME || flags == 0 ? DGRAFT_STATUS_NOT_FOUND : DGRAFT_STATUS_ADDRESS;
     }
+
     out->count = 0;
     if (family != AF_INET6) {
         collect(list, AF_INET, out);
@@ -116,6 +120,7 @@ static enum dgraft_status look_up(const char *text, int family, int flags, enum 
     if (family != AF_INET) {
         collect(list, AF_INET6, out);
     }
+
     freeaddrinfo(list);
     if (out->count == 0) {
         snprintf(why, why_bytes, "%.80s has no %s address, and the socket reaches no other", text,

@@ -89,6 +89,7 @@ static void look_up(struct dgraft_udp_names *names, dgraft_node_id id)
     if (strcmp(name->text, asked.text) != 0 || !name->looked_up) {
         return; /* the peer has another name by now, or none */
     }
+
     name->due_s = now_s() + (status == DGRAFT_OK ? AGAIN_S : AGAIN_SOON_S);
     name->failures = status == DGRAFT_OK ? 0 : name->failures + 1;
     if (status == DGRAFT_OK) {
@@ -133,6 +134,7 @@ static struct dgraft_udp_names *names_open(void)
     if (names == NULL) {
         return NULL;
     }
+
     (void)pthread_mutex_init(&names->lock, NULL);
     (void)pthread_condattr_init(&monotonic);
     (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -158,6 +160,7 @@ enum dgraft_status dgraft_udp_names_add(struct dgraft_udp_names **names, dgraft_
     if (*names == NULL) {
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     const struct timespec until = clock_deadline(CLOCK_MONOTONIC, PATIENCE_NS);
     (void)pthread_mutex_lock(&(*names)->lock);
     struct name *name = &(*names)->of[id];
@@ -165,6 +168,7 @@ enum dgraft_status dgraft_udp_names_add(struct dgraft_udp_names **names, dgraft_
         *name = (struct name){.family = family};
         (void)snprintf(name->text, sizeof name->text, "%s", text);
     }
+
     const bool waits = !name->waited_for;
     name->looked_up = true;
     name->wanted = true;
@@ -231,6 +235,7 @@ void dgraft_udp_names_judge(struct dgraft_udp_names *names, dgraft_node_set answ
     if (names == NULL) {
         return;
     }
+
     (void)pthread_mutex_lock(&names->lock);
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         struct name *name = &names->of[id];
@@ -265,14 +270,17 @@ dgraft_node_id dgraft_udp_names_found(struct dgraft_udp_names *names, struct dgr
     if (names == NULL || !atomic_load_explicit(&names->fresh, memory_order_relaxed)) {
         return 0;
     }
+
     (void)pthread_mutex_lock(&names->lock);
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX && found == 0; id++) {
         found = names->of[id].fresh ? id : 0;
     }
+
     if (found != 0) {
         *address = names->of[found].address;
         names->of[found].fresh = false;
     }
+
     atomic_store(&names->fresh, found != 0);
     (void)pthread_mutex_unlock(&names->lock);
     return found;

@@ -66,6 +66,7 @@ static size_t route_bytes(const struct dgraft_udp *udp, const struct dgraft_addr
     if (asks < 0) {
         return 0;
     }
+
     memcpy(&to, address->bytes, address->size);
     if (getsockname(udp->descriptor, (struct sockaddr *)&from, &from_size) == 0) {
         from.sin6_port = 0; /* the port is at the same place for IPv4 */
@@ -75,10 +76,12 @@ static size_t route_bytes(const struct dgraft_udp *udp, const struct dgraft_addr
         getsockopt(asks, four ? IPPROTO_IP : IPPROTO_IPV6, four ? IP_MTU : IPV6_MTU, &mtu, &size) != 0) {
         mtu = 0;
     }
+
     close(asks);
     if (mtu <= 0) {
         return 0;
     }
+
     const size_t bytes = (size_t)mtu > head + ROUTE_BYTES_MIN ? (size_t)mtu - head : ROUTE_BYTES_MIN;
     return dgraft_min(bytes, UDP_DATAGRAM_BYTES_MAX);
 }
@@ -263,11 +266,13 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
     if (!asks || now_ns < udp->path_round_ns) {
         return;
     }
+
     udp->path_round_ns = now_ns + ROUND_NS;
     dgraft_udp_listen_check(udp);
     if (skip_round(udp) || getrandom(drawn, sizeof drawn, GRND_NONBLOCK) != sizeof drawn) {
         return;
     }
+
     udp->path_tokens[1] = udp->path_tokens[0];
     udp->path_sent_ns[1] = udp->path_sent_ns[0];
     udp->path_tokens[0] = drawn[0];
@@ -304,9 +309,11 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
             probe(udp, id, path->asked);
         }
     }
+
     if (udp->follows_paths) {
         update_datagram_size(udp);
     }
+
     dgraft_udp_names_judge(udp->names, answered | udp->named_heard, 0);
     udp->named_heard = 0;
     udp->out.sent_large = false;
@@ -340,12 +347,14 @@ dgraft_time_ns dgraft_udp_majority_trip(const struct dgraft_udp *udp)
     dgraft_time_ns trips[DGRAFT_NODE_ID_MAX] = {0};
     size_t peers = 0;
     size_t known = 0;
+
     for (unsigned i = 0; i < DGRAFT_NODE_ID_MAX; i++) {
         peers += udp->peers[i].size != 0;
         if (udp->peers[i].size != 0 && udp->paths[i].trip_ns != 0) {
             trips[known++] = udp->paths[i].trip_ns;
         }
     }
+
     const size_t wanted = (peers + 1) / 2;
     qsort(trips, known, sizeof trips[0], by_time);
     return wanted > 0 && known >= wanted ? trips[wanted - 1] : 0;
@@ -418,6 +427,7 @@ bool dgraft_udp_path_take(struct dgraft_udp *udp, const struct dgraft_datagram *
         answer(udp, datagram, sealer, to_group);
         return true;
     }
+
     const uint32_t id = dgraft_get_u32(datagram->bytes + 16);
     const uint32_t bytes = dgraft_get_u32(datagram->bytes + 4);
     const uint64_t token = dgraft_get_u64(datagram->bytes + 8);
@@ -426,6 +436,7 @@ bool dgraft_udp_path_take(struct dgraft_udp *udp, const struct dgraft_datagram *
         udp->port_probe.report = DGRAFT_PORT_OPEN;
         return true;
     }
+
     const unsigned round = token == udp->path_tokens[0] ? 0 : 1;
     if (bytes == 0 || token == 0 || token != (id != 0 ? udp->path_tokens[round] : udp->group.token)) {
         return true; /* late, or forged */

@@ -51,12 +51,14 @@ bool dgraft_udp_inbox_open(struct dgraft_udp_inbox *inbox)
     if (inbox->pool == NULL) {
         return false;
     }
+
     struct dgraft_udp_pool *pool = inbox->pool;
     pool->memory = sparse_malloc((size_t)UDP_POOL_PLACES * UDP_PLACE_BYTES);
     if (pool->memory == NULL) {
         free(pool);
         return false;
     }
+
     for (unsigned i = 0; i < UDP_POOL_PLACES; i++) {
         pool->buffers[i] = (struct dgraft_buffer){.bytes = pool->memory + (size_t)i * UDP_PLACE_BYTES,
                                                   .capacity = UDP_PLACE_BYTES,
@@ -108,6 +110,7 @@ static unsigned take(struct dgraft_udp *udp, struct intake *intake, unsigned cou
                                                            .msg_control = intake->controls[i],
                                                            .msg_controllen = UDP_CONTROL_BYTES}};
     }
+
     for (unsigned errors = 0; errors < ERRORS_IN_A_ROW_MAX; errors++) {
         udp->stats.system_calls++;
         int came = recvmmsg(udp->in.from_group ? udp->group.descriptor : udp->descriptor, intake->messages, count,
@@ -130,6 +133,7 @@ static void arrive(struct dgraft_udp *udp, struct intake *intake, unsigned at, s
     struct mmsghdr *message = &intake->messages[at];
     size_t segment_bytes = control_of(udp, &message->msg_hdr);
     struct dgraft_udp_arrival *arrival = &in->arrivals[in->first + in->count];
+
     *arrival = (struct dgraft_udp_arrival){.buffer = buffer, .size = message->msg_len, .to_group = in->from_group};
     arrival->segment_bytes = segment_bytes != 0 && segment_bytes < arrival->size ? segment_bytes : arrival->size;
     bool cut = (message->msg_hdr.msg_flags & MSG_TRUNC) != 0;
@@ -148,9 +152,11 @@ static unsigned fill_from_pool(struct dgraft_udp *udp, unsigned *asked)
     struct intake intake;
     struct dgraft_udp_pool *pool = udp->in.pool;
     unsigned count = 0;
+
     for (struct dgraft_buffer *place = pool->free; place != NULL && count < UDP_RECEIVE_BATCH; place = place->next) {
         intake.vectors[count++] = (struct iovec){.iov_base = place->bytes, .iov_len = place->capacity};
     }
+
     *asked = count;
     unsigned came = take(udp, &intake, count);
     for (unsigned i = 0; i < came && pool->free != NULL; i++) {
@@ -190,10 +196,12 @@ static unsigned fill_spilling(struct dgraft_udp *udp, unsigned *asked)
     if (in->spill == NULL || in->pool->spill_bytes + (size_t)UDP_SPILL_BATCH * UDP_PLACE_BYTES > UDP_SPILL_BYTES) {
         return 0;
     }
+
     for (unsigned i = 0; i < UDP_SPILL_BATCH; i++) {
         intake.vectors[i] =
             (struct iovec){.iov_base = in->spill + (size_t)i * UDP_PLACE_BYTES, .iov_len = UDP_PLACE_BYTES};
     }
+
     *asked = UDP_SPILL_BATCH;
     unsigned came = take(udp, &intake, UDP_SPILL_BATCH);
     for (unsigned i = 0; i < came; i++) {
@@ -209,6 +217,7 @@ static bool hand_out(struct dgraft_udp *udp, struct dgraft_datagram *out)
     struct dgraft_udp_arrival *arrival = &in->arrivals[in->first];
     size_t left = arrival->size - arrival->offset;
     size_t size = dgraft_min(left, arrival->segment_bytes);
+
     *out = (struct dgraft_datagram){.bytes = arrival->buffer->bytes + arrival->offset,
                                     .size = size,
                                     .buffer = arrival->buffer,
@@ -216,6 +225,7 @@ static bool hand_out(struct dgraft_udp *udp, struct dgraft_datagram *out)
     if (udp->stats.unreachable != 0) {
         dgraft_udp_heard(udp, &arrival->source);
     }
+
     arrival->offset += size;
     if (arrival->offset < arrival->size) {
         dgraft_buffer_keep(arrival->buffer);
@@ -223,11 +233,13 @@ static bool hand_out(struct dgraft_udp *udp, struct dgraft_datagram *out)
         in->first++; /* the arrival's own reference was passed on with its last datagram */
         in->count--;
     }
+
     const bool own = udp->group.descriptor >= 0 && dgraft_address_equal(&udp->group.self, &out->source);
     if (own || dgraft_udp_path_take(udp, out, arrival->to_group)) {
         dgraft_buffer_release(out->buffer);
         return false;
     }
+
     udp->stats.received_datagrams++;
     udp->stats.received_bytes += size;
     return true;
@@ -239,6 +251,7 @@ size_t dgraft_udp_receive(struct dgraft_transport *transport, struct dgraft_data
     struct dgraft_udp_inbox *in = &udp->in;
     unsigned undrained = udp->group.descriptor >= 0 ? 2 : 1; /* number of sockets */
     size_t taken = 0;
+
     while (taken < count) {
         if (in->count > 0) {
             taken += hand_out(udp, &out[taken]) ? 1 : 0;
@@ -255,6 +268,7 @@ size_t dgraft_udp_receive(struct dgraft_transport *transport, struct dgraft_data
             in->from_group = !in->from_group && udp->group.descriptor >= 0;
         }
     }
+
     if (udp->errors_wait) {
         dgraft_udp_errors_take(udp);
     }

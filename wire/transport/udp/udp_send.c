@@ -163,6 +163,7 @@ static void send_plainly(struct dgraft_udp *udp, unsigned at)
     size_t left = out->bytes[at];
     size_t used = 0;
     unsigned count = 0;
+
     for (; left > 0 && count < UDP_SEGMENTS_MAX; count++) {
         const size_t first = used;
         sizes[count] = dgraft_min(left, width);
@@ -175,6 +176,7 @@ static void send_plainly(struct dgraft_udp *udp, unsigned at)
                                                        .msg_iov = &vectors[first],
                                                        .msg_iovlen = used - first}};
     }
+
     dgraft_udp_hand_over(udp, messages, errors, count);
     for (unsigned i = 0; i < count; i++) {
         udp->stats.send_failures += errors[i] != 0;
@@ -230,6 +232,7 @@ static void hand_over_all(struct dgraft_udp *udp)
     if (out->count > 2 && out->bytes[0] >= SORTED_BYTES_MIN && may_sort(udp)) {
         sort_by_receiver(out);
     }
+
     dgraft_udp_hand_over(udp, out->messages, out->errors, out->count);
     for (unsigned i = 0; i < out->count; i++) {
         if (out->errors[i] == 0) {
@@ -241,6 +244,7 @@ static void hand_over_all(struct dgraft_udp *udp)
             udp->stats.send_failures += out->segments[i];
         }
     }
+
     out->count = 0;
     out->open_count = 0;
     out->vector_count = 0;
@@ -269,6 +273,7 @@ static bool joins(const struct dgraft_udp *udp, size_t size, const struct receiv
         out->bytes[first] + size > UDP_DATAGRAM_BYTES_MAX) {
         return false;
     }
+
     for (unsigned i = 0; i < list->count; i++) {
         if (out->messages[first + i].msg_hdr.msg_namelen != list->sizes[i] ||
             memcmp(&out->receivers[first + i], &list->items[i], list->sizes[i]) != 0) {
@@ -291,6 +296,7 @@ static void join(struct dgraft_udp_outbox *out, size_t size)
         message->msg_iovlen = (size_t)(&out->vectors[out->vector_count] - message->msg_iov);
         out->bytes[at] += size;
     }
+
     if (size < out->open_width) {
         out->open_count = 0; /* only the last segment may be shorter */
     }
@@ -309,6 +315,7 @@ static void begin(struct dgraft_udp_outbox *out, unsigned first, size_t size, co
                                                          .msg_iov = out->vectors + first,
                                                          .msg_iovlen = out->vector_count - first}};
     }
+
     out->open_count = size > 0 ? list->count : 0;
     out->open_width = size;
 }
@@ -352,6 +359,7 @@ static void queue(struct dgraft_udp *udp, struct dgraft_pieces *pieces, size_t s
         (copies && size > out->arena_bytes - out->arena_used)) {
         hand_over_all(udp);
     }
+
     const bool joined = joins(udp, size, list);
     out->sent_large = out->sent_large || size > UDP_DATAGRAM_BYTES_DEFAULT;
     const unsigned first =
@@ -363,11 +371,13 @@ static void queue(struct dgraft_udp *udp, struct dgraft_pieces *pieces, size_t s
         out->arena_used += size;
         add_vector(out, first, (struct iovec){.iov_base = bytes, .iov_len = size});
     }
+
     for (size_t left = copies ? 0 : size; left > 0;) {
         const struct iovec vector = dgraft_pieces_next(pieces, left);
         add_vector(out, first, vector);
         left -= vector.iov_len;
     }
+
     if (joined) {
         join(out, size);
     } else {
@@ -392,6 +402,7 @@ enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const str
     struct dgraft_udp *udp = dgraft_udp_of(transport);
     size_t left = dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
     const size_t datagram = outgoing->segment_bytes != 0 ? outgoing->segment_bytes : left;
+
     /* Datagrams that were made for peers before a path became narrower are still sent. */
     if (datagram > (udp->follows_paths ? UDP_DATAGRAM_BYTES_MAX : transport->datagram_bytes_max)) {
         return DGRAFT_STATUS_TOO_LARGE;
@@ -400,11 +411,13 @@ enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const str
         dgraft_tcp_server_send(udp->tcp, outgoing);
         return DGRAFT_OK;
     }
+
     struct receivers list;
     receivers_of(udp, outgoing, datagram, &list);
     if (list.count == 0) {
         return DGRAFT_OK;
     }
+
     watch_datagram(udp, outgoing);
     const bool retained = outgoing->life == DGRAFT_PIECES_UNTIL_FLUSH;
     const bool copies = !retained && left < UDP_DIRECT_BYTES;

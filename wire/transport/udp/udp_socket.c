@@ -46,12 +46,15 @@ void dgraft_udp_options_set(struct dgraft_udp *udp, uint32_t receive_buffer_byte
     int on = 1;
     int none = 0;
     int fd = udp->descriptor;
+
     (void)setsockopt(fd, SOL_SOCKET, SO_RXQ_OVFL, &on, sizeof on);
     (void)setsockopt(fd, IPPROTO_IP, IP_RECVERR, &on, sizeof on);
     if (udp->family == AF_INET6) {
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_RECVERR, &on, sizeof on);
     }
+
     (void)setsockopt(fd, IPPROTO_UDP, UDP_GRO, &on, sizeof on);
+
     /* Setting 0 changes nothing, but fails if the option does not exist. */
     udp->segmentation = setsockopt(fd, IPPROTO_UDP, UDP_SEGMENT, &none, sizeof none) == 0;
     udp->segment_bytes_max = UDP_DATAGRAM_BYTES_MAX;
@@ -165,6 +168,7 @@ void dgraft_udp_listen_move(struct dgraft_udp *udp, const struct dgraft_address 
     if (fd < 0) {
         return;
     }
+
     /* The number of the descriptor stays, because others wait for it. */
     if (dup3(fd, udp->descriptor, O_CLOEXEC) >= 0) {
         dgraft_udp_options_set(udp, udp->stats.receive_buffer_bytes, udp->stats.send_buffer_bytes);
@@ -203,6 +207,7 @@ bool dgraft_udp_source(const struct sockaddr_in6 *source, socklen_t size, struct
     } else {
         return false;
     }
+
     out->size = sizeof four;
     memcpy(out->bytes, &four, sizeof four);
     return four.sin_port != 0;

@@ -48,11 +48,13 @@ bool dgraft_udp_watch_sending(struct dgraft_udp *udp, const struct dgraft_outgoi
     if (!is_watched(udp, outgoing) || outgoing->piece_count == 0) {
         return false;
     }
+
     const uint64_t token = token_of(outgoing->pieces[0].iov_base, outgoing->pieces[0].iov_len);
     if (token != 0) {
         dgraft_udp_watch_remember(udp, watch->id, token);
         return false;
     }
+
     const dgraft_time_ns trip_ns = udp->paths[watch->id - 1].trip_ns;
     const unsigned most = trip_ns < LONG_TRIP_NS ? 1 : MARKERS_MAX;
     dgraft_time_ns *oldest_ns = &watch->plain_until_ns[watch->plain_count++ % UDP_PLAIN_MAX];
@@ -63,6 +65,7 @@ bool dgraft_udp_watch_sending(struct dgraft_udp *udp, const struct dgraft_outgoi
         memset(watch->plain_until_ns, 0, sizeof watch->plain_until_ns);
         watch->markers++;
     }
+
     *oldest_ns = watch->now_ns + trip_ns + 1;
     return marks;
 }

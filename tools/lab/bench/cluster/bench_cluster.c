@@ -33,6 +33,7 @@ static bool choose_ports(uint16_t ports[BENCH_NODES_MAX], uint32_t count)
     for (unsigned i = 0; i < count; i++) {
         files[i] = -1;
     }
+
     for (unsigned i = 0; i < count && chosen; i++) {
         struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
         socklen_t size = sizeof address;
@@ -41,6 +42,7 @@ static bool choose_ports(uint16_t ports[BENCH_NODES_MAX], uint32_t count)
                  getsockname(files[i], (struct sockaddr *)&address, &size) == 0;
         ports[i] = ntohs(address.sin_port);
     }
+
     for (unsigned i = 0; i < count; i++) {
         if (files[i] >= 0) {
             (void)close(files[i]);
@@ -104,6 +106,7 @@ static int await_leader(const struct bench_process *processes, uint32_t nodes, u
     uint64_t until = bench_now_ns() + patience_s * NS_PER_S;
     unsigned ready = 0;
     int leader = -1;
+
     while (!*stop && bench_now_ns() < until) {
         struct bench_message message;
         int from = bench_process_wait(processes, LOOK_MS, &message);
@@ -122,6 +125,7 @@ static int await_leader(const struct bench_process *processes, uint32_t nodes, u
             return leader;
         }
     }
+
     (void)snprintf(why->text, sizeof why->text, "no node led within %u s", patience_s);
     return -1;
 }
@@ -146,6 +150,7 @@ static bool await_result(const struct bench_cluster *cluster, uint64_t load_ns, 
             settings->second(settings->second_context, cluster->side, &message.sample);
         }
     }
+
     (void)snprintf(why->text, sizeof why->text, "no result came within %d s of the load's end", LOAD_PATIENCE_S);
     return false;
 }
@@ -216,6 +221,7 @@ bool bench_cluster_start(struct bench_cluster *cluster, const char *directory, s
     if (!chosen) {
         (void)snprintf(why->text, sizeof why->text, "no free ports: %s", strerror(errno));
     }
+
     for (unsigned i = 0; i < BENCH_NODES_MAX; i++) {
         struct bench_child_setup *setup = &cluster->setups[i];
         *setup = (struct bench_child_setup){.side = cluster->side,

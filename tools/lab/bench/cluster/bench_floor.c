@@ -63,6 +63,7 @@ int bench_floor_socket(uint16_t port, struct timeval patience)
     if (fd < 0) {
         return -1;
     }
+
     /* If the system refuses an option, the comparison may be slower or lose datagrams, but is still valid. */
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);

@@ -44,6 +44,7 @@ static const char *follow(struct floor_follower *follower)
     if (count <= 0) {
         return errno == EAGAIN || errno == EINTR ? NULL : "recvmmsg";
     }
+
     for (int i = 0; i < count; i++) {
         pieces[i] = (struct iovec){.iov_base = inbox->places[i].iov_base, .iov_len = inbox->messages[i].msg_len};
         bytes += pieces[i].iov_len;
@@ -51,9 +52,11 @@ static const char *follow(struct floor_follower *follower)
             return "a datagram was lost";
         }
     }
+
     if (!bench_floor_file_write(&follower->file, pieces, (size_t)count, bytes)) {
         return "a write failed";
     }
+
     struct floor_ack ack = {.last = follower->last, .id = follower->id};
     memcpy(frame, &ack, sizeof ack);
     if (sendto(follower->socket, frame, sizeof frame, 0, (struct sockaddr *)&follower->leader,
@@ -93,6 +96,7 @@ int bench_floor_follow(const struct bench_child_setup *setup)
         bench_child_notify_failed("floor %u: %s", setup->id, strerror(errno));
         return EXIT_FAILURE;
     }
+
     bench_child_notify(BENCH_MESSAGE_READY);
     follow_until_quit(setup, &follower);
     return EXIT_SUCCESS;

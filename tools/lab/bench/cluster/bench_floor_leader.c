@@ -48,6 +48,7 @@ static size_t lead_pack_equal(struct floor_leader *leader, uint64_t first, uint6
     uint8_t *at = leader->batch;
     uint32_t bytes = leader->order.point.bytes;
     assert(leader->order.point.outstanding > 0);
+
     while (first <= last) {
         uint64_t left = last - first + 1;
         uint32_t count = left < leader->per_datagram ? (uint32_t)left : leader->per_datagram;
@@ -142,6 +143,7 @@ static bool lead_send(struct floor_leader *leader, size_t bytes)
     union floor_control control = {.bytes = {0}};
     uint16_t segment = (uint16_t)width;
     unsigned count = 0;
+
     segments = dgraft_min(segments, FLOOR_SEGMENTS_MAX);
     control.header.cmsg_level = IPPROTO_UDP;
     control.header.cmsg_type = UDP_SEGMENT;
@@ -184,6 +186,7 @@ static bool lead_receive(struct floor_leader *leader, int flags)
     if (count < 0) {
         return (flags & MSG_DONTWAIT) != 0 || errno == EINTR;
     }
+
     for (int i = 0; i < count; i++) {
         const uint8_t *bytes = leader->inbox.places[i].iov_base;
         for (size_t at = 0; at + FLOOR_ACK_BYTES <= leader->inbox.messages[i].msg_len; at += FLOOR_ACK_BYTES) {
@@ -272,10 +275,12 @@ static const char *lead(struct floor_leader *leader)
     uint64_t now = bench_now_ns();
     const uint64_t begin_ns = now + leader->order.warm_ns;
     const uint64_t end_ns = begin_ns + leader->order.measure_ns;
+
     bench_meter_open(&leader->meter, begin_ns, end_ns, leader->order.each_second);
     for (uint32_t i = 0; i < leader->order.point.outstanding; i++) {
         leader->begun_ns[i] = now;
     }
+
     for (;;) {
         const uint64_t up_to = lead_batch_end(leader);
         if (now < end_ns && leader->last < up_to && lead_lag(leader) <= FLOOR_LAG_BYTES) {
@@ -351,16 +356,19 @@ int bench_floor_lead(const struct bench_child_setup *setup)
     for (uint32_t i = 0; i < leader.follower_count; i++) {
         leader.followers[i] = bench_floor_address(setup->ports[i + 1]);
     }
+
     if (leader.socket < 0 || !bench_floor_file_open(&leader.file, setup->directory) ||
         !bench_floor_inbox_open(&leader.inbox)) {
         bench_child_notify_failed("floor 1: %s", strerror(errno));
         return EXIT_FAILURE;
     }
+
     bench_child_notify(BENCH_MESSAGE_READY);
     bench_child_notify(BENCH_MESSAGE_LEADING);
     if (!bench_child_order(-1, &leader.order) || leader.order.kind == BENCH_ORDER_QUIT) {
         return EXIT_SUCCESS;
     }
+
     lead_order(&leader);
     while (!bench_child_order(-1, &quit) || quit.kind != BENCH_ORDER_QUIT) {
     }

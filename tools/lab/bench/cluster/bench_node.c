@@ -153,6 +153,7 @@ static bool load_open(struct load *load, struct dgraft_node *node, const struct 
     if (load->slots == NULL || load->payloads == NULL || sem_init(&load->rested, 0, 0) != 0) {
         return false;
     }
+
     memset(load->payloads, 'x', (size_t)load->count * bytes);
     for (uint32_t i = 0; i < load->count; i++) {
         struct bench_slot *slot = &load->slots[i];
@@ -178,12 +179,14 @@ static bool run_load(struct dgraft_node *node, const struct bench_order *order)
                                   order->point.bytes);
         return false;
     }
+
     const uint64_t begin_ns = bench_now_ns() + order->warm_ns;
     bench_meter_open(&load.meter, begin_ns, begin_ns + order->measure_ns, order->each_second);
     load.running = load.count;
     for (uint32_t i = 0; i < load.count; i++) {
         propose(&load.slots[i], bench_now_ns());
     }
+
     bench_sleep_until(begin_ns);
     count_node(node, &before);
     bench_sleep_until(begin_ns + order->measure_ns);
@@ -208,6 +211,7 @@ static bool run_load(struct dgraft_node *node, const struct bench_order *order)
         bench_child_sum_up(&all_loads, all_loads_ns, &counts, &sample);
         bench_child_notify_result(&sample);
     }
+
     (void)sem_destroy(&load.rested);
     free(load.slots);
     free(load.payloads);
@@ -286,6 +290,7 @@ int bench_node_run(const struct bench_child_setup *setup)
         options.fs = bench_hold_files();
         options.write_stall_ns = HELD_WRITE_NS;
     }
+
     machine.state_bytes = (uint64_t)setup->state_mib * 1024 * 1024;
     static const struct dgraft_key key = {.kind = DGRAFT_KEY_CLUSTER, .bytes = "of a bench, and no secret"};
     options.key = setup->sealed ? &key : NULL;
@@ -297,6 +302,7 @@ int bench_node_run(const struct bench_child_setup *setup)
         bench_child_notify_failed("node %u: %.400s", id, why.text[0] != '\0' ? why.text : dgraft_status_text(status));
         return EXIT_FAILURE;
     }
+
     serve(node, setup->spares);
     report_lost(node, id);
     dgraft_node_close(node);

@@ -115,6 +115,7 @@ static void text_rows(const struct bench_report *report)
     if (report->floor) {
         (void)printf(" |    floor/s    p50 us    p99 us");
     }
+
     (void)puts(report->node && report->floor ? " | node/floor      p50" : "");
     for (uint32_t i = 0; i < report->row_count; i++) {
         const struct bench_row *row = &report->rows[i];
@@ -195,6 +196,7 @@ void bench_report_text(const struct bench_report *report)
     if (report->row_count == 0) {
         return;
     }
+
     (void)printf("%u processes on 127.0.0.1, files in %s (%s), datagrams up to %u bytes\n", report->settings->nodes,
                  report->directory, report->durable ? "synced to a disk" : "a memory file system: nothing is durable",
                  report->settings->datagram_bytes);
@@ -207,6 +209,7 @@ void bench_report_text(const struct bench_report *report)
         (void)printf(
             "nodes have prepared the segments that they fill (raftd --spares); the floor writes over its own\n");
     }
+
     text_rows(report);
     if (report->node) {
         text_counts(report);
@@ -238,12 +241,14 @@ static json_t *json_side(const struct bench_sample *samples, uint32_t count)
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         (void)json_object_set_new(side, fields[i].name, json_real(median_of(samples, count, fields[i].value)));
     }
+
     for (uint32_t i = 0; i < count; i++) {
         (void)json_array_append_new(
             rounds, json_pack("{s:I,s:f,s:f,s:f}", "commits", (json_int_t)samples[i].counts.commits, "commits_per_s",
                               samples[i].commits_per_s, "p50_us", value_of(&samples[i], VALUE_P50), "p99_us",
                               value_of(&samples[i], VALUE_P99)));
     }
+
     (void)json_object_set_new(side, "rounds", rounds);
     return side;
 }
@@ -303,6 +308,7 @@ bool bench_report_json(const struct bench_report *report)
         (void)json_object_set_new(root, "retries", json_integer(report->retries));
         (void)json_object_set_new(root, "points", json_rows(report));
     }
+
     bool done = root != NULL && json_dumpf(root, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(8)) == 0;
     (void)putchar('\n');
     json_decref(root);

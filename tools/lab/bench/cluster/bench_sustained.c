@@ -35,6 +35,7 @@ static void take_second(void *context, enum bench_side side, const struct bench_
         seconds->items = items;
         seconds->capacity = capacity;
     }
+
     seconds->items[seconds->count++] = *sample;
     if (watch->sustained->print) {
         (void)printf("%7u %10.0f %9.1f %9.1f %9.1f\n", seconds->count, sample->commits_per_s,
@@ -92,6 +93,7 @@ static bool measure_node(struct bench_sustained *sustained, struct bench_sustain
     struct watch watch = {.sustained = sustained, .seconds = &row->seconds};
     struct bench_settings settings = sustained->settings;
     bool done = false;
+
     settings.second = take_second;
     settings.second_context = &watch;
     if (sustained->print) {
@@ -99,6 +101,7 @@ static bool measure_node(struct bench_sustained *sustained, struct bench_sustain
                      row->point.bytes, row->point.spread_percent, row->point.outstanding);
         (void)fflush(stdout); /* the nodes' processes have copies of the buffer */
     }
+
     for (unsigned tries = 0; tries < TRIES_MAX && !done && !*stop && row->seconds.count == 0; tries++) {
         struct bench_cluster cluster = {.settings = &settings,
                                         .side = BENCH_NODE,
@@ -109,6 +112,7 @@ static bool measure_node(struct bench_sustained *sustained, struct bench_sustain
             bench_cluster_start(&cluster, sustained->directory, why) && measure_rounds(sustained, &cluster, row, why);
         bench_cluster_end(&cluster);
     }
+
     if (watch.no_memory) {
         (void)snprintf(why->text, sizeof why->text, "out of memory");
     }
@@ -123,11 +127,13 @@ bool bench_sustained_measure(struct bench_sustained *sustained, const volatile s
     if (seconds < sustained->rounds) {
         sustained->rounds = seconds > 0 ? (uint32_t)seconds : 1;
     }
+
     for (uint32_t i = 0; done && i < sustained->row_count; i++) {
         struct bench_sustained_row *row = &sustained->rows[i];
         done =
             measure_floor(sustained, &row->point, stop, &row->floor[0], why) && measure_node(sustained, row, stop, why);
     }
+
     if (*stop) {
         (void)snprintf(why->text, sizeof why->text, "stopped");
     }

@@ -89,14 +89,17 @@ static json_t *json_row(const struct bench_sustained_row *row, uint32_t round_co
     json_t *seconds = json_array();
     json_t *rounds = json_array();
     bool whole = true;
+
     for (uint32_t i = 0; whole && i < row->seconds.count; i++) {
         whole = json_array_append_new(seconds, json_sample(&row->seconds.items[i])) == 0;
     }
+
     for (uint32_t i = 0; whole && i < round_count; i++) {
         whole = json_array_append_new(rounds, json_pack("{s:f, s:f, s:o}", "commits_per_s", row->rounds[i], "ratio",
                                                         round_ratio(row, i), "floor_after",
                                                         json_sample(&row->floor[i + 1]))) == 0;
     }
+
     json_t *object =
         !whole ? NULL
                : json_pack("{s:i, s:i, s:o, s:O, s:[o, o], s:O, s:i}", "bytes", (int)row->point.bytes, "outstanding",
@@ -115,6 +118,7 @@ bool bench_sustained_json(const struct bench_sustained *sustained)
     for (uint32_t i = 0; whole && i < sustained->row_count; i++) {
         whole = json_array_append_new(points, json_row(&sustained->rows[i], sustained->rounds)) == 0;
     }
+
     json_t *report = json_pack("{s:f, s:i, s:O}", "seconds", (double)sustained->settings.measure_ns / (double)NS_PER_S,
                                "state_mib", (int)sustained->settings.state_mib, "points", points);
     whole = whole && report != NULL && json_dumpf(report, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(6)) == 0;
@@ -137,10 +141,12 @@ static void draw_curve(FILE *file, const struct bench_sustained_row *row, uint32
     static const char *const names[CURVE_TOTAL] = {"commits per second", "p99, ms"};
     const double floor = curve == CURVE_RATE ? floor_rate(row, rounds) : floor_p99_ns(row, rounds) / 1e6;
     double most = floor;
+
     for (uint32_t i = 0; i < row->seconds.count; i++) {
         const double value = curve_value(&row->seconds.items[i], curve);
         most = value > most ? value : most;
     }
+
     most = most > 0.0 ? most : 1.0;
     const double bottom = top + PLOT_HEIGHT;
     (void)fprintf(file, "<text x=\"%.0f\" y=\"%.0f\">%u bytes, spread %u%%, %u outstanding: %s</text>\n", PLOT_LEFT,
@@ -153,6 +159,7 @@ static void draw_curve(FILE *file, const struct bench_sustained_row *row, uint32
         (void)fprintf(file, "<path d=\"M%.1f,%.1fH%.1f\" stroke=\"#c50\" stroke-dasharray=\"6\" fill=\"none\"/>\n",
                       PLOT_LEFT, bottom - floor / most * PLOT_HEIGHT, PLOT_LEFT + PLOT_WIDTH);
     }
+
     (void)fputs("<polyline stroke=\"#06c\" fill=\"none\" points=\"", file);
     for (uint32_t i = 0; i < row->seconds.count; i++) {
         (void)fprintf(file, "%.1f,%.1f ", PLOT_LEFT + PLOT_WIDTH * (i + 0.5) / row->seconds.count,
@@ -180,10 +187,12 @@ bool bench_sustained_plot(const struct bench_sustained *sustained, const char *p
         }
         (void)fputs("</svg>\n", file);
     }
+
     const bool written = file != NULL && fclose(file) == 0 && cli_file_write(path, text, size);
     if (!written) {
         (void)snprintf(why->text, sizeof why->text, "cannot write %.400s: %s", path, strerror(errno));
     }
+
     free(text);
     return written;
 }

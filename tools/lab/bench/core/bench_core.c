@@ -146,12 +146,14 @@ static const uint8_t *encode(struct bench_cores *cores, const struct dgraft_acti
         tail[1] = (struct iovec){cores->records, (count - before) * cores->record_bytes};
         tail_count = count > before ? 2 : 1;
     }
+
     size_t at = dgraft_frame_encode(&header, message, tail, tail_count, head);
     memcpy(frame, head, at);
     for (size_t i = 0; i < tail_count; i++) {
         memcpy(frame + at, tail[i].iov_base, tail[i].iov_len);
         at += tail[i].iov_len;
     }
+
     *bytes = at;
     return frame;
 }
@@ -162,6 +164,7 @@ static void take_send(struct bench_cores *cores, const struct dgraft_action_send
         cores->lost++;
         return;
     }
+
     struct queued_message *queued = &cores->queue[(cores->queue_first + cores->queue_count++) % QUEUE_SLOTS];
     struct dgraft_message *message = &queued->arrival.u.receive;
     struct dgraft_append *append = &message->u.append;
@@ -248,6 +251,7 @@ static void step(struct bench_cores *cores, unsigned self, struct dgraft_event *
         }
         event = &cores->answers[answered++];
     }
+
     cores->steps += answered + 1;
     cores->answers_count = 0;
     cores->wake_at_ns[self] = actions->wake_at_ns;
@@ -316,6 +320,7 @@ static void propose(struct bench_cores *cores)
     for (uint32_t i = 0; i < cores->setup.batch && cores->framed; i++) {
         cores->proposed[i].checksum = dgraft_crc32c(0, cores->payloads + (size_t)i * bytes, bytes);
     }
+
     event.kind = DGRAFT_EVENT_PROPOSE;
     event.u.propose = (struct dgraft_event_propose){
         .entries = cores->proposed, .count = cores->setup.batch, .kind = DGRAFT_ENTRY_COMMAND, .id = 1};
@@ -332,6 +337,7 @@ static void start(struct bench_cores *cores, unsigned self)
     struct dgraft_event event = {.kind = DGRAFT_EVENT_START};
     struct dgraft_membership members = {.index = 1, .voters = 7};
     struct dgraft_position first = {.index = 1, .term = 1};
+
     event.u.start = (struct dgraft_event_start){.term = 1,
                                                 .last = first,
                                                 .floor = first,
@@ -390,11 +396,13 @@ static bool cores_open(struct bench_cores *cores, const struct bench_core_setup 
         cores->decoded == NULL || cores->frames == NULL) {
         return false;
     }
+
     (void)log_put(cores, &(struct dgraft_entry){.kind = DGRAFT_ENTRY_MEMBERSHIP}, 1, 1);
     memset(cores->payloads, 'x', (size_t)setup->batch * setup->bytes);
     for (uint32_t i = 0; i < setup->batch; i++) {
         cores->proposed[i] = (struct dgraft_entry){.payload_bytes = setup->bytes, .kind = DGRAFT_ENTRY_COMMAND};
     }
+
     for (unsigned i = 0; i < CORES; i++) {
         struct dgraft_config config;
         dgraft_config_defaults(&config, i + 1);
@@ -424,10 +432,12 @@ static void cores_close(struct bench_cores *cores)
     if (cores->recorder_runs) {
         (void)pthread_join(cores->recorder, NULL);
     }
+
     for (unsigned i = 0; i < CORES; i++) {
         dgraft_flight_close(cores->flights[i], NULL);
         free(cores->memory[i]);
     }
+
     free(cores->actions_memory);
     free(cores->log);
     free(cores->records);
@@ -446,6 +456,7 @@ static const char *run(struct bench_cores *cores, struct bench_core_result *resu
     uint32_t batch = cores->setup.batch;
     uint32_t between = LOOKS_EVERY / batch + 1;
     uint64_t batches = 0;
+
     dgraft_core_status(cores->cores[cores->leader], &before);
     cores->framed = cores->setup.mode == BENCH_CORE_FRAMED;
     cores->steps = 0;
@@ -458,6 +469,7 @@ static const char *run(struct bench_cores *cores, struct bench_core_result *resu
         batches += between;
         now = cpu_ns();
     }
+
     dgraft_core_status(cores->cores[cores->leader], &after);
     for (unsigned i = 0; i < CORES && cores->flights[i] != NULL; i++) {
         struct dgraft_flight_stats stats;
@@ -466,12 +478,14 @@ static const char *run(struct bench_cores *cores, struct bench_core_result *resu
         result->recorded += stats.events - stats.lost;
         result->bytes += stats.bytes_written;
     }
+
     if (cores->lost > 0) {
         return "a message was refused or found no room";
     }
     if (after.commit - before.commit != batches * batch) {
         return "not everything that was proposed is committed";
     }
+
     result->commits_per_s = (double)(batches * batch) * (double)NS_PER_S / (double)(now - begin);
     result->steps_per_batch = (double)cores->steps / (double)batches;
     return NULL;

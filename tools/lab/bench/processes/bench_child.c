@@ -110,6 +110,7 @@ static bool setup_read(int argc, char **argv, struct bench_child_setup *setup)
     if (nodes < 1 || nodes > (int)BENCH_NODES_MAX || strlen(argv[2]) >= sizeof setup->directory) {
         return false;
     }
+
     setup->side = strstr(argv[1], "floor") != NULL     ? BENCH_FLOOR
                   : strstr(argv[1], "replica") != NULL ? BENCH_REPLICA
                                                        : BENCH_NODE;
@@ -122,18 +123,22 @@ static bool setup_read(int argc, char **argv, struct bench_child_setup *setup)
     if (!cli_number(argv[3], 1, setup->nodes, &number)) {
         return false;
     }
+
     setup->id = (uint32_t)number;
     if (!cli_number(argv[4], 1, UINT16_MAX, &number)) {
         return false;
     }
+
     setup->datagram_bytes = (uint32_t)number;
     if (!cli_number(argv[5], 0, DGRAFT_SPARES_MAX, &number)) {
         return false;
     }
+
     setup->spares = (uint32_t)number;
     if (!cli_number(argv[6], 0, BENCH_STATE_MIB_MAX, &number)) {
         return false;
     }
+
     setup->state_mib = (uint32_t)number;
     for (int i = 0; i < nodes; i++) {
         if (!cli_number(argv[7 + i], 1, UINT16_MAX, &number)) {
@@ -155,6 +160,7 @@ int command_bench_node(int argc, char **argv)
         (void)fputs("raftctl bench-node: only `raftctl bench` starts this\n", stderr);
         return EXIT_MISUSE;
     }
+
     /* The name that ps, top and perf show for this thread and all that it starts. */
     (void)snprintf(name, sizeof name, "bench-%s%u", bench_side_name(setup.side), setup.id);
     (void)prctl(PR_SET_NAME, name);

@@ -46,6 +46,7 @@ static bool is_io_thread(pid_t pid)
     if (file == NULL) {
         return false;
     }
+
     const bool has_name = fgets(text, sizeof text, file) != NULL;
     (void)fclose(file);
     for (size_t i = 0; has_name && i < sizeof prefixes / sizeof prefixes[0]; i++) {
@@ -64,10 +65,12 @@ static void take_reading(struct reading *reading, const pid_t *processes, size_t
     for (size_t i = 0; i < count; i++) {
         reading->processes_ns += cpu_time_ns(processes[i]);
     }
+
     DIR *all = opendir("/proc");
     if (all == NULL) {
         return;
     }
+
     for (const struct dirent *entry; reading->thread_count < KERNEL_THREADS_MAX && (entry = readdir(all)) != NULL;) {
         const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
         if (pid > 0 && is_io_thread(pid)) {

@@ -60,6 +60,7 @@ uint64_t bench_histogram_percentile(const struct bench_histogram *histogram, dou
     if (wanted == 0) {
         wanted = 1;
     }
+
     for (uint64_t bucket = 0; bucket < BENCH_HISTOGRAM_BUCKETS && histogram->total > 0; bucket++) {
         seen += histogram->counts[bucket];
         if (seen >= wanted) {

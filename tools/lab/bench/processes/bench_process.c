@@ -30,6 +30,7 @@ static void become(const struct bench_child_setup *setup, int control, pid_t par
     char texts[5 + BENCH_NODES_MAX][48];
     char directory[BENCH_PATH_MAX];
     char *arguments[9 + BENCH_NODES_MAX] = {name, command, texts[0], directory};
+
     (void)snprintf(directory, sizeof directory, "%s", setup->directory);
     (void)snprintf(texts[0], sizeof texts[0], "%s%s%s%s%s", bench_side_name(setup->side),
                    setup->record ? "+recorded" : "", setup->sealed ? "+sealed" : "", setup->scrub ? "+scrubbed" : "",
@@ -41,14 +42,18 @@ static void become(const struct bench_child_setup *setup, int control, pid_t par
     for (unsigned i = 0; i < setup->nodes; i++) {
         (void)snprintf(texts[5 + i], sizeof texts[0], "%u", setup->ports[i]);
     }
+
     for (unsigned i = 1; i < 5 + setup->nodes; i++) {
         arguments[3 + i] = texts[i];
     }
+
     bool here = control == BENCH_CONTROL_FD ? fcntl(control, F_SETFD, 0) == 0 : dup2(control, BENCH_CONTROL_FD) >= 0;
+
     /* The parent may have died between fork and prctl. */
     if (!here || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) {
         _exit(EXIT_FAILURE);
     }
+
     (void)alarm(deadline_s);
     (void)execv("/proc/self/exe", arguments);
     _exit(EXIT_FAILURE);
@@ -63,15 +68,18 @@ bool bench_process_start(struct bench_process *process, const struct bench_child
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
         return bench_fail(why, "socketpair", errno);
     }
+
     pid_t pid = fork();
     if (pid == 0) {
         become(setup, ends[1], parent, deadline_s);
     }
+
     (void)close(ends[1]);
     if (pid < 0) {
         (void)close(ends[0]);
         return bench_fail(why, "fork", errno);
     }
+
     *process = (struct bench_process){.pid = pid, .control = ends[0]};
     return true;
 }
@@ -87,9 +95,11 @@ int bench_process_wait(const struct bench_process *processes, int timeout_ms, st
     for (unsigned i = 0; i < BENCH_NODES_MAX; i++) {
         files[i] = (struct pollfd){.fd = processes[i].control, .events = POLLIN};
     }
+
     if (poll(files, BENCH_NODES_MAX, timeout_ms) <= 0) {
         return -1;
     }
+
     for (unsigned i = 0; i < BENCH_NODES_MAX; i++) {
         if (files[i].revents == 0) {
             continue;
@@ -113,6 +123,7 @@ void bench_process_stop(struct bench_process *process)
     if (process->pid <= 0) {
         return;
     }
+
     (void)bench_process_order(process, &quit);
     (void)close(process->control);
     for (int waited = 0; waitpid(process->pid, NULL, WNOHANG) == 0; waited += STOP_LOOK_MS) {

@@ -35,6 +35,7 @@ static bool fail_over(struct bench_cluster *cluster, enum bench_fault fault, uin
     if (!bench_cluster_ask(cluster, caller, &order, &sample, why)) {
         return false;
     }
+
     const uint64_t failed_at_ns = bench_now_ns();
     fail_leader(cluster, fault);
     order.kind = BENCH_ORDER_FAILOVER;
@@ -42,6 +43,7 @@ static bool fail_over(struct bench_cluster *cluster, enum bench_fault fault, uin
     if (fault == BENCH_FAULT_SILENCE) {
         fail_leader(cluster, BENCH_FAULT_KILL);
     }
+
     *result = (struct bench_failover){.election_ms = ((double)sample.elected_at_ns - (double)failed_at_ns) / 1e6,
                                       .caller_ms = ((double)sample.done_at_ns - (double)failed_at_ns) / 1e6};
     return done;

@@ -35,6 +35,7 @@ static bool run_load(const struct bench_cluster *cluster, const struct bench_loa
     if (!bench_cluster_ask_with_cpu(cluster, process, &order, &result->sample, &result->cpu, why)) {
         return false;
     }
+
     (void)snprintf(why->text, sizeof why->text, "no call of the load %s was done in time", load->name);
     return result->sample.counts.commits > 0;
 }
@@ -80,6 +81,7 @@ bool bench_replica_measure(struct bench_replica *bench, struct dgraft_why *why)
                                     .stop = bench->stop,
                                     .loads = (bench->rounds + 1) * BENCH_LOADS * load_s}};
     struct side replica = node;
+
     replica.cluster.side = BENCH_REPLICA;
     bool done = true;
     for (uint32_t round = 0; done && round < bench->rounds; round++) {
@@ -90,6 +92,7 @@ bool bench_replica_measure(struct bench_replica *bench, struct dgraft_why *why)
                    measure_load(bench, side, &bench_loads[i], &bench->results[i][round], why);
         }
     }
+
     end_side(&node);
     end_side(&replica);
     return done;

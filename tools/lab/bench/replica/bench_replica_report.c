@@ -35,6 +35,7 @@ static struct load_summary sum_up_load(const struct bench_replica *bench, int lo
         values[3][i] = result->cpu.processes;
         values[4][i] = result->cpu.kernel;
     }
+
     return (struct load_summary){.per_s = bench_median(values[0], bench->rounds),
                                  .p50_us = bench_median(values[1], bench->rounds),
                                  .p99_us = bench_median(values[2], bench->rounds),
@@ -155,11 +156,13 @@ bool bench_replica_json(const struct bench_replica *bench)
     for (int i = 0; i < BENCH_FAULTS && bench->failover; i++) {
         (void)json_object_set_new(rows, fault_names[i], json_fault(bench, i));
     }
+
     for (int i = 0; i < BENCH_LOADS && !bench->failover; i++) {
         if (was_measured(bench, i)) {
             (void)json_object_set_new(rows, bench_loads[i].name, json_load(bench, i));
         }
     }
+
     json_t *root =
         json_pack("{s:s,s:i,s:f,s:i,s:i,s:b,s:b,s:i,s:o,s:i}", "version", dgraft_version(), "rounds",
                   (int)bench->rounds, "seconds", (double)bench->settings.measure_ns / 1e9, "bytes",

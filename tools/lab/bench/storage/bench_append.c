@@ -100,12 +100,14 @@ static bool storage_window(struct append *append, struct dgraft_storage *storage
     const uint64_t batches = append->prepared_bytes / batch_bytes;
     uint64_t done = 0;
     uint64_t took_ns = 0;
+
     for (; append->spent_ns < append->measure_ns / WARM_SHARE && done < batches / WARM_SHARE; done++) {
         if (!write_batch(append, storage, &took_ns, why)) {
             return false;
         }
         append->spent_ns += took_ns;
     }
+
     begin_window(append);
     dgraft_storage_stats(storage, &before);
     for (bool over = false; !over && done < batches; done++) {
@@ -114,6 +116,7 @@ static bool storage_window(struct append *append, struct dgraft_storage *storage
         }
         over = count(append, took_ns);
     }
+
     dgraft_storage_stats(storage, &after);
     const double payload = (double)append->commands * append->point->bytes;
     sample->syncs_per_command = (double)(after.syncs - before.syncs) / (double)append->commands;
@@ -133,6 +136,7 @@ static bool append_storage(struct append *append, const char *path, struct bench
         dgraft_storage_open(dgraft_fs_posix(), path, &options, &maker.storage, why) != DGRAFT_OK) {
         return false;
     }
+
     dgraft_storage_spare(maker.storage);
     while (dgraft_storage_fill(maker.storage)) {
     }
@@ -142,6 +146,7 @@ static bool append_storage(struct append *append, const char *path, struct bench
         atomic_store(&maker.ends, true);
         (void)pthread_join(maker.thread, NULL);
     }
+
     struct dgraft_why unheard;
     return dgraft_storage_close(maker.storage, done ? why : &unheard) == DGRAFT_OK && done;
 }
@@ -179,19 +184,23 @@ static bool append_raw(struct append *append, const char *path, struct bench_app
     uint64_t took_ns = 0;
     const int file = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     bool good = file >= 0 && write_zeros(file, append->prepared_bytes + SEGMENT_BYTES);
+
     for (; good && append->spent_ns < append->measure_ns / WARM_SHARE && done < batches / WARM_SHARE; done++) {
         good = raw_batch(append, file, done * batch_bytes, &took_ns);
         append->spent_ns += took_ns;
     }
+
     begin_window(append);
     for (bool over = false; good && !over && done < batches; done++) {
         good = raw_batch(append, file, done * batch_bytes, &took_ns);
         over = count(append, took_ns);
     }
+
     const int error = errno;
     if (file >= 0) {
         (void)close(file);
     }
+
     sample->syncs_per_command = 1.0 / (double)append->point->batch;
     sample->bytes_per_payload_byte = (double)batch_bytes / ((double)append->point->bytes * append->point->batch);
     return good || bench_fail(why, "the raw file", error);
@@ -206,6 +215,7 @@ bool bench_append_measure(enum bench_append_side side, const char *directory, co
     if (!bench_records_init(&append.records, point->batch, point->bytes)) {
         return bench_fail(why, "records", ENOMEM);
     }
+
     const double wanted = (double)measure_ns / 1e9 * BATCHES_PER_S *
                           (double)(BATCH_HEAD_BYTES + append.records.record_bytes * point->batch);
     const uint64_t most = wanted < (double)PREPARED_MOST ? (uint64_t)wanted : PREPARED_MOST;
@@ -218,6 +228,7 @@ bool bench_append_measure(enum bench_append_side side, const char *directory, co
     } else {
         (void)unlink(path);
     }
+
     sample->commands_per_s = append.spent_ns > 0 ? (double)append.commands * 1e9 / (double)append.spent_ns : 0.0;
     sample->p50_ns = bench_histogram_percentile(&append.latencies, 50.0);
     sample->p99_ns = bench_histogram_percentile(&append.latencies, 99.0);

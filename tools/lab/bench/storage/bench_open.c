@@ -56,11 +56,13 @@ bool bench_open_prepare(const char *path, const struct bench_open_point *point, 
     const struct dgraft_storage_options options = {.segment_bytes = 0};
     struct dgraft_storage *storage = NULL;
     struct dgraft_why unheard;
+
     ops.sync = no_sync; /* it is read only after everything was written */
     if (dgraft_storage_format(&fs, path, &identity, NULL, 0, why) != DGRAFT_OK ||
         dgraft_storage_open(&fs, path, &options, &storage, why) != DGRAFT_OK) {
         return false;
     }
+
     const bool filled = fill_log(storage, point, why);
     const bool done = dgraft_storage_close(storage, filled ? why : &unheard) == DGRAFT_OK && filled;
     const int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -78,6 +80,7 @@ static uint64_t cat(const char *path)
     const int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
     uint64_t all = 0;
     bool good = bytes != NULL && nowhere >= 0;
+
     for (uint64_t sequence = 1; good; sequence++) {
         char name[BENCH_PATH_MAX];
         (void)snprintf(name, sizeof name, "%.480s/" DGRAFT_SEGMENT_FORMAT, path, sequence);
@@ -93,9 +96,11 @@ static uint64_t cat(const char *path)
         }
         (void)close(file);
     }
+
     if (nowhere >= 0) {
         (void)close(nowhere);
     }
+
     free(bytes);
     return good ? all : 0;
 }
@@ -116,11 +121,13 @@ static uint64_t memory_of(const char *name)
     char line[128];
     uint64_t bytes = 0;
     FILE *status = fopen("/proc/self/status", "re");
+
     while (status != NULL && fgets(line, sizeof line, status) != NULL) {
         if (strncmp(line, name, strlen(name)) == 0) {
             bytes = strtoull(line + strlen(name), NULL, 10) * KIB;
         }
     }
+
     if (status != NULL) {
         (void)fclose(status);
     }
@@ -145,11 +152,13 @@ bool bench_open_measure(const char *path, const struct bench_open_point *point, 
     struct dgraft_storage *storage = NULL;
     struct dgraft_found found;
     const uint64_t cat_begun = bench_now_ns();
+
     sample->file_bytes = cat(path);
     sample->cat_ns = bench_now_ns() - cat_begun;
     if (sample->file_bytes == 0) {
         return bench_fail(why, "the log's files cannot be read", errno);
     }
+
     (void)malloc_trim(0); /* memory freed earlier must not hide new allocations */
     forget_peak();
     const uint64_t heap_before = heap_bytes();
@@ -158,6 +167,7 @@ bool bench_open_measure(const char *path, const struct bench_open_point *point, 
     if (dgraft_storage_open(dgraft_fs_posix(), path, &options, &storage, why) != DGRAFT_OK) {
         return false;
     }
+
     sample->open_ns = bench_now_ns() - open_begun;
     sample->heap_bytes = more(heap_bytes(), heap_before);
     sample->peak_bytes = more(memory_of("VmHWM:"), resident_before);

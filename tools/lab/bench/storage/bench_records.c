@@ -17,6 +17,7 @@ bool bench_records_init(struct bench_records *records, uint32_t batch, uint32_t 
         bench_records_free(records);
         return false;
     }
+
     for (size_t i = 0; i < batch; i++) {
         uint8_t *payload = records->bytes + i * records->record_bytes + DGRAFT_RECORD_HEADER_BYTES;
         for (uint32_t k = 0; k < payload_bytes; k++) {
@@ -47,6 +48,7 @@ void bench_records_next(struct bench_records *records, uint32_t count, struct dg
         const struct dgraft_record record = {.entry = records->entries[i]};
         dgraft_record_encode_header(&record, records->bytes + i * records->record_bytes);
     }
+
     records->next = first + count;
     records->piece = (struct iovec){records->bytes, count * records->record_bytes};
     *write = (struct dgraft_storage_write){.log = true,

@@ -109,6 +109,7 @@ void bench_storage_report_text(const struct bench_storage_report *report)
                      median_append(row, rounds, VALUE_RAW_P99), median_append(row, rounds, VALUE_RATIO),
                      median_append(row, rounds, VALUE_SYNCS), median_append(row, rounds, VALUE_BYTES));
     }
+
     (void)puts("\na log is opened, its files being in memory; cat: reading them as `cat FILE >/dev/null` does\n"
                "  bytes batch    entries |   MB   open MB/s    cat MB/s  open/cat | entries/s | heap B/entry  peak "
                "B/entry");
@@ -141,13 +142,16 @@ static json_t *json_append(const struct bench_append_row *row, uint32_t rounds)
                                           {VALUE_BYTES, "bytes_written_per_payload_byte"}};
     json_t *point = json_pack("{s:i,s:i}", "bytes", (int)row->point.bytes, "batch", (int)row->point.batch);
     json_t *all = json_array();
+
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         (void)json_object_set_new(point, fields[i].name, json_real(median_append(row, rounds, fields[i].value)));
     }
+
     for (uint32_t i = 0; i < rounds; i++) {
         (void)json_array_append_new(all, json_pack("{s:f,s:f}", "store_commands_per_s", row->store[i].commands_per_s,
                                                    "raw_commands_per_s", row->raw[i].commands_per_s));
     }
+
     (void)json_object_set_new(point, "rounds", all);
     return point;
 }
@@ -171,12 +175,15 @@ bool bench_storage_report_json(const struct bench_storage_report *report)
     json_t *appends = json_array();
     json_t *opens = json_array();
     json_t *directory = json_string(report->directory);
+
     for (uint32_t i = 0; i < report->append_count; i++) {
         (void)json_array_append_new(appends, json_append(&report->appends[i], report->rounds));
     }
+
     for (uint32_t i = 0; i < report->open_count; i++) {
         (void)json_array_append_new(opens, json_open(&report->opens[i], report->rounds));
     }
+
     json_t *root = json_pack("{s:s,s:i,s:f,s:b,s:o,s:o,s:o}", "version", dgraft_version(), "rounds",
                              (int)report->rounds, "seconds", report->seconds, "durable", report->durable, "directory",
                              directory != NULL ? directory : json_string("?"), "append", appends, "open", opens);

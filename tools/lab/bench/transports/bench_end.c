@@ -41,6 +41,7 @@ static unsigned transport_receive(struct bench_end *end)
         struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
         (void)poll(&ready, 1, WAIT_MS);
     }
+
     const size_t count = transport->ops->receive(transport, batch, BATCH);
     end->more = count == BATCH;
     for (size_t i = 0; i < count; i++) {
@@ -62,6 +63,7 @@ static enum dgraft_status transport_open(struct bench_end *end, struct dgraft_wh
     const struct dgraft_bus_options bus = {.listen = listen, .self = setup->self};
     const struct dgraft_seal_options seal = {.side = DGRAFT_SIDE_PEER, .key = &key, .cluster = 1};
     enum dgraft_status status = DGRAFT_STATUS_CONFIG;
+
     switch (setup->kind) {
     case BENCH_TRANSPORT_UDP:
         status = dgraft_udp_open(&udp, &end->transport, why->text, sizeof why->text);
@@ -75,9 +77,11 @@ static enum dgraft_status transport_open(struct bench_end *end, struct dgraft_wh
     case BENCH_TRANSPORT_COUNT:
         break;
     }
+
     if (status == DGRAFT_OK && setup->dress == BENCH_SEALED) {
         status = dgraft_sealed_open(end->transport, &seal, &end->transport);
     }
+
     return status != DGRAFT_OK
                ? status
                : end->transport->ops->peer_add(end->transport, 3 - setup->self, setup->addresses[2 - setup->self]);
@@ -114,6 +118,7 @@ bool bench_end_open_udp(struct bench_end *end, struct dgraft_why *why)
     const int buffer = SOCKET_BUFFER;
     struct sockaddr_in here;
     struct sockaddr_in there;
+
     end->ops = &ops;
     end->file = socket(AF_INET, SOCK_DGRAM, 0);
     (void)setsockopt(end->file, SOL_SOCKET, SO_RCVBUF, &buffer, sizeof buffer);
@@ -140,6 +145,7 @@ bool bench_end_open(const struct bench_end_setup *setup, struct bench_end *end, 
     if (setup->dress == BENCH_BARE) {
         return setup->kind == BENCH_TRANSPORT_UDP ? bench_end_open_udp(end, why) : bench_end_open_nng(end, why);
     }
+
     const enum dgraft_status status = transport_open(end, why);
     if (status != DGRAFT_OK && why->text[0] == 0) {
         (void)snprintf(why->text, sizeof why->text, "%s", dgraft_status_text(status));

@@ -58,10 +58,12 @@ bool bench_end_open_nng(struct bench_end *end, struct dgraft_why *why)
     if (error == 0) {
         error = nng_socket_set_ms(socket, NNG_OPT_RECONNMINT, 10);
     }
+
     (void)snprintf(url, sizeof url, "tcp://%s", end->setup.addresses[1]);
     if (error == 0) {
         error = first ? nng_dial(socket, url, NULL, NNG_FLAG_NONBLOCK) : nng_listen(socket, url, NULL, 0);
     }
+
     end->ops = &ops;
     end->answers_surveys = end->setup.kind == BENCH_TRANSPORT_SURVEY && !first;
     end->socket = socket.id;

@@ -50,6 +50,7 @@ static uint64_t send_until(struct bench_end *end, struct bench_sizes *sizes, uns
     const unsigned every = ack_every(outstanding);
     unsigned under_way = 0;
     uint64_t answered = 0;
+
     while (answered == 0 || bench_now_ns() < until_ns) {
         for (; under_way < outstanding; under_way++) {
             end->ops->send(end, bench_sizes_next(sizes));
@@ -69,6 +70,7 @@ static bool connect_ends(struct bench_end *end, unsigned outstanding)
     const struct timespec settle = {.tv_nsec = SETTLE_NS};
     unsigned came = 0;
     const uint64_t until_ns = bench_now_ns() + CONNECT_NS;
+
     while (came == 0 && bench_now_ns() < until_ns) {
         for (unsigned i = 0; i < ack_every(outstanding); i++) {
             end->ops->send(end, end->setup.bytes);
@@ -77,6 +79,7 @@ static bool connect_ends(struct bench_end *end, unsigned outstanding)
         (void)nanosleep(&pause, NULL); /* if no process listens there, this is reported at once */
         came = end->ops->receive(end);
     }
+
     (void)nanosleep(&settle, NULL);
     while (came > 0 && end->ops->receive(end) > 0) {
     }
@@ -100,10 +103,12 @@ static void measure(const struct bench_transport_row *row, enum bench_dress dres
     if (row->kind != BENCH_TRANSPORT_UDP) {
         cli_heap_keep(); /* as raftd does, and also for plain sockets */
     }
+
     for (int i = 0; i < 2; i++) { /* no other process listens there */
         (void)snprintf(setup.addresses[i], sizeof setup.addresses[i], "127.%d.%d.%d:7001", 1 + number / 250 % 250,
                        1 + number % 250, i + 1);
     }
+
     const pid_t other = fork();
     if (other == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -120,6 +125,7 @@ static void measure(const struct bench_transport_row *row, enum bench_dress dres
         (void)snprintf(result->why.text, sizeof result->why.text, "the other process does not answer");
         return;
     }
+
     (void)send_until(&end, &sizes, row->outstanding, bench_now_ns() + measure_ns / 4);
     const uint64_t begin_ns = bench_now_ns();
     const uint64_t answered = send_until(&end, &sizes, row->outstanding, begin_ns + measure_ns);
@@ -136,6 +142,7 @@ bool bench_transport_measure(const struct bench_transport_row *row, enum bench_d
         (void)snprintf(why->text, sizeof why->text, "no pipe: %s", strerror(errno));
         return false;
     }
+
     const pid_t child = fork();
     if (child == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -143,6 +150,7 @@ bool bench_transport_measure(const struct bench_transport_row *row, enum bench_d
         const ssize_t written = write(ends[1], &result, sizeof result);
         _exit(written == sizeof result ? EXIT_SUCCESS : EXIT_FAILURE);
     }
+
     struct pollfd ready = {.fd = ends[0], .events = POLLIN};
     (void)close(ends[1]);
     const bool heard = child > 0 && poll(&ready, 1, (int)((measure_ns * 2 + PATIENCE_NS) / 1000000)) == 1 &&
@@ -155,6 +163,7 @@ bool bench_transport_measure(const struct bench_transport_row *row, enum bench_d
     if (!heard) {
         (void)snprintf(result.why.text, sizeof result.why.text, "a measuring process came to nothing");
     }
+
     *per_s = result.per_s;
     *why = result.why;
     return heard && result.done;

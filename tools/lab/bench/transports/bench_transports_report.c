@@ -56,6 +56,7 @@ bool bench_transport_report_json(const struct bench_transport_row *rows, uint32_
         (void)json_object_set_new(row, "spread_percent", json_integer(rows[i].spread_percent));
         (void)json_array_append_new(list, row);
     }
+
     json_t *all = json_pack("{s:o}", "carriers", list);
     const bool done = all != NULL && json_dumpf(all, stdout, JSON_INDENT(2)) == 0 && puts("") >= 0;
     json_decref(all);

@@ -35,6 +35,7 @@ bool sim_acts_parse(const char *names, struct sim_manner *manner)
     if (manner->acts != 0 || strcasecmp(names, "none") == 0) {
         return true;
     }
+
     for (const char *name = names;; name++) {
         const size_t size = strcspn(name, ",");
         const sim_act_set act = act_named(name, size);
@@ -114,6 +115,7 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
     } else if (count >= SIM_COUNT_UPGRADE_REFUSED && count <= SIM_COUNT_TOO_OLD) {
         count = SIM_COUNT_ACT_UPGRADE;
     }
+
     for (uint32_t act = 0; act < SIM_ACT_TOTAL; act++) {
         if (acts[act].count == count) {
             return !manner->told || (manner->acts & SIM_ACT_BIT(act)) != 0;
@@ -135,11 +137,13 @@ void sim_acts_draw(struct sim_run *run)
         struct sim_random *stream = act < SIM_ACT_DIGEST ? random : &run->program_random;
         plan->acts |= sim_random_chance(stream, acts[act].share) ? SIM_ACT_BIT(act) : 0;
     }
+
     for (uint32_t act = SIM_ACT_CLOCK + 1; act < SIM_ACT_TOTAL; act++) {
         /* The name seeds the stream, so that the order of the table does not matter. */
         run->act_random[act].state = XXH3_64bits_withSeed(acts[act].name, strlen(acts[act].name), run->options.seed);
         plan->acts |= sim_random_chance(&run->act_random[act], acts[act].share) && !manner->told ? SIM_ACT_BIT(act) : 0;
     }
+
     plan->outdated = sim_random_next(&run->program_random);
     if ((plan->acts & changing) != 0 && plan->churn == 0) {
         plan->churn = (uint32_t)sim_random_between(random, 50000, 500000);
@@ -198,6 +202,7 @@ void sim_storm(struct sim_run *run)
         sim_trace_line(&run->trace, 0, "the storm is over");
         return;
     }
+
     rates->lost = (uint32_t)sim_random_between(&run->acts_random, 500000, 980000);
     run->storming = true;
     run->counts.of[SIM_COUNT_ACT_STORM]++;

@@ -54,6 +54,7 @@ static void note_command(struct sim_call *call, const struct dgraft_replica_resu
     struct sim_operation *operation = call->operation;
     assert(operation != NULL);
     const bool done = call->end == DGRAFT_REPLICA_DONE;
+
     operation->counts = call->end != DGRAFT_REPLICA_NOT_DONE;
     operation->end = done ? ++run->moments : UINT64_MAX;
     call->session = result->session;
@@ -89,6 +90,7 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
         sim_check_fail(&run->check, "I-CALL: a call of node %u ends twice, or with a wrong `why`", call->node);
         return;
     }
+
     call->pending = false;
     call->end = end;
     call->ended_ns = run->now_ns;
@@ -154,6 +156,7 @@ struct sim_call *sim_call_submit(struct sim_replica *replica, uint32_t bytes, un
         sim_check_fail(&replica->node->run->check, "out of memory");
         return NULL;
     }
+
     struct sim_operation *operation = call->operation;
     operation->write = true;
     operation->value = operation->number;
@@ -176,6 +179,7 @@ void sim_call_retry(struct sim_call *call, unsigned timeout_ms)
         call->session == 0 || sim_call_waits(call) || !sim_call_counts(call)) {
         return;
     }
+
     struct dgraft_replica_call options = sim_call_options(call, replica, timeout_ms);
     options.retry = &earlier;
     call->retried = true;
@@ -192,6 +196,7 @@ static void look(void *state, void *argument)
     if (operation == NULL || replica->node->dying) {
         return;
     }
+
     sim_served(call->run, operation);
     operation->counts = true;
     operation->end = ++call->run->moments;
@@ -313,6 +318,7 @@ static bool check_command(const struct sim_call *call, dgraft_index effect, cons
     if (effect == 0 || (call->result != 0 && call->result != effect)) {
         return sim_check_fail(check, "I-CALL: operation %llu is DONE, and took no effect with that result", number);
     }
+
     call->operation->done_by = effect;
     if (!call->retried && *before != NULL && (*before)->incarnation == call->incarnation &&
         (*before)->operation->done_by > effect) {
@@ -331,14 +337,17 @@ bool sim_calls_check(struct sim_run *run)
     if (run->calls == NULL) {
         return true;
     }
+
     dgraft_index *effects = calloc(run->operation_count + 1, sizeof *effects); /* by operation */
     if (effects == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }
+
     for (dgraft_index index = 1; index <= run->check.committed_last; index++) {
         const struct sim_committed *committed = &run->check.committed[index];
         effects[committed->effect == SIM_EFFECT_APPLIED ? committed->operation : 0] = index;
     }
+
     bool good = true;
     for (const struct sim_call *call = run->calls->first; call != NULL && good; call = call->next) {
         if (sim_call_counts(call) && call->kind == SIM_CALL_COMMAND) {
@@ -347,6 +356,7 @@ bool sim_calls_check(struct sim_run *run)
             good = sim_calls_check_operation(call);
         }
     }
+
     free(effects);
     return good;
 }

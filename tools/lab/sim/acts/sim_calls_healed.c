@@ -40,6 +40,7 @@ static bool knows_its_standing(const struct sim_run *run, const struct sim_node 
     const struct sim_membership *now = sim_members_committed(&run->check);
     const dgraft_node_set members = now != NULL ? dgraft_membership_all(&now->membership) : 0;
     struct dgraft_driver_status status;
+
     dgraft_driver_status(node->driver, &status);
     for (uint32_t i = 0; i < status.members.count && !dgraft_node_set_has(members, node->id); i++) {
         const struct dgraft_member *listed = &status.members.items[i];
@@ -62,12 +63,15 @@ static bool retries_end(struct sim_run *run)
             (void)sim_call_read(replica, SIM_CALL_READ, (unsigned)(timeout_ns / NS_PER_MS));
         }
     }
+
     for (struct sim_call *call = run->calls->first; call != NULL; call = call->next) {
         sim_call_retry(call, (unsigned)(timeout_ns / NS_PER_MS));
     }
+
     if (!all_end_within(run, timeout_ns)) {
         return false;
     }
+
     for (const struct sim_call *call = run->calls->first; call != NULL; call = call->next) {
         const bool timed_out = call->begun_ns == since_ns && call->end != DGRAFT_REPLICA_DONE &&
                                call->ended_ns >= since_ns + timeout_ns * 9 / 10; /* clocks drift */
@@ -116,12 +120,14 @@ static bool reads_keep_up(struct sim_run *run, struct sim_replica *replica)
     for (unsigned i = 0; i < BACKLOG_COMMANDS; i++) {
         submit_again(&seed);
     }
+
     bool good = sim_go_on(run, run->now_ns + BACKLOG_NS / 4);
     for (unsigned i = 0; i < READS && good && (replica = sim_replica_of(run, seed.node)) != NULL; i++) {
         commands[i] = i % 4 == 0 ? sim_call_submit(replica, SIM_COMMAND_BYTES_MIN, timeout_ms) : NULL;
         reads[i] = sim_call_read(replica, SIM_CALL_READ, timeout_ms);
         good = sim_go_on(run, run->now_ns + 2 * BACKLOG_APPLY_NS);
     }
+
     good = good && all_end_within(run, 7 * BACKLOG_NS);
     const uint64_t command_ns = longest_ns(commands, READS);
     const uint64_t read_ns = longest_ns(reads, READS);
@@ -130,6 +136,7 @@ static bool reads_keep_up(struct sim_run *run, struct sim_replica *replica)
                               (unsigned long long)(command_ns / NS_PER_MS), seed.node,
                               (unsigned long long)(read_ns / NS_PER_MS));
     }
+
     run->calls->replicas[seed.node]->apply_ns = 0;
     run->counts.of[SIM_COUNT_CALLS_BACKLOG]++;
     return good;
@@ -140,10 +147,12 @@ bool sim_calls_healed(struct sim_run *run)
     if (run->calls == NULL) {
         return true;
     }
+
     struct sim_random *random = &run->act_random[SIM_ACT_CALLS];
     if (!all_end_within(run, CALL_TIMEOUTS * run->election_timeout_ns) || !retries_end(run)) {
         return false;
     }
+
     const struct sim_membership *now = sim_members_committed(&run->check);
     const dgraft_node_id id = (dgraft_node_id)sim_random_between(random, 1, run->plan.nodes);
     struct sim_replica *replica = sim_replica_of(run, id);

@@ -48,6 +48,7 @@ static void operate(struct sim_replica *replica, enum operation_kind kind, uint3
                                                                         : SIM_UPGRADES;
         call->cause = sim_cause_new(run, effect, subject);
     }
+
     call->what = kind;
     call->subject = subject;
     call->begun_commit = run->check.committed_last;
@@ -65,6 +66,7 @@ static bool take_over(struct sim_run *run, enum operation_kind kind, uint32_t su
     if (run->calls == NULL || !sim_random_chance(random_of(run), SIM_PERCENT(80))) {
         return false;
     }
+
     const uint64_t first = sim_random_below(random_of(run), run->plan.nodes);
     for (uint32_t i = 0; i < run->plan.nodes; i++) {
         struct sim_replica *replica = sim_replica_of(run, (dgraft_node_id)(1 + (first + i) % run->plan.nodes));
@@ -111,22 +113,26 @@ void sim_calls_operation_turned(struct sim_run *run, dgraft_node_id id)
     if (call == NULL || call->pending) {
         return;
     }
+
     run->calls->operations[id] = NULL;
     if (call->end == DGRAFT_REPLICA_UNKNOWN) {
         run->calls->may_take_effect_ns = run->now_ns + run->election_timeout_ns;
     }
+
     call->ended_commit = run->check.committed_last;
     run->counts.of[SIM_COUNT_CALLS_OPERATED] += call->end == DGRAFT_REPLICA_DONE;
     run->counts.of[SIM_COUNT_CALLS_LEARNERS] += call->end == DGRAFT_REPLICA_DONE && concerns_learner(call->what);
     if (call->cause != NULL) {
         call->cause->refused = call->end == DGRAFT_REPLICA_NOT_DONE;
     }
+
     for (struct sim_call *earlier = call->earlier; earlier != NULL && call->end == DGRAFT_REPLICA_NOT_DONE;
          earlier = earlier->earlier) {
         if (earlier->cause != NULL) {
             earlier->cause->settled_at = call->ended_commit;
         }
     }
+
     struct sim_replica *replica = sim_replica_of(run, id);
     if (call->end == DGRAFT_REPLICA_UNKNOWN && run->phase == SIM_PHASE_FAULTS && replica != NULL &&
         call->incarnation == replica->node->incarnation && sim_random_chance(random_of(run), SIM_PERCENT(70))) {

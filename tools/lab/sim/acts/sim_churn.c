@@ -75,6 +75,7 @@ static void ask(struct sim_run *run, struct sim_node *node, enum dgraft_change_k
     if (node->driver == NULL || node->changing) {
         return;
     }
+
     node->change = (struct dgraft_change){.kind = kind,
                                           .member = member,
                                           .address = sim_address(run->nodes[member].home),
@@ -146,6 +147,7 @@ void sim_change(struct sim_run *run, struct sim_node *node)
     } else {
         member = pick(run, now->voters | now->learners);
     }
+
     /* Entries on only one disk are lost if that disk is damaged. */
     const bool leaves = kind == DGRAFT_CHANGE_REMOVE || kind == DGRAFT_CHANGE_DEMOTE;
     const dgraft_node_set left = now->voters & ~dgraft_node_set_of(member);
@@ -162,6 +164,7 @@ static bool members_stable(const struct sim_run *run, const struct sim_membershi
     if (now == NULL || now->membership.outgoing != 0 || now->membership.promote != 0 || sim_calls_operating(run)) {
         return false;
     }
+
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         const struct sim_ghost *ghost = &run->check.ghosts[id];
         const bool member = dgraft_node_set_has(dgraft_membership_all(&now->membership), id);

@@ -20,6 +20,7 @@ struct sim_operation *sim_operation_new(struct sim_run *run, struct sim_node *no
         run->operations = larger;
         run->operation_capacity = capacity;
     }
+
     struct sim_operation *operation = calloc(1, sizeof *operation);
     if (operation != NULL) {
         run->operations[run->operation_count] = operation;
@@ -47,6 +48,7 @@ static void answered(void *context, const struct dgraft_proposal_answer *answer)
         sim_check_fail(&run->check, "I-REPLY: operation %llu is answered twice", (unsigned long long)operation->number);
         return;
     }
+
     operation->ended = true;
     operation->end = ++run->moments;
     operation->counts = answer->fate != DGRAFT_PROPOSAL_REFUSED;
@@ -54,10 +56,12 @@ static void answered(void *context, const struct dgraft_proposal_answer *answer)
         operation->done_by = answer->position.index;
         sim_served(run, operation);
     }
+
     run->counts.of[SIM_COUNT_TRANSFERRING] += answer->reason == DGRAFT_OUTCOME_TRANSFERRING;
     if (answer->fate == DGRAFT_PROPOSAL_UNKNOWN) {
         operation->end = UINT64_MAX;
     }
+
     const uint64_t shown[3] = {operation->number, (uint64_t)answer->fate, answer->position.index};
     sim_trace_event(&run->trace, operation->node, SIM_EVENT_ANSWER, shown, sizeof shown);
     sim_trace_line(&run->trace, operation->node, "answers operation %llu: %s", (unsigned long long)operation->number,
@@ -88,6 +92,7 @@ struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, ui
         sim_check_fail(&run->check, "out of memory");
         return NULL;
     }
+
     operation->write = true;
     operation->value = operation->number;
     operation->payload_bytes = payload_bytes;
@@ -95,6 +100,7 @@ struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, ui
     for (dgraft_node_id id = 1; sim_forwards(run) && id <= run->plan.nodes; id++) {
         operation->on_time = operation->on_time && run->nodes[id].slept_at_ns == 0; /* any node may append it */
     }
+
     const struct sim_command command = {.operation = operation->number, .key = operation->key, .bytes = payload_bytes};
     sim_command_encode(&command, operation->payload);
     const size_t front = (size_t)sim_random_below(&run->random, payload_bytes);
@@ -110,6 +116,7 @@ struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, ui
         operation->pieces[0].iov_len = payload_bytes;
         operation->proposal.piece_count = 1;
     }
+
     sim_trace_event(&run->trace, node->id, SIM_EVENT_PROPOSE, &operation->number, sizeof operation->number);
     const enum dgraft_status status = dgraft_driver_propose(node->driver, &operation->proposal);
     if (status != DGRAFT_OK && !operation->ended) {
@@ -117,6 +124,7 @@ struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, ui
         sim_node_hear(node,
                       &(struct sim_heard){.operation = operation->number, .answer = {.fate = DGRAFT_PROPOSAL_REFUSED}});
     }
+
     sim_node_plan_turn(node, run->now_ns);
     return operation;
 }
@@ -135,6 +143,7 @@ static void read_ready(void *context, enum dgraft_status status, dgraft_node_id 
         sim_check_fail(&run->check, "I-READ: read %llu is answered twice", (unsigned long long)operation->number);
         return;
     }
+
     operation->ended = true;
     operation->end = ++run->moments;
     const uint64_t shown[2] = {operation->number, (uint64_t)status};
@@ -145,6 +154,7 @@ static void read_ready(void *context, enum dgraft_status status, dgraft_node_id 
         run->counts.of[SIM_COUNT_READ_REFUSED]++;
         return;
     }
+
     run->counts.of[SIM_COUNT_READ_DONE]++;
     sim_served(run, operation);
     operation->counts = true;
@@ -162,6 +172,7 @@ void sim_read(struct sim_run *run, struct sim_node *node)
         sim_check_fail(&run->check, "out of memory");
         return;
     }
+
     operation->must = sim_check_read_made(operation->check);
     operation->read = (struct dgraft_read){.context = operation, .ready = read_ready};
     if (dgraft_driver_read(node->driver, &operation->read) != DGRAFT_OK) {

@@ -128,17 +128,20 @@ static bool plant_in_load(const struct trial *trial)
     struct sim_node *node = trial->flawed;
     const uint64_t until_ns = run->now_ns + PREPARE_NS;
     const uint64_t made = sim_stage_status(node).snapshots.made;
+
     write_once(run);
     if (!sim_go_on(run, run->now_ns + STEP_NS) || node->driver == NULL ||
         dgraft_driver_snapshot(node->driver) != DGRAFT_OK) {
         return false;
     }
+
     sim_node_plan_turn(node, run->now_ns);
     while (sim_stage_status(node).snapshots.made == made) {
         if (run->now_ns >= until_ns || !sim_go_on(run, run->now_ns + STEP_NS)) {
             return false;
         }
     }
+
     sim_node_crash(node, SIM_CRASH_PROCESS);
     node->flaw = SIM_FLAW_LOAD;
     sim_node_open(node);
@@ -149,10 +152,12 @@ static bool plant_in_load(const struct trial *trial)
 static bool plant_in_command(const struct trial *trial)
 {
     struct sim_run *run = trial->run;
+
     /* Results are not compared for the period in which a member has loaded a snapshot. */
     if (trial->flaw == SIM_FLAW_RESULT && !sim_go_on(run, run->now_ns + PERIOD_NS)) {
         return false;
     }
+
     const uint64_t until_ns = run->now_ns + PREPARE_NS;
     trial->flawed->flaw = trial->flaw;
     run->actors[0] = (struct sim_actor){.session = 0};
@@ -181,6 +186,7 @@ static bool reports_flaw(const struct trial *trial, const struct sim_node *node)
     const bool outvoted =
         2 * dgraft_node_set_count(sound) >
         dgraft_node_set_count(trial->members & (trial->comparing | ~sim_stage_status(node).core.membership.learners));
+
     return difference->members == (node == trial->flawed ? sound : flawed) &&
            difference->minority == (outvoted ? flawed : 0) && difference->first <= at && at <= difference->last &&
            other->members == 0 &&
@@ -236,11 +242,13 @@ static bool does_no_harm(const struct trial *trial)
     struct sim_run *run = trial->run;
     const struct sim_node *node = trial->flawed;
     const bool knows = trial->flaw == SIM_FLAW_LOAD || sim_stage_status(node).comparison.states.minority != 0;
+
     for (const uint64_t until_ns = run->now_ns + YIELD_NS; knows && run->now_ns < until_ns && go_on(trial);) {
     }
     if (node->driver == NULL || state_was_copied(trial) || run->plan.rot != 0) {
         return !sim_check_broken(&run->check);
     }
+
     const struct dgraft_driver_status status = sim_stage_status(node);
     const dgraft_index last_right = run->flawed_at - (trial->flaw == SIM_FLAW_LOAD ? 0 : 1);
     struct dgraft_why why;
@@ -269,11 +277,13 @@ static bool rebuild(const struct trial *trial)
     if (run->plan.rot != 0 || !sim_members_stable_without(run, node->id)) {
         return true;
     }
+
     sim_trace_line(&run->trace, node->id, "is rebuilt");
     sim_node_crash(node, SIM_CRASH_PROCESS);
     if (!sim_node_replace_disk(node, SIM_DISK_REPLACES)) {
         return false;
     }
+
     node->stored = node->stored_before = (struct sim_stored){.bookmark.cluster = 0};
     node->installs_healed = 0;
     const struct sim_node *wrong = await(trial, REBUILD_NS, reports_nothing);
@@ -282,6 +292,7 @@ static bool rebuild(const struct trial *trial)
         write_once(run); /* results are not compared for the period in which it has loaded a snapshot */
         wrong = await(trial, REPORT_NS, reports_nothing);
     }
+
     run->counts.of[SIM_COUNT_REBUILT]++;
     return wrong != NULL ? fail(trial, wrong, "after it was rebuilt,") : !sim_check_broken(&run->check);
 }
@@ -298,11 +309,13 @@ static bool draw_trial(struct sim_run *run, const struct sim_node *leader, struc
     if (run->plan.durable != 0 || (trial->flaw == SIM_FLAW_LOAD && run->plan.snapshots.every == 0)) {
         trial->flaw = SIM_FLAW_STATE;
     }
+
     trial->comparing = trial->members & (trial->flaw == SIM_FLAW_RESULT ? UINT64_MAX : run->plan.digests >> 1);
     dgraft_node_set left = trial->comparing;
     for (uint64_t nth = sim_random_below(random, dgraft_node_set_count(left)); nth > 0; nth--) {
         left &= left - 1;
     }
+
     trial->flawed = left != 0 ? &run->nodes[dgraft_node_set_first(left)] : NULL;
     return trial->flawed != NULL && dgraft_node_set_count(trial->comparing) >= 2;
 }
@@ -314,20 +327,24 @@ bool sim_compare_flaw(struct sim_run *run)
                                             [SIM_FLAW_LOAD] = SIM_COUNT_FLAW_LOAD};
     const struct sim_node *leader = sim_only_leader(run);
     struct trial trial;
+
     /* The acts "short" and "link" have their own last phase. */
     if (!sim_does(run, SIM_ACT_DIGEST) || sim_does(run, SIM_ACT_SHORT) || sim_does(run, SIM_ACT_LINK) ||
         leader == NULL || !draw_trial(run, leader, &trial)) {
         return true;
     }
+
     run->check.flawed = true;
     sim_trace_line(&run->trace, trial.flawed->id, "gets flaw %d", (int)trial.flaw);
     if (!(trial.flaw == SIM_FLAW_LOAD ? plant_in_load(&trial) : plant_in_command(&trial))) {
         return !sim_check_broken(&run->check);
     }
+
     const struct sim_node *wrong = await(&trial, REPORT_NS, reports_flaw);
     if (sim_check_broken(&run->check) || state_was_copied(&trial)) {
         return !sim_check_broken(&run->check);
     }
+
     run->counts.of[counts[trial.flaw]]++;
     return wrong != NULL ? fail(&trial, wrong, "five seconds later") : does_no_harm(&trial) && rebuild(&trial);
 }

@@ -35,6 +35,7 @@ static void take_copy(struct sim_run *run)
     if (node->driver == NULL || node->check != &run->check) {
         return;
     }
+
     sim_node_crash(node, SIM_CRASH_PROCESS);
     struct sim_copy *copy = calloc(1, sizeof *copy);
     if (copy == NULL || (copy->disk = dgraft_sim_disk_copy(node->disk)) == NULL ||
@@ -43,6 +44,7 @@ static void take_copy(struct sim_run *run)
         sim_check_fail(&run->check, "out of memory");
         return;
     }
+
     copy->node = node->id;
     copy->successor = node->successor;
     run->copy = copy;
@@ -95,6 +97,7 @@ static bool costs_nothing(const struct sim_run *run)
         run->check.terms[term].leader == 0 || ghost->state_term != term) {
         return false;
     }
+
     for (dgraft_node_set left = voters_since(run) & ~dgraft_node_set_of(run->copy->node); left != 0; left &= left - 1) {
         if (!holds_more(run, dgraft_node_set_first(left), term)) {
             return false;
@@ -119,6 +122,7 @@ void sim_set_back(struct sim_run *run)
         take_copy(run);
         return;
     }
+
     struct sim_node *node = &run->nodes[run->copy->node];
     const bool same = run->copy->ghost.store == run->check.ghosts[node->id].store && node->check == &run->check;
     if (!same || leads_alone(run)) { /* it has another disk since, or would lead besides the others */
@@ -128,10 +132,12 @@ void sim_set_back(struct sim_run *run)
     if (node->driver == NULL || !costs_nothing(run)) {
         return;
     }
+
     sim_node_crash(node, SIM_CRASH_PROCESS);
     if (sim_check_broken(&run->check)) {
         return;
     }
+
     dgraft_sim_disk_close(node->disk);
     run->set_back = node->id;
     run->held = sim_ghost_last(&run->check.ghosts[node->id]);

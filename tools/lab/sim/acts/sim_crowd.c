@@ -110,6 +110,7 @@ static bool save(struct sim_crowd *crowd, struct sim_node *node, uint32_t openin
     const uint64_t until_ns = run->now_ns + WAIT_NS;
     const dgraft_index applied = sim_stage_status(node).core.applied;
     bool asked = false;
+
     while (sim_stage_status(node).core.snapshot.position.index < applied) {
         if (run->now_ns >= until_ns) {
             return sim_check_fail(&run->check, "L-PROGRESS: node %u makes no snapshot of a full table", node->id);
@@ -135,11 +136,13 @@ static bool check_loaded(const struct sim_crowd *crowd, const struct sim_node *n
     if (!sim_go_on(run, run->now_ns + NS_PER_MS)) {
         return false;
     }
+
     run->counts.of[SIM_COUNT_ACT_CROWD] += node->spoiled;
     if ((crowd->removed & ~dgraft_driver_removed(node->driver)) != 0) {
         return sim_check_fail(&run->check, "I-KEEP: node %u has forgotten that node %u was removed", node->id,
                               dgraft_node_set_first(crowd->removed));
     }
+
     return !node->spoiled || sim_stage_status(node).comparison.load_differs != 0 ||
            sim_check_fail(&run->check, "I-KEEP: node %u has loaded another state than was saved, and does not notice",
                           node->id);
@@ -154,6 +157,7 @@ static bool save_without_majority(struct sim_crowd *crowd, dgraft_node_set voter
     while (dgraft_node_set_count(savers) > dgraft_node_set_count(voters) / 2) {
         savers &= savers - 1;
     }
+
     dgraft_sim_network_split(&run->network, run->plan.nodes, savers);
     dgraft_sim_network_isolate(&run->network, run->plan.nodes, away->id);
     for (dgraft_node_set left = savers; left != 0; left &= left - 1) {
@@ -161,6 +165,7 @@ static bool save_without_majority(struct sim_crowd *crowd, dgraft_node_set voter
             return false;
         }
     }
+
     dgraft_sim_network_split(&run->network, run->plan.nodes, savers | dgraft_node_set_of(away->id));
     return true;
 }
@@ -200,6 +205,7 @@ static bool try_restarting(struct sim_crowd *crowd, enum variant variant)
     if (!save(crowd, node, variant == SAVE_AMID_OPENINGS ? 8 : 0)) {
         return false;
     }
+
     run->check.flawed = true;
     sim_node_crash(node, SIM_CRASH_POWER);
     node->flaw = SIM_FLAW_LOAD;
@@ -214,10 +220,12 @@ bool sim_crowd(struct sim_run *run)
         run->plan.snapshots.every == 0) {
         return true;
     }
+
     struct sim_crowd *crowd = calloc(1, sizeof *crowd);
     if (crowd == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }
+
     const struct dgraft_membership membership = sim_stage_status(leader).core.membership;
     const enum variant variant = (enum variant)sim_random_below(&run->act_random[SIM_ACT_CROWD], SAVE_TOTAL);
     crowd->run = run;
@@ -226,6 +234,7 @@ bool sim_crowd(struct sim_run *run)
     if (!restart_members(crowd) || !remove_follower(crowd)) {
         return false;
     }
+
     const dgraft_node_set voters = membership.voters & crowd->members;
     return variant >= SAVE_AND_SEND && dgraft_node_set_count(voters) >= 3 ? try_sending(crowd, voters, variant)
                                                                           : try_restarting(crowd, variant);

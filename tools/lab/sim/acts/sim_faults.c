@@ -74,12 +74,14 @@ static void part(struct sim_run *run)
     if (run->plan.nodes < 2) {
         return;
     }
+
     dgraft_sim_network_heal(&run->network);
     if (sim_random_chance(&run->random, SIM_PERCENT(30))) {
         dgraft_sim_network_isolate(&run->network, run->plan.nodes, leading_node(run)->id);
     } else {
         dgraft_sim_network_part(&run->network, run->plan.nodes);
     }
+
     run->parted_ns = run->now_ns + 3000 * NS_PER_MS;
     sim_trace_line(&run->trace, 0, "partition");
     sim_later(run, sim_random_between(&run->random, 50, 3000) * NS_PER_MS, SIM_PLAN_HEAL, 0, 0, NULL);

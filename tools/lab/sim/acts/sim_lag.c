@@ -55,12 +55,14 @@ static bool check_backlogs(const struct trial *trial, dgraft_index commit_before
     struct sim_run *run = trial->run;
     const dgraft_index commit = highest_commit(trial);
     dgraft_node_set near = 0;
+
     for (dgraft_node_set left = trial->voters; left != 0; left &= left - 1) {
         const struct sim_node *node = &run->nodes[dgraft_node_set_first(left)];
         const uint64_t backlog_ns = (commit - sim_stage_status(node).core.applied) * node->command_ns;
         sim_trace_line(&run->trace, node->id, "has a backlog of %llu ms", (unsigned long long)(backlog_ns / NS_PER_MS));
         near |= backlog_ns <= BACKLOG_MAX_NS ? dgraft_node_set_of(node->id) : 0;
     }
+
     if (!dgraft_node_set_majority(near, trial->voters)) {
         return sim_check_fail(&run->check, "L-LAG: of the voters %llx, only %llx are near the commit index %llu",
                               (unsigned long long)trial->voters, (unsigned long long)near, (unsigned long long)commit);
@@ -78,26 +80,32 @@ bool sim_lag(struct sim_run *run)
     if (!sim_does(run, SIM_ACT_LAG) || !sim_stage_is_clear(run) || leader == NULL) {
         return true;
     }
+
     const struct dgraft_membership membership = sim_stage_status(leader).core.membership;
     struct trial trial = {.run = run, .voters = membership.voters};
     if (sim_stage_settle(run, dgraft_membership_all(&membership)) == NULL) {
         return false;
     }
+
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         trial.command_ns[id] = sim_random_between(&run->act_random[SIM_ACT_LAG], COMMAND_MIN_NS, COMMAND_MAX_NS);
     }
+
     run->stages_health = true;
     if (!offer_commands(&trial, SETTLE_NS)) {
         return false;
     }
+
     const dgraft_index commit_before = highest_commit(&trial);
     if (!offer_commands(&trial, MEASURE_NS) || !check_backlogs(&trial, commit_before)) {
         return false;
     }
+
     run->counts.of[SIM_COUNT_ACT_LAG]++;
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         run->nodes[id].command_ns = 0;
     }
+
     const bool settled = sim_stage_settle(run, dgraft_membership_all(&membership)) != NULL;
     run->stages_health = false;
     return settled;

@@ -110,6 +110,7 @@ static bool try_absence(const struct trial *trial)
     if (dgraft_node_set_count(trial->membership.voters) < 3) {
         return true;
     }
+
     dgraft_sim_network_isolate(&run->network, run->plan.nodes, trial->best);
     const dgraft_node_set others = dgraft_membership_all(&trial->membership) & ~dgraft_node_set_of(trial->best);
     const bool replaced = sim_stage_settle(run, others) != NULL && await_leader(run, trial->second, 0) &&
@@ -124,6 +125,7 @@ static bool try_steadiness(const struct trial *trial, uint64_t duration_ns)
     struct sim_run *run = trial->run;
     dgraft_node_set led = 0;
     uint32_t handovers = 0;
+
     for (uint64_t passed_ns = 0; passed_ns < duration_ns && handovers <= HANDOVERS_MAX; passed_ns += STEP_NS) {
         if (trial->restarts && passed_ns % NS_PER_S == 0) {
             sim_stage_restart(&run->nodes[trial->best]);
@@ -139,6 +141,7 @@ static bool try_steadiness(const struct trial *trial, uint64_t duration_ns)
         handovers += dgraft_node_set_count(led & ~leading);
         led = leading;
     }
+
     if (handovers > HANDOVERS_MAX) {
         return sim_check_fail(&run->check, "L-STEADY: the leadership was handed over %u times", handovers);
     }
@@ -165,6 +168,7 @@ bool sim_leaders(struct sim_run *run)
     if (!has_lists(run)) {
         return true;
     }
+
     struct trial trial = {.run = run, .membership = sim_members_committed(&run->check)->membership};
     const dgraft_node_set voters = trial.membership.voters;
     if (dgraft_node_set_count(voters) > 1) {
@@ -180,6 +184,7 @@ bool sim_leaders(struct sim_run *run)
             return false;
         }
     }
+
     trial.best = 0;
     return restart_with_lists(&trial);
 }

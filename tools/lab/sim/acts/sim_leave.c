@@ -60,21 +60,26 @@ static void try_sessions(struct sim_run *run, dgraft_node_set members)
     struct sim_node *node = sim_stage_pick(run, SIM_ACT_LEAVE, members);
     const struct sim_operation *last = NULL;
     struct departure departure;
+
     sim_stage_restart(node);
     if (sim_stage_settle(run, members) == NULL) {
         return;
     }
+
     const struct dgraft_driver_status before = sim_stage_status(node);
     for (uint64_t left = sim_random_between(random, 1, COMMANDS_MAX); left > 0; left--) {
         last = sim_propose(run, node, SIM_COMMAND_BYTES_MIN);
     }
+
     if (!await_answer(run, last) || sim_stage_settle(run, members) == NULL) {
         return;
     }
+
     const bool cut_off = sim_random_chance(random, SIM_PERCENT(30));
     if (cut_off) {
         dgraft_sim_network_isolate(&run->network, run->plan.nodes, node->id);
     }
+
     /* Its clock may be slow. A leader that is cut off steps down meanwhile, or with leases half a timeout later. */
     const bool hands_over = sim_stage_status(node).core.role == DGRAFT_ROLE_LEADER && run->plan.leases;
     const uint64_t limit_ns = (hands_over ? 2 : 1) * (run->election_timeout_ns + run->election_timeout_ns / 20);
@@ -82,6 +87,7 @@ static void try_sessions(struct sim_run *run, dgraft_node_set members)
     if (!await_left(&departure, limit_ns)) {
         (void)sim_check_fail(&run->check, "L-CLOSE: node %u has not left after an election timeout", node->id);
     }
+
     const bool sees_all = !cut_off && sim_stage_status(node).snapshots.installed == before.snapshots.installed;
     dgraft_sim_network_heal(&run->network);
     sim_stage_restart(node);
@@ -100,6 +106,7 @@ static dgraft_node_set stop_voters(struct sim_run *run, dgraft_node_set follower
     struct sim_random *random = &run->act_random[SIM_ACT_LEAVE];
     dgraft_node_set leaving = 0;
     dgraft_node_set cut_off = 0;
+
     for (uint64_t left = sim_random_below(random, dgraft_node_set_count(followers) / 2 + 1); left > 0; left--) {
         struct sim_node *node = sim_stage_pick(run, SIM_ACT_LEAVE, followers);
         followers &= ~dgraft_node_set_of(node->id);
@@ -121,6 +128,7 @@ static dgraft_node_set stop_voters(struct sim_run *run, dgraft_node_set follower
             break;
         }
     }
+
     dgraft_sim_network_split(&run->network, run->plan.nodes, cut_off);
     return leaving;
 }
@@ -149,6 +157,7 @@ static void try_handover(struct sim_run *run, struct sim_node *leader, dgraft_no
         }
         run->counts.of[SIM_COUNT_ACT_LEAVE]++;
     }
+
     dgraft_sim_network_heal(&run->network);
     for (leaving |= dgraft_node_set_of(leader->id); leaving != 0; leaving &= leaving - 1) {
         sim_stage_restart(&run->nodes[dgraft_node_set_first(leaving)]);
@@ -161,11 +170,13 @@ bool sim_leave(struct sim_run *run)
     if (!sim_does(run, SIM_ACT_LEAVE) || !sim_stage_is_clear(run) || leader == NULL) {
         return true;
     }
+
     const struct dgraft_membership membership = sim_stage_status(leader).core.membership;
     const dgraft_node_set members = dgraft_membership_all(&membership);
     if (sim_forwards(run)) {
         try_sessions(run, members);
     }
+
     leader = sim_stage_settle(run, members);
     if (leader != NULL && dgraft_node_set_count(membership.voters) > 1) {
         try_handover(run, leader, membership.voters);

@@ -65,9 +65,11 @@ void sim_part_joiner(struct sim_run *run, struct sim_node *joiner)
             last = &run->nodes[id];
         }
     }
+
     if (last == NULL || run->plan.nodes < 3) {
         return;
     }
+
     dgraft_sim_network_heal(&run->network);
     dgraft_sim_network_split(&run->network, run->plan.nodes,
                              dgraft_node_set_of(joiner->id) | dgraft_node_set_of(last->id));
@@ -120,15 +122,18 @@ static void replace(struct sim_run *run)
     struct sim_node *node = &run->nodes[id];
     bool led = false;
     bool changing = sim_calls_operating(run);
+
     for (dgraft_node_id other = 1; other <= run->plan.nodes; other++) {
         changing = changing || run->nodes[other].changing;
         led = led || (other != id && run->nodes[other].driver != NULL &&
                       run->check.ghosts[other].seen.role == DGRAFT_ROLE_LEADER);
     }
+
     if (now == NULL || !led || changing || run->plan.rot != 0 || !sim_others_do(run) ||
         !dgraft_node_set_has(now->membership.voters, id) || any_disk_gone(run, &now->membership)) {
         return;
     }
+
     sim_node_crash(node, SIM_CRASH_POWER);
     if (!sim_check_broken(&run->check) && sim_node_replace_disk(node, SIM_DISK_REPLACES)) {
         run->counts.of[SIM_COUNT_ACT_REPLACE]++;
@@ -161,6 +166,7 @@ static void swap(struct sim_run *run)
     if (a == b) {
         return;
     }
+
     sim_node_crash(a, SIM_CRASH_PROCESS);
     sim_node_crash(b, SIM_CRASH_PROCESS);
     const uint32_t address = a->address;

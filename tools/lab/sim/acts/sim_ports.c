@@ -65,6 +65,7 @@ static void send_report(struct sim_node *node, enum sim_plan_kind kind, uint64_t
         run->counts.of[SIM_COUNT_ICMP_LATE] += kind == SIM_PLAN_PORT_CLOSED;
         delay_ns += sim_random_below(random, 3 * run->election_timeout_ns);
     }
+
     sim_later(run, after_ns + delay_ns, kind, node->id,
               kind == SIM_PLAN_PORT_REFUSED ? node->port.now_ns : node->port.token, NULL);
 }
@@ -78,6 +79,7 @@ static void answer_probe(struct sim_node *node, dgraft_node_id id)
     if (!node->port.ops.peer_address(node->transport, id, &to)) {
         return;
     }
+
     const uint32_t address = sim_destination(run, node->id, &to);
     const struct sim_node *there = &run->nodes[run->at[address]];
     if (address == 0 || !host_answers(node, there->id)) {
@@ -209,6 +211,7 @@ void sim_ports_arrive(struct sim_node *node, enum sim_plan_kind kind, uint64_t t
     if (node->driver == NULL || token != node->port.token || node->port.report == DGRAFT_PORT_OPEN) {
         return;
     }
+
     sim_trace_line(&node->run->trace, node->id, "is told that the port of node %u is %s", node->port.probed,
                    report == DGRAFT_PORT_OPEN ? "open" : "closed");
     node->port.report = report;

@@ -66,6 +66,7 @@ static dgraft_node_set pick_left(struct sim_run *run)
         !dgraft_node_set_majority(initial_members & ~left, initial_members)) {
         return 0;
     }
+
     for (dgraft_node_set rest = left; rest != 0; rest &= rest - 1) {
         const struct sim_ghost *ghost = &run->check.ghosts[dgraft_node_set_first(rest)];
         if (!remembers(&run->nodes[dgraft_node_set_first(rest)]) || decides(&ghost->seen.membership, left)) {
@@ -102,11 +103,13 @@ static bool begin_anew(struct sim_run *run)
     if (run->before == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }
+
     *run->before = run->check;
     run->before->newer = &run->check;
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         run->nodes[id].check = run->before;
     }
+
     memset(run->actors, 0, sizeof run->actors);
     run->began_ns = run->now_ns;
     run->operations_before = run->operation_count;
@@ -118,10 +121,12 @@ void sim_recreate(struct sim_run *run)
     if (run->before != NULL || run->reformatted || run->plan.rot != 0 || run->plan.initial_members < 3) {
         return;
     }
+
     const dgraft_node_set left = pick_left(run);
     if (left == 0) {
         return;
     }
+
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         /* An operator does not format a disk before a leader without followers has stepped down. */
         const bool leads = run->check.ghosts[id].seen.role == DGRAFT_ROLE_LEADER;
@@ -131,9 +136,11 @@ void sim_recreate(struct sim_run *run)
             sim_node_crash(&run->nodes[id], SIM_CRASH_PROCESS);
         }
     }
+
     if (sim_check_broken(&run->check) || !begin_anew(run)) {
         return;
     }
+
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         struct sim_node *node = &run->nodes[id];
         go_home(run, node);
@@ -141,6 +148,7 @@ void sim_recreate(struct sim_run *run)
             return;
         }
     }
+
     run->counts.of[SIM_COUNT_ACT_RECREATE]++;
     sim_trace_line(&run->trace, 0, "the cluster is created again; the disks of %llx are left over",
                    (unsigned long long)left);
@@ -196,11 +204,13 @@ void sim_check_creation(struct sim_run *run, const struct sim_node *leader)
         run->now_ns < run->parted_ns + long_ns) {
         return;
     }
+
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         if (run->nodes[id].address != run->nodes[id].home) {
             return; /* they may have asked another one */
         }
     }
+
     for (dgraft_node_id id = 1; id <= run->plan.initial_members;
          id++) { /* new disks do not know of other nodes to ask */
         const struct sim_node *node = &run->nodes[id];

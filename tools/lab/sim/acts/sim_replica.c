@@ -68,10 +68,12 @@ static size_t apply_command(void *state, const void *command, size_t size, void 
     if (sim_command_decode(command, (uint32_t)size, &decoded)) {
         dgraft_replica_reply(&decoded.operation, sizeof decoded.operation);
     }
+
     sim_node_apply(replica->node, replica->entry, 1);
     if (replica->apply_ns != 0) {
         sim_program_is_busy(replica->node, replica->apply_ns);
     }
+
     const struct dgraft_remembered *remembered = replica->entry->remembered;
     replica->entry++;
     return remembered != NULL ? remembered->size : 0;
@@ -123,6 +125,7 @@ void sim_replica_options(struct sim_node *node, struct dgraft_driver_options *op
     if (replica == NULL) {
         return;
     }
+
     *replica = (struct sim_replica){
         .replica = {.host = {.clock = read_clock, .wake = wake, .status = read_status, .context = replica},
                     .program = {.state = replica,
@@ -142,6 +145,7 @@ void sim_replica_options(struct sim_node *node, struct dgraft_driver_options *op
         free(replica);
         return;
     }
+
     run->calls->replicas[node->id] = replica;
     options->addresses = list_homes(run, &replica->homes); /* a replica passes on its option `members` */
     options->listener = (struct dgraft_listener){.context = replica, .notice = take_notice};

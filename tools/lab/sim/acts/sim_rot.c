@@ -78,6 +78,7 @@ static bool lose_end(struct sim_node *node, struct dgraft_position *last)
     if (!find_end(node->disk, path)) {
         return false;
     }
+
     dgraft_sim_disk_rot(node->disk, path, 20, 3);
     const enum dgraft_status status = dgraft_inspect(&node->disk->fs, "data", &silent, &summary, &why);
     *last = summary.last;
@@ -85,6 +86,7 @@ static bool lose_end(struct sim_node *node, struct dgraft_position *last)
         last->index > summary.snapshot.index && last->index <= ghost->last && ghost->terms[last->index] == last->term) {
         return true;
     }
+
     dgraft_sim_disk_rot(node->disk, path, 20, 3); /* flips the same bit again */
     return false;
 }
@@ -111,10 +113,12 @@ void sim_forget(struct sim_node *node)
         !sim_random_chance(&run->rot_random, SIM_PERCENT(60))) {
         return;
     }
+
     const bool ends = sim_random_chance(&run->rot_random, SIM_PERCENT(80)) && lose_end(node, &last);
     if (!ends) {
         lose_state(node);
     }
+
     node->successor = dgraft_store_successor(run->check.ghosts[node->id].store, sim_random_next(&run->rot_random));
     node->readmitted = false;
     node->rotted = true;
@@ -125,6 +129,7 @@ void sim_forget(struct sim_node *node)
     } else {
         sim_check_forgot(&run->check, node->id, node->successor);
     }
+
     run->counts.of[ends ? SIM_COUNT_END_LOST : SIM_COUNT_FORGOT]++;
     sim_trace_line(&run->trace, node->id, ends ? "loses the end of its log" : "loses term and vote");
 }
@@ -213,21 +218,25 @@ void sim_rot(struct sim_node *node)
         (!sim_others_do(run) && run->check.ghosts[node->id].last > run->check.committed_last)) {
         return;
     }
+
     const uint64_t sequence = choose_segment(run, node->disk);
     if (sequence == 0 || !proven(node, sequence)) {
         return;
     }
+
     segment_path(sequence, path);
     const uint64_t end = dgraft_sim_disk_synced_end(node->disk, path);
     if (end <= HEADER_BYTES) {
         return;
     }
+
     const uint64_t at = HEADER_BYTES + sim_random_below(&run->rot_random, end - HEADER_BYTES);
     const uint64_t begin = run->plan.rots_by_block ? at / 512 * 512 : at;
     const uint64_t bytes = run->plan.rots_by_block ? 512 : 1;
     for (uint64_t i = begin; i < begin + bytes && i < end; i++) {
         dgraft_sim_disk_rot(node->disk, path, i, (uint32_t)sim_random_below(&run->rot_random, 8));
     }
+
     node->rotted = true;
     run->counts.of[SIM_COUNT_LOG_ROTTED]++;
     sim_trace_line(&run->trace, node->id, "%s rots at %" PRIu64 ", %" PRIu64 " bytes", path, begin, bytes);

@@ -59,6 +59,7 @@ static void command_done(struct sim_try *try, const struct dgraft_proposal_answe
         }
         return;
     }
+
     operation->node = try->node; /* who has answered may be another one than was asked first */
     operation->check = run->nodes[try->node].check;
     sim_served(run, operation);
@@ -83,6 +84,7 @@ static void answered(void *context, const struct dgraft_proposal_answer *answer)
                        (unsigned long long)try->session);
         return;
     }
+
     try->answered = true;
     sim_trace_line(&run->trace, try->node, "answers session %llu operation %llu: fate %d",
                    (unsigned long long)try->session,
@@ -123,6 +125,7 @@ static struct sim_try *try_make(struct sim_run *run, struct sim_actor *actor, co
         sim_check_fail(&run->check, "out of memory");
         return NULL;
     }
+
     try->run = run;
     try->actor = actor;
     try->node = node->id;
@@ -169,11 +172,13 @@ static void propose(struct sim_run *run, struct sim_actor *actor, struct sim_nod
     if (try == NULL) {
         return;
     }
+
     const struct sim_command command = {.operation = operation->number, .key = operation->key, .bytes = COMMAND_BYTES};
     try->operation = operation;
     if (node->check == &run->check) {
         operation->check = node->check; /* also when a disk of the cluster before was asked first */
     }
+
     sim_command_encode(&command, try->payload);
     try->piece = (struct iovec){.iov_base = try->payload, .iov_len = COMMAND_BYTES};
     try->proposal.pieces = &try->piece;

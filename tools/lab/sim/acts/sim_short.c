@@ -60,6 +60,7 @@ static bool commits(struct sim_run *run)
             return false;
         }
     }
+
     return any_full(run) || sim_check_fail(&run->check, "L-ROOM: all disks are low on space, and nobody %s",
                                            operation == NULL ? "leads" : "commits what would fit");
 }
@@ -69,18 +70,22 @@ bool sim_low_on_space(struct sim_run *run)
     if (!sim_does(run, SIM_ACT_SHORT)) {
         return true;
     }
+
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         run->nodes[id].disk->free_bytes = 0;
         run->nodes[id].disk->refused_opens = 0;
         run->nodes[id].disk->full_seen = 0;
     }
+
     if (!run_short(run)) {
         return false;
     }
+
     const struct sim_node *leader = sim_only_leader(run);
     if (any_full(run) || !all_short(run)) {
         return true;
     }
+
     run->counts.of[SIM_COUNT_ACT_SHORT]++;
     sim_trace_line(&run->trace, 0, "no disk has space for another segment");
     if (leader != NULL && run->plan.nodes > 1) {
@@ -89,6 +94,7 @@ bool sim_low_on_space(struct sim_run *run)
     if (!sim_go_on(run, run->now_ns + APART_TIMEOUTS * run->election_timeout_ns)) {
         return false;
     }
+
     dgraft_sim_network_heal(&run->network);
     return commits(run);
 }

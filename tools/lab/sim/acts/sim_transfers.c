@@ -79,6 +79,7 @@ static bool propose(struct transfer *transfer, uint32_t command_bytes)
     struct sim_run *run = transfer->run;
     const uint32_t outstanding_max = dgraft_min32(UNCOMMITTED_BYTES / command_bytes, 100);
     uint64_t end = run->operation_count + TRANSFER_BYTES / command_bytes;
+
     for (uint64_t oldest = run->operation_count; oldest < end;) {
         for (; oldest < run->operation_count && run->operations[oldest]->ended; oldest++) {
             end += !run->operations[oldest]->counts;
@@ -131,6 +132,7 @@ static bool finish(struct transfer *transfer)
         return sim_check_fail(&run->check, "%s: %s sends %llu bytes for %llu", transfer->rule, transfer->name,
                               (unsigned long long)sent, (unsigned long long)transfer->bytes);
     }
+
     run->counts.of[SIM_COUNT_ACT_LINK]++;
     return true;
 }
@@ -181,15 +183,18 @@ static bool send_snapshot(struct transfer *transfer)
     if (!leave_behind(transfer, 20000) || !wait_a_while(transfer)) {
         return false;
     }
+
     const enum dgraft_status asked = dgraft_driver_snapshot(transfer->leader->driver);
     sim_node_plan_turn(transfer->leader, transfer->run->now_ns);
     if (asked != DGRAFT_OK || !wait_a_while(transfer)) {
         return false;
     }
+
     const struct dgraft_core_status status = sim_stage_status(transfer->leader).core;
     if (status.compacted.index != status.last.index) {
         return false; /* the leader would send entries, too */
     }
+
     transfer->follower->installs_healed = 0;
     begin(transfer, "a snapshot", status.snapshot.size);
     return finish(transfer);
@@ -207,6 +212,7 @@ static void send_reordered(struct transfer *transfer, uint32_t command_bytes)
     struct sim_run *run = transfer->run;
     struct sim_network_rates *rates = &run->network.rates;
     const struct sim_network_rates before = *rates;
+
     transfer->rule = "L-REORDER";
     transfer->link = (struct sim_link){.bytes_per_s = 1250000000, .queue_bytes = 15000000};
     transfer->until_ns = run->now_ns + SETTLE_NS;
@@ -243,9 +249,11 @@ static bool restart(struct transfer *transfer)
         sim_node_crash(&run->nodes[id], SIM_CRASH_PROCESS);
         sim_node_open(&run->nodes[id]);
     }
+
     if (!sim_go_on(run, run->now_ns + SETTLE_NS) || (transfer->leader = sim_only_leader(run)) == NULL) {
         return false;
     }
+
     const struct dgraft_membership membership = sim_stage_status(transfer->leader).core.membership;
     const dgraft_node_set others = membership.voters & ~dgraft_node_set_of(transfer->leader->id);
     transfer->term = sim_stage_status(transfer->leader).core.term;
@@ -263,6 +271,7 @@ bool sim_transfers(struct sim_run *run)
     if (!sim_does(run, SIM_ACT_LINK)) {
         return true;
     }
+
     transfer.link = draw_link(random, run->plan.nodes);
     run->network.rates.delay_min_ns =
         sim_random_chance(random, SIM_PERCENT(50)) ? 50000 : sim_random_between(random, 1, 10) * NS_PER_MS;
@@ -277,6 +286,7 @@ bool sim_transfers(struct sim_run *run)
         transfer.proposer = sim_forwards_proposals(run) ? transfer.follower : transfer.leader;
         send_reordered(&transfer, sizes[sim_random_below(random, 4)]);
     }
+
     dgraft_sim_network_heal(&run->network);
     run->network.link = (struct sim_link){.bytes_per_s = 0};
     return !sim_check_broken(&run->check);

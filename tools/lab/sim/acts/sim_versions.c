@@ -19,6 +19,7 @@ void sim_versions_options(struct sim_node *node, struct dgraft_driver_options *o
     if (run->release == 0) {
         run->release = 2;
     }
+
     /* Half of the nodes that may be added keep their first program, until everything heals. */
     const bool outdated = node->id > run->plan.initial_members && (run->plan.outdated >> node->id & 1u) != 0;
     if (run->phase != SIM_PHASE_FAULTS) {
@@ -27,6 +28,7 @@ void sim_versions_options(struct sim_node *node, struct dgraft_driver_options *o
         const bool older = sim_random_chance(random, OLDER);
         node->version = older ? (uint32_t)sim_random_between(random, 1, run->release - 1) : run->release;
     }
+
     options->machine.version = node->version;
     sim_check_program(node->check, node->id, node->version);
     sim_trace_line(&run->trace, node->id, "starts with version %u", node->version);
@@ -79,6 +81,7 @@ static void ask_for_upgrade(struct sim_run *run, struct sim_node *node)
     if (node->driver == NULL || run->upgrade_requests == NULL || run->upgrade_request_count == SIM_UPGRADES_MAX) {
         return;
     }
+
     struct sim_upgrade_request *request = &run->upgrade_requests[run->upgrade_request_count++];
     request->node = node;
     request->version = run->release - (run->release > 2 && sim_random_chance(&run->program_random, SIM_PERCENT(30)));
@@ -87,6 +90,7 @@ static void ask_for_upgrade(struct sim_run *run, struct sim_node *node)
     if (sim_calls_take_upgrade(run, request->version)) {
         return;
     }
+
     request->cause = sim_cause_new(run, SIM_UPGRADES, request->version);
     if (request->cause != NULL &&
         dgraft_driver_upgrade(node->driver, &request->proposal, request->version) == DGRAFT_OK) {

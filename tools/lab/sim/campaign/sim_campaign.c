@@ -180,6 +180,7 @@ static bool run_workers(const struct sim_campaign *campaign, struct worker *work
         }
         running += watches[i].pid > 0;
     }
+
     while (running > 0) {
         struct worker sum;
         usleep(LOOK_US);
@@ -210,6 +211,7 @@ int sim_campaign(const struct sim_campaign *wanted)
     if (campaign.jobs == 0) {
         campaign.jobs = 1;
     }
+
     campaign.jobs = dgraft_min32(campaign.jobs, JOBS_MAX);
     struct worker *workers =
         mmap(NULL, JOBS_MAX * sizeof *workers, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -217,6 +219,7 @@ int sim_campaign(const struct sim_campaign *wanted)
         fputs("raftctl sim: out of memory\n", stderr);
         return 1;
     }
+
     const bool good = run_workers(&campaign, workers, started);
     add_up(&campaign, workers, &sum);
     print_progress(&sum, clock_ns() - started, "\n");
@@ -224,16 +227,19 @@ int sim_campaign(const struct sim_campaign *wanted)
     if (!good) {
         return 1;
     }
+
     for (uint32_t size = 1; size < SIM_NODES_MAX; size++) {
         if (sum.by_size[size] > 0) {
             printf("  %12llu  clusters of %u\n", (unsigned long long)sum.by_size[size], size);
         }
     }
+
     const uint32_t never = print_table(&campaign, &sum);
     if (never > 0 && !campaign.slice) {
         printf("failed: %u of the above never happened, so nothing is proven about them\n", never);
         return 1;
     }
+
     printf("no finding\n");
     return 0;
 }

@@ -41,12 +41,14 @@ void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t no
     if (nodes != 0) {
         plan->initial_members = nodes;
     }
+
     plan->churn = sim_random_chance(random, SIM_PERCENT(40)) ? 0 : (uint32_t)sim_random_between(random, 50000, 500000);
     plan->nodes =
         plan->churn == 0 ? plan->initial_members : plan->initial_members + (uint32_t)sim_random_between(random, 1, 3);
     if (plan->nodes >= SIM_NODES_MAX) {
         plan->nodes = SIM_NODES_MAX - 1;
     }
+
     plan->faulty_ns = sim_random_between(random, 2000, 12000) * NS_PER_MS;
     draw_network(&plan->network, random);
     draw_disk(plan, random);

@@ -98,6 +98,7 @@ void sim_report(const struct sim_replay *replay)
     if (records) {
         print_records(path);
     }
+
     printf("replay: raftctl sim --seed %llu", (unsigned long long)replay->seed);
     if (replay->steps != 0) {
         printf(" --steps %llu", (unsigned long long)replay->steps);
@@ -105,6 +106,7 @@ void sim_report(const struct sim_replay *replay)
     if (replay->nodes != 0) {
         printf(" --nodes %u", replay->nodes);
     }
+
     sim_manner_text(&replay->manner, manner);
     printf("%s%s --trace\n", manner, replay->bare ? " --bare" : "");
     fflush(stdout);
@@ -123,10 +125,12 @@ static int run_one(const struct sim_replay *replay, volatile uint64_t *steps)
         }
         options.flights = path;
     }
+
     options.steps_now = steps;
     if (replay->trace) {
         setvbuf(stdout, NULL, _IOLBF, 0);
     }
+
     sim_run(&options, &result);
     *steps = result.steps;
     printf("seed %llu: %u nodes, %llu.%03llu simulated seconds, %llu steps, %llu events, trace hash %016llx\n",
@@ -137,6 +141,7 @@ static int run_one(const struct sim_replay *replay, volatile uint64_t *steps)
         printf("finding: %s\n", result.finding);
         return 1;
     }
+
     printf("no finding%s\n", replay->steps != 0 && result.steps >= replay->steps ? " up to there" : "");
     if (replay->record) {
         print_records(path);
@@ -154,6 +159,7 @@ int sim_replay(const struct sim_replay *replay)
         fputs("raftctl sim: out of memory\n", stderr);
         return 1;
     }
+
     fflush(stdout);
     const pid_t pid = fork();
     if (pid == 0) {
@@ -165,6 +171,7 @@ int sim_replay(const struct sim_replay *replay)
         fputs("raftctl sim: no process can be made\n", stderr);
         return 1;
     }
+
     again.steps = *steps + 1;
     munmap((void *)(uintptr_t)steps, sizeof *steps);
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
@@ -173,6 +180,7 @@ int sim_replay(const struct sim_replay *replay)
     if (WIFSIGNALED(status)) {
         printf("finding: seed %llu ends its process (signal %d)\n", (unsigned long long)replay->seed, WTERMSIG(status));
     }
+
     sim_report(&again);
     return 1;
 }

@@ -21,6 +21,7 @@ void sim_trace_line(struct sim_trace *trace, uint32_t node, const char *format, 
     if (trace->out == NULL) {
         return;
     }
+
     fprintf(trace->out, "%4llu.%06llu ", (unsigned long long)(trace->now_ns / NS_PER_S),
             (unsigned long long)(trace->now_ns / 1000u % 1000000u));
     if (node == 0) {
@@ -28,6 +29,7 @@ void sim_trace_line(struct sim_trace *trace, uint32_t node, const char *format, 
     } else {
         fprintf(trace->out, "n%-4u ", node);
     }
+
     va_list arguments;
     va_start(arguments, format);
     vfprintf(trace->out, format, arguments);

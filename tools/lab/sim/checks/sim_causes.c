@@ -11,6 +11,7 @@ struct sim_cause *sim_cause_new(struct sim_run *run, enum sim_effect_kind effect
         sim_check_fail(&run->check, "out of memory");
         return NULL;
     }
+
     *cause = (struct sim_cause){.next = run->causes,
                                 .effect = effect,
                                 .subject = subject,
@@ -46,6 +47,7 @@ static bool check_members(struct sim_run *run, const struct sim_membership *now)
     const struct sim_membership *before =
         sim_members_at(&run->check, (struct dgraft_position){index - 1, run->check.committed[index - 1].term});
     const dgraft_node_set members = dgraft_membership_all(&now->membership);
+
     for (dgraft_node_set left = before != NULL ? members ^ dgraft_membership_all(&before->membership) : 0; left != 0;
          left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
@@ -64,6 +66,7 @@ bool sim_causes_check(struct sim_run *run)
         const struct sim_membership *members = &check->members.items[i];
         good = members->position.index <= 1 || !is_committed(check, members->position) || check_members(run, members);
     }
+
     for (uint32_t i = 0; i < check->versions.count && good; i++) {
         const struct sim_upgrade *upgrade = &check->versions.upgrades[i];
         good = !is_committed(check, upgrade->position) ||

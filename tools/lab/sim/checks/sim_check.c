@@ -49,14 +49,17 @@ static bool grow(void *array, uint64_t *capacity, uint64_t at, size_t size)
     if (at < *capacity) {
         return true;
     }
+
     uint64_t wanted = *capacity == 0 ? 256 : *capacity;
     while (wanted <= at) {
         wanted *= 2;
     }
+
     uint8_t *larger = realloc(*memory, wanted * size);
     if (larger == NULL) {
         return false;
     }
+
     memset(larger + *capacity * size, 0, (wanted - *capacity) * size);
     *memory = larger;
     *capacity = wanted;
@@ -108,9 +111,11 @@ static bool holds_committed(struct sim_check *check, dgraft_term term, struct dg
     while (must > 0 && check->committed[must].leader_term >= term) {
         must--;
     }
+
     if (must == 0) {
         return true;
     }
+
     const dgraft_term held = sim_tree_term_at(&check->tree, before, must);
     if (held != check->committed[must].term) {
         return sim_check_fail(check, "I-LC: the leader of term %llu has term %llu at index %llu, committed was %llu",
@@ -128,6 +133,7 @@ static bool note_operation(struct sim_check *check, uint64_t operation, enum sim
     if (!grow(&check->fates, &check->fate_capacity, operation, sizeof *check->fates)) {
         return sim_check_fail(check, "out of memory");
     }
+
     check->fates[operation] |= (uint8_t)fate;
     if (check->fates[operation] == (SIM_FATE_APPENDED | SIM_FATE_REFUSED)) {
         return sim_check_fail(check, "I-REPLY: operation %llu was refused, and is in a log",
@@ -153,10 +159,12 @@ bool sim_check_entry(struct sim_check *check, dgraft_index index, const struct s
     case SIM_TREE_ADDED:
         break;
     }
+
     if (entry->before > entry->term) {
         return sim_check_fail(check, "I-LM: terms fall from %llu to %llu at index %llu",
                               (unsigned long long)entry->before, t, i);
     }
+
     struct sim_term *term = sim_check_term(check, entry->term);
     if (term == NULL) {
         return false;
@@ -179,6 +187,7 @@ static bool commit_more(struct sim_check *check, dgraft_index upto, dgraft_term 
     if (!grow(&check->committed, &check->committed_capacity, upto, sizeof *check->committed)) {
         return sim_check_fail(check, "out of memory");
     }
+
     while (at.index > check->committed_last) {
         const struct sim_entry *entry = sim_tree_find(&check->tree, at);
         if (entry == NULL) {
@@ -197,16 +206,19 @@ static bool commit_more(struct sim_check *check, dgraft_index upto, dgraft_term 
         check->counts->of[SIM_COUNT_COMMIT]++;
         at = (struct dgraft_position){at.index - 1, entry->before};
     }
+
     if (at.index > 0 && check->committed[at.index].term != at.term) {
         return sim_check_fail(check, "I-LC: (%llu, %llu) is committed upon (%llu, %llu), which is not",
                               (unsigned long long)upto, (unsigned long long)term, (unsigned long long)at.index,
                               (unsigned long long)at.term);
     }
+
     for (dgraft_index i = check->committed_last + 1; i <= upto; i++) {
         if (check->committed[i].command == 0) {
             check->committed[i].command = check->committed[i - 1].command;
         }
     }
+
     check->committed_last = upto;
     for (dgraft_term later = leader_term + 1; later < check->term_capacity; later++) {
         const struct sim_term *known = &check->terms[later];
@@ -299,6 +311,7 @@ bool sim_check_commit(struct sim_check *check, dgraft_node_id node, dgraft_term 
     if (term == NULL) {
         return false;
     }
+
     dgraft_term at = sim_tree_term_at(&check->tree, term->tip, i);
     if (at != 0 && at != SIM_TERM_UNKNOWN) {
         holders = holders_of(check, (struct dgraft_position){i, at});
@@ -334,11 +347,13 @@ static bool commit_moved(struct sim_check *check, dgraft_node_id node, const str
     if (status->role == DGRAFT_ROLE_LEADER || ghost->seen.role == DGRAFT_ROLE_LEADER) {
         return true;
     }
+
     dgraft_index shown = ghost->snapshot.index; /* it was checked when it got its name */
     for (dgraft_term term = ghost->seen.term; term <= status->term && term < check->term_capacity; term++) {
         const dgraft_index upto = check->terms[term].shown[node];
         shown = dgraft_max(shown, upto);
     }
+
     if (status->commit > shown) {
         return sim_check_fail(check, "I-CI: node %u commits %llu, the leader of term %llu has shown it up to %llu",
                               node, (unsigned long long)status->commit, (unsigned long long)status->term,
@@ -421,6 +436,7 @@ static bool turn_changes(struct sim_check *check, dgraft_node_id node, const str
                               (unsigned long long)before->commit, (unsigned long long)status->commit,
                               (unsigned long long)before->applied, (unsigned long long)status->applied);
     }
+
     /* A log that a snapshot will replace still counts until the node is told so. */
     const dgraft_index held = dgraft_max(sim_ghost_last(ghost), ghost->last);
     if (status->applied > held) {
@@ -475,6 +491,7 @@ void sim_check_applied(struct sim_check *check, dgraft_node_id node, struct dgra
                        (unsigned long long)position.term);
         return;
     }
+
     const struct sim_entry *entry = sim_tree_find(&check->tree, position);
     if (entry == NULL || entry->operation != operation) {
         sim_check_fail(check, "I-SMS: node %u applies operation %llu at %llu, which holds another", node,
@@ -488,6 +505,7 @@ void sim_check_applied(struct sim_check *check, dgraft_node_id node, struct dgra
     if (!sim_check_skipped(check, node, ghost->applied + 1, position.index)) {
         return;
     }
+
     struct sim_committed *committed = &check->committed[position.index];
     if (committed->effect != SIM_EFFECT_APPLIED) {
         committed->machine = machine;

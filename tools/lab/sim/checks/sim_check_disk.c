@@ -115,22 +115,27 @@ static bool begins_anew(struct sim_check *check, dgraft_node_id node, const stru
                               node, (unsigned long long)batch->keep, (unsigned long long)batch->floor.term,
                               (unsigned long long)ghost->snapshot.index);
     }
+
     const bool held = batch->keep <= ghost->last && ghost->terms[batch->keep] == batch->floor.term;
     if (held) {
         return true; /* a start writes its newest batch again: what it holds is compared like that of any other */
     }
+
     const bool conflicts = batch->keep <= ghost->last;
     if (!may_lose(check, node, batch->keep + 1)) {
         return false;
     }
+
     check->counts->of[SIM_COUNT_SNAPSHOT_CONFLICT] += conflicts;
     check->counts->of[SIM_COUNT_SNAPSHOT_RECOVERED] += !ghost->running;
     if (!sim_ghost_reserve(ghost, batch->keep)) {
         return sim_check_fail(check, "out of memory");
     }
+
     for (dgraft_index i = 1; i <= batch->keep; i++) {
         ghost->terms[i] = check->committed[i].term;
     }
+
     ghost->last = batch->keep;
     ghost->shortened_at = check->pieces;
     return true;
@@ -197,6 +202,7 @@ static bool repaired(struct sim_check *check, dgraft_node_id node, const struct 
     if (terms == NULL) {
         return sim_check_fail(check, "out of memory");
     }
+
     struct dgraft_batch as_written = *batch;
     as_written.keep = batch->first - 1;
     bool good = batch->keep == ghost->last && batch->first - 1 + batch->count <= ghost->last;
@@ -204,12 +210,14 @@ static bool repaired(struct sim_check *check, dgraft_node_id node, const struct 
         free(terms);
         return false; /* it has said what is wrong, if anything is */
     }
+
     for (uint32_t i = 0; i < batch->count && good; i++) {
         const dgraft_index index = batch->first + i;
         const bool committed = index <= check->committed_last && check->committed[index].term == terms[i];
         good = committed || ghost->terms[index] == terms[i];
         ghost->terms[index] = terms[i];
     }
+
     free(terms);
     return good ||
            sim_check_fail(check, "I-MEND: node %u repairs entries %llu to %llu with others", node,
@@ -227,20 +235,24 @@ static bool batch_synced(struct sim_check *check, dgraft_node_id node, const str
     if (batch->mends) {
         return repaired(check, node, batch, records);
     }
+
     /* The end was lost, and a start that failed has begun the next segment: its header may show the next start more. */
     if (batch->keep > ghost->last && batch->keep <= ghost->may_keep) {
         ghost->last = batch->keep;
     }
+
     ghost->may_keep = 0;
     if (batch->keep > ghost->last || (batch->count > 0 && batch->first != batch->keep + 1)) {
         return sim_check_fail(check, "I-DUR: node %u syncs a batch that keeps %llu of %llu entries", node,
                               (unsigned long long)batch->keep, (unsigned long long)ghost->last);
     }
+
     dgraft_term *terms = calloc((size_t)batch->count + 1, sizeof *terms);
     if (terms == NULL || !sim_ghost_reserve(ghost, batch->keep + batch->count)) {
         free(terms);
         return sim_check_fail(check, "out of memory");
     }
+
     const bool good = read_records(check, node, batch, records, terms) &&
                       (batch->keep == ghost->last || shortens(check, node, batch, terms));
     if (good) {
@@ -250,6 +262,7 @@ static bool batch_synced(struct sim_check *check, dgraft_node_id node, const str
                        (unsigned long long)batch->number, (unsigned long long)batch->keep,
                        (unsigned long long)ghost->last);
     }
+
     free(terms);
     return good;
 }
@@ -266,6 +279,7 @@ static void state_synced(struct sim_check *check, dgraft_node_id node, const uin
             newest = slot;
         }
     }
+
     if (newest.term < ghost->state_term) {
         sim_check_fail(check, "I-TERM: node %u saves term %llu after %llu", node, (unsigned long long)newest.term,
                        (unsigned long long)ghost->state_term);
@@ -280,6 +294,7 @@ static void state_synced(struct sim_check *check, dgraft_node_id node, const uin
         sim_check_fail(check, "terms run away: %llu", (unsigned long long)newest.term);
         return;
     }
+
     ghost->state_term = newest.term;
     ghost->state_vote = newest.vote;
     ghost->votes_durable[newest.term] = newest.vote;
@@ -510,6 +525,7 @@ void sim_check_opened(struct sim_check *check, dgraft_node_id node, const struct
         const bool same = last == ghost->before_last && last_term == ghost->before_crash[last];
         check->counts->of[same ? SIM_COUNT_UNSYNCED_LOST : SIM_COUNT_UNSYNCED_KEPT]++;
     }
+
     ghost->seen = *status;
     ghost->applied = 0;
     ghost->running = true;

@@ -37,6 +37,7 @@ bool sim_check_effect(struct sim_check *check, dgraft_node_id node, dgraft_index
             }
         }
     }
+
     committed->effect = SIM_EFFECT_APPLIED;
     return true;
 }

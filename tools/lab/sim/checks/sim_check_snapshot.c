@@ -132,6 +132,7 @@ void sim_check_part(struct sim_check *check, dgraft_node_id node, const uint8_t 
     if (size >= DGRAFT_BLOCK_BYTES) {
         dgraft_snapshot_decode(bytes, DGRAFT_BLOCK_BYTES, &header);
     }
+
     /* It may be an older file that a crash has restored, because its removal was not durable. */
     ghost->part = header.snapshot;
     ghost->part_bytes = dgraft_sub_or_zero(synced_end, DGRAFT_BLOCK_BYTES);
@@ -145,6 +146,7 @@ void sim_check_part(struct sim_check *check, dgraft_node_id node, const uint8_t 
         header.snapshot.position.index <= ghost->snapshot.index) {
         return;
     }
+
     /* The write under way is in doubt, and none was larger than the header says. */
     const uint64_t sure = size - DGRAFT_BLOCK_BYTES - header.chunk_bytes;
     check->counts->of[SIM_COUNT_SNAPSHOT_PART]++;
@@ -229,6 +231,7 @@ bool sim_check_begins(struct sim_check *check, dgraft_node_id node, const struct
         return sim_check_fail(check, "I-SNAP: the snapshot of node %u falls from %llu to %llu, or its log grows again",
                               node, (unsigned long long)ghost->seen.snapshot.position.index, i);
     }
+
     check->counts->of[SIM_COUNT_COMPACTED] += ghost->running && status->compacted.index > ghost->seen.compacted.index;
     return true;
 }
@@ -266,8 +269,10 @@ bool sim_check_chunk(struct sim_check *check, const struct dgraft_frame *frame, 
     if (!sim_check_extends(check, frame->header.term, snapshot->position)) {
         return false;
     }
+
     term->shown[to] = dgraft_max(term->shown[to], index);
     term->round_max = dgraft_max(term->round_max, chunk->round);
+
     /* A removed node is informed for some election timeouts, whether it receives that or not. */
     const struct sim_membership *now = sim_members_committed(check);
     counts[SIM_COUNT_SNAPSHOT_CHUNK] +=
@@ -278,6 +283,7 @@ bool sim_check_chunk(struct sim_check *check, const struct dgraft_frame *frame, 
         term->sent_digest[to] = snapshot->digest;
         term->sent[to] = 0;
     }
+
     counts[SIM_COUNT_SNAPSHOT_RESENT] += chunk->offset < term->sent[to];
     counts[SIM_COUNT_SNAPSHOT_RESUMED] += chunk->offset > term->sent[to];
     if (chunk->offset + chunk->bytes > term->sent[to]) {
@@ -309,6 +315,7 @@ bool sim_check_stored(struct sim_check *check, const struct dgraft_frame *frame)
         check->counts->of[SIM_COUNT_SNAPSHOT_REPLACED] +=
             ghost->stored_digest != 0 && ghost->stored > 0 && !ghost->stored_whole;
     }
+
     ghost->stored_digest = ack->snapshot.digest;
     ghost->stored = ack->offset;
     ghost->stored_whole = ack->offset == ack->snapshot.size;

@@ -45,6 +45,7 @@ bool sim_check_upgrade(struct sim_check *check, const struct dgraft_record *reco
     if (versions->count == SIM_UPGRADES_MAX) {
         return sim_check_fail(check, "upgrades run away: %u", versions->count);
     }
+
     versions->upgrades[versions->count++] = (struct sim_upgrade){.position = position, .version = entry.version};
     check->counts->of[SIM_COUNT_ACT_UPGRADE]++;
     const struct sim_membership *members = sim_members_at(check, position);
@@ -89,6 +90,7 @@ void sim_check_voters_versions(struct sim_check *check)
     if (versions->count == 0 || versions->voters_checked_at == check->committed_last) {
         return;
     }
+
     versions->voters_checked_at = check->committed_last;
     const struct sim_membership *members = sim_members_committed(check);
     const uint32_t version = members != NULL ? sim_version_at(check, members->position.index) : 1;
@@ -128,12 +130,14 @@ void sim_check_log_time(struct sim_check *check, dgraft_node_id node, dgraft_ind
         }
         return;
     }
+
     committed->log_time_ns = times->log_ns;
     if (times->log_ns < check->log_time_ns) {
         sim_check_fail(check, "I-TIME: the log's time falls at entry %llu", i);
     } else if (times->log_ns > times->wall_offset_most_ns + times->now_ns / 100 * SPEED_MOST + STEP_NS) {
         sim_check_fail(check, "I-TIME: the time of entry %llu is ahead of every clock", i);
     }
+
     check->log_time_ns = times->log_ns;
     check_speed(check, index, times->proposed_ns, times->now_ns);
 }

@@ -46,9 +46,11 @@ void sim_check_close(struct sim_check *check)
     for (uint32_t i = 0; check->messages != NULL && i < MESSAGES_MAX; i++) {
         message_free(&check->messages[i]);
     }
+
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         sim_ghost_free(&check->ghosts[i]);
     }
+
     free(check->messages);
     free(check->descriptors);
     free(check->terms);
@@ -163,6 +165,7 @@ static bool check_append(struct sim_check *check, const struct dgraft_frame *fra
         !append_entries(check, frame)) {
         return false;
     }
+
     struct sim_term *term = sim_check_term(check, frame->header.term);
     if (term == NULL) {
         return false;
@@ -174,16 +177,19 @@ static bool check_append(struct sim_check *check, const struct dgraft_frame *fra
     if (!sim_check_extends(check, frame->header.term, end)) {
         return false;
     }
+
     term->round_max = dgraft_max(term->round_max, append->round);
     for (dgraft_node_id node = 1; node <= check->node_count; node++) {
         if (dgraft_node_set_has(frame->header.to, node) && end.index > term->shown[node]) {
             term->shown[node] = end.index;
         }
     }
+
     if (append->commit > check->committed_last &&
         !sim_check_commit(check, from, frame->header.term, true, append->commit)) {
         return false;
     }
+
     check->counts->of[SIM_COUNT_APPEND_MANY] += append->count > 1;
     check->counts->of[SIM_COUNT_APPEND_TO_MANY] += dgraft_node_set_count(frame->header.to) > 1;
     return true;
@@ -204,6 +210,7 @@ static bool check_ack(struct sim_check *check, const struct dgraft_frame *frame)
         return sim_check_fail(check, "I-ACK: node %u acknowledges %llu, its disk holds %llu", from,
                               (unsigned long long)ack->match, (unsigned long long)sim_ghost_last(ghost));
     }
+
     const struct dgraft_position match = {ack->match, sim_ghost_term(check, ghost, ack->match)};
     if (!on_chain(check, term, match) || ack->match > term->shown[from]) {
         return sim_check_fail(
@@ -387,6 +394,7 @@ static struct sim_message *message_of(struct sim_check *check, dgraft_node_id fr
     if (piece_bytes == 0 || size == 0 || size > DGRAFT_FRAME_BYTES_MAX) {
         return NULL;
     }
+
     const uint32_t pieces = (size + piece_bytes - 1) / piece_bytes;
     *message = (struct sim_message){
         .from = from, .stream = stream, .number = number, .size = size, .begun = check->pieces, .used = check->pieces};
@@ -404,11 +412,13 @@ static void check_piece(struct sim_check *check, dgraft_node_id from, dgraft_nod
     if (size < DGRAFT_FRAGMENT_HEADER_BYTES || bytes[17] != 1) {
         return;
     }
+
     check->payload_bytes += size - DGRAFT_FRAGMENT_HEADER_BYTES;
     struct sim_message *message = message_of(check, from, bytes);
     if (message == NULL || message->bytes == NULL) {
         return;
     }
+
     const uint32_t nth = dgraft_get_u16(bytes + 18);
     const uint32_t piece_bytes = dgraft_get_u32(bytes + 40);
     const size_t here = size - DGRAFT_FRAGMENT_HEADER_BYTES;
@@ -420,6 +430,7 @@ static void check_piece(struct sim_check *check, dgraft_node_id from, dgraft_nod
     if (message->seen[nth] != 0) {
         return;
     }
+
     message->seen[nth] = 1;
     memcpy(message->bytes + offset, bytes + DGRAFT_FRAGMENT_HEADER_BYTES, here);
     if (--message->pieces_left == 0) {
@@ -458,6 +469,7 @@ void sim_check_damaged(struct sim_check *check, const uint8_t *bytes, size_t siz
     if (size == 0 || dgraft_fragments_claims(bytes, size)) {
         return;
     }
+
     while (size > 0) {
         struct dgraft_frame frame;
         if (dgraft_frame_decode(bytes, size, check->descriptors, DGRAFT_FRAME_ENTRIES_MAX, &frame) != DGRAFT_ACCEPT) {

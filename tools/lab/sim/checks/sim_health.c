@@ -28,6 +28,7 @@ void sim_health_turned(struct sim_node *node, const struct dgraft_driver_status 
         node->commit_seen = status->core.commit;
         node->committed_at_ns = now_ns;
     }
+
     const bool is_calm = run->phase == SIM_PHASE_QUIET && !run->stages_health;
     const bool hangs = node->performing && now_ns >= node->performing_since_ns + HANG_MIN_NS;
     const bool commits = now_ns < node->committed_at_ns + HANG_MIN_NS;
@@ -86,6 +87,7 @@ static bool tells_truth(const struct trial *trial, const struct dgraft_driver_st
         return status->unfit == unfit &&
                status->health == (has_majority(trial) ? DGRAFT_HEALTH_OK : DGRAFT_HEALTH_NOT_COMMITTING);
     }
+
     return (status->unfit & ~unfit) == 0 &&
            status->health == (dgraft_node_set_has(trial->unheard, id) ? DGRAFT_HEALTH_UNHEARD : DGRAFT_HEALTH_OK);
 }
@@ -132,6 +134,7 @@ bool sim_health(struct sim_run *run)
     if (!sim_does(run, SIM_ACT_HEALTH) || !sim_stage_is_clear(run) || leader == NULL) {
         return true;
     }
+
     struct trial trial = {.run = run,
                           .membership = sim_stage_status(leader).core.membership,
                           .loaded = sim_random_chance(&run->act_random[SIM_ACT_HEALTH], SIM_PERCENT(50))};
@@ -141,12 +144,14 @@ bool sim_health(struct sim_run *run)
     if (leader == NULL) {
         return false;
     }
+
     run->stages_health = true;
     begin_faults(&trial, leader, run->now_ns + limit_ns + 2 * STEP_NS);
     (void)sim_propose(run, leader, SIM_COMMAND_BYTES_MIN);
     if (!go_on(&trial, limit_ns) || !check_members(&trial)) {
         return false;
     }
+
     run->counts.of[SIM_COUNT_ACT_HEALTH]++;
     dgraft_sim_network_heal(&run->network);
     trial = (struct trial){.run = run, .membership = trial.membership};

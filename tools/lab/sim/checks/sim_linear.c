@@ -100,6 +100,7 @@ enum sim_linear_verdict sim_linear_check(const struct sim_linear_operation *oper
         free(zones);
         return SIM_LINEAR_NO_MEMORY;
     }
+
     for (size_t i = 0; i < count; i++) {
         sorted[i] = &operations[i];
     }
@@ -111,9 +112,11 @@ enum sim_linear_verdict sim_linear_check(const struct sim_linear_operation *oper
             verdict = SIM_LINEAR_NEVER_WRITTEN;
         }
     }
+
     if (verdict == SIM_LINEAR) {
         verdict = check_zones(zones, zone_count, value);
     }
+
     free(sorted);
     free(zones);
     return verdict;

@@ -23,6 +23,7 @@ bool sim_members_note(struct sim_check *check, struct dgraft_position position, 
             return true; /* the tree has checked that it has the same contents */
         }
     }
+
     if (dgraft_membership_decode(payload, size, &decoded) != DGRAFT_ACCEPT) {
         return sim_check_fail(check, "I-CFG: the membership at (%llu, %llu) does not decode",
                               (unsigned long long)position.index, (unsigned long long)position.term);
@@ -37,6 +38,7 @@ bool sim_members_note(struct sim_check *check, struct dgraft_position position, 
         members->items = larger;
         members->capacity = capacity;
     }
+
     struct sim_membership *item = &members->items[members->count++];
     *item = (struct sim_membership){.position = position};
     dgraft_membership_of(&decoded, position.index, &item->membership);
@@ -83,6 +85,7 @@ bool sim_members_before(const struct sim_check *check, struct dgraft_position la
             before = item;
         }
     }
+
     if (sim_tree_find(&check->tree, last) == NULL) {
         return any; /* an entry that a new leader has just appended and not sent yet */
     }
@@ -140,6 +143,7 @@ bool sim_members_may_commit(const struct sim_check *check, struct dgraft_positio
         (claimed != NULL && claimed->index > position.index && decides(check, claimed, set, position))) {
         return true;
     }
+
     for (uint32_t i = 0; i < check->members.count; i++) {
         const struct sim_membership *later = &check->members.items[i];
         if (later->position.index > position.index && holds(check, later->position, position) &&
@@ -168,6 +172,7 @@ static void count_change(struct sim_check *check, const struct dgraft_membership
     uint64_t *counts = check->counts->of;
     const dgraft_node_set old = dgraft_membership_all(before);
     const dgraft_node_set new = dgraft_membership_all(after);
+
     counts[SIM_COUNT_JOINT_ENTERED] += after->outgoing != 0;
     counts[SIM_COUNT_JOINT_LEFT] += before->outgoing != 0;
     counts[SIM_COUNT_LEARNER_ADDED] += (after->learners & ~old) != 0;
@@ -189,10 +194,12 @@ static bool judge(struct sim_check *check, const struct sim_membership *item)
     if (entry == NULL || at.index == 1) {
         return true;
     }
+
     const struct sim_membership *before = sim_members_at(check, (struct dgraft_position){at.index - 1, entry->before});
     if (before == NULL) {
         return sim_check_fail(check, "I-CFG: there is no membership before (%llu, %llu)", i, t);
     }
+
     const dgraft_index b = before->position.index;
     if (b > check->committed_last || check->committed[b].term != before->position.term) {
         return sim_check_fail(check,
@@ -206,6 +213,7 @@ static bool judge(struct sim_check *check, const struct sim_membership *item)
     if (same(&before->membership, &item->membership)) {
         return sim_check_fail(check, "I-CFG: the membership at (%llu, %llu) changes nothing", i, t);
     }
+
     count_change(check, &before->membership, &item->membership);
     sim_trace_line(check->trace, 0, "membership (%llu, %llu): voters %llx outgoing %llx learners %llx promote %llx", i,
                    t, (unsigned long long)item->membership.voters, (unsigned long long)item->membership.outgoing,
@@ -249,6 +257,7 @@ bool sim_members_in_force(struct sim_check *check, dgraft_node_id node, struct d
     if (claimed->index == 0 || term == SIM_TERM_UNKNOWN) {
         return true; /* it is in the memory of a leader that has not sent all of its log yet */
     }
+
     for (uint32_t i = 0; i < check->members.count; i++) {
         const struct sim_membership *item = &check->members.items[i];
         if (item->position.index < claimed->index || !holds(check, last, item->position)) {

@@ -74,6 +74,7 @@ dgraft_term sim_tree_term_at(const struct sim_tree *tree, struct dgraft_position
     if (index == 0 || index > tip.index) {
         return 0;
     }
+
     while (tip.index > index) {
         const struct sim_entry *entry = sim_tree_find(tree, tip);
         if (entry == NULL) {

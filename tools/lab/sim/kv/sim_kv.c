@@ -118,6 +118,7 @@ static struct sim_kv_node *settled_leader(struct sim_kv *world, struct dgraft_me
     struct dgraft_driver_status status;
     struct sim_kv_node *leader = NULL;
     dgraft_term term = 0;
+
     for (struct sim_kv_node *node = &world->nodes[1]; node < &world->nodes[SIM_KV_STRANGER]; node++) {
         if (node->driver == NULL) {
             continue;
@@ -184,10 +185,12 @@ static bool replace_member(struct sim_kv *world, uint32_t seat)
     if (!change_members(world, DGRAFT_CHANGE_ADD_VOTER, new)) {
         return false;
     }
+
     const bool is_last_given = seat == 0 && world->access != SIM_KV_BY_FORWARDING;
     if ((is_last_given && !sim_kv_wait(world, SETTLE_NS / 2)) || !change_members(world, DGRAFT_CHANGE_REMOVE, old)) {
         return false;
     }
+
     world->seated[seat] = new->slot;
     if (sim_random_chance(world->random, SIM_PERCENT(70))) {
         sim_kv_node_discard(old);
@@ -212,12 +215,14 @@ static bool change_key(struct sim_kv *world)
     static const struct dgraft_key none;
     const struct dgraft_key old = world->server_keys[0];
     struct dgraft_key new;
+
     draw_key(world, &new);
     sim_trace_line(&world->run->trace, 0, "kv: the key changes");
     world->key_file = none;
     if (sim_random_chance(world->random, SIM_PERCENT(30))) {
         dgraft_key_for_clients(&new, &world->key_file);
     }
+
     const bool goes_on =
         sim_kv_wait(world, draw_ms(world, 1, 1500)) && reload_keys(world, old, new) && reload_keys(world, new, old);
     dgraft_key_for_clients(&new, &world->key_file);
@@ -279,6 +284,7 @@ static bool survive_restore(struct sim_kv *world)
     for (uint32_t slot = 1; slot < SIM_NODES_MAX; slot++) {
         sim_kv_node_discard(&world->nodes[slot]);
     }
+
     world->generation++;
     world->restored_ns = world->now_ns;
     world->number += has_same_number ? 0 : 4;
@@ -287,6 +293,7 @@ static bool survive_restore(struct sim_kv *world)
         draw_key(world, &world->server_keys[0]);
         dgraft_key_for_clients(&world->server_keys[0], &world->key_file);
     }
+
     format_cluster(world);
     return calls_succeed(world, SIM_KV_RESTORE_NS + SETTLE_NS, "a restore");
 }
@@ -344,10 +351,12 @@ bool sim_kv(struct sim_run *run)
     if (!sim_does(run, SIM_ACT_KV)) {
         return true;
     }
+
     struct sim_kv *world = calloc(1, sizeof *world);
     if (world == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }
+
     world->run = run;
     world->random = &run->act_random[SIM_ACT_KV];
     world->now_ns = run->now_ns;
@@ -362,6 +371,7 @@ bool sim_kv(struct sim_run *run)
             holds = sim_kv_check_history(world) && holds;
         }
     }
+
     sim_kv_world_close(world);
     free(world);
     return holds;

@@ -97,6 +97,7 @@ void sim_kv_check_ended(struct sim_kv *world, struct sim_kv_call *call)
     const bool timed_out = dgraft_client_timed_out(ask);
     const bool is_turned_away =
         ask->outcome.state == CLIENT_NOT_DONE && (timed_out ? ask->sent : world->store_bytes_max != 0);
+
     call->ended = true;
     call->end = dgraft_client_kv_end(ask);
     call->ended_after = world->call_count;

@@ -64,6 +64,7 @@ static void *begin_lookup(void *context, const char *text)
     if (lookup == NULL) {
         return NULL;
     }
+
     const bool is_open = client->client != NULL; /* time cannot pass while it opens */
     const uint64_t longest_ns = has_faults(world) ? 1500 * NS_PER_MS : 5 * NS_PER_MS;
     lookup->ends_ns = world->now_ns + (is_open ? sim_random_below(world->random, longest_ns) : 0);
@@ -111,6 +112,7 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
     static const uint64_t timeouts_ms[] = {400, 2000, 10000};
     char list[128] = "";
     char why[CLIENT_WHY_BYTES];
+
     *client = (struct sim_kv_client){.world = world,
                                      .host = {client, read_clock, read_clock, draw_number, open_socket, read_key,
                                               copy_path, begin_lookup, lookup_result, release_lookup, NULL, NULL},
@@ -125,6 +127,7 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
     if (dgraft_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {
         return sim_check_fail(&world->run->check, "kv: a client does not open: %s", why);
     }
+
     sim_kv_client_wake(client, world->now_ns);
     return true;
 }
@@ -169,6 +172,7 @@ static struct sim_kv_call *draw_call(struct sim_kv_client *client, uint32_t thre
     if (call == NULL) {
         return NULL;
     }
+
     const bool puts = sim_random_chance(world->random, SIM_PERCENT(60));
     const bool is_large = has_faults(world) && sim_random_chance(world->random, SIM_PERCENT(40));
     call->number = world->call_count + 1;
@@ -226,6 +230,7 @@ void sim_kv_client_step(struct sim_kv_client *client)
         const bool is_due = client->calls[thread] == NULL && world->now_ns >= client->next_ns[thread];
         is_called = (is_due && begin_call(client, thread)) || client->calls[thread] != NULL || is_called;
     }
+
     uint64_t due_ns = is_called ? dgraft_client_step(client->client) : UINT64_MAX;
     for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
         if (client->calls[thread] != NULL && client->calls[thread]->ask.outcome.state != CLIENT_UNDER_WAY) {

@@ -41,6 +41,7 @@ static enum dgraft_status inherit_log(struct sim_kv_node *node, struct dgraft_wh
                                                .membership = 1,
                                                .entries = &record.entry};
     struct dgraft_storage *storage = NULL;
+
     dgraft_record_encode_header(&record, bytes);
     enum dgraft_status status = dgraft_storage_open(
         &node->disk->fs, DIRECTORY, &(struct dgraft_storage_options){.segment_bytes = 131072}, &storage, why);
@@ -51,6 +52,7 @@ static enum dgraft_status inherit_log(struct sim_kv_node *node, struct dgraft_wh
         dgraft_storage_perform(storage);
         status = dgraft_storage_complete(storage, why);
     }
+
     const enum dgraft_status closed = dgraft_storage_close(storage, why);
     return status == DGRAFT_OK ? closed : status;
 }
@@ -69,6 +71,7 @@ void sim_kv_node_format(struct sim_kv_node *node, uint64_t number, enum sim_disk
         sim_check_fail(&world->run->check, "out of memory");
         return;
     }
+
     node->disk_id = sim_random_next(world->random) | 1;
     list_initial_members(node, &members);
     record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(&members, bytes + DGRAFT_RECORD_HEADER_BYTES);
@@ -135,6 +138,7 @@ static bool open_program(struct sim_kv_node *node)
     if (node->service == NULL) {
         return false;
     }
+
     const struct dgraft_admin_options admin = {
         .requests = kv_service_handler(node->service), .clock = read_clock, .clock_context = world};
     node->admin = dgraft_admin_new(&admin);
@@ -178,6 +182,7 @@ void sim_kv_node_start(struct sim_kv_node *node)
         sim_check_fail(&world->run->check, "kv: node %u does not open: %s", node->slot, why.text);
         return;
     }
+
     sim_trace_line(&world->run->trace, node->slot, "kv: starts at host %u", node->host);
     node->due_ns = UINT64_MAX;
     sim_kv_node_wake(node, world->now_ns);
@@ -199,6 +204,7 @@ void sim_kv_node_kill(struct sim_kv_node *node)
         dgraft_driver_abandon(node->driver);
         dgraft_sim_disk_kill(node->disk);
     }
+
     dgraft_admin_free(node->admin);
     kv_service_free(node->service);
     kv_free(node->store);
@@ -235,6 +241,7 @@ void sim_kv_node_turn(struct sim_kv_node *node)
     if (node->driver == NULL) {
         return;
     }
+
     sim_turn(world->run, node->driver, world->now_ns, world->now_ns);
     if (node->slot != SIM_KV_STRANGER) {
         sim_kv_operator_watch(node);
@@ -244,6 +251,7 @@ void sim_kv_node_turn(struct sim_kv_node *node)
         node->performing = true;
         sim_kv_plan(world, world->now_ns + sync_ns, SIM_KV_PERFORM, node->slot);
     }
+
     const uint64_t at_ns = dgraft_driver_wake_at(node->driver);
     sim_kv_node_wake(node, dgraft_max(at_ns, world->now_ns + 1000));
 }

@@ -27,6 +27,7 @@ static bool ask_leader(struct sim_kv *world, uint32_t kind, size_t size)
             return false;
         }
     }
+
     world->operating.waits = false;
     world->run->counts.of[SIM_COUNT_KV_OPERATED] += ask->outcome.state == CLIENT_DONE;
     sim_trace_line(&world->run->trace, 0, "kv: a request of kind %u ends as %d: %s", kind, (int)ask->outcome.state,
@@ -48,6 +49,7 @@ void sim_kv_operator_watch(const struct sim_kv_node *node)
     struct sim_kv_operator *operating = &world->operating;
     struct dgraft_driver_status status;
     const struct dgraft_core_status *core = &status.core;
+
     dgraft_driver_status(node->driver, &status);
     if (core->role == DGRAFT_ROLE_LEADER && core->term >= operating->newest_term) {
         /* The turn that commits a membership may append the next one: a learner that has caught up is promoted. */
@@ -57,6 +59,7 @@ void sim_kv_operator_watch(const struct sim_kv_node *node)
         operating->newest = core->membership;
         operating->newest_term = core->term;
     }
+
     note_if_committed(operating, &core->membership, core->commit);
     operating->leaders |= core->role == DGRAFT_ROLE_LEADER ? dgraft_node_set_of(core->self) : 0;
     operating->version = dgraft_max32(operating->version, status.version);
@@ -71,6 +74,7 @@ bool sim_kv_ask_change(struct sim_kv *world, const struct sim_kv_node *leader, e
     struct sim_kv_operator *operating = &world->operating;
     const bool adds = kind != DGRAFT_CHANGE_REMOVE;
     struct dgraft_driver_status status;
+
     dgraft_driver_status(leader->driver, &status);
     struct change_payload change = {.kind = kind,
                                     .member = member->id,
@@ -83,6 +87,7 @@ bool sim_kv_ask_change(struct sim_kv *world, const struct sim_kv_node *leader, e
     if (!ask_leader(world, DGRAFT_ADMIN_CHANGE, dgraft_change_payload_encode(&change, operating->payload))) {
         return false;
     }
+
     return operating->ask.outcome.state != CLIENT_DONE ||
            dgraft_node_set_has(dgraft_membership_all(&operating->members), member->id) == adds ||
            sim_check_fail(&world->run->check, "I-KV-OPERATE: change %d of node %u is done, and not in force", (int)kind,
@@ -109,6 +114,7 @@ bool sim_kv_ask_upgrade(struct sim_kv *world)
     const bool might_before = operating->may_upgrade;
     const uint64_t doubled = world->doubled;
     const struct upgrade_payload upgrade = {KV_VERSION, world->number};
+
     operating->may_upgrade = true;
     if (!ask_leader(world, DGRAFT_ADMIN_UPGRADE, dgraft_upgrade_payload_encode(&upgrade, operating->payload))) {
         return false;
@@ -116,6 +122,7 @@ bool sim_kv_ask_upgrade(struct sim_kv *world)
     if (operating->ask.outcome.state == CLIENT_NOT_DONE && operating->version == KV_VERSION) {
         return sim_check_fail(&world->run->check, "I-KV-OPERATE: an upgrade is refused, and in force");
     }
+
     operating->may_upgrade = might_before || operating->ask.outcome.state != CLIENT_NOT_DONE ||
                              operating->ask.may_be_done || world->doubled != doubled;
     return operating->ask.outcome.state != CLIENT_DONE || operating->version == KV_VERSION ||

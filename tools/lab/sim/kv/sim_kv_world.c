@@ -144,6 +144,7 @@ static void arrive(struct sim_kv *world, uint32_t slot, struct datagram *datagra
     if (slot != CLIENTS) {
         sim_kv_node_wake(&world->nodes[slot], world->now_ns);
     }
+
     for (uint32_t i = 0; i < SIM_KV_CLIENTS && slot == CLIENTS; i++) {
         if (world->clients[i].port == socket_number(&datagram->to)) {
             sim_kv_client_wake(&world->clients[i], world->now_ns);
@@ -167,6 +168,7 @@ static void cause_fault(struct sim_kv *world)
     if (world->now_ns >= world->faulty_until_ns) {
         return;
     }
+
     dgraft_sim_network_heal(&world->network);
     if (kind == 0) {
         dgraft_sim_network_part(&world->network, SIM_KV_STRANGER - 1);
@@ -228,6 +230,7 @@ bool sim_kv_wait(struct sim_kv *world, uint64_t duration_ns)
     if (sim_is_at_last_step(run)) {
         return false;
     }
+
     while (!sim_check_broken(&run->check) && world->queue.count > 0 && world->queue.items[0].at_ns <= until_ns &&
            dgraft_sim_queue_pop(&world->queue, &planned)) {
         if (run->options.steps_now != NULL) {
@@ -240,6 +243,7 @@ bool sim_kv_wait(struct sim_kv *world, uint64_t duration_ns)
             return false;
         }
     }
+
     world->now_ns = run->trace.now_ns = until_ns;
     return !sim_check_broken(&run->check);
 }
@@ -255,9 +259,11 @@ bool sim_kv_world_open(struct sim_kv *world)
         world->network.rates.twice = 200000;
         world->network.rates.late = 100000;
     }
+
     for (uint32_t slot = 0; slot < SIM_NODES_MAX; slot++) {
         world->nodes[slot] = (struct sim_kv_node){.world = world, .slot = slot, .host = slot, .id = slot};
     }
+
     world->hub = dgraft_memory_hub_open(deliver, world);
     return world->hub != NULL || sim_check_fail(&world->run->check, "out of memory");
 }

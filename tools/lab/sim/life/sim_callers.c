@@ -129,6 +129,7 @@ void sim_callers_send_openings(struct sim_life_world *world, dgraft_node_id lead
     static const uint8_t payload[CALLER_HEAD_BYTES];
     struct dgraft_transport *transport = world->fetch.transport;
     char address[SIM_LIFE_TEXT_BYTES];
+
     sim_life_address(leader, address);
     for (uint32_t i = 0; i < CROWD_BURST; i++) {
         uint8_t head[DGRAFT_FRAME_HEAD_MAX];
@@ -155,6 +156,7 @@ static void wake_callers_at_risk(struct sim_life_world *world, const struct sess
     const uint32_t listed = sizeof idlest / sizeof idlest[0];
     const bool is_full =
         dgraft_sessions_list(sessions, CALLER_SESSION_NS, UINT64_MAX, idlest, listed) >= CALLER_SESSIONS_MAX - listed;
+
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         struct sim_callers_client *client = &world->callers->clients[i];
         bool is_at_risk = false;
@@ -179,6 +181,7 @@ static bool keeps_sessions(const struct sim_life_member *leader, const dgraft_in
         CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX) {
         return sim_life_fail(leader, "I-CALL-CROWD", "has too many sessions of callers");
     }
+
     for (uint32_t i = 0; i < own_count; i++) {
         if (!dgraft_sessions_has_timeout(sessions, own[i], FORWARD_SESSION_NS)) {
             return sim_life_fail(leader, "I-CALL-CROWD", "has lost session %llu of a member",
@@ -194,6 +197,7 @@ static bool survives_crowd(struct sim_life_world *world)
     uint32_t own_count = 0;
     uint32_t sent = 0;
     const uint64_t until_ns = world->now_ns + CROWD_NS;
+
     sim_trace_line(&world->run->trace, 0, "callers: a crowd comes");
     world->callers->has_met_crowd = true;
     sim_life_begin_faults(world);
@@ -216,6 +220,7 @@ static bool survives_crowd(struct sim_life_world *world)
             return false;
         }
     }
+
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         sim_callers_set_idle(&world->callers->clients[i], false);
     }
@@ -235,6 +240,7 @@ static bool survives_pause(struct sim_life_world *world)
             client->calls[thread].next_ns = world->now_ns + pause_ns;
         }
     }
+
     sim_life_end_faults(world);
     world->plan.call_every_ns = 5 * NS_PER_S;
     const bool holds = sim_life_wait(world, pause_ns);
@@ -255,6 +261,7 @@ static void draw_plan(struct sim_life_world *world, bool has_crowd)
     } else if (sim_random_chance(random, SIM_PERCENT(50))) {
         callers->copy_late_ns = sim_life_draw_ms(world, 20, 3000);
     }
+
     callers->call_every_ns = sim_life_draw_ms(world, 50, 300);
     callers->may_upgrade = sim_random_chance(random, SIM_PERCENT(70));
     callers->may_lack = !has_crowd && sim_random_chance(random, SIM_PERCENT(40));
@@ -268,16 +275,19 @@ static bool serves_callers(struct sim_life_world *world)
     struct sim_callers *callers = world->callers;
     const uint64_t ending = sim_random_below(world->random, 100);
     const bool has_evictions = world->run->options.seed % EVICTIONS_EVERY == 0;
+
     draw_plan(world, ending < 4 || has_evictions);
     callers->waiters = ending >= 60 && ending < 95 && !has_evictions ? SIM_CALLERS_WAITERS : 0;
     if (ending >= 30 && ending < 95 && !has_evictions && world->run->options.seed % 4 == 1) {
         callers->balancer = (enum sim_balancer)(1 + world->run->options.seed / 4 % SIM_BALANCER_FIREWALL);
     }
+
     bool holds = sim_life_is_founded(world);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT && holds; i++) {
         callers->clients[i] = (struct sim_callers_client){.world = world, .due_ns = UINT64_MAX};
         sim_callers_reopen(&callers->clients[i]);
     }
+
     holds = holds && sim_life_recovers(world, 12000);
     if (holds && has_evictions) {
         holds = calls_succeed(world) && sim_callers_survive_evictions(world);
@@ -292,6 +302,7 @@ static bool serves_callers(struct sim_life_world *world)
     } else if (holds && ending >= 95) {
         holds = calls_succeed(world) && sim_callers_survive_overload(world, sim_callers_find_leader(world));
     }
+
     /* Late copies of requests arrive within this wait. */
     holds = holds && calls_succeed(world) && sim_life_wait(world, callers->copy_late_ns);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {

@@ -241,6 +241,7 @@ enum dgraft_status sim_callers_open_balancer(void *client, struct dgraft_transpo
         (void)snprintf(why, why_bytes, "out of memory");
         return DGRAFT_STATUS_NO_MEMORY;
     }
+
     *balancer = (struct balancer){.transport = {.ops = &ops, .datagram_bytes_max = SIM_SOCKET_DATAGRAM_BYTES},
                                   .client = client};
     *out = &balancer->transport;

@@ -59,6 +59,7 @@ static void send_question(struct sim_life_world *world, uint32_t index)
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     char address[SIM_LIFE_TEXT_BYTES];
     size_t padding = 0;
+
     memcpy(payload + CALLER_HEAD_BYTES, slow_word, sizeof slow_word);
     dgraft_put_u32(payload + CALLER_HEAD_BYTES + ASKER_AT, index);
     dgraft_put_u64(payload + CALLER_HEAD_BYTES + SEQUENCE_AT, overload->askers[index].sequence);
@@ -121,6 +122,7 @@ static bool serves_askers(struct sim_life_world *world, const struct sim_overloa
     if (!run_askers(world, ASKERS_FEW, FEW_NS)) {
         return false;
     }
+
     const uint32_t early_timeouts = overload->timeouts;
     if (!run_askers(world, ASKERS_MANY, BUILD_UP_NS) || !run_askers(world, ASKERS_MANY, OVERLOAD_NS)) {
         return false;
@@ -132,11 +134,13 @@ static bool serves_askers(struct sim_life_world *world, const struct sim_overloa
         return sim_life_fail(overload->leader, "I-CALL-ORDER", "lets %u questions time out without an overload",
                              early_timeouts);
     }
+
     const uint32_t possible_runs = OVERLOAD_NS / QUERY_NS;
     if (2 * overload->useful_runs < possible_runs) {
         return sim_life_fail(overload->leader, "L-CALL-OVERLOAD", "answers %u questions in time, and could answer %u",
                              overload->useful_runs, possible_runs);
     }
+
     sim_callers_count(world, SIM_COUNT_CALLERS_OVERLOAD);
     return true;
 }

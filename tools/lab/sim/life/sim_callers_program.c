@@ -91,6 +91,7 @@ static void answer_question(void *state, const void *question, size_t size)
         dgraft_replica_postpone(); /* the head must not reach the caller */
         return;
     }
+
     write_reply(question, size);
     sim_callers_spend_time(state, question, size);
 }
@@ -110,6 +111,7 @@ static size_t apply_command(void *state, const void *command, size_t size, void 
     } else if (known->is_not_done) {
         sim_life_fail(member, "I-CALL-NEVER", "applies command %u, which has ended as NOT_DONE", number);
     }
+
     write_reply(command, size);
     dgraft_put_u32(result, member->state.data.count);
     dgraft_put_u32((uint8_t *)result + 4, number);
@@ -154,6 +156,7 @@ static void check_answer(struct sim_life_world *world, const struct sim_callers_
         FAIL(world, "I-CALL-READ", call, "has an answer that is not its own");
         return;
     }
+
     const uint32_t count = dgraft_get_u32(answer);
     if (count < call->must) {
         FAIL(world, "I-CALL-READ", call, "sees an old state");
@@ -181,6 +184,7 @@ static void check_done(struct sim_life_world *world, const struct sim_callers_ca
     } else if (!may_forget && (result->result_lost || (result->reply_lost && !is_too_large))) {
         FAIL(world, "I-CALL-DONE", call, "has lost its result or reply without a cause");
     }
+
     sim_callers_count(world, SIM_COUNT_ACT_CALLERS);
     if (call->unknown_ns != 0) {
         sim_callers_count(world, SIM_COUNT_CALLERS_RETRY_DONE);

@@ -59,6 +59,7 @@ bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_add
         }
         return false;
     }
+
     struct sim_callers_client *client = paused_client(world);
     if (frame.answer.client != client->calls[0].ask.session || frame.answer.sequence != client->calls[0].ask.sequence) {
         return false;
@@ -121,10 +122,12 @@ static bool survives_loss(struct sim_callers_client *client)
     struct sim_recovery *recovery = world->callers->recovery;
     const uint32_t kind = sim_random_chance(world->random, SIM_PERCENT(50)) ? CALLER_SUBMIT : CALLER_QUERY;
     const uint64_t begun_ns = world->now_ns;
+
     recovery->lose_in = (uint32_t)sim_random_between(world->random, 1, 3);
     if (!make_call(client, kind)) {
         return false;
     }
+
     const bool has_lost = recovery->lose_in == 0;
     const uint64_t duration_ns = world->now_ns - begun_ns;
     recovery->lose_in = 0;
@@ -135,6 +138,7 @@ static bool survives_loss(struct sim_callers_client *client)
         return sim_check_fail(&world->run->check, "L-CALL-LOSS: a call takes %llu ms after one lost datagram",
                               (unsigned long long)(duration_ns / NS_PER_MS));
     }
+
     sim_callers_count(world, SIM_COUNT_CALLERS_LOSS);
     return true;
 }
@@ -188,6 +192,7 @@ static bool deliver_duplicate(struct sim_life_world *world)
             return false;
         }
     }
+
     if (recovery->has_seen_verdict) {
         sim_callers_count(world, SIM_COUNT_CALLERS_EVICTED_COPY);
     }
@@ -207,6 +212,7 @@ static bool evict_paused_caller(struct sim_life_world *world)
     if (holds && is_calm(world)) {
         holds = deliver_duplicate(world);
     }
+
     client->is_paused = false;
     sim_callers_wake(client, world->now_ns);
     return holds && await_calls(client);
@@ -221,9 +227,11 @@ static bool evict_callers(struct sim_life_world *world)
             return false;
         }
     }
+
     if (!sim_life_wait(world, IDLE_NS) || !evict_paused_caller(world)) {
         return false;
     }
+
     for (struct sim_callers_client *client = callers->clients; client < paused_client(world); client++) {
         const bool is_evicted = is_calm(world) && !has_session(sim_callers_find_leader(world), client->session);
         if (!make_call(client, CALLER_SUBMIT)) {
@@ -249,18 +257,22 @@ static bool run_scene(struct sim_life_world *world, bool (*scene)(struct sim_lif
     struct sim_recovery recovery = {.term = leader_term(world)};
     uint64_t timeouts_ns[SIM_CALLERS_COUNT];
     bool holds = true;
+
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         timeouts_ns[i] = callers->clients[i].timeout_ns;
         callers->clients[i].timeout_ns = TIMEOUT_NS;
         sim_callers_set_idle(&callers->clients[i], true);
     }
+
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT && holds; i++) {
         holds = await_calls(&callers->clients[i]);
     }
+
     callers->recovery = &recovery;
     if (holds && is_calm(world) && world->submitted + COMMANDS_NEEDED < SIM_LIFE_COMMANDS_MAX) {
         holds = scene(world);
     }
+
     callers->recovery = NULL;
     callers->answer_delay_ns = 0;
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {

@@ -91,6 +91,7 @@ bool sim_callers_watch_waiters(struct sim_life_world *world, const struct sim_li
         callers->calm_since_ns = world->now_ns;
         return true;
     }
+
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         for (uint32_t thread = SIM_CALLERS_THREADS; thread < SIM_CALLERS_THREADS + callers->waiters; thread++) {
             if (!watch_waiter(leader, &callers->clients[i].calls[thread])) {

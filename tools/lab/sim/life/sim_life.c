@@ -72,6 +72,7 @@ static const char *find_lack(const struct sim_life_member *member, uint32_t comm
     if (member->process.replica == NULL) {
         return "is not open";
     }
+
     dgraft_driver_status(member->process.driver, &status);
     const struct dgraft_membership *members = &status.core.membership;
     if (!status.healthy) {
@@ -94,6 +95,7 @@ bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms)
     if (!operate(world, sim_life_draw_ms(world, 1, faulty_ms))) {
         return false;
     }
+
     sim_life_end_faults(world);
     const uint64_t until_ns = world->now_ns + SETTLE_NS;
     const uint32_t commands = world->history.count + (world->submitted < SIM_LIFE_COMMANDS_MAX - 500 ? 3 : 0);
@@ -108,6 +110,7 @@ bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms)
             return false;
         }
     }
+
     sim_life_begin_faults(world);
     return true;
 }
@@ -204,9 +207,11 @@ static bool lives(struct sim_life_world *world)
     for (uint32_t i = 0; holds && i < world->plan.joiners; i++) {
         holds = grows(world);
     }
+
     if (holds && world->size >= 3 && sim_random_chance(world->random, SIM_PERCENT(40))) {
         holds = replaces_disk(world);
     }
+
     holds = holds && survives_its_loss(world);
     if (holds && sim_random_chance(world->random, SIM_PERCENT(30))) {
         holds = grows(world) && survives_its_loss(world);
@@ -221,6 +226,7 @@ bool sim_life_run(struct sim_run *run, struct sim_random *random, struct sim_cal
     if (world == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }
+
     world->run = run;
     world->random = random;
     world->callers = callers;

@@ -30,11 +30,13 @@ static void write_backup(void *context)
     struct dgraft_replica_result result = {.size = 0};
     struct sim_life_backup backup = {.must = world->done};
     uint64_t size = 0;
+
     (void)fs->ops->unlink(fs, BACKUP_PATH);
     const int file = fs->ops->open(fs, BACKUP_PATH, DGRAFT_FS_CREATE);
     if (file < 0) {
         return;
     }
+
     const bool is_filled =
         dgraft_fill_backup(member->process.replica, file, BACKUP_PATH, world->now_ns + BACKUP_NS, &result);
     (void)fs->ops->close(fs, file);
@@ -42,10 +44,12 @@ static void write_backup(void *context)
         sim_trace_line(&world->run->trace, member->id, "life: makes no backup: %s", result.why);
         return;
     }
+
     const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, BACKUP_PATH, &size);
     if (dgraft_sim_disk_synced_end(member->disk, BACKUP_PATH) < size) {
         sim_life_fail(member, "I-BACKUP", "has not synced its backup");
     }
+
     backup.size = size;
     memcpy(backup.bytes, bytes, size);
     keep_backup(member, &backup, SIM_COUNT_LIFE_BACKUP_WRITTEN);
@@ -57,6 +61,7 @@ static void send_request(struct sim_life_fetch *fetch, uint32_t step)
     uint8_t payload[BACKUP_REQUEST_BYTES];
     char address[SIM_LIFE_TEXT_BYTES];
     size_t padding = 0;
+
     dgraft_put_u64(payload, fetch->offset);
     dgraft_put_u64(payload + 8, fetch->ticket);
     dgraft_put_u32(payload + 16, fetch->offset == 0 ? BACKUP_HEADER_BYTES : PIECE_BYTES);
@@ -112,6 +117,7 @@ static void take_answer(struct sim_life_world *world, const struct dgraft_client
         end_fetch(fetch);
         return;
     }
+
     const size_t size = answer->payload_bytes - BACKUP_ANSWER_BYTES;
     const bool is_first = fetch->ticket == 0;
     fetch->sequence++;

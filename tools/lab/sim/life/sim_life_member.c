@@ -45,6 +45,7 @@ static void open_replica(void *context)
     char list[SIM_LIFE_TEXT_BYTES];
     const uint64_t began_ns = member->world->now_ns;
     const struct dgraft_replica_options options = sim_life_program(member, list);
+
     process->replica =
         dgraft_open_replica(&options, &(struct replica_private_options){.system = &member->system}, &member->why);
     if (process->replica != NULL) {
@@ -88,6 +89,7 @@ static void plan_steps(struct sim_life_member *member)
     if (process->driver == NULL) {
         return;
     }
+
     const bool looks_for_room = dgraft_driver_lacks_room(process->driver) && world->now_ns >= process->spare_ns;
     if (!process->is_performing && (looks_for_room || dgraft_driver_write_ready(process->driver))) {
         process->is_performing = true;
@@ -97,6 +99,7 @@ static void plan_steps(struct sim_life_member *member)
         process->is_working = true;
         sim_life_later(world, sim_life_draw_ms(world, 1, 20), SIM_LIFE_WORK, member->id);
     }
+
     const uint64_t at_ns = dgraft_driver_wake_at(process->driver);
     plan_turn(member, at_ns > world->now_ns ? at_ns : world->now_ns + NS_PER_US);
 }
@@ -119,6 +122,7 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
     if (!process->runs) {
         return;
     }
+
     sim_trace_line(&world->run->trace, member->id, how == SIM_CRASH_POWER ? "life: loses power" : "life: ends");
     dgraft_sim_disk_power_off(member->disk);
     if (process->task.is_under_way) {
@@ -127,6 +131,7 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
     if (process->replica != NULL) {
         dgraft_abandon_replica(process->replica);
     }
+
     *process = (struct sim_life_process){.runs = false};
     if (how == SIM_CRASH_POWER) {
         dgraft_sim_disk_power_on(member->disk);
@@ -138,6 +143,7 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
     } else {
         dgraft_sim_disk_kill(member->disk);
     }
+
     member->disk->crash_in = 0;
     sim_life_later(world, sim_life_draw_ms(world, 1, world->is_faulty ? 800 : 100), SIM_LIFE_START, member->id);
 }
@@ -179,6 +185,7 @@ void sim_life_step(struct sim_life_member *member, enum sim_life_event event)
     if (event == SIM_LIFE_TURN || event == SIM_LIFE_RESUME) {
         resume_task(member);
     }
+
     plan_steps(member);
     if (event != SIM_LIFE_TURN) {
         plan_turn(member, world->now_ns);

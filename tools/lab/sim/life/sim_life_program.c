@@ -34,6 +34,7 @@ static void check_applied(struct sim_life_member *member, uint16_t number)
     struct sim_life_world *world = member->world;
     const uint32_t place = member->state.data.count;
     struct dgraft_replica_context context;
+
     (void)dgraft_replica_get_context(&context);
     sim_trace_event(&world->run->trace, member->id, SIM_EVENT_APPLY, &number, sizeof number);
     if (place == world->history.count + 1 && world->places[number] == 0) {
@@ -75,6 +76,7 @@ static void commit(void *state, const void *bookmark)
         dgraft_replica_not_stored(NULL, "the disk is full");
         return;
     }
+
     memcpy(member->state.bookmark, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
     member->committed = member->state;
     if (sim_random_chance(member->world->random, member->world->plan.syncs)) {
@@ -159,11 +161,13 @@ struct dgraft_replica_options sim_life_program(struct sim_life_member *member, c
                                              .directory_lost = member->says_lost,
                                              .keep_log_seconds = plan->keeps_log ? 3600 : 0};
     int used = 0;
+
     for (dgraft_node_id id = 1; id <= member->listed; id++) {
         char address[SIM_LIFE_TEXT_BYTES];
         sim_life_address(id, address);
         used += snprintf(list + used, SIM_LIFE_TEXT_BYTES - (size_t)used, "%s%u=%.20s", id > 1 ? "," : "", id, address);
     }
+
     if (plan->is_stored) {
         options.commit = commit;
         options.roll_back = roll_back;
@@ -209,6 +213,7 @@ void sim_life_submit(struct sim_life_world *world)
     if (member->process.replica == NULL || world->submitted == SIM_LIFE_COMMANDS_MAX) {
         return;
     }
+
     dgraft_put_u32(command + size - 4, ++world->submitted);
     const enum dgraft_replica_start start =
         dgraft_replica_submit_async(member->process.replica, command, size, &options);

@@ -63,21 +63,25 @@ static bool expect_whole_log(struct restoring *restoring, const struct sim_life_
     if (dgraft_inspect(&survivor->disk->fs, restoring->old_directory, &visitor, &summary, &why) != DGRAFT_OK) {
         return sim_life_fail(survivor, "L-OPEN", "has a directory that cannot be read: %s", why.text);
     }
+
     restoring->snapshot = summary.snapshot.index;
     restoring->last = dgraft_max(summary.last.index, summary.snapshot.index);
     if (restoring->last - restoring->snapshot > TAIL_MAX) {
         return sim_life_fail(survivor, "L-OPEN", "has never shortened its log");
     }
+
     visitor.record = note_record;
     (void)!dgraft_inspect(&survivor->disk->fs, restoring->old_directory, &visitor, &summary, &why);
     while (expected->count > 0 && expected->entries[expected->count - 1].index > restoring->snapshot) {
         expected->count--;
     }
+
     for (dgraft_index i = 0; i < restoring->last - restoring->snapshot; i++) {
         if (restoring->tail[i].number != 0 && !has_number(expected, restoring->tail[i].number)) {
             expected->entries[expected->count++] = restoring->tail[i];
         }
     }
+
     if (expected->count > restoring->world->history.count) {
         sim_life_note(survivor, SIM_COUNT_LIFE_UNCOMMITTED);
     }
@@ -93,6 +97,7 @@ static void choose_point(struct restoring *restoring)
     if (back >= expected->count || expected->entries[expected->count - 1 - back].index == 0) {
         return;
     }
+
     const struct sim_life_entry point = expected->entries[expected->count - 1 - back];
     restoring->kind = SIM_COUNT_LIFE_TO_POINT;
     restoring->may_refuse = point.index <= restoring->snapshot;
@@ -104,6 +109,7 @@ static void choose_point(struct restoring *restoring)
         expected->count -= back;
         return;
     }
+
     restoring->source.last_time_ns = point.time_ns;
     while (expected->entries[expected->count - 1].time_ns > point.time_ns) {
         expected->count--;
@@ -130,6 +136,7 @@ static bool choose_source(struct restoring *restoring, const struct sim_life_mem
         restoring->expected.count = restoring->state.data.count;
         return true;
     }
+
     restoring->kind = SIM_COUNT_LIFE_FROM_SURVIVOR;
     restoring->source.path = restoring->old_directory;
     restoring->source.accept_loss = true;
@@ -207,6 +214,7 @@ static enum restore_end try_restore(struct restoring *restoring, struct sim_life
     } else if (restoring->is_restored) {
         (void)check_restored(restoring, member);
     }
+
     sim_life_crash(member, sim_random_chance(world->random, SIM_PERCENT(50)) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
     if (is_struck) {
         return RESTORE_STRUCK;
@@ -286,6 +294,7 @@ static bool restore_cluster(struct restoring *restoring, uint32_t size)
     if (sim_check_broken(&world->run->check)) {
         return false;
     }
+
     sim_life_note(first, SIM_COUNT_LIFE_POINT_REFUSED);
     return choose_source(restoring, first, 4) && restore_members(restoring, size);
 }

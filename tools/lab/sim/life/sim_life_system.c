@@ -130,6 +130,7 @@ bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk)
     if (disk == NULL) {
         return sim_check_fail(&member->world->run->check, "out of memory");
     }
+
     dgraft_sim_disk_close(member->disk);
     member->disk = disk;
     member->disk_bytes = UINT64_MAX;

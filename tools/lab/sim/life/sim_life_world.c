@@ -100,6 +100,7 @@ static void arrive(struct sim_life_world *world, struct sim_packet *packet)
     if (world->callers != NULL && packet->from <= SIM_LIFE_MEMBERS_MAX) {
         sim_callers_check_datagram(&world->members[packet->from], bytes, packet->size - sizeof envelope);
     }
+
     dgraft_memory_hub_inject(world->hub, &envelope.from, &envelope.to, bytes, packet->size - sizeof envelope);
     if (packet->to == SIM_LIFE_OPERATOR) {
         sim_life_take_answers(world);
@@ -263,12 +264,14 @@ bool sim_life_world_open(struct sim_life_world *world)
         world->faulty_rates.twice = world->faulty_rates.late = 20000;
         world->faulty_rates.late_max_ns = 2 * NS_PER_S;
     }
+
     sim_life_address(SIM_LIFE_OPERATOR, address);
     world->hub = dgraft_memory_hub_open(deliver, world);
     if (world->hub == NULL ||
         dgraft_memory_open(world->hub, address, SIM_SOCKET_DATAGRAM_BYTES, 64, &world->fetch.transport) != DGRAFT_OK) {
         return sim_check_fail(&world->run->check, "out of memory");
     }
+
     for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
         struct sim_life_member *member = &world->members[id];
         member->world = world;
@@ -277,6 +280,7 @@ bool sim_life_world_open(struct sim_life_world *world)
             return false;
         }
     }
+
     sim_life_later(world, 0, SIM_LIFE_CALL, 0);
     sim_life_later(world, 0, SIM_LIFE_FAULT, 0);
     return true;
@@ -289,12 +293,14 @@ void sim_life_world_close(struct sim_life_world *world)
         sim_life_crash(&world->members[id], SIM_CRASH_PROCESS);
         dgraft_sim_disk_close(world->members[id].disk);
     }
+
     if (world->fetch.transport != NULL) {
         world->fetch.transport->ops->close(world->fetch.transport);
     }
     if (world->hub != NULL) {
         dgraft_memory_hub_close(world->hub);
     }
+
     while (dgraft_sim_queue_pop(&world->queue, &planned)) {
         free(planned.data);
     }

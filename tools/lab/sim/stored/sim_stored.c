@@ -121,6 +121,7 @@ static const char *find_lack(const struct sim_stored_member *member, uint64_t si
     if (member->versions[member->newest].data.count < applied || world->done_ns[member->id] <= since_ns) {
         return "has not done a command";
     }
+
     const bool may_pause = world->plan.failed_saves != 0 || world->plan.has_map || status->keeps_snapshot;
     return status->snapshot_failed && !may_pause ? "has not repeated its save" : NULL;
 }
@@ -152,6 +153,7 @@ bool sim_stored_recovers(struct sim_stored_world *world)
     const uint64_t since_ns = world->now_ns;
     const uint64_t applied = world->applied;
     uint64_t limit_ns = 0;
+
     for (dgraft_node_id id = 1; id <= world->plan.members;) {
         const struct sim_stored_member *member = &world->members[id];
         const uint64_t pause_ns = longest_pause_ns(world);
@@ -171,6 +173,7 @@ bool sim_stored_recovers(struct sim_stored_world *world)
             }
         }
     }
+
     world->calling = true;
     return true;
 }
@@ -196,6 +199,7 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     if (find_stranded(world) != 0) {
         return true; /* the cluster has no member to spare */
     }
+
     sim_trace_line(&world->run->trace, full->id, "stored: has a full map");
     world->plan.has_map = true;
     full->map_bytes = 0;
@@ -208,6 +212,7 @@ static bool commits_with_full_members(struct sim_stored_world *world)
     if (sim_random_chance(world->random, SIM_PERCENT(50))) {
         sim_stored_crash(other, SIM_CRASH_PROCESS);
     }
+
     other->map_bytes = 0;
     const uint64_t since_ns = world->now_ns + NS_PER_S;
     while (world->done_ns[whole->id] < since_ns && !lacks_majority(world, whole)) {
@@ -219,6 +224,7 @@ static bool commits_with_full_members(struct sim_stored_world *world)
             return false;
         }
     }
+
     sim_stored_end_faults(world);
     return sim_stored_recovers(world);
 }
@@ -239,10 +245,12 @@ static bool keeps_foreign_data(struct sim_stored_world *world)
         (!world->plan.has_is_empty && world->plan.members > 1)) {
         return true;
     }
+
     sim_stored_crash(member, SIM_CRASH_PROCESS);
     if (!syncs_marks_away(member)) {
         return sim_stored_recovers(world);
     }
+
     member->versions[0] = (struct sim_stored_state){.damage = SIM_STORED_FOREIGN};
     member->newest = 0;
     member->disk_bytes = sim_stored_measure(member) + sim_random_below(world->random, 10000);
@@ -268,10 +276,12 @@ static bool keeps_restored_state(struct sim_stored_world *world)
         !world->plan.has_clear) {
         return true;
     }
+
     sim_stored_crash(member, SIM_CRASH_PROCESS);
     if (!syncs_marks_away(member)) {
         return sim_stored_recovers(world);
     }
+
     const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, sim_stored_snapshot_before(member, NULL), &size);
     memcpy(&restored.data, bytes + size - sizeof restored.data, sizeof restored.data);
     member->versions[0] = restored;
@@ -327,6 +337,7 @@ static bool spread_error(struct sim_stored_world *world)
     if (!sim_stored_wait(world, sim_stored_draw_ms(world, 1000, 2000))) {
         return false;
     }
+
     away->stays_down = true;
     sim_stored_crash(away, SIM_CRASH_PROCESS);
     world->plan.wrong_loads = 1000000;
@@ -335,6 +346,7 @@ static bool spread_error(struct sim_stored_world *world)
             sim_stored_lose_state(member);
         }
     }
+
     const bool holds = sim_stored_wait(world, sim_stored_draw_ms(world, 3000, 5000));
     world->plan.wrong_loads = wrong_loads;
     away->stays_down = false;
@@ -347,20 +359,24 @@ static bool survives(struct sim_stored_world *world)
     if (world->plan.has_is_empty && sim_random_chance(world->random, SIM_PERCENT(20))) {
         world->members[1].versions[0].damage = SIM_STORED_FOREIGN;
     }
+
     world->members[1].versions[0].data.earlier = world->plan.has_earlier_data;
     world->faulty = world->calling = true;
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         sim_stored_later(world, 0, SIM_STORED_START, member->id);
     }
+
     sim_stored_later(world, 0, SIM_STORED_CALL, 0);
     if (world->plan.members > 1 && world->plan.has_digest && world->plan.snapshot_every <= SPREADS_SAVING_EVERY &&
         !spread_error(world)) {
         return false;
     }
+
     sim_stored_later(world, sim_stored_draw_ms(world, 1, 2000), SIM_STORED_FAULT, 0);
     if (!sim_stored_wait(world, sim_stored_draw_ms(world, 4000, 16000))) {
         return false;
     }
+
     sim_stored_end_faults(world);
     return sim_stored_recovers(world) &&
            (sim_random_chance(world->random, SIM_PERCENT(50)) ? keeps_states(world)
@@ -375,10 +391,12 @@ bool sim_stored_run(struct sim_run *run, enum sim_act act, void (*draw)(struct s
     if (!sim_does(run, act)) {
         return true;
     }
+
     struct sim_stored_world *world = calloc(1, sizeof *world);
     if (world == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }
+
     world->run = run;
     world->random = &run->act_random[act];
     world->now_ns = run->trace.now_ns = BEGIN_NS;

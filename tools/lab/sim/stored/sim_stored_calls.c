@@ -25,6 +25,7 @@ static void take_done(struct sim_stored_call *call, const struct dgraft_replica_
                         (unsigned long long)dgraft_get_u64(result->bytes));
         return;
     }
+
     world->run->counts.of[SIM_COUNT_ACT_STORED]++;
     world->run->counts.of[SIM_COUNT_STORED_RETRY_DONE] += call->retried;
     if (world->done == NULL || call->place > world->done->place) {
@@ -60,6 +61,7 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
     if (sim_stored_is_dead(member)) {
         return;
     }
+
     sim_trace_event(&member->world->run->trace, member->id, SIM_EVENT_ANSWER, shown, sizeof shown);
     sim_trace_line(&member->world->run->trace, member->id, "stored: ends call %u of kind %d as %d: %s", shown[0],
                    (int)call->kind, (int)end, result->why);
@@ -80,12 +82,14 @@ static void look(void *state, void *argument)
     if (!sim_stored_use_state(member, "look")) {
         return;
     }
+
     const uint64_t must = dgraft_max(call->must, process->seen);
     process->seen = process->state.data.count;
     if (process->seen < must) {
         sim_stored_fail(member, "I-READ", "shows %llu commands to call %u, and not %llu",
                         (unsigned long long)process->seen, number_of(call), (unsigned long long)must);
     }
+
     member->world->run->counts.of[SIM_COUNT_STORED_READ_WITHOUT_ROOM] +=
         member->status.health == DGRAFT_HEALTH_NOT_STORED;
 }
@@ -107,6 +111,7 @@ static void start_call(struct sim_stored_call *call, uint64_t timeout_ms)
                                                 .timeout_ms = (unsigned)timeout_ms,
                                                 .local = call->kind == SIM_STORED_LOCAL_READ,
                                                 .retry = earlier};
+
     call->unknown = NULL;
     call->retried = earlier != NULL;
     call->may_fail = sim_stored_is_lost(member) || member->status.health == DGRAFT_HEALTH_STATE_LOST;
@@ -144,6 +149,7 @@ static void call_member(struct sim_stored_member *member)
         start_call(unknown, draw_timeout_ms(world));
         return;
     }
+
     const uint64_t count =
         sim_random_chance(world->random, SIM_PERCENT(10)) ? sim_random_between(world->random, 2, 12) : 1;
     for (uint64_t i = 0; i < count && world->call_count < SIM_STORED_CALLS_MAX; i++) {

@@ -32,11 +32,13 @@ void sim_stored_check_applied(struct sim_stored_member *member, uint32_t number)
     struct sim_stored_call *call = &world->calls[number];
     const uint64_t place = member->process->state.data.count;
     struct dgraft_replica_context context;
+
     (void)dgraft_replica_get_context(&context);
     sim_trace_event(&world->run->trace, member->id, SIM_EVENT_APPLY, &number, sizeof number);
     if (member->process->ahead_to != 0) {
         check_ahead(member);
     }
+
     member->applied_to = dgraft_max(member->applied_to, context.index);
     if (place > world->applied && call->place == 0 &&
         (place == 1 || context.index > world->calls[world->order[place - 1]].index)) {
@@ -170,6 +172,7 @@ static void check_suspect_taken(struct sim_stored_member *member)
             sim_stored_fail(member, "I-SUSPECT", "trusts the state of a suspect snapshot");
         }
     }
+
     process->took_suspect = false;
     process->installed = status->snapshots.installed;
 }
@@ -203,6 +206,7 @@ static void check_room(struct sim_stored_member *member)
             world->short_ns = world->now_ns;
         }
     }
+
     if (status->majority_lacks_room) {
         sim_stored_note(member, SIM_COUNT_STORED_MAJORITY_SHORT);
     }
@@ -221,6 +225,7 @@ static void check_status(struct sim_stored_member *member)
     if (status->poisoned && !status->waits_for_room && !member->world->may_refuse) {
         sim_stored_fail(member, "L-ROOM", "stops taking part: %s", status->poisoned_why.text);
     }
+
     check_room(member);
     check_kept(member);
     check_suspect_taken(member);
@@ -252,6 +257,7 @@ void sim_stored_check_turned(struct sim_stored_member *member)
         member->status.core.durable = status.core.durable;
         return;
     }
+
     dgraft_driver_status(member->process->driver, &member->status);
     if (!was_full && member->status.waits_for_room) {
         sim_stored_note(member, SIM_COUNT_STORED_LOG_FULL);

@@ -49,6 +49,7 @@ bool sim_stored_damage_log(struct sim_stored_member *member)
         victim.index == 0 || victim.index > summary.commit || victim.index > summary.floor.index) {
         return false;
     }
+
     sim_stored_note(member, SIM_COUNT_STORED_LOG_DAMAGED);
     dgraft_sim_disk_rot(member->disk, victim.path, victim.offset, 0);
     member->damaged = victim.index;
@@ -65,6 +66,7 @@ static void damage_marks(struct sim_stored_member *member)
     if (dgraft_sim_disk_peek(member->disk, path, &size) == NULL || size == 0) {
         return;
     }
+
     sim_stored_note(member, SIM_COUNT_STORED_MARK_DAMAGED);
     dgraft_sim_disk_rot(member->disk, path, sim_random_below(member->world->random, size), 1);
     member->unloaded[0] = '\0'; /* the mark may have named any snapshot */
@@ -147,6 +149,7 @@ void sim_stored_cause_fault(struct sim_stored_world *world)
     if (!world->faulty) {
         return;
     }
+
     struct sim_stored_member *member = &world->members[sim_random_between(world->random, 1, world->plan.members)];
     const uint64_t kind = sim_random_below(world->random, 20);
     const bool runs = member->process != NULL && !sim_stored_is_dead(member);

@@ -119,6 +119,7 @@ static void note_published(struct sim_stored_member *member, const char *draft, 
     if (strcmp(draft, RECEIVED_DRAFT) == 0 && kind_of(member, path) == SUSPECT_SNAPSHOT) {
         sim_stored_fail(member, "I-SUSPECT", "has received the suspect %s", path);
     }
+
     (void)snprintf(member->unloaded, sizeof member->unloaded, "%s", is_unloaded ? path : "");
     if (kind_of(member, path) == TRUSTED_SNAPSHOT) {
         member->last_trusted[0] = '\0';
@@ -148,6 +149,7 @@ static int rename_file(struct dgraft_fs *fs, const char *from, const char *to)
     if (has_prefix(to, ASIDE_PREFIX) && is_whole(member, from) && !can_be_loaded(member, from)) {
         sim_stored_fail(member, "I-ASIDE", "keeps %s, which cannot be restored", to);
     }
+
     const int result = member->plain_ops->rename(fs, from, to);
     if (result == 0 && has_prefix(to, SNAPSHOT_PREFIX)) {
         note_published(member, from, to);

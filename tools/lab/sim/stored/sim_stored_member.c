@@ -57,6 +57,7 @@ bool sim_stored_format(struct sim_stored_member *member)
     if (member->disk == NULL) {
         return false;
     }
+
     member->plain_ops = member->disk->fs.ops;
     member->disk_ops = *member->plain_ops;
     sim_stored_watch_files(member);
@@ -68,6 +69,7 @@ bool sim_stored_format(struct sim_stored_member *member)
         members.items[i] =
             (struct dgraft_member){.id = i + 1, .roles = DGRAFT_MEMBER_VOTER, .address = {(char)('1' + i)}};
     }
+
     record.entry.payload_bytes = (uint32_t)dgraft_membership_encode(&members, bytes + DGRAFT_RECORD_HEADER_BYTES);
     record.entry.checksum = dgraft_crc32c(0, bytes + DGRAFT_RECORD_HEADER_BYTES, record.entry.payload_bytes);
     dgraft_record_encode_header(&record, bytes);
@@ -109,6 +111,7 @@ static void reenter_turn(void *context)
     struct sim_stored_member *member = context;
     struct sim_stored_world *world = member->world;
     const uint64_t pause_times = member->process->digested ? DIGEST_PAUSE_TIMES : 0;
+
     member->process->digested = false;
     if (world->faulty && world->busy == NULL && !sim_stored_is_dead(member) &&
         sim_random_chance(world->random, world->plan.slow_calls)) {
@@ -182,6 +185,7 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
                                             .snapshot_every = world->plan.snapshot_every,
                                             .fragment_seed = sim_random_next(world->random) | 1,
                                             .forward = true};
+
     replica->extension.may_predate_log = replica->extension.copies_state = true;
     dgraft_config_defaults(&options.core, member->id);
     options.core.seed = sim_random_next(world->random);
@@ -198,6 +202,7 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
         replica->extension.footprint = &process->footprint;
         sim_stored_note_footprint(member);
     }
+
     (void)dgraft_replica_bookmark_decode(process->state.bookmark, &options.machine.bookmark);
     tell_ahead(member, &options.machine.bookmark);
     return dgraft_driver_open(&options, world->now_ns, &process->driver, why);
@@ -223,11 +228,13 @@ static enum dgraft_status open_replica(struct sim_stored_member *member, struct 
                            INBOX_MAX, &process->transport) != DGRAFT_OK) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
+
     const enum dgraft_status status = open_driver(member, why);
     if (status != DGRAFT_OK) {
         process->driver = NULL;
         return status;
     }
+
     const struct driver_upper_layer caller = dgraft_operate_attach(replica, dgraft_driver_recorded(process->driver));
     dgraft_driver_set_upper_layer(process->driver, &caller);
     dgraft_driver_let_in(process->driver, &(struct driver_threads){.leave = leave_turn,
@@ -292,6 +299,7 @@ void sim_stored_start(struct sim_stored_member *member)
     if (member->process != NULL || member->stays_down) {
         return;
     }
+
     member->process = calloc(1, sizeof *member->process);
     if (member->process == NULL) {
         sim_check_fail(&world->run->check, "out of memory");
@@ -300,6 +308,7 @@ void sim_stored_start(struct sim_stored_member *member)
     if (strstr(member->status.unhealthy_why, DGRAFT_UNSAVED_FILE) != NULL) {
         settle_unsaved_state(member);
     }
+
     stand_in_for_clear(member);
     member->starts++;
     member->process->state = member->versions[member->newest];
@@ -312,6 +321,7 @@ void sim_stored_start(struct sim_stored_member *member)
         member->disk->crash_in =
             sim_random_chance(world->random, SIM_PERCENT(10)) ? sim_random_between(world->random, 1, 30) : 0;
     }
+
     (void)sim_stored_measure(member);
     sim_trace_line(&world->run->trace, member->id, "stored: starts with %llu commands",
                    (unsigned long long)member->process->state.data.count);
@@ -324,6 +334,7 @@ void sim_stored_start(struct sim_stored_member *member)
         sim_stored_crash(member, SIM_CRASH_PROCESS);
         return;
     }
+
     sim_stored_check_started(member);
     sim_stored_wake(member, world->now_ns);
 }
@@ -348,10 +359,12 @@ void sim_stored_crash(struct sim_stored_member *member, enum sim_crash how)
     if (process == NULL) {
         return;
     }
+
     dgraft_sim_disk_power_off(member->disk);
     if (member == world->busy) { /* it ends when its turn has returned */
         return;
     }
+
     sim_trace_line(&world->run->trace, member->id, how == SIM_CRASH_POWER ? "stored: loses power" : "stored: ends");
     if (process->driver != NULL) {
         dgraft_driver_abandon(process->driver);
@@ -359,6 +372,7 @@ void sim_stored_crash(struct sim_stored_member *member, enum sim_crash how)
     if (process->transport != NULL) {
         process->transport->ops->close(process->transport);
     }
+
     dgraft_calls_close(&process->replica);
     free(process);
     member->process = NULL;
@@ -397,6 +411,7 @@ static void plan_steps(struct sim_stored_member *member)
         sim_stored_later(world, sim_stored_draw_ms(world, 1, world->faulty ? world->plan.work_ms : 8), SIM_STORED_WORK,
                          member->id);
     }
+
     const uint64_t at_ns = dgraft_driver_wake_at(process->driver);
     const uint64_t soonest_ns = world->now_ns + (member == world->busy ? 10 * NS_PER_MS : NS_PER_US);
     process->restless_turns = at_ns <= world->now_ns && member != world->busy ? process->restless_turns + 1 : 0;

@@ -91,6 +91,7 @@ void sim_stored_lose_state(struct sim_stored_member *member)
     if (!is_marked) {
         sim_stored_note(member, SIM_COUNT_STORED_MARK_UNWRITTEN);
     }
+
     member->process->state.damage = is_marked ? SIM_STORED_MARKED : SIM_STORED_UNMARKED;
     for (struct sim_stored_state *state = member->versions; state <= &member->versions[member->newest]; state++) {
         /* If a power failure brings back one without commands, only `is_empty` could tell it from a new one. */
@@ -135,11 +136,13 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     if (process->batch > SIM_STORED_APPLIES) {
         return sim_stored_fail(member, "I-BATCH", "applies a command, although the last batch has not ended");
     }
+
     process->batch = SIM_STORED_APPLIES;
     dgraft_put_u64(result, UINT64_MAX);
     if (!is_usable(member, "apply")) {
         return sizeof(uint64_t);
     }
+
     data->count++;
     sim_stored_check_applied(member, dgraft_get_u32(command));
     if (!has_room(member) && sim_random_chance(member->world->random, SIM_PERCENT(50))) {
@@ -150,6 +153,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
         sim_stored_note(member, SIM_COUNT_STORED_WRONG_APPLY);
         data->error = ++member->world->errors;
     }
+
     dgraft_put_u64(result, data->count);
     return sizeof(uint64_t);
 }
@@ -172,6 +176,7 @@ static void commit(void *state, const void *bookmark)
         report_no_room(member, SIM_COUNT_STORED_FULL_IN_COMMIT);
         return;
     }
+
     const bool syncs = member->newest + 1 == SIM_STORED_VERSIONS_MAX ||
                        sim_random_chance(member->world->random, member->world->plan.syncs);
     memcpy(process->state.bookmark, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
@@ -181,6 +186,7 @@ static void commit(void *state, const void *bookmark)
     if (member->disk_bytes != UINT64_MAX) {
         (void)sim_stored_measure(member);
     }
+
     sim_stored_note_footprint(member);
     crash_perhaps(member);
 }
@@ -208,6 +214,7 @@ static bool save_copy(struct sim_stored_member *member, struct dgraft_replica_wr
     if (process->found_lost_mark) {
         return sim_stored_fail(member, "I-COPY", "saves it, although it is marked as lost");
     }
+
     crash_perhaps(member);
     process->copy_put_off = happens(member, member->world->plan.late_saves);
     if (process->copy_put_off) {
@@ -236,6 +243,7 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
         dgraft_replica_save_later(data.count);
         return false;
     }
+
     dgraft_driver_status(member->process->driver, &member->status);
     const bool is_known = member->status.wrong_from != 0 || member->process->state.misloaded_in != 0;
     data.known = data.error != 0 && is_known;
@@ -246,6 +254,7 @@ static bool save(void *state, struct dgraft_replica_writer *writer)
         sim_stored_note(member, SIM_COUNT_STORED_SAVE_FAILED);
         return false;
     }
+
     dgraft_replica_write(writer, &data, sizeof data);
     return true;
 }
@@ -268,6 +277,7 @@ static bool replace_state(struct sim_stored_member *member, const struct sim_sto
     if (member->world->plan.replaces_in_place && !sim_stored_is_dead(member)) {
         remove_bookmark(member);
     }
+
     process->batch = SIM_STORED_REPLACES;
     process->state = (struct sim_stored_state){.data = *data};
     crash_perhaps(member);
@@ -284,6 +294,7 @@ static bool load(void *state, const void *bytes, size_t size)
     struct sim_stored_member *member = state;
     struct sim_stored_process *process = member->process;
     struct sim_stored_data data;
+
     memcpy(&data, (const uint8_t *)bytes + size - sizeof data, sizeof data);
     sim_trace_line(&member->world->run->trace, member->id, "stored: loads %llu commands, with error %llu",
                    (unsigned long long)data.count, (unsigned long long)data.error);
@@ -293,6 +304,7 @@ static bool load(void *state, const void *bytes, size_t size)
     if (!replace_state(member, &data)) {
         return false;
     }
+
     member->unloaded[0] = '\0';
     process->took_suspect = data.known != 0 && data.error != member->world->confirmed;
     process->state.misloaded_in = data.misloaded != 0 ? member->starts : 0;

@@ -143,6 +143,7 @@ static bool demand_command(struct sim_stored_member *member, uint32_t bytes, con
             return false;
         }
     }
+
     trace_files(member);
     return sim_stored_fail(member, rule, "does no command, and its files take %llu of %llu bytes: %s",
                            (unsigned long long)sim_stored_measure(member), (unsigned long long)world->plan.volume_bytes,

@@ -31,11 +31,13 @@ static bool judges_rebuilt_state(struct sim_stored_world *world)
     if (!world->plan.has_clear) {
         return true;
     }
+
     struct sim_stored_member *member = &world->members[sim_random_between(world->random, 1, world->plan.members)];
     member->wrong_place = world->applied + 1;
     if (!sim_stored_recovers(world)) {
         return false;
     }
+
     world->calling = false;
     const uint64_t pause_ns = dgraft_sub_or_zero(world->digests_from_ns, world->now_ns);
     if (!sim_stored_wait(world, pause_ns + JUDGED_NS) || !has_judged(world, member)) {
@@ -44,6 +46,7 @@ static bool judges_rebuilt_state(struct sim_stored_world *world)
     if (!sim_random_chance(world->random, SIM_PERCENT(50))) {
         member->wrong_place = 0;
     }
+
     sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_REBUILDS);
     sim_stored_lose_state(member);
     const uint64_t until_ns = world->now_ns + SIM_STORED_SETTLE_NS + SIM_STORED_REBUILD_MAX_NS;
@@ -64,6 +67,7 @@ static bool keeps_right_member(struct sim_stored_world *world)
     struct sim_stored_member *right = world->last;
     const uint64_t error = ++world->errors;
     const uint64_t installed = right->status.snapshots.installed;
+
     for (struct sim_stored_member *member = &world->members[1]; member < right; member++) {
         if (member->status.core.snapshot.size == 0) {
             return true;
@@ -71,6 +75,7 @@ static bool keeps_right_member(struct sim_stored_world *world)
         member->load_error = error;
         sim_stored_lose_state(member);
     }
+
     sim_stored_note(right, SIM_COUNT_STORED_SHARED_ERRORS);
     world->network.rates.lost = SHARED_ERROR_LOSS;
     for (uint32_t i = 0; i < SHARED_ERROR_RESTARTS; i++) {
@@ -97,6 +102,7 @@ static bool serves_member_behind(struct sim_stored_world *world)
     if (wrong->status.core.snapshot.size == 0) {
         return true;
     }
+
     behind->stays_down = true;
     sim_stored_crash(behind, SIM_CRASH_PROCESS);
     wrong->load_error = ++world->errors;
@@ -113,11 +119,13 @@ static bool serves_member_behind(struct sim_stored_world *world)
             sim_stored_start(full);
         }
     }
+
     behind->stays_down = false;
     sim_stored_start(behind);
     if (!sim_stored_wait(world, sim_stored_draw_ms(world, 0, 8000))) {
         return false;
     }
+
     full->map_bytes = UINT64_MAX;
     const uint64_t since_ns = world->now_ns;
     const uint64_t limit_ns =

@@ -67,6 +67,7 @@ static void watch_consent(struct sim_stored_world *world, const struct sim_packe
         frame.header.type != DGRAFT_FRAME_CONSENT) {
         return;
     }
+
     const uint32_t kind = frame.consent.kind;
     if (kind == DGRAFT_CONSENT_ROOM_SHORT || kind == DGRAFT_CONSENT_ROOM_ENDS) {
         if (packet->sent_ns <= world->short_ns) {
@@ -140,6 +141,7 @@ bool sim_stored_wait(struct sim_stored_world *world, uint64_t duration_ns)
     if (sim_is_at_last_step(run)) {
         return false;
     }
+
     while (!sim_check_broken(&run->check) && world->queue.count > 0 && world->queue.items[0].at_ns <= until_ns &&
            dgraft_sim_queue_pop(&world->queue, &planned)) {
         if (run->options.steps_now != NULL) {
@@ -153,6 +155,7 @@ bool sim_stored_wait(struct sim_stored_world *world, uint64_t duration_ns)
             return false;
         }
     }
+
     world->now_ns = run->trace.now_ns = dgraft_max(until_ns, world->now_ns);
     return !sim_check_broken(&run->check);
 }
@@ -168,6 +171,7 @@ bool sim_stored_world_open(struct sim_stored_world *world)
         world->network.rates.lost = world->network.rates.twice = world->network.rates.late = 20000;
         world->network.rates.late_max_ns = 500 * NS_PER_MS;
     }
+
     world->last = &world->members[world->plan.members];
     world->hub = dgraft_memory_hub_open(deliver, world);
     bool opened = world->hub != NULL;
@@ -186,12 +190,15 @@ void sim_stored_world_close(struct sim_stored_world *world)
         sim_stored_crash(member, SIM_CRASH_PROCESS);
         dgraft_sim_disk_close(member->disk);
     }
+
     if (world->hub != NULL) {
         dgraft_memory_hub_close(world->hub);
     }
+
     while (dgraft_sim_queue_pop(&world->queue, &planned)) {
         free(planned.data);
     }
+
     dgraft_sim_queue_close(&world->queue);
     for (uint32_t i = 0; i < world->call_count; i++) {
         free(world->calls[i].unknown);

@@ -215,6 +215,7 @@ static bool remove_voter(struct sim_volume_trial *trial, dgraft_node_id id)
             return false;
         }
     }
+
     run->counts.of[SIM_COUNT_VOLUME_REMOVED]++;
     return true;
 }

@@ -28,12 +28,14 @@ bool sim_command_decode(const uint8_t *bytes, size_t size, struct sim_command *o
     if (size < SIM_COMMAND_BYTES_MIN) {
         return false;
     }
+
     out->operation = dgraft_get_u64(bytes);
     out->key = dgraft_get_u32(bytes + 8);
     out->bytes = dgraft_get_u32(bytes + 12);
     if (out->bytes != size || out->key >= SIM_KEYS_MAX || out->operation == 0) {
         return false;
     }
+
     for (uint32_t i = SIM_COMMAND_BYTES_MIN; i < out->bytes; i++) {
         if (bytes[i] != filler(out->operation, i)) {
             return false;
@@ -113,6 +115,7 @@ bool sim_machine_load(struct sim_machine *machine, const uint8_t *bytes, size_t 
         dgraft_get_u32(bytes + STATE_BYTES - 8) != size - STATE_BYTES) {
         return false;
     }
+
     const uint64_t flavour = dgraft_get_u64(bytes + STATE_BYTES - 16);
     for (size_t at = 0; at < size - STATE_BYTES; at += FILLER_BLOCK_BYTES) {
         uint8_t block[FILLER_BLOCK_BYTES];
@@ -121,6 +124,7 @@ bool sim_machine_load(struct sim_machine *machine, const uint8_t *bytes, size_t 
             return false;
         }
     }
+
     machine->applied = dgraft_get_u64(bytes);
     machine->hash = dgraft_get_u64(bytes + 8);
     for (uint32_t key = 0; key < SIM_KEYS_MAX; key++) {

@@ -121,6 +121,7 @@ static void take_notice(void *context, const struct dgraft_action_notice *notice
     if (notice->kind == DGRAFT_NOTICE_COMMIT) {
         node->noticed_commit = notice->after;
     }
+
     counts[SIM_COUNT_FOREIGN_DISK] += notice->kind == DGRAFT_NOTICE_FOREIGN_STORE;
     counts[SIM_COUNT_DISK_ALARM] += notice->kind == DGRAFT_NOTICE_DISK && notice->after != 0;
     counts[SIM_COUNT_PEER_LAG] += notice->kind == DGRAFT_NOTICE_PEER_LAG && notice->after > notice->before;
@@ -157,6 +158,7 @@ static void fill_options(struct sim_node *node, struct dgraft_driver_options *op
         options->sink.context = node;
         options->sink.log = log_line;
     }
+
     dgraft_config_defaults(&options->core, node->id);
     options->core.members_max = SIM_NODES_MAX;
     options->core.runs_max = 16;
@@ -183,6 +185,7 @@ static void check_command(struct sim_node *node, const struct sim_heard *heard)
         !sim_check_version(node->check, node->id, index, heard->version, node->version)) {
         return;
     }
+
     const struct sim_operation *operation = run->operations[heard->operation - 1];
     const struct sim_times times = {.log_ns = heard->log_time_ns,
                                     .proposed_ns = operation->on_time ? operation->begun_ns : 0,
@@ -272,12 +275,14 @@ void sim_node_open(struct sim_node *node)
     if (node->driver != NULL) {
         return;
     }
+
     node->incarnation++;
     if (dgraft_memory_open(run->hub, sim_address(node->address), DATAGRAM_BYTES, INBOX_MAX, &node->transport) !=
         DGRAFT_OK) {
         sim_check_fail(node->check, "out of memory");
         return;
     }
+
     sim_ports_open(node);
     fill_options(node, &options);
     options.core.seed = sim_random_next(&run->random);
@@ -298,6 +303,7 @@ void sim_node_open(struct sim_node *node)
         sim_rot(node);
         sim_forget(node);
     }
+
     options.storage.successor = node->successor;
     const enum dgraft_status opened = dgraft_driver_open(&options, sim_node_clock(node), &node->driver, &why);
     node->disk->crash_in = 0;
@@ -306,6 +312,7 @@ void sim_node_open(struct sim_node *node)
         open_failed(node, opened, &why);
         return;
     }
+
     sim_durable_opened(node);
     sim_replica_opened(node);
     dgraft_driver_status(node->driver, &status);
@@ -320,6 +327,7 @@ void sim_node_open(struct sim_node *node)
         sim_node_crash(node, SIM_CRASH_PROCESS);
         return;
     }
+
     check_heard(node);
     sim_loss_opened(node, &status);
     sim_snapshots_opened(node, &status);
@@ -486,6 +494,7 @@ void sim_turn(struct sim_run *run, struct dgraft_driver *driver, uint64_t now_ns
         dgraft_driver_turn(driver, now_ns, wall_ns);
         return;
     }
+
     run->counts.of[SIM_COUNT_IDLE_TURN]++;
     if (sleeps_until_ns > dgraft_driver_wake_at(driver) || had_work != has_work(driver)) {
         (void)sim_check_fail(&run->check, "an idle turn overlooks work that is due at %llu, and sleeps until %llu",
@@ -518,6 +527,7 @@ void sim_node_turn(struct sim_node *node)
         sim_node_plan_turn(node, node->paused_until_ns);
         return;
     }
+
     node->version_ran_ns[node->version] = run->now_ns;
     run->counts.of[SIM_COUNT_SLEPT_IN_TURN] += node->slept_at_ns != 0;
     sim_turn(run, node->driver, node->slept_at_ns != 0 ? node->slept_at_ns : sim_node_clock(node),
@@ -527,6 +537,7 @@ void sim_node_turn(struct sim_node *node)
         sim_node_crash(node, SIM_CRASH_PROCESS);
         return;
     }
+
     dgraft_driver_status(node->driver, &status);
     node->lease_until_ns = status.core.lease_until_ns;
     check_leases(run);
@@ -543,11 +554,13 @@ void sim_node_turn(struct sim_node *node)
     if (status.core.role == DGRAFT_ROLE_LEADER) {
         sim_check_creation(run, node);
     }
+
     check_heard(node);
     check_sessions(node, &status);
     if (!dgraft_driver_rebuilds(node->driver)) {
         sim_check_version(node->check, node->id, status.core.applied, status.version, node->version);
     }
+
     sim_check_voters_versions(node->check);
     sim_compare_turned(node, &status);
     sim_health_turned(node, &status);
@@ -560,6 +573,7 @@ void sim_node_turn(struct sim_node *node)
         prepare(node); /* now and then, as a node's background thread does */
         sim_node_plan_turn(node, run->now_ns + 1000);
     }
+
     plan_perform(node);
     sim_snapshots_turned(node, &status);
     const uint64_t wake_at = dgraft_driver_wake_at(node->driver);
@@ -605,6 +619,7 @@ void sim_node_crash(struct sim_node *node, enum sim_crash how)
     if (node->driver == NULL) {
         return;
     }
+
     sim_trace_event(&run->trace, node->id, SIM_EVENT_CRASH, NULL, 0);
     sim_trace_line(&run->trace, node->id, how == SIM_CRASH_POWER ? "loses power" : "is killed");
     sim_check_down(node->check, node->id);
@@ -623,6 +638,7 @@ void sim_node_crash(struct sim_node *node, enum sim_crash how)
     } else {
         dgraft_sim_disk_kill(node->disk);
     }
+
     node->disk->free_bytes = UINT64_MAX;
     node->slow_until_ns = 0;
     node->busy_until_ns = 0;
@@ -656,6 +672,7 @@ void sim_node_close(struct sim_node *node)
         node->busy_until_ns > run->now_ns || !sim_replica_may_close(node)) {
         return;
     }
+
     run->counts.of[SIM_COUNT_CLOSE]++;
     sim_trace_line(&run->trace, node->id, "closes");
     dgraft_driver_status(node->driver, &status);
@@ -671,6 +688,7 @@ void sim_node_close(struct sim_node *node)
     if (node->led) { /* it may have won its election only just now */
         node->check->ghosts[node->id].seen.role = DGRAFT_ROLE_LEADER;
     }
+
     sim_check_turned(node->check, node->id, &status.core);
     check_heard(node);
     sim_check_down(node->check, node->id);

@@ -43,6 +43,7 @@ static bool format_disk(struct sim_node *node, enum sim_disk_use use)
     if (node->disk == NULL) {
         return sim_check_fail(node->check, "out of memory");
     }
+
     node->disk->synced = disk_synced;
     node->disk->named = sim_node_note_named;
     node->disk->context = node;
@@ -60,6 +61,7 @@ static bool format_disk(struct sim_node *node, enum sim_disk_use use)
     if (status != DGRAFT_OK) {
         return sim_check_fail(node->check, "node %u cannot be formatted: %s", node->id, why.text);
     }
+
     node->disk->rates = run->plan.disk;
     return true;
 }

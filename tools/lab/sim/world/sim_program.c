@@ -22,6 +22,7 @@ void sim_program_takes_time(struct sim_node *node, size_t commands)
         !sim_random_chance(&run->acts_random, LONG_CALLS)) {
         return;
     }
+
     const uint64_t long_ns = sim_random_between(&run->acts_random, 1, 3 * run->election_timeout_ns);
     sim_program_is_busy(node, long_ns);
     run->counts.of[SIM_COUNT_ACT_SLOW] += long_ns > run->election_timeout_ns;
@@ -41,6 +42,7 @@ bool sim_program_survives(struct sim_node *node, uint64_t operation)
     if (operation != run->deadly || run->now_ns >= run->deadly_until_ns) {
         return true;
     }
+
     run->counts.of[SIM_COUNT_ACT_LOOP]++;
     sim_trace_line(&run->trace, node->id, "dies of operation %llu", (unsigned long long)operation);
     node->dying = true;

@@ -30,6 +30,7 @@ void sim_snapshots_draw(struct sim_plan *plan, struct sim_random *random)
     if (sim_random_chance(random, SIM_PERCENT(25))) {
         return;
     }
+
     /* Half of the runs make snapshots all the time, and many keep no log before one: a crash or conflict between two
      * steps is otherwise rare. */
     snapshots->every = sim_random_between(random, 3, sim_random_chance(random, SIM_PERCENT(50)) ? 8 : 50);
@@ -37,6 +38,7 @@ void sim_snapshots_draw(struct sim_plan *plan, struct sim_random *random)
     snapshots->slow_max =
         snapshots->tail + (sim_random_chance(random, SIM_PERCENT(50)) ? 0 : sim_random_below(random, 200));
     snapshots->filler_bytes = fillers[sim_random_below(random, 5)];
+
     /* Two parts in two heartbeats are certain, when they overtake each other: a whole snapshot must come within the
      * bound on healing. */
     snapshots->chunk_bytes = chunks[sim_random_below(random, 6)] + snapshots->filler_bytes / 30;

@@ -43,6 +43,7 @@ static bool is_past_checkpoint(struct sql_machine *machine, struct dgraft_bookma
     if (dgraft_replica_bookmark_decode(machine->bookmark, &decoded)) {
         *checkpointed = decoded;
     }
+
     sql_state_open_view(&machine->state, &view);
     const bool is_past = machine->unconfirmed && (view.size == 0 || sql_view_read(&view, 0, block) != 0);
     sql_view_close(&view);
@@ -70,6 +71,7 @@ static int keep(const char *path, const char *directory, const char *name, const
         sql_explain(&why, "%s. The file cannot be kept as `" SQL_LOST_DATA_NAME "` (%s): copy %s/%s now", cause,
                     strerror(error), directory, name);
     }
+
     sql_log(SQLITE_WARNING, path, why.text);
     return error;
 }
@@ -83,6 +85,7 @@ static int keep_whole(const char *path, const char *directory)
     if (error != 0) {
         return error;
     }
+
     (void)sql_directory_sync(directory);
     sql_log(SQLITE_WARNING, path,
             "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
@@ -123,6 +126,7 @@ static int protect_file(const char *path, struct sql_machine *machine, const cha
     if (counter.error != 0) {
         return counter.error == ENOENT ? 0 : counter.error;
     }
+
     errno = 0;
     const bool is_ahead = may_be_ahead(machine, is_old, &counter, &entry);
     if (is_shortage(errno)) {
@@ -134,6 +138,7 @@ static int protect_file(const char *path, struct sql_machine *machine, const cha
         }
         return 0;
     }
+
     machine->keeps_old_file = machine->keeps_old_file && is_old;
     return counter.is_damaged    ? keep(path, directory, name, DAMAGED_TEXT)
            : is_old || !is_newer ? keep(path, directory, name, LACKING_TEXT)
@@ -157,6 +162,7 @@ static int choose_file(const char *path, const char *directory)
     if (error != 0 || (counter.value == 0 && !counter.is_damaged)) {
         return error == ENOENT ? 0 : error;
     }
+
     const char *older = lead(counter.value, old.value) > 0 ? SQL_OLD_DATA_NAME : SQL_DATA_NAME;
     errno = 0;
     const bool is_needed = counter.value == 0 || (old.value == 0 && old.is_damaged) || is_refused(directory);
@@ -180,6 +186,7 @@ int sql_ahead_protect(const char *path, struct sql_machine *machine, bool has_lo
     const char *const names[] = {is_old_first ? SQL_OLD_DATA_NAME : SQL_DATA_NAME,
                                  is_old_first ? SQL_DATA_NAME : SQL_OLD_DATA_NAME};
     int error = 0;
+
     *last = (struct sql_last_commit){.entry = 0};
     machine->keeps_old_file = machine->keeps_old_file && has_log;
     for (size_t i = 0; error == 0 && i < sizeof names / sizeof *names; i++) {
@@ -216,6 +223,7 @@ bool sql_ahead_settle(const char *path, const char *directory)
     if (lost == 0) {
         return true;
     }
+
     sql_explain(&cause,
                 "the database file had %u commit%s more than the log gives, so a disk has lost confirmed writes", lost,
                 lost == 1 ? "" : "s");

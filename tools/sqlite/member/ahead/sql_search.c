@@ -65,6 +65,7 @@ static bool has_bookmark(struct dgraft_walk *walk, const struct dgraft_inspect_s
     if (position.index == 0) {
         return true;
     }
+
     dgraft_walk_seek(walk, position.index);
     const bool differs = dgraft_walk_next(walk, &step, &why) == DGRAFT_OK && step.what == DGRAFT_WALKED_ENTRY &&
                          step.first == position.index &&
@@ -84,11 +85,13 @@ static enum sql_verdict search_log(struct search *search, struct dgraft_fs *fs, 
     if (status != DGRAFT_OK) {
         return status == DGRAFT_STATUS_IO ? SQL_LOG_NEEDS_REPAIR : SQL_LOG_IS_REFUSED;
     }
+
     dgraft_walk_seek(walk, search->filter.last + 1);
     while (search->entry == 0 && dgraft_walk_next(walk, &step, &why) == DGRAFT_OK &&
            step.what < DGRAFT_WALKED_UNKNOWN) {
         search->entry = take_step(search, &step) ? step.first : 0;
     }
+
     const bool is_found = search->entry != 0;
     const bool is_refused = !is_found && (summary.refused || !has_bookmark(walk, &summary, bookmark));
     dgraft_walk_close(walk);
