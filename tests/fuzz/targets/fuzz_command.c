@@ -122,7 +122,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         uint8_t *payload = exact_copy(data + at, length);
         at += length;
         struct dgraft_remembered remembered = {.size = 0};
-        const struct dgraft_applied entry = {.position = {.index = ++index, .term = 1},
+        index++;
+        const struct dgraft_applied entry = {.position = {.index = index, .term = 1},
                                              .tag = tag,
                                              .session = session,
                                              .remembered = &remembered,

@@ -12,6 +12,7 @@
  * Each command ends once, and all frames and records that the node makes are valid. */
 #include "exact_copy.h"
 #include "input_reader.h"
+#include "peers_parts.h"
 #include "small_cluster.h"
 
 #include <driver_top.h>
