@@ -15,6 +15,7 @@ struct client_engine {
     unsigned server_count;
     struct client_request *asks[CLIENT_REQUESTS_MAX];
     unsigned request_count;
+    dgraft_time_ns timeout_ns;
     bool heard;
 };
 
@@ -64,9 +65,10 @@ int dgraft_client_member_add(struct client_engine *client, uint32_t node, const 
 enum dgraft_status dgraft_client_open(const char *servers, const char *key_file, dgraft_time_ns timeout_ns,
                                       struct client_engine **out, char *why, size_t why_bytes)
 {
-    (void)key_file, (void)timeout_ns;
+    (void)key_file;
     *out = calloc(1, sizeof **out);
     require(*out != NULL);
+    (*out)->timeout_ns = timeout_ns;
     if (dgraft_client_server_add(*out, servers) == 0) {
         return DGRAFT_OK;
     }
@@ -236,6 +238,23 @@ bool dgraft_client_timed_out(const struct client_request *ask)
 bool dgraft_client_heard(const struct client_engine *client)
 {
     return client->heard;
+}
+
+dgraft_time_ns dgraft_client_timeout_ns(const struct client_engine *client)
+{
+    return client->timeout_ns;
+}
+
+bool dgraft_client_is_connecting(const struct client_engine *client)
+{
+    (void)client;
+    return false;
+}
+
+int dgraft_client_server_add_relayed(struct client_engine *client, uint32_t node, const char *text)
+{
+    (void)node;
+    return dgraft_client_server_add(client, text);
 }
 
 bool dgraft_client_status_refused(const struct client_engine *client)
