@@ -174,7 +174,8 @@ static dgraft_time_ns read_clock(void *context)
 
 const struct client_host *dgraft_client_system_host(void)
 {
-    static const struct client_host host = {.clock = read_clock}; /* one thread, which never waits */
+    static const struct client_scheduler scheduler; /* one thread, which never waits */
+    static const struct client_host host = {.clock = read_clock, .scheduler = &scheduler};
     return &host;
 }
 
