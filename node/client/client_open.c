@@ -1,5 +1,6 @@
 /* Opens and closes a client (client_engine.h). */
 #include "client_state.h"
+#include "min_max.h"
 #include "tcp_address.h"
 
 #include <dgraft/session_entry.h>
@@ -27,7 +28,7 @@ static const char *next_item(struct client_engine *client, const char *list, cha
         list = skip_scheme(client, list + digits + 1);
     }
     const size_t size = strcspn(list, SEPARATORS);
-    (void)snprintf(item, item_bytes, "%.*s", (int)(size < item_bytes ? size : item_bytes), list);
+    (void)snprintf(item, item_bytes, "%.*s", (int)dgraft_min(size, item_bytes), list);
     return list + size + strspn(list + size, SEPARATORS);
 }
 

@@ -4,6 +4,7 @@
 #include "kv_face.h"
 #include "kv_page.h"
 #include "kv_request.h"
+#include "min_max.h"
 
 #include <pthread.h>
 #include <stdarg.h>
@@ -205,7 +206,7 @@ struct listing {
 static bool is_before(const struct kv_pair *pair, const struct listing *listing)
 {
     const size_t from_bytes = listing->request.value_bytes;
-    const int order = memcmp(pair->key, listing->from, pair->key_bytes < from_bytes ? pair->key_bytes : from_bytes);
+    const int order = memcmp(pair->key, listing->from, dgraft_min(pair->key_bytes, from_bytes));
     return order < 0 || (order == 0 && pair->key_bytes < from_bytes);
 }
 

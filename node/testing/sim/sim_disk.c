@@ -22,7 +22,9 @@ static int name_of(struct sim_disk *disk, const char *path)
 
     for (int i = 0; i < disk->slots; i++) {
         if (disk->names[i].path[0] == '\0') {
-            free_name = free_name < 0 ? i : free_name;
+            if (free_name < 0) {
+                free_name = i;
+            }
         } else if (strcmp(disk->names[i].path, path) == 0) {
             return i;
         }
@@ -280,8 +282,12 @@ static ssize_t fs_pread(struct dgraft_fs *fs, int file, void *bytes, size_t size
 static void widen(uint64_t *begin, uint64_t *end, uint64_t other_begin, uint64_t other_end)
 {
     const bool empty = *begin >= *end;
-    *begin = empty || other_begin < *begin ? other_begin : *begin;
-    *end = empty || other_end > *end ? other_end : *end;
+    if (empty || other_begin < *begin) {
+        *begin = other_begin;
+    }
+    if (empty || other_end > *end) {
+        *end = other_end;
+    }
 }
 
 static void mark_dirty(struct sim_inode *inode, uint64_t begin, uint64_t end)

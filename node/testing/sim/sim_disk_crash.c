@@ -1,4 +1,5 @@
 /* Decides what a power failure leaves on the simulated disk. */
+#include "min_max.h"
 #include "sim_disk_internal.h"
 
 #include <string.h>
@@ -138,7 +139,7 @@ void dgraft_sim_disk_each_unsynced(struct sim_disk *disk, sim_disk_unsynced *vis
         }
         const struct sim_inode *inode = &disk->inodes[name->now];
         if (inode->unsure_begin < inode->unsure_end) {
-            const uint64_t end = inode->unsure_end < inode->now_size ? inode->unsure_end : inode->now_size;
+            const uint64_t end = dgraft_min(inode->unsure_end, inode->now_size);
             visit(context, name->path, inode->now, inode->now_size, inode->unsure_begin, end);
         }
     }
