@@ -1,6 +1,6 @@
 #!/bin/bash
-# modules.sh BUILD [--include FOLDER | --file FOLDER FILE | --object FOLDER FILE | --source FILE]: the folders of node/
-# keep their order.
+# modules.sh BUILD [--include FOLDER | --file FOLDER FILE | --object FOLDER FILE | --source FILE | --socket FILE]: the
+# folders of node/ keep their order.
 #   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
 #   - The client's socket calls no other file of the client but client_server.c, and that one calls none.
@@ -96,7 +96,9 @@ complain < <(in_order '
     }' <<<"$found" | sort)
 
 client=$build/node/CMakeFiles/dgraft_node_objects.dir/client
-imported=$(nm -uj "$client"/client_{socket,server}.c.o)
+lowest=("$client"/client_{socket,server}.c.o)
+[ "${2:-}" != --socket ] || lowest+=("$3")
+imported=$(nm -uj "${lowest[@]}")
 complain < <(grep '^dgraft_client_' <<<"$imported" | grep -vxFf <(nm -gj --defined-only "$client/client_server.c.o") |
     sed "s/$/ is above the client's socket, which must not call it/")
 
