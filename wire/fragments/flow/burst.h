@@ -24,7 +24,7 @@ struct burst_pause {
     uint64_t bytes_left; /* that must be delivered, too */
 };
 
-/* Begins the pause anew after any loss. `timeout_ns` is how long a broken burst could stay unnoticed. */
+/* Restarts the pause after any loss. `timeout_ns` is how long a broken burst could stay unnoticed. */
 void dgraft_burst_pause_begin(struct burst_pause *pause, dgraft_time_ns now_ns, dgraft_time_ns timeout_ns);
 
 void dgraft_burst_pause_note_delivered(struct burst_pause *pause, uint64_t bytes);
