@@ -75,7 +75,8 @@ foreach(name replica_forwarding replica_operations replica_sessions replica_on_d
     target_include_directories(${name} PRIVATE ${DGRAFT_NODE_FOLDERS})
 endforeach()
 target_sources(replica_async PRIVATE memory_phase.c)
-target_link_options(replica_async PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free)
+target_link_options(replica_async PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free
+                                          -Wl,--wrap=dgraft_burst_send)
 
 foreach(name stalled_disk slow_followers light_load one_call_at_a_time snapshot_stream store_under_load steady_state
         replicas replica_on_disk)

@@ -4,6 +4,7 @@
 #include "relayed_replicas.h"
 #include "temp_directory.h"
 
+#include <dgraft/fragment.h>
 #include <pthread.h>
 #include <string.h>
 
@@ -98,19 +99,36 @@ static void callbacks_cannot_wait(void)
           ends[0].result.why, ends[1].result.why);
 }
 
+/* A burst may allocate once at its sender, and twice at each receiver. How many there are depends on the timing. */
+static atomic_ullong allowed_for_bursts;
+
+void __real_dgraft_burst_send(struct dgraft_fragments *fragments, const struct dgraft_outgoing *message);
+void __wrap_dgraft_burst_send(struct dgraft_fragments *fragments, const struct dgraft_outgoing *message);
+
+void __wrap_dgraft_burst_send(struct dgraft_fragments *fragments, const struct dgraft_outgoing *message)
+{
+    atomic_fetch_add(&allowed_for_bursts, 1 + 2 * dgraft_node_set_count(message->to));
+    __real_dgraft_burst_send(fragments, message);
+}
+
+static long long allocations_besides_bursts(void)
+{
+    return (long long)memory_allocations() - (long long)atomic_load(&allowed_for_bursts);
+}
+
 /* All three members together allocate less than once for 100 commands: what remains is the growth of the logs' caches.
  * A list doubles when a batch is longer than any before it, which a busy machine may cause late: hence some rounds. */
 static void commands_do_not_allocate(struct member *member)
 {
     enum { UNDER_WAY = 256, LENGTH = 20, EACH = 100, ROUNDS = 6 };
-    unsigned long long made = UNDER_WAY * LENGTH;
+    long long made = UNDER_WAY * LENGTH;
     for (int round = 0; round < ROUNDS && made * EACH > UNDER_WAY * LENGTH; round++) {
-        const unsigned long long before = memory_allocations();
+        const long long before = allocations_besides_bursts();
         run_chains(member, UNDER_WAY, LENGTH);
-        made = memory_allocations() - before;
-        (void)printf("member %u: %d commands, %llu allocations\n", member->options.id, UNDER_WAY * LENGTH, made);
+        made = allocations_besides_bursts() - before;
+        (void)printf("member %u: %d commands, %lld allocations\n", member->options.id, UNDER_WAY * LENGTH, made);
     }
-    CHECK(made * EACH <= UNDER_WAY * LENGTH, "%llu allocations", made);
+    CHECK(made * EACH <= UNDER_WAY * LENGTH, "%lld allocations", made);
 }
 
 /* ---- Limits, and the close ---- */
