@@ -1,9 +1,12 @@
 /* A client's transport: it dials each address that it sends to (tcp.h).
  *
  * If a connection is accepted but not greeted, a balancer may have chosen a member that hangs, or a tunnel may be slow.
- * So the client keeps it as a *spare* while it tries others, and uses the first one that is greeted. */
+ * So after a wait (tcp_patience.h), the client keeps it as a *spare* while it tries others, and uses the first one that
+ * is greeted. */
 #include "tcp_links.h"
 
+#include "min_max.h"
+#include "tcp_patience.h"
 #include "time_units.h"
 
 #include <errno.h>
@@ -11,10 +14,10 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#define LINKS_MAX   64u
-#define SILENT_NS   (2 * NS_PER_S)    /* TCP backs off for minutes, and a proxy acknowledges what it cannot deliver */
-#define GREETING_NS (900 * NS_PER_MS) /* less than the longest wait between two attempts */
-#define SPARE_NS    (30 * NS_PER_S)
+#define LINKS_MAX 64u
+#define SILENT_NS (2 * NS_PER_S) /* TCP backs off for minutes, and a proxy acknowledges what it cannot deliver */
+#define ACTIVE_NS NS_PER_S       /* a client that waits for an answer sends at least so often */
+#define SPARE_NS  (30 * NS_PER_S)
 
 struct tcp_client {
     struct dgraft_transport transport;
@@ -22,6 +25,8 @@ struct tcp_client {
     struct dgraft_address peer; /* size 0: none */
     dgraft_node_id peer_id;
     bool peer_refused; /* since the last report */
+    dgraft_time_ns sent_at_ns;
+    struct tcp_patiences patiences;
 };
 
 static struct tcp_client *client_of(struct dgraft_transport *transport)
@@ -39,6 +44,25 @@ static struct tcp_client *owner_of(struct tcp_links *links)
     return (struct tcp_client *)(void *)((char *)links - offsetof(struct tcp_client, links));
 }
 
+static struct tcp_patience *patience_for(struct tcp_links *links, const struct dgraft_address *address)
+{
+    return dgraft_tcp_patience_for(&owner_of(links)->patiences, address);
+}
+
+/* The first news of a link shows how long the other end's queue is. An idle client reads it late, so that time does not
+ * count. */
+static void learn_wait(struct tcp_links *links, const struct tcp_link *link)
+{
+    if (link->is_known) {
+        return;
+    }
+
+    const dgraft_time_ns now_ns = tcp_now_ns();
+    const dgraft_time_ns news_at_ns = dgraft_min(now_ns, owner_of(links)->sent_at_ns + ACTIVE_NS);
+    dgraft_tcp_patience_learn(patience_for(links, &link->address), dgraft_sub_or_zero(news_at_ns, link->opened_at_ns),
+                              now_ns);
+}
+
 /* A link that fails also fails for the members behind it. */
 static void note_refusal(struct tcp_client *client, const struct dgraft_address *address)
 {
@@ -54,6 +78,7 @@ static void note_ending(struct tcp_links *links, const struct tcp_link *link)
 {
     struct tcp_client *client = owner_of(links);
     const bool peer_is_relayed = dgraft_tcp_tag(&client->peer) != 0;
+    learn_wait(links, link);
     if ((link->asked_at_ns != 0 || peer_is_relayed) && !link->is_spare) {
         note_refusal(client, &link->address);
     }
@@ -89,6 +114,7 @@ static bool sort_item(struct tcp_links *links, struct tcp_link *link, dgraft_nod
     if (rival != NULL) {
         dgraft_tcp_link_drop(links, rival);
     }
+    learn_wait(links, link);
     link->is_known = true;
     link->is_spare = false;
 
@@ -108,12 +134,11 @@ static bool is_silent(const struct tcp_link *link, dgraft_time_ns now_ns)
     return link->asked_at_ns != 0 && now_ns - link->asked_at_ns > SILENT_NS;
 }
 
-static bool lacks_greeting(const struct tcp_link *link, dgraft_time_ns now_ns)
+static bool awaits_greeting(const struct tcp_link *link)
 {
     struct sockaddr_in6 peer;
     socklen_t size = sizeof peer;
-    return !link->is_known && now_ns - link->opened_at_ns > GREETING_NS &&
-           getpeername(link->descriptor, (struct sockaddr *)&peer, &size) == 0;
+    return !link->is_known && getpeername(link->descriptor, (struct sockaddr *)&peer, &size) == 0;
 }
 
 /* The older of two spares is kept, because a slow tunnel completes it first. */
@@ -153,16 +178,27 @@ static struct tcp_link *ensure_link(struct tcp_links *links, const struct dgraft
 {
     struct tcp_link *link = find_link(links, address);
     if (link == NULL) {
+        dgraft_tcp_patience_forget_old(patience_for(links, address), now_ns);
         return dial(links, address);
     }
 
-    if (lacks_greeting(link, now_ns)) {
+    if (awaits_greeting(link)) {
+        struct tcp_patience *patience = patience_for(links, address);
+        if (dgraft_sub_or_zero(now_ns, link->opened_at_ns) <= patience->wait_ns) {
+            return link;
+        }
+        dgraft_tcp_patience_double(patience);
         make_spare(links, link, now_ns);
-    } else if (is_silent(link, now_ns)) {
-        dgraft_tcp_link_drop(links, link);
-    } else {
+        return dial(links, address);
+    }
+
+    if (!is_silent(link, now_ns)) {
         return link;
     }
+    if (link->is_known) {
+        dgraft_tcp_patience_forget(patience_for(links, address));
+    }
+    dgraft_tcp_link_drop(links, link);
     return dial(links, address);
 }
 
@@ -192,6 +228,7 @@ static enum dgraft_status tcp_send(struct dgraft_transport *transport, const str
     }
 
     const dgraft_time_ns now_ns = tcp_now_ns();
+    client->sent_at_ns = now_ns;
     const dgraft_node_id member = (dgraft_node_id)dgraft_tcp_tag(&outgoing->address);
     struct tcp_link *link = member != 0 ? find_relay(&client->links, &outgoing->address, now_ns)
                                         : ensure_link(&client->links, &outgoing->address, now_ns);

@@ -1,6 +1,8 @@
 /* Both ends of a link, without the relay. */
 #include "tcp_ends.h"
 
+#include <poll.h>
+
 TestSuite(tcp, .init = hold_clocks, .fini = close_member);
 
 static const char ping[16] = "dgst\4\0\0\0ping\0\0\0";
@@ -212,38 +214,154 @@ Test(tcp, a_link_that_ends_unanswered_is_a_closed_port)
     client->ops->close(client);
 }
 
-/* A proxy accepts five connections in five seconds, and then greets one of them. */
-static void expect_greeted_link_to_win(unsigned greeted)
+/* A balancer that accepts every connection, and greets only when it is told to. */
+struct proxy {
+    int listener;
+    struct dgraft_address address;
+    struct dgraft_transport *client;
+    int links[16];
+    unsigned link_count;
+};
+
+static struct proxy open_proxy(void)
 {
-    struct dgraft_address proxy;
     struct sockaddr_in local = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof local;
-    const int listener = socket(AF_INET, SOCK_STREAM, 0);
-    cr_assert(bind(listener, (struct sockaddr *)&local, size) == 0 && listen(listener, 5) == 0);
-    cr_assert_eq(getsockname(listener, (struct sockaddr *)&local, &size), 0);
-    proxy = (struct dgraft_address){.size = size};
-    memcpy(proxy.bytes, &local, size);
+    struct proxy proxy = {.listener = socket(AF_INET, SOCK_STREAM, 0), .client = open_client()};
+    cr_assert(bind(proxy.listener, (struct sockaddr *)&local, size) == 0 && listen(proxy.listener, 5) == 0);
+    cr_assert_eq(getsockname(proxy.listener, (struct sockaddr *)&local, &size), 0);
+    proxy.address.size = size;
+    memcpy(proxy.address.bytes, &local, size);
+    return proxy;
+}
 
-    struct dgraft_transport *client = open_client();
-    int links[5];
+/* Has the client send a datagram, and reads it. Returns whether it came on a new link. */
+static bool dials_again(struct proxy *proxy)
+{
     char bytes[sizeof ping];
-    for (unsigned i = 0; i < 5; i++) {
-        send_to(client, proxy, "ping", 4);
-        cr_assert(is_readable(listener, HANG_MS));
-        links[i] = accept(listener, NULL, NULL);
-        client->ops->flush(client);
-        cr_assert_eq(recv(links[i], bytes, sizeof bytes, MSG_WAITALL), (ssize_t)sizeof bytes);
-        clock_advance_ms(CLOCK_MONOTONIC, 1000);
+    struct pollfd ready[2] = {{.fd = proxy->listener, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
+    if (proxy->link_count > 0) {
+        ready[1].fd = proxy->links[proxy->link_count - 1];
     }
 
-    write_plain(links[greeted], "dgst\0\0\0\0", TCP_ITEM_HEAD_BYTES);
-    receive_something(client);
-    send_to(client, proxy, "ping", 4);
-    client->ops->flush(client);
-    for (unsigned i = 0; i < 5; i++) {
-        cr_assert_eq(recv(links[i], bytes, sizeof bytes, MSG_WAITALL), i == greeted ? (ssize_t)sizeof bytes : 0);
+    send_to(proxy->client, proxy->address, "ping", 4);
+    proxy->client->ops->flush(proxy->client);
+    cr_assert_gt(poll(ready, 2, HANG_MS), 0);
+    if (ready[0].revents == 0 && recv(ready[1].fd, bytes, sizeof bytes, MSG_WAITALL) == (ssize_t)sizeof bytes) {
+        return false;
     }
-    client->ops->close(client);
+
+    cr_assert(is_readable(proxy->listener, HANG_MS));
+    const int link = proxy->links[proxy->link_count++] = accept(proxy->listener, NULL, NULL);
+    proxy->client->ops->flush(proxy->client);
+    cr_assert_eq(recv(link, bytes, sizeof bytes, MSG_WAITALL), (ssize_t)sizeof bytes);
+    return true;
+}
+
+/* Sends ten datagrams a second. Returns how many milliseconds pass until the client dials. */
+static unsigned ms_until_dial(struct proxy *proxy)
+{
+    unsigned ms = 0;
+    do {
+        clock_advance_ms(CLOCK_MONOTONIC, 100);
+        ms += 100;
+        cr_assert_leq(ms, 60000);
+    } while (!dials_again(proxy));
+    return ms;
+}
+
+static void greet_link(struct proxy *proxy, unsigned index)
+{
+    write_plain(proxy->links[index], "dgst\0\0\0\0", TCP_ITEM_HEAD_BYTES);
+    receive_something(proxy->client);
+}
+
+static void end_newest_link(struct proxy *proxy)
+{
+    (void)close(proxy->links[proxy->link_count - 1]);
+    proxy->links[proxy->link_count - 1] = -1;
+    receive_something(proxy->client);
+}
+
+/* Returns a proxy whose first link has waited so long in its queue. The client has made none or several more. */
+static struct proxy open_slow_proxy(unsigned ms)
+{
+    struct proxy proxy = open_proxy();
+    cr_assert(dials_again(&proxy));
+    for (unsigned passed = 0; passed < ms; passed += 100) {
+        clock_advance_ms(CLOCK_MONOTONIC, 100);
+        (void)dials_again(&proxy);
+    }
+    return proxy;
+}
+
+/* The client makes five links, and then the proxy greets one of them. */
+static void expect_greeted_link_to_win(unsigned greeted)
+{
+    char bytes[sizeof ping];
+    struct proxy proxy = open_slow_proxy(0);
+    while (proxy.link_count < 5) {
+        (void)ms_until_dial(&proxy);
+    }
+
+    greet_link(&proxy, greeted);
+    send_to(proxy.client, proxy.address, "ping", 4);
+    proxy.client->ops->flush(proxy.client);
+    for (unsigned i = 0; i < 5; i++) {
+        cr_assert_eq(recv(proxy.links[i], bytes, sizeof bytes, MSG_WAITALL), i == greeted ? (ssize_t)sizeof bytes : 0);
+    }
+    proxy.client->ops->close(proxy.client);
+}
+
+Test(tcp, a_client_without_news_waits_ever_longer_for_a_greeting)
+{
+    static const unsigned waits_ms[] = {900, 1800, 3600, 3600};
+    open_member(FILES);
+    struct proxy proxy = open_slow_proxy(0);
+    for (unsigned i = 0; i < 4; i++) {
+        cr_assert_eq(ms_until_dial(&proxy), waits_ms[i] + 100);
+    }
+    proxy.client->ops->close(proxy.client);
+}
+
+/* A balancer closes a link that has reached the end of its queue if no member is healthy. */
+Test(tcp, a_client_waits_three_times_as_long_as_its_last_link_has_but_dials_at_once)
+{
+    open_member(FILES);
+    struct proxy proxy = open_slow_proxy(800);
+    end_newest_link(&proxy);
+    cr_assert(dials_again(&proxy));
+    cr_assert_eq(ms_until_dial(&proxy), 2400 + 100);
+    proxy.client->ops->close(proxy.client);
+}
+
+Test(tcp, a_client_forgets_a_long_queue_when_a_greeted_link_falls_silent_or_ends_later)
+{
+    open_member(FILES);
+    struct proxy proxy = open_slow_proxy(800);
+    greet_link(&proxy, 0);
+    (void)ms_until_dial(&proxy);
+    cr_assert_eq(ms_until_dial(&proxy), 900 + 100);
+    proxy.client->ops->close(proxy.client);
+
+    proxy = open_slow_proxy(800);
+    greet_link(&proxy, 0);
+    clock_advance_ms(CLOCK_MONOTONIC, 3100);
+    end_newest_link(&proxy);
+    cr_assert(dials_again(&proxy));
+    cr_assert_eq(ms_until_dial(&proxy), 900 + 100);
+    proxy.client->ops->close(proxy.client);
+}
+
+Test(tcp, a_client_does_not_take_its_own_pause_for_a_long_queue)
+{
+    open_member(FILES);
+    struct proxy proxy = open_slow_proxy(0);
+    clock_advance_ms(CLOCK_MONOTONIC, 60000);
+    end_newest_link(&proxy);
+    cr_assert(dials_again(&proxy));
+    cr_assert_leq(ms_until_dial(&proxy), 3600);
+    proxy.client->ops->close(proxy.client);
 }
 
 Test(tcp, a_client_keeps_its_first_ungreeted_link_while_it_tries_others)
