@@ -19,7 +19,10 @@ expect 1 "$raftctl" status --timeout 50ms --servers "tcp://$(at 1)"
 says out 'nobody answers.*udp+tcp://'
 
 echo 'listen = udp+tcp://' >n1.conf
+ulimit -Sn 256
 start 1 --config n1.conf
+read -r _ _ _ files _ < <(grep 'open files' "/proc/${pids[1]}/limits")
+[ "$files" -gt 256 ] || die "raftd keeps a limit of $files open files, and so of a quarter as many links"
 export DGRAFT_SERVERS
 DGRAFT_SERVERS=tcp://$(at 1)
 expect 0 "$raftctl" put color blue

@@ -1,8 +1,8 @@
 /* `dgraft-sqlite serve`: is the member until a signal ends it, or until only a restart can help it. */
+#include "cli_descriptors.h"
 #include "cli_escape.h"
 #include "cli_notify.h"
 #include "http_node.h"
-#include "min_max.h"
 #include "replica_state.h"
 #include "sql_beside.h"
 #include "sql_claim.h"
@@ -21,7 +21,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -34,7 +33,6 @@
 
 /* A guest takes a socket, and another descriptor while it connects. The rest is for the member's files and HTTP. */
 #define DESCRIPTORS_NEEDED (2 * SQL_GUESTS_MAX + 1000)
-#define DESCRIPTORS_WANTED 65536u
 
 /* What the main thread shares with that of the HTTP server. */
 struct service {
@@ -84,16 +82,10 @@ static bool become_owner(const char *path, struct sql_why *why)
     return true;
 }
 
-/* The usual soft limit of 1,024 exists for select(), which this program does not use. */
 static void raise_descriptor_limit(const char *path)
 {
-    struct rlimit limit;
     struct sql_why why;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= DESCRIPTORS_WANTED) {
-        return;
-    }
-    limit.rlim_cur = dgraft_min(limit.rlim_max, DESCRIPTORS_WANTED);
-    if (setrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < DESCRIPTORS_NEEDED) {
+    if (cli_descriptors_raise() < DESCRIPTORS_NEEDED) {
         sql_explain(&why, "this process may open too few files for %u guests: raise its hard limit (ulimit -Hn) to %u",
                     SQL_GUESTS_MAX, DESCRIPTORS_NEEDED);
         sql_log(SQLITE_WARNING, path, why.text);
