@@ -4,72 +4,126 @@
 #include <dgraft/caller.h>
 
 #include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
-struct news {
+#ifndef WATCHES
+#define WATCHES 1 /* one is enough for a process, but the loop works for any number of calls */
+#endif
+#define BUSY_MS 100 /* until a call that did not start is tried again */
+
+struct watch {
+    struct watch *next; /* in `ended` or in `idle` */
     bool has_changed;
-    bool has_failed;
-    char text[DGRAFT_REPLICA_WHY_BYTES];
+    char known[32];
+    char fault[DGRAFT_REPLICA_WHY_BYTES]; /* empty: none */
 };
 
-static int mailbox[2]; /* a pipe from the caller's thread to the loop */
+static struct watch watches[WATCHES];
+static struct watch *idle; /* those without a call; only the loop uses it */
 
-/* Runs on the caller's thread, so it only passes the result on. */
-static void post_news(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct watch *ended; /* needs the lock */
+static int wakeup;          /* an eventfd: unlike a pipe, it does not fill up */
+
+static void push(struct watch **list, struct watch *watch)
 {
-    const bool timed_out = result->cause == DGRAFT_CALLER_NOT_YET || result->cause == DGRAFT_CALLER_UNAVAILABLE;
-    struct news news = {.has_changed = end == DGRAFT_REPLICA_DONE};
-    news.has_failed = !news.has_changed && !timed_out;
-    snprintf(news.text, sizeof news.text, "%s", news.has_changed ? (const char *)result->reply : result->why);
-    if (write(*(int *)argument, &news, sizeof news) != sizeof news) {
-        abort();
+    watch->next = *list;
+    *list = watch;
+}
+
+/* Runs on the caller's thread. It must never wait for the loop, which may itself be waiting in dgraft_caller_close. */
+static void post_result(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    struct watch *watch = argument;
+    watch->has_changed = end == DGRAFT_REPLICA_DONE;
+    if (watch->has_changed) {
+        snprintf(watch->known, sizeof watch->known, "%s", result->reply != NULL ? (const char *)result->reply : "");
+    } else if (result->cause != DGRAFT_CALLER_NOT_YET && result->cause != DGRAFT_CALLER_UNAVAILABLE) {
+        snprintf(watch->fault, sizeof watch->fault, "%s", result->why);
     }
+
+    pthread_mutex_lock(&lock);
+    push(&ended, watch);
+    pthread_mutex_unlock(&lock);
+    eventfd_write(wakeup, 1);
+}
+
+/* Sends the queries of the idle watches. After BUSY, the rest stay idle. Returns why it has failed, or NULL. */
+static const char *send_queries(struct dgraft_caller *caller)
+{
+    while (idle != NULL) {
+        struct watch *next = idle->next; /* `done` may change that field at once */
+        const struct dgraft_replica_call call = {.done = post_result, .argument = idle, .timeout_ms = 60000};
+        enum dgraft_replica_start start =
+            dgraft_caller_call_async(caller, DGRAFT_CALLER_QUERY, idle->known, strlen(idle->known), &call);
+        if (start != DGRAFT_REPLICA_STARTED) {
+            return start == DGRAFT_REPLICA_BUSY ? NULL : dgraft_replica_start_text(start);
+        }
+        idle = next;
+    }
+    return NULL;
+}
+
+/* Prints the news, and makes those watches idle. Returns why one has failed, or NULL. */
+static const char *take_results(void)
+{
+    eventfd_t count;
+    eventfd_read(wakeup, &count); /* first, so that a later result wakes the loop again */
+    pthread_mutex_lock(&lock);
+    struct watch *watch = ended;
+    ended = NULL;
+    pthread_mutex_unlock(&lock);
+
+    for (struct watch *next; watch != NULL && watch->fault[0] == '\0'; watch = next) {
+        if (watch->has_changed) {
+            puts(watch->known);
+        }
+        next = watch->next;
+        push(&idle, watch);
+    }
+    fflush(stdout);
+    return watch != NULL ? watch->fault : NULL;
 }
 
 /* Returns why it has failed, or NULL at the end of the input. */
-static const char *watch(struct dgraft_caller *caller)
+static const char *run_loop(struct dgraft_caller *caller)
 {
-    static struct news news;
-    char known[sizeof news.text] = "";
-    while (!news.has_failed) {
-        const struct dgraft_replica_call call = {.done = post_news, .argument = &mailbox[1], .timeout_ms = 60000};
-        enum dgraft_replica_start start =
-            dgraft_caller_call_async(caller, DGRAFT_CALLER_QUERY, known, strlen(known), &call);
-        if (start != DGRAFT_REPLICA_STARTED) {
-            return dgraft_replica_start_text(start);
-        }
+    for (int i = 0; i < WATCHES; i++) {
+        push(&idle, &watches[i]);
+    }
 
-        struct pollfd ready[2] = {{.fd = mailbox[0], .events = POLLIN}, {.fd = STDIN_FILENO, .events = POLLIN}};
-        while (poll(ready, 2, -1) < 0 || ready[0].revents == 0) {
-            char line[256];
-            if (ready[1].revents != 0 && read(STDIN_FILENO, line, sizeof line) <= 0) {
-                return NULL;
-            }
-        }
-
-        if (read(mailbox[0], &news, sizeof news) == sizeof news && news.has_changed) {
-            memcpy(known, news.text, sizeof known);
-            puts(known);
-            fflush(stdout);
+    const char *fault;
+    while ((fault = take_results()) == NULL && (fault = send_queries(caller)) == NULL) {
+        struct pollfd ready[2] = {{.fd = wakeup, .events = POLLIN}, {.fd = STDIN_FILENO, .events = POLLIN}};
+        char line[256];
+        poll(ready, 2, idle != NULL ? BUSY_MS : -1);
+        if (ready[1].revents != 0 && read(STDIN_FILENO, line, sizeof line) <= 0) {
+            break;
         }
     }
-    return news.text;
+    return fault;
 }
 
 int main(int argc, char **argv)
 {
     char why[DGRAFT_REPLICA_WHY_BYTES] = "usage: tickets_watch SERVERS [KEY_FILE]";
     struct dgraft_caller *caller = NULL;
-    if (argc > 1 && pipe(mailbox) == 0) {
+    wakeup = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (wakeup < 0) {
+        perror("eventfd");
+        return 1;
+    }
+    if (argc > 1) {
         const struct dgraft_caller_options options = {.servers = argv[1], .key_file = argv[2], .program = "tickets"};
         caller = dgraft_caller_open(&options, why, sizeof why);
     }
 
-    const char *fault = caller != NULL ? watch(caller) : why;
-    dgraft_caller_close(caller); /* ends the query, and waits for its `done` */
+    const char *fault = caller != NULL ? run_loop(caller) : why;
+    dgraft_caller_close(caller); /* ends the queries, and waits for their `done` */
     if (fault != NULL) {
         fprintf(stderr, "%s\n", fault);
     }
