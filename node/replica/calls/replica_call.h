@@ -63,7 +63,9 @@ struct call {
     enum call_slot slot;
     dgraft_time_ns deadline_ns;
     struct progress_timeout *progress_timeout; /* lets dgraft_calls_wait move the deadline; may be NULL */
-    dgraft_time_ns timeout_ns; /* with `done`: the node sets the deadline, so that many calls read the clock once */
+    /* With `done`, the node sets the deadline, so that many commands read the clock once. A read has its own, because
+     * slow looks may keep the node from taking it. */
+    dgraft_time_ns timeout_ns;
     void (*done)(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result);
     void (*look)(void *state, void *argument);
     void *argument;
@@ -72,6 +74,7 @@ struct call {
     struct dgraft_read read;
     uint32_t bit;                    /* with which its caller sleeps */
     bool caught_up;                  /* a retry whose session was unknown here has waited for a read */
+    atomic_bool awaits_look;         /* a read waits only for this member's earlier callbacks */
     bool timed;                      /* the node's threads watch its deadline, because no thread waits for it */
     enum command_state withdrawn_in; /* the state that such a call had at its deadline */
 

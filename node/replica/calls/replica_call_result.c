@@ -102,6 +102,13 @@ static bool has_lost_result(const struct call *call)
 static enum dgraft_replica_end report_read(const struct call *call, enum command_state state,
                                            struct dgraft_replica_result *result)
 {
+    if (state != COMMAND_ENDED && atomic_load_explicit(&call->awaits_look, memory_order_relaxed) &&
+        !atomic_load(&call->replica->closing)) {
+        return dgraft_calls_explain(
+            result, DGRAFT_REPLICA_NOT_DONE,
+            "not done in time, because this member was busy, as with slow callbacks: make those "
+            "quicker, start fewer reads, or give it more time");
+    }
     if (state != COMMAND_ENDED) {
         return dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
     }

@@ -58,20 +58,26 @@ static void park_leaderless_read(struct call *call)
         pool->leaderless_until_ns = dgraft_replica_clock_ns(call->replica) + LEADERLESS_NS;
         pool->leaderless_last_leader = atomic_load(&call->replica->leader);
     }
+    atomic_store_explicit(&call->awaits_look, false, memory_order_relaxed);
     dgraft_calls_push(&pool->leaderless_reads, call);
+}
+
+static void queue_look(struct call *call)
+{
+    atomic_store_explicit(&call->awaits_look, true, memory_order_relaxed);
+    dgraft_calls_push(&call->replica->pool->ready, call);
 }
 
 static void read_ready(void *context, enum dgraft_status status, dgraft_node_id leader)
 {
     struct call *call = context;
-    struct call_pool *pool = call->replica->pool;
     (void)leader;
     if (dgraft_calls_is_withdrawn(call)) {
         dgraft_calls_release(call, 1);
     } else if (status != DGRAFT_OK) {
         park_leaderless_read(call);
     } else if (call->kind == CALL_READ) {
-        dgraft_calls_push(&pool->ready, call);
+        queue_look(call);
     } else {
         dgraft_driver_submit(call->replica->driver, &call->command);
     }
@@ -83,7 +89,7 @@ static void start_read(struct call *call)
     if (dgraft_calls_is_withdrawn(call)) {
         dgraft_calls_release(call, 1);
     } else if (call->kind == CALL_LOCAL_READ) {
-        dgraft_calls_push(&call->replica->pool->ready, call);
+        queue_look(call);
     } else if (dgraft_driver_participation(call->replica->driver) != PARTICIPATION_ACTIVE) {
         (void)dgraft_calls_finish(call, DGRAFT_PROPOSAL_REFUSED, NULL);
     } else if (dgraft_driver_read(call->replica->driver, &call->read) != DGRAFT_OK) {
@@ -118,7 +124,9 @@ void dgraft_calls_queue(struct call *call)
 static void start_call(struct call_pool *pool, struct call *call, dgraft_time_ns now_ns)
 {
     if (call->done != NULL) {
-        call->deadline_ns = now_ns + call->timeout_ns;
+        if (!dgraft_calls_is_read(call)) {
+            call->deadline_ns = now_ns + call->timeout_ns;
+        }
         call->timed = true;
         if (pool->timed++ == 0 || call->deadline_ns < pool->expire_at_ns) {
             pool->expire_at_ns = call->deadline_ns;
@@ -244,10 +252,16 @@ static void call_back(struct call *call, enum command_state state, unsigned hold
     dgraft_replica_count_down(replica);
 }
 
-/* Lets a read look at the state. Returns false if its caller has left, or it must wait for a state. */
+/* Lets a read look at the state. Returns false if its caller has left, its time is up, or it must wait for a state. */
 static bool run_look(struct call *call)
 {
     struct dgraft_replica *replica = call->replica;
+    const enum command_state state =
+        (enum command_state)atomic_load_explicit(&call->command.state, memory_order_relaxed);
+    if (call->timed && state <= COMMAND_SENT && dgraft_replica_clock_ns(replica) >= call->deadline_ns) {
+        call_back(call, state, 2);
+        return false;
+    }
     if (!dgraft_calls_begin_running(call)) {
         const bool refused = !dgraft_calls_is_withdrawn(call);
         if (!refused) {

@@ -77,6 +77,7 @@ static void fill_call(struct call *call, const struct call_arguments *arguments)
     call->look = arguments->look;
     call->argument = arguments->options->argument;
     call->caught_up = false;
+    atomic_store_explicit(&call->awaits_look, false, memory_order_relaxed);
     call->delivered = false;
 }
 
@@ -99,6 +100,9 @@ static enum dgraft_replica_start start_async(struct dgraft_replica *replica, con
     fill_call(call, arguments);
     call->done = arguments->options->done;
     call->timeout_ns = timeout_of(arguments->options);
+    if (dgraft_calls_is_read(call)) {
+        call->deadline_ns = dgraft_replica_clock_ns(replica) + call->timeout_ns;
+    }
 
     /* `done` may end the call, and another thread close the replica, before this one has woken the node. */
     const bool apart = !dgraft_replica_entered(replica);
