@@ -21,7 +21,7 @@ void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget)
         (void)caller->collect(caller->context, driver);
     }
 
-    const bool has_commands = driver->forwarder.first != NULL || driver->forwarder.first_waiting != NULL;
+    const bool has_commands = dgraft_forwarder_has_commands(&driver->forwarder);
     const enum driver_participation participation =
         has_commands ? dgraft_driver_participation(driver) : PARTICIPATION_ACTIVE;
     if (participation != PARTICIPATION_ACTIVE) {

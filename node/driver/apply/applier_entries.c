@@ -115,7 +115,7 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
     if (bookmark->position.index > applier->stored.handed_to) {
         applier->stored.handed_to = bookmark->position.index;
     }
-    if (applier->forwarder->first != NULL) { /* a caller's commands end within `apply` */
+    if (dgraft_forwarder_has_commands(applier->forwarder)) { /* a caller's commands end within `apply` */
         dgraft_base_before_answer(applier->base);
     }
 
@@ -734,7 +734,7 @@ bool dgraft_applier_yields(struct applier *applier)
 {
     const bool waits = applier->base->leads || applier->requests->proposals.unanswered > 0 ||
                        applier->requests->reads.groups_count > 0 || applier->requests->reads.indexed.first != NULL ||
-                       applier->forwarder->first != NULL;
+                       dgraft_forwarder_has_commands(applier->forwarder);
     applier->yielded = !applier->yielded && !waits && applier->applied < applier->apply_limit &&
                        dgraft_log_write_state(applier->log) == WRITE_READY;
     if (applier->yielded) {

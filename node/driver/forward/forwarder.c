@@ -20,13 +20,16 @@ bool dgraft_forwarder_open(struct forwarder *forwarder, struct requests *request
     }
 
     forwarder->sessions.all = calloc(FORWARD_SESSIONS_MAX, sizeof *forwarder->sessions.all);
-    return forwarder->buckets != NULL && forwarder->sessions.all != NULL && dgraft_forwarder_open_proposals(forwarder);
+    forwarder->retries.withdrawn_ends = sparse_calloc(FORWARD_BUCKETS, sizeof(uint64_t));
+    return forwarder->buckets != NULL && forwarder->sessions.all != NULL && forwarder->retries.withdrawn_ends != NULL &&
+           dgraft_forwarder_open_proposals(forwarder);
 }
 
 void dgraft_forwarder_close(struct forwarder *forwarder)
 {
     free(forwarder->buckets);
     free(forwarder->sessions.all);
+    free(forwarder->retries.withdrawn_ends);
     free(forwarder->proposals.all);
     free(forwarder->stream.frames.bytes);
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
@@ -81,19 +84,25 @@ static void refuse(struct forwarder *forwarder, struct driver_command *command, 
                                       .fate = DGRAFT_PROPOSAL_REFUSED, .reason = reason, .leader = forwarder->leader});
 }
 
+static void add_to_bucket(struct forwarder *forwarder, struct driver_command *command)
+{
+    struct driver_command **bucket = dgraft_forwarder_bucket(forwarder, &command->head);
+    command->next_in_bucket = *bucket;
+    *bucket = command;
+}
+
 void dgraft_forwarder_link(struct forwarder *forwarder, struct driver_command *command)
 {
     struct forward_stream *stream = &forwarder->stream;
     command->offset = stream->end;
     command->requested_at_ns = 0;
     command->in_fragments = false;
+    command->is_parked = false;
     command->next = NULL;
     command->previous = forwarder->last;
     *(forwarder->last != NULL ? &forwarder->last->next : &forwarder->first) = command;
     forwarder->last = command;
-    struct driver_command **bucket = dgraft_forwarder_bucket(forwarder, &command->head);
-    command->next_in_bucket = *bucket;
-    *bucket = command;
+    add_to_bucket(forwarder, command);
     stream->end = end_of(command);
     if (stream->cursor == NULL) {
         stream->cursor = command;
@@ -107,10 +116,40 @@ void dgraft_forwarder_unlink(struct forwarder *forwarder, struct driver_command 
         link = &(*link)->next_in_bucket;
     }
     *link = command->next_in_bucket;
-    *(command->previous != NULL ? &command->previous->next : &forwarder->first) = command->next;
-    *(command->next != NULL ? &command->next->previous : &forwarder->last) = command->previous;
+
+    struct driver_command **first = command->is_parked ? &forwarder->retries.first : &forwarder->first;
+    struct driver_command **last = command->is_parked ? &forwarder->retries.last : &forwarder->last;
+    *(command->previous != NULL ? &command->previous->next : first) = command->next;
+    *(command->next != NULL ? &command->next->previous : last) = command->previous;
     if (forwarder->stream.cursor == command) {
         forwarder->stream.cursor = command->next;
+    }
+}
+
+static void park_retry(struct forwarder *forwarder, struct driver_command *retry)
+{
+    struct forward_retries *retries = &forwarder->retries;
+    retry->session = NULL;
+    retry->is_parked = true;
+    retry->next = NULL;
+    retry->previous = retries->last;
+    *(retries->last != NULL ? &retries->last->next : &retries->first) = retry;
+    retries->last = retry;
+    add_to_bucket(forwarder, retry);
+}
+
+/* Puts the parked retries before the waiting commands. */
+static void unpark_retries(struct forwarder *forwarder)
+{
+    struct driver_command *retry;
+    while ((retry = forwarder->retries.last) != NULL) {
+        dgraft_forwarder_unlink(forwarder, retry);
+        retry->next = forwarder->first_waiting;
+        forwarder->first_waiting = retry;
+        if (retry->next == NULL) {
+            forwarder->last_waiting = retry;
+        }
+        forwarder->waiting++;
     }
 }
 
@@ -173,15 +212,22 @@ bool dgraft_forwarder_extend(struct forwarder *forwarder)
 {
     const uint64_t end = forwarder->stream.end;
     struct dgraft_proposal_answer reply;
+    if (dgraft_forwarder_ends_parking(forwarder)) {
+        unpark_retries(forwarder);
+    }
+
     while (forwarder->first_waiting != NULL && forwarder->stream.end == end) {
         if (forwarder->first_waiting->head.session == 0) {
-            struct forward_session *session = forwarder->holds ? NULL : dgraft_forwarder_choose_session(forwarder);
+            const bool waits = forwarder->holds || forwarder->retries.have_timed_out;
+            struct forward_session *session = waits ? NULL : dgraft_forwarder_choose_session(forwarder);
             if (session == NULL) {
                 break;
             }
             enter_stream(forwarder, pop_waiting(forwarder), session);
         } else if (answer_from_table(forwarder, forwarder->first_waiting, &reply)) {
             (void)dgraft_forwarder_answer_retry(forwarder, pop_waiting(forwarder), &reply);
+        } else if (dgraft_forwarder_must_park(forwarder, forwarder->first_waiting)) {
+            park_retry(forwarder, pop_waiting(forwarder));
         } else {
             enter_stream(forwarder, pop_waiting(forwarder), NULL);
         }
@@ -268,7 +314,17 @@ void dgraft_forwarder_drop_withdrawn(struct forwarder *forwarder)
     for (struct driver_command *command = forwarder->first, *next; command != NULL; command = next) {
         next = command->next;
         if (atomic_load(&command->state) == COMMAND_WITHDRAWN) {
+            dgraft_forwarder_note_withdrawn(forwarder, command);
+            dgraft_forwarder_count_withdrawn(forwarder, command);
             end_sent(forwarder, command, &reply);
+        }
+    }
+
+    for (struct driver_command *retry = forwarder->retries.first, *next; retry != NULL; retry = next) {
+        next = retry->next;
+        if (atomic_load(&retry->state) == COMMAND_WITHDRAWN) {
+            dgraft_forwarder_note_withdrawn(forwarder, retry);
+            end_sent(forwarder, retry, &reply);
         }
     }
 
@@ -289,6 +345,7 @@ void dgraft_forwarder_give_up(struct forwarder *forwarder, enum dgraft_outcome r
     while (forwarder->first != NULL) {
         end_sent(forwarder, forwarder->first, &reply);
     }
+    unpark_retries(forwarder);
     while (forwarder->first_waiting != NULL) {
         refuse(forwarder, pop_waiting(forwarder), reason);
     }
@@ -311,7 +368,7 @@ dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder)
     const dgraft_time_ns at = due_in_ns == UINT64_MAX ? UINT64_MAX
                               : due_in_ns == 0        ? 0
                                                       : dgraft_base_clock_ns(forwarder->base) + due_in_ns;
-    const bool waits = forwarder->first != NULL || forwarder->first_waiting != NULL;
+    const bool waits = dgraft_forwarder_has_commands(forwarder);
 
     /* A node that was removed has no other timer, and gives up when the leader has been silent for long. */
     const dgraft_time_ns due_at_ns = forwarder->leader != 0

@@ -11,6 +11,7 @@
  *
  *   forwarder.c            the commands, from their submission to their end
  *   forwarder_sessions.c   this node's sessions
+ *   forwarder_retries.c    decides when a retry is sent
  *   forwarder_stream.c     sends items, and repeats them
  *   forwarder_intake.c     the leader appends items
  *   forwarder_legacy.c     sends commands to a leader of version 0.1.1
@@ -47,7 +48,8 @@ struct forward_sessions {
     uint64_t checked_in_turn; /* when the current one was last found in the session table */
     uint32_t opening;
     uint64_t draws;
-    struct forward_session blank; /* takes no commands: see dgraft_forwarder_free_slot */
+    struct forward_session blank;   /* takes no commands: see dgraft_forwarder_free_slot */
+    struct forward_session barrier; /* is never open: see dgraft_forwarder_add_barrier */
 };
 
 /* What decides whether the stream travels in bursts. */
@@ -62,8 +64,9 @@ struct forward_stream {
     struct driver_command *cursor; /* the next one to send; NULL: all are sent */
     uint64_t end;                  /* of the newest item */
     uint64_t acked;
-    uint64_t window;    /* how many bytes may be unacknowledged */
-    uint64_t threshold; /* below it the window doubles in each round trip */
+    uint64_t withdrawn_bytes; /* of the items that were withdrawn before the leader acknowledged them */
+    uint64_t window;          /* how many bytes may be unacknowledged */
+    uint64_t threshold;       /* below it the window doubles in each round trip */
     dgraft_time_ns rtt_ns;
     dgraft_time_ns raised_at_ns; /* when that last grew */
     dgraft_time_ns min_rtt_ns;   /* the shortest */
@@ -76,6 +79,14 @@ struct forward_stream {
     bool legacy;              /* the leader runs version 0.1 */
     struct bytes frames;      /* those sent since the last flush */
     struct forward_bursts bursts;
+};
+
+struct forward_retries {
+    struct driver_command *first; /* those that are parked. They are in the buckets, too */
+    struct driver_command *last;
+    uint64_t *withdrawn_ends; /* for each bucket: where in the stream its last withdrawn command ended */
+    uint64_t settled_end;     /* no item before this offset is on its way through the log */
+    bool have_timed_out;      /* one has, while it was parked behind this barrier */
 };
 
 /* How far a leader has appended a member's stream. */
@@ -136,6 +147,7 @@ struct forwarder {
     struct driver_command **buckets; /* its commands, by session and sequence */
 
     struct forward_sessions sessions;
+    struct forward_retries retries;
     struct forward_stream stream;
     struct forward_intake intake;
     struct forward_proposals proposals;
@@ -172,18 +184,24 @@ void dgraft_forwarder_release(struct forwarder *forwarder);
 dgraft_time_ns dgraft_forwarder_wake_at(const struct forwarder *forwarder);
 const char *dgraft_forwarder_check(const struct forwarder *forwarder, const struct dgraft_core_status *core);
 
+static inline bool dgraft_forwarder_has_commands(const struct forwarder *forwarder)
+{
+    return forwarder->first != NULL || forwarder->first_waiting != NULL || forwarder->retries.first != NULL;
+}
+
 static inline struct driver_command **dgraft_forwarder_bucket(const struct forwarder *forwarder,
                                                               const struct dgraft_session_head *head)
 {
     return &forwarder->buckets[(head->session * UINT64_C(0x9e3779b1) + head->sequence) % FORWARD_BUCKETS];
 }
 
-/* Returns the newest try in the stream of the command that an entry carries; NULL: none. It is in the header because
+/* Returns the newest try, in the stream or parked, of the command that an entry carries; NULL: none. It is in the header because
  * every command of a session is looked up. */
 static inline struct driver_command *dgraft_forwarder_find(const struct forwarder *forwarder,
                                                            const struct dgraft_session_head *head)
 {
-    struct driver_command *command = forwarder->first != NULL ? *dgraft_forwarder_bucket(forwarder, head) : NULL;
+    struct driver_command *command =
+        dgraft_forwarder_has_commands(forwarder) ? *dgraft_forwarder_bucket(forwarder, head) : NULL;
     while (command != NULL && (command->head.session != head->session || command->head.sequence != head->sequence)) {
         command = command->next_in_bucket;
     }

@@ -20,7 +20,7 @@ static inline uint64_t end_of(const struct driver_command *command)
 /* Adds an item to the stream, or removes it. */
 void dgraft_forwarder_link(struct forwarder *forwarder, struct driver_command *command);
 void dgraft_forwarder_unlink(struct forwarder *forwarder, struct driver_command *command);
-/* Adds the oldest waiting command to the stream, or the items that open sessions for it. Returns false if there is
+/* Adds the oldest waiting command to the stream, or the items that it waits for. Returns false if there is
  * nothing to add now. */
 bool dgraft_forwarder_extend(struct forwarder *forwarder);
 
@@ -34,11 +34,25 @@ void dgraft_forwarder_end_opening(struct forwarder *forwarder, struct forward_se
  * answer has reached its owner. */
 bool dgraft_forwarder_answer_retry(struct forwarder *forwarder, struct driver_command *command,
                                    const struct dgraft_proposal_answer *reply);
+/* Adds an item without effect to the stream. Once this node has applied it, no earlier item is on its way through the
+ * log. Until then `barrier.closing` is set. */
+void dgraft_forwarder_add_barrier(struct forwarder *forwarder);
 /* Takes all items that open or close sessions out of the stream. The openings fail. */
 void dgraft_forwarder_stop_opening(struct forwarder *forwarder);
 
+/* forwarder_retries.c */
+
+/* Notes that a command of the stream, or a parked one, is about to be dropped. */
+void dgraft_forwarder_note_withdrawn(struct forwarder *forwarder, const struct driver_command *command);
+/* Returns whether a retry must wait for a barrier, and adds one unless that is under way. */
+bool dgraft_forwarder_must_park(struct forwarder *forwarder, const struct driver_command *retry);
+/* Returns whether the parked retries should be looked at again. Call it before the last function. */
+bool dgraft_forwarder_ends_parking(struct forwarder *forwarder);
+
 /* forwarder_stream.c */
 
+/* Keeps a withdrawn command within the window until the leader has acknowledged it. */
+void dgraft_forwarder_count_withdrawn(struct forwarder *forwarder, const struct driver_command *command);
 /* Starts again at the oldest item, for another leader. */
 void dgraft_forwarder_restart(struct forwarder *forwarder);
 /* Notes that the leader has done something for the stream. */

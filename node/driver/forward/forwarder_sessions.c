@@ -6,6 +6,9 @@
 #include <string.h>
 #include <xxhash.h>
 
+/* No log gets so long, so no session has an id from here on. JSON readers keep twice this number exact. */
+#define NO_SESSION_FROM (UINT64_C(1) << 52)
+
 /* Gives a session up if it has ended, or may end soon. */
 static void retire_if_spent(const struct forwarder *forwarder, struct forward_session *session)
 {
@@ -23,12 +26,17 @@ static bool has_free_sequence(const struct forward_session *session)
     return session->id != 0 && ((session->pending | session->kept) >> session->next % SESSION_WINDOW & 1) == 0;
 }
 
+static uint64_t draw_number(struct forwarder *forwarder)
+{
+    const uint64_t draw = ++forwarder->sessions.draws;
+    return XXH3_64bits_withSeed(&draw, sizeof draw, forwarder->base->options.fragment_seed);
+}
+
 /* The node recognizes the entry by its bytes: the timeout holds a random token, and the node's id as seconds. */
 static void begin_opening(struct forwarder *forwarder, struct forward_session *session)
 {
     const struct base *base = forwarder->base;
-    const uint64_t draw = ++forwarder->sessions.draws;
-    const uint64_t random = XXH3_64bits_withSeed(&draw, sizeof draw, base->options.fragment_seed);
+    const uint64_t random = draw_number(forwarder);
 
     *session = (struct forward_session){.token = dgraft_session_token(dgraft_session_random_block(random)),
                                         .next = 1,
@@ -133,15 +141,19 @@ void dgraft_forwarder_end_opening(struct forwarder *forwarder, struct forward_se
     session->used_at_ns = forwarder->base->now_ns;
 }
 
-/* Returns the sessions that were ever used, for `slot` from 0 to their count. The last is the blank one. */
+/* Returns the sessions that were ever used, for `slot` below their count; then the blank one, and the barrier. */
 static struct forward_session *session_at(struct forwarder *forwarder, uint32_t slot)
 {
-    return slot < forwarder->sessions.count ? &forwarder->sessions.all[slot] : &forwarder->sessions.blank;
+    struct forward_sessions *sessions = &forwarder->sessions;
+    if (slot < sessions->count) {
+        return &sessions->all[slot];
+    }
+    return slot == sessions->count ? &sessions->blank : &sessions->barrier;
 }
 
 void dgraft_forwarder_stop_opening(struct forwarder *forwarder)
 {
-    for (uint32_t i = 0; i <= forwarder->sessions.count; i++) {
+    for (uint32_t i = 0; i < forwarder->sessions.count + 2; i++) {
         struct forward_session *session = session_at(forwarder, i);
         if (session->opening || session->closing) {
             dgraft_forwarder_end_opening(forwarder, session, 0);
@@ -151,7 +163,7 @@ void dgraft_forwarder_stop_opening(struct forwarder *forwarder)
 
 void dgraft_forwarder_note_session(struct forwarder *forwarder, dgraft_index index, const uint8_t *payload)
 {
-    for (uint32_t i = 0; i <= forwarder->sessions.count; i++) {
+    for (uint32_t i = 0; i < forwarder->sessions.count + 2; i++) {
         struct forward_session *session = session_at(forwarder, i);
         if ((session->opening || session->closing) && memcmp(session->entry, payload, sizeof session->entry) == 0) {
             session->to_close = 0;
@@ -222,4 +234,17 @@ void dgraft_forwarder_free_slot(struct forwarder *forwarder)
         begin_opening(forwarder, blank);
         dgraft_base_request_turn(forwarder->base);
     }
+}
+
+/* It closes a random session that does not exist, which every version ignores. Opening one could evict another. */
+void dgraft_forwarder_add_barrier(struct forwarder *forwarder)
+{
+    struct forward_session *barrier = &forwarder->sessions.barrier;
+    const struct dgraft_session_entry entry = {.act = DGRAFT_SESSION_CLOSE,
+                                               .session = NO_SESSION_FROM + draw_number(forwarder) % NO_SESSION_FROM};
+    assert(!barrier->closing);
+
+    *barrier = (struct forward_session){.closing = true, .opener = {.state = COMMAND_SENT, .session = barrier}};
+    dgraft_session_entry_encode(&entry, barrier->entry);
+    dgraft_forwarder_link(forwarder, &barrier->opener);
 }

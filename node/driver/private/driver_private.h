@@ -96,6 +96,7 @@ struct driver_command {
     struct forward_session *session; /* NULL: the owner has chosen it */
     uint64_t offset;                 /* of its item in the stream */
     dgraft_time_ns requested_at_ns;  /* when it was last sent to a leader of version 0.1.1; 0: not to this one */
+    bool is_parked;                  /* it is a retry that waits outside of the stream */
     bool unchecked;                  /* it names a session that was not applied here when it was sent */
     bool in_fragments;               /* it was sent in fragments, to a leader that keeps early frames */
 };

@@ -1,0 +1,57 @@
+/* Keeps a retry from appending its command while a withdrawn copy may still be on its way through the log. Otherwise
+ * each timeout would lengthen the backlog that has caused it.
+ *
+ * Such a retry is *parked*. It ends like a command of the stream if the copy is applied. If the copy was lost, only a
+ * *barrier* can show that: an item without effect, which follows the copy in the stream. When the barrier has been
+ * applied, the retry is sent.
+ *
+ * New commands pass a parked retry. If they always waited, they would be sent just before their deadlines, and their
+ * own retries would hold up the next ones, for good. They wait only once a parked retry has timed out: they would time
+ * out behind the same backlog, and lengthen it. */
+#include "forwarder_parts.h"
+
+#include "min_max.h"
+
+/* Commands in the same bucket share the number, which can only make a retry wait for another barrier. */
+static uint64_t *withdrawn_end_of(const struct forwarder *forwarder, const struct driver_command *command)
+{
+    return &forwarder->retries.withdrawn_ends[dgraft_forwarder_bucket(forwarder, &command->head) - forwarder->buckets];
+}
+
+void dgraft_forwarder_note_withdrawn(struct forwarder *forwarder, const struct driver_command *command)
+{
+    if (command->is_parked) {
+        forwarder->retries.have_timed_out = true;
+        return;
+    }
+
+    uint64_t *end = withdrawn_end_of(forwarder, command);
+    *end = dgraft_max(*end, end_of(command));
+}
+
+bool dgraft_forwarder_must_park(struct forwarder *forwarder, const struct driver_command *retry)
+{
+    if (*withdrawn_end_of(forwarder, retry) <= forwarder->retries.settled_end || forwarder->stream.legacy) {
+        return false; /* a leader of version 0.1.1 is sent no barrier */
+    }
+
+    if (!forwarder->sessions.barrier.closing) {
+        dgraft_forwarder_add_barrier(forwarder);
+    }
+    return true;
+}
+
+/* A barrier that a snapshot has taken out of the stream counts as passed. At worst, a command is appended again. */
+bool dgraft_forwarder_ends_parking(struct forwarder *forwarder)
+{
+    const struct forward_session *barrier = &forwarder->sessions.barrier;
+    if (!barrier->closing) {
+        forwarder->retries.settled_end = barrier->opener.offset;
+    }
+    if (barrier->closing && !forwarder->stream.legacy) {
+        return false;
+    }
+
+    forwarder->retries.have_timed_out = false;
+    return true;
+}
