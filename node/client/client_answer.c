@@ -1,5 +1,5 @@
-/* Handles the messages that arrive at a client. Anybody may send anything, and only an answer to a request under way
- * has an effect. */
+/* Handles the messages that arrive at a client. Anybody may send anything, and only an answer to a request under way,
+ * or to the last OPEN, has an effect. */
 #include "client_state.h"
 
 #include <string.h>
@@ -46,7 +46,7 @@ static bool match_attempt(struct client_engine *client, struct client_request *r
 
     if (certain) {
         dgraft_client_server_learn(server, source, arrival->frame->header.from, arrival->now_ns);
-    } else if (request->phase == PHASE_MAIN) {
+    } else {
         dgraft_client_attempt_doubt(request);
     }
     return true;
@@ -105,18 +105,18 @@ static void learn_from_answer(struct client_engine *client, struct client_reques
     }
 }
 
-/* Sends the request itself, now that there is a session. */
-static void take_session(struct client_engine *client, struct client_request *request, const struct arrival *arrival)
+/* Takes OK for an OPEN or a CLOSE, or NO_SESSION. */
+static void take_session_answer(struct client_engine *client, struct client_request *request,
+                                const struct dgraft_client_answer *answer)
 {
-    const uint64_t session = arrival->frame->answer.index;
-    if (session == 0) {
+    if (request->kind == client->face->close_kind) {
+        dgraft_client_session_ended(client, request->session);
+    } else if (answer->result == DGRAFT_CLIENT_OK && answer->index != 0) {
+        dgraft_client_session_opened(client, answer);
+    } else {
         return; /* the answer is invalid: the next attempt asks again */
     }
-    dgraft_client_session_opened(client, session);
-    dgraft_client_attempt_answered(request);
-    request->history.asked = 0;
-    dgraft_client_encode(client, request);
-    dgraft_client_send(client, request, arrival->now_ns);
+    dgraft_client_complete(client, request);
 }
 
 static void take_result(struct client_engine *client, struct client_request *request, const struct arrival *arrival)
@@ -137,7 +137,7 @@ static void take_no_session(struct client_engine *client, struct client_request 
     const bool is_prompt =
         client_is_command(request) && client_session_now(client) - request->first_sent_at_ns < client->face->prompt_ns;
     const enum client_ending ending = is_prompt ? ENDING_NO_SESSION_PROMPT : ENDING_NO_SESSION;
-    dgraft_client_session_leave(client, request->session);
+    dgraft_client_session_ended(client, request->session);
     if (is_prompt && !dgraft_client_is_in_doubt(request, ending)) {
         dgraft_client_fail(client, request, ending, "its session had ended: submit the command again");
         return;
@@ -152,11 +152,8 @@ static void take_no_session(struct client_engine *client, struct client_request 
 static void refuse_attempt(struct client_engine *client, struct client_request *request, const struct arrival *arrival,
                            const struct client_refusal *refusal)
 {
-    if (!arrival->is_current && request->attempt.state != ATTEMPT_IDLE && request->phase == PHASE_MAIN) {
+    if (!arrival->is_current && request->attempt.state != ATTEMPT_IDLE) {
         dgraft_client_attempt_doubt(request); /* the last attempt may still do it */
-    }
-    if (refusal->kind == REFUSAL_FOR_NOW) {
-        dgraft_client_session_skip(client);
     }
     if (request->kind == DGRAFT_ADMIN_STATUS) {
         client->status_refused = true;
@@ -231,7 +228,6 @@ static void take_refusal(struct client_engine *client, struct client_request *re
                           refusal.kind == REFUSAL_POSTPONED);
     switch (refusal.kind) {
     case REFUSAL_OF_ATTEMPT:
-    case REFUSAL_FOR_NOW:
         refuse_attempt(client, request, arrival, &refusal);
         break;
     case REFUSAL_BY_OLD:
@@ -306,6 +302,9 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
     const struct dgraft_client_answer *answer = &frame->answer;
     struct client_request *request = dgraft_client_table_find(client, answer);
     struct arrival arrival = {.frame = frame, .message = message, .now_ns = now_ns};
+    if (request == NULL && client->cluster.number != 0) {
+        dgraft_client_session_opened(client, answer); /* no command waits for it any more, but the next one needs it */
+    }
     if (request == NULL) {
         return;
     }
@@ -323,8 +322,9 @@ static void take_answer(struct client_engine *client, const struct dgraft_frame 
     }
 
     learn_from_answer(client, request, &arrival, answer->result == DGRAFT_CLIENT_OK);
-    if (answer->result == DGRAFT_CLIENT_OK && request->phase == PHASE_OPENING) {
-        take_session(client, request, &arrival);
+    const bool is_final = answer->result == DGRAFT_CLIENT_OK || answer->result == DGRAFT_CLIENT_NO_SESSION;
+    if (is_final && request->class_ == CLASS_SESSION) {
+        take_session_answer(client, request, answer);
     } else if (answer->result == DGRAFT_CLIENT_OK) {
         take_result(client, request, &arrival);
     } else if (answer->result == DGRAFT_CLIENT_NO_SESSION) {

@@ -42,7 +42,7 @@ void dgraft_client_attempt_answered(struct client_request *request)
 
 void dgraft_client_attempt_abandon(struct client_request *request)
 {
-    if (request->attempt.state == ATTEMPT_SENT && request->phase == PHASE_MAIN) {
+    if (request->attempt.state == ATTEMPT_SENT) {
         dgraft_client_attempt_doubt(request);
     }
     request->attempt.state = ATTEMPT_IDLE;
@@ -124,9 +124,7 @@ static void note_sent(const struct client_engine *client, struct client_request 
     if (!request->sent && client_is_command(request)) {
         request->first_sent_at_ns = client_session_now(client);
     }
-    if (request->phase == PHASE_MAIN) {
-        request->sent = true;
-    }
+    request->sent = true;
 }
 
 void dgraft_client_send(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
@@ -174,7 +172,7 @@ void dgraft_client_resend(struct client_engine *client, dgraft_time_ns now_ns)
 {
     for (unsigned i = 0; i < client->request_count; i++) {
         struct client_request *request = client->requests[i];
-        if (request->session == client->id) { /* a command stays in its session */
+        if (request->session == client->id) { /* a command stays with the cluster of its session */
             dgraft_client_encode(client, request);
         }
         dgraft_client_attempt_restart(client, request, now_ns);

@@ -21,7 +21,7 @@
 enum attempt_state {
     ATTEMPT_IDLE = 0, /* nothing is outstanding */
     ATTEMPT_CHECKING, /* the server was asked for its status, and gets the request if it is of the client's cluster */
-    ATTEMPT_SENT,     /* the request, or its OPEN, has no answer yet */
+    ATTEMPT_SENT,     /* the request has no answer yet */
     ATTEMPT_POSTPONED /* the leader keeps the question, and will answer unasked */
 };
 

@@ -17,10 +17,13 @@ bool dgraft_client_check_is_due(const struct client_engine *client, const struct
     if (dgraft_client_lacks_relay(client, &server->addresses[request->attempt.address])) {
         return true; /* the request would be lost, and yet be in doubt */
     }
-    if (request->server != CLIENT_LEADER || request->kind == client->face->close_kind) {
+
+    const bool is_change = client_is_command(request) || request->class_ == CLASS_SESSION;
+    const bool is_sent_once = request->kind == client->face->close_kind && !is_change;
+    if (request->server != CLIENT_LEADER || is_sent_once) {
         return false;
     }
-    const bool is_trusted = own_at_ns != 0 && (!client_is_command(request) || now_ns < own_at_ns + TRUSTED_NS);
+    const bool is_trusted = own_at_ns != 0 && (!is_change || now_ns < own_at_ns + TRUSTED_NS);
     return !is_trusted && dgraft_client_cluster_has_disks(&client->cluster);
 }
 

@@ -121,6 +121,7 @@ void dgraft_client_probe(struct client_engine *client, struct client_request *re
         if ((request->history.silent >> i & 1) != 0) {
             struct client_request probe = {
                 .kind = DGRAFT_ADMIN_STATUS, .server = (int)i, .payload = brief, .payload_bytes = sizeof brief};
+            dgraft_client_session_number(client, &probe);
             dgraft_client_send_once(client, &probe, now_ns);
         }
     }
@@ -261,9 +262,6 @@ void dgraft_client_expire(struct client_engine *client, struct client_request *r
 
     const uint64_t unfound = servers_without_address(client, request);
     const char *doubt = dgraft_client_is_in_doubt(request, ENDING_NO_ANSWER) ? DOUBT_TEXT : "";
-    if (request->sent && request->class_ != CLASS_READ) {
-        dgraft_client_session_skip(client); /* even if it is NOT_DONE, the network may hold a copy */
-    }
     if (request->history.tried == 0 && unfound != 0) {
         list_servers(client, unfound, asked, sizeof asked);
         dgraft_client_fail(client, request, ENDING_NO_ANSWER, "no address was found within %g s for %s", seconds,

@@ -13,8 +13,7 @@ struct client_request;
 
 /* What an answer REFUSED means. */
 enum refusal_kind {
-    REFUSAL_OF_ATTEMPT, /* this attempt has had no effect */
-    REFUSAL_FOR_NOW,    /* the same, but a late copy may find the reason gone */
+    REFUSAL_OF_ATTEMPT, /* this attempt has had no effect, but a late copy may find the reason gone */
     REFUSAL_BY_OLD,     /* this server is too old to understand the request, but the leader may not be */
     REFUSAL_DECLINED,   /* this server takes no such requests, but another may */
     REFUSAL_REJECTED,   /* the leader's verdict on all attempts */
@@ -37,7 +36,7 @@ enum after_unknown {
 struct client_face {
     uint32_t open_kind; /* of the requests that open and close a session */
     uint32_t close_kind;
-    uint32_t open_bytes;            /* an OPEN carries so many of the first bytes of the command that needs it */
+    uint32_t open_bytes;            /* an OPEN carries so many of the first bytes of a command that needs it */
     dgraft_time_ns session_idle_ns; /* a session that was unused for longer is not used again */
     dgraft_time_ns evictable_ns;    /* after so long, the next command closes it and opens another; 0: never */
     dgraft_time_ns prompt_ns;       /* NO_SESSION within this time of the first attempt is prompt; 0: never */

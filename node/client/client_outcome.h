@@ -39,7 +39,8 @@ enum request_class {
     CLASS_READ,
     CLASS_OPERATION, /* it writes without a session; its owner looks at the cluster if a refusal leaves doubt */
     CLASS_COMMAND,   /* it writes in a session, and so takes effect at most once */
-    CLASS_PUT        /* a command that a leader turns away as BUSY until its disk has room */
+    CLASS_PUT,       /* a command that a leader turns away as BUSY until its disk has room */
+    CLASS_SESSION    /* the client's own OPEN or CLOSE */
 };
 
 struct client_outcome {

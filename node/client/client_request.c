@@ -9,8 +9,8 @@
 
 #define PROBE_NS (500 * NS_PER_MS) /* how long before the deadline silent servers are probed */
 
-/* Gives the fields that belong to the client their first values. */
-static void reset_request(const struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
+void dgraft_client_request_reset(const struct client_engine *client, struct client_request *request,
+                                 dgraft_time_ns now_ns)
 {
     const bool is_retry = request->retried.session != 0;
     request->outcome.state = CLIENT_UNDER_WAY;
@@ -22,6 +22,7 @@ static void reset_request(const struct client_engine *client, struct client_requ
     request->outcome.foreign = false;
     request->attempt = (struct client_attempt){.state = ATTEMPT_IDLE, .wait_ns = CLIENT_WAIT_FIRST_NS};
     request->history = (struct request_history){.probed = request->kind == DGRAFT_ADMIN_STATUS};
+    request->awaits_session = false;
     request->sent = is_retry;
     request->may_be_done = is_retry;
     request->begun_ns = now_ns;
@@ -43,7 +44,6 @@ void dgraft_client_request_start(struct client_engine *client, struct client_req
         request->session = request->retried.session;
         request->sequence = request->retried.sequence;
         request->version = (uint32_t)request->retried.version;
-        request->phase = PHASE_MAIN;
     } else {
         dgraft_client_session_number(client, request);
     }
@@ -51,7 +51,6 @@ void dgraft_client_request_start(struct client_engine *client, struct client_req
         dgraft_put_u32(request->version_field, request->version);
     }
 
-    reset_request(client, request, now_ns);
     dgraft_client_encode(client, request);
     dgraft_client_status_poll_resume(client, now_ns);
     dgraft_client_table_add(client, request);
@@ -68,18 +67,16 @@ void dgraft_client_encode(const struct client_engine *client, struct client_requ
     /* A server drops a request that names another cluster. */
     const struct dgraft_frame_header header = {.cluster =
                                                    request->server == CLIENT_LEADER ? client->cluster.number : 0};
-    dgraft_client_session_choose(client, request);
     const struct dgraft_client_request wire = {.client = request->session,
                                                .sequence = request->sequence,
                                                .payload = request->payload,
-                                               .payload_bytes = client_sent_bytes(client, request),
-                                               .kind = client_sent_kind(client, request)};
+                                               .payload_bytes = request->payload_bytes,
+                                               .kind = request->kind};
     request->head_bytes = dgraft_frame_encode_request(&header, &wire, request->head, &request->padding);
 }
 
 void dgraft_client_send_once(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
 {
-    request->sequence = ++client->sequence;
     request->begun_ns = now_ns;
     dgraft_client_encode(client, request);
     dgraft_client_send(client, request, now_ns);
@@ -111,8 +108,12 @@ static void set_outcome(struct client_request *request, enum client_ending endin
 
 static void remove_request(struct client_engine *client, struct client_request *request)
 {
-    dgraft_client_table_remove(client, request);
-    dgraft_client_socket_cancel(client, request);
+    if (request->awaits_session) {
+        dgraft_client_opening_remove(client, request);
+    } else {
+        dgraft_client_table_remove(client, request);
+        dgraft_client_socket_cancel(client, request);
+    }
     if (request->note_end != NULL) {
         request->note_end(request);
     }
@@ -131,9 +132,7 @@ void dgraft_client_fail(struct client_engine *client, struct client_request *req
     va_list arguments;
     remove_request(client, request);
     set_outcome(request, ending);
-    if (request->outcome.may_have_effect && client->face->after_unknown == AFTER_UNKNOWN_LEAVE) {
-        dgraft_client_session_leave(client, request->session); /* it stays open for the retries */
-    }
+    dgraft_client_session_failed(client, request);
     va_start(arguments, format);
     (void)vsnprintf(request->outcome.why, sizeof request->outcome.why, format, arguments);
     va_end(arguments);

@@ -39,7 +39,7 @@ bool dgraft_client_socket_fragments(const struct client_engine *client, const st
 bool dgraft_client_socket_send(struct client_engine *client, const struct client_request *request,
                                const struct dgraft_address *to, dgraft_time_ns now_ns);
 
-/* Stops sending a request that has ended, except to servers to which another one may be under way. */
+/* Stops sending a request that has ended. A transfer that has begun goes on if others to that server are under way. */
 void dgraft_client_socket_cancel(struct client_engine *client, const struct client_request *ended);
 
 /* Sends what is queued or due. Returns when more is due. */

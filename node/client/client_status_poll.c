@@ -239,7 +239,8 @@ static void withdraw_meeting(struct client_engine *client, dgraft_time_ns now_ns
 static void change_cluster(struct client_engine *client, uint64_t number, dgraft_time_ns now_ns)
 {
     client->status_poll.is_confirmed = true;
-    dgraft_client_session_leave(client, client->session);
+    dgraft_client_session_forget(client);
+    dgraft_client_opening_pause(client);
     dgraft_client_search_forget_leader(client);
     end_search(&client->status_poll);
     forget_servers(client, 0);
@@ -255,7 +256,7 @@ static void change_cluster(struct client_engine *client, uint64_t number, dgraft
     dgraft_client_cluster_meet(&client->cluster, stranger);
     for (unsigned i = client->request_count; i-- > 0;) {
         struct client_request *request = client->requests[i];
-        if (client_is_command(request) && request->phase == PHASE_MAIN) {
+        if (client_is_command(request)) {
             dgraft_client_fail(
                 client, request, ENDING_OTHER_CLUSTER,
                 "%s: another cluster has taken the place of the one that was asked, as after a restore; %s",

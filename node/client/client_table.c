@@ -64,6 +64,11 @@ void dgraft_client_table_remove(struct client_engine *client, struct client_requ
     move_request(client, request, --client->request_count);
 }
 
+bool dgraft_client_table_has(const struct client_engine *client, const struct client_request *request)
+{
+    return request->place < client->request_count && client->requests[request->place] == request;
+}
+
 void dgraft_client_table_schedule(struct client_engine *client, struct client_request *waiter, dgraft_time_ns at_ns)
 {
     assert(client_is_waiter(waiter));
@@ -88,23 +93,21 @@ bool dgraft_client_has_only_waiters(const struct client_engine *client)
     return client->request_count > 0 && client->ordinary_count == 0;
 }
 
-static bool is_answer_to(const struct client_engine *client, const struct client_request *request,
-                         const struct dgraft_client_answer *answer)
+static bool is_answer_to(const struct client_request *request, const struct dgraft_client_answer *answer)
 {
-    return request->session == answer->client && request->sequence == answer->sequence &&
-           answer->kind == client_sent_kind(client, request);
+    return request->session == answer->client && request->sequence == answer->sequence && request->kind == answer->kind;
 }
 
 struct client_request *dgraft_client_table_find(struct client_engine *client, const struct dgraft_client_answer *answer)
 {
     for (unsigned i = 0; i < client->ordinary_count; i++) {
-        if (is_answer_to(client, client->requests[i], answer)) {
+        if (is_answer_to(client->requests[i], answer)) {
             return client->requests[i];
         }
     }
 
     struct client_request *waiter = *bucket_of(client, answer->sequence);
-    while (waiter != NULL && !is_answer_to(client, waiter, answer)) {
+    while (waiter != NULL && !is_answer_to(waiter, answer)) {
         waiter = waiter->next_in_bucket;
     }
     return waiter;

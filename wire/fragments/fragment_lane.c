@@ -2,6 +2,7 @@
  * when these end or are evicted. */
 #include "fragment_lane.h"
 
+#include "fragment_private.h"
 #include "min_max.h"
 
 #include <sodium.h>
@@ -127,6 +128,19 @@ void dgraft_fragments_cancel(struct dgraft_fragments *fragments, const struct dg
     struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
     if (lane != NULL) {
         dgraft_lane_give_up(fragments, lane);
+    }
+}
+
+void dgraft_fragments_withdraw(struct dgraft_fragments *fragments, const struct dgraft_address *address, uint64_t key)
+{
+    struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
+    struct outgoing *message = lane != NULL ? lane->first : NULL;
+    while (message != NULL && message->key != key) {
+        message = message->next;
+    }
+    if (message != NULL && message->unsent == 0) {
+        fragments->stats.messages_given_up++;
+        remove_message(fragments, lane, message);
     }
 }
 

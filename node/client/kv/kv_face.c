@@ -33,15 +33,8 @@ static void read_refusal(const struct client_request *request, const struct dgra
                          const char *server, struct client_refusal *out)
 {
     const uint64_t server_version = answer->index;
-    if (is_unaware_of_move(request, answer)) {
-        out->kind = REFUSAL_BY_OLD;
-    } else if (kv_kind_puts(request->kind) || kv_kind_has_condition(request->kind)) {
-        out->kind = REFUSAL_FOR_NOW; /* the store may have room later, or the cluster a later version */
-    } else {
-        out->kind = REFUSAL_OF_ATTEMPT;
-    }
-    if (kv_kind_has_condition(request->kind) && request->phase == PHASE_MAIN &&
-        server_version < KV_VERSION_CONDITIONS) {
+    out->kind = is_unaware_of_move(request, answer) ? REFUSAL_BY_OLD : REFUSAL_OF_ATTEMPT;
+    if (kv_kind_has_condition(request->kind) && server_version < KV_VERSION_CONDITIONS) {
         (void)snprintf(out->why, sizeof out->why,
                        "the raftd at %s is too old for conditions: install a newer one on all members, then run "
                        "`raftctl upgrade`",

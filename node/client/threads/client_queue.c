@@ -12,8 +12,8 @@
 void dgraft_client_queue_init(struct client_queue *queue, struct client_engine *client, const struct client_host *host)
 {
     *queue = (struct client_queue){.client = client, .host = host};
-    client_list_init(&queue->urgent);
-    client_list_init(&queue->queued);
+    client_list_init(&queue->urgent.calls);
+    client_list_init(&queue->queued.calls);
     client_list_init(&queue->begun);
     client_list_init(&queue->finished);
     client_list_init(&queue->ended);
@@ -32,12 +32,17 @@ static void enqueue_before(struct client_link *place, struct client_call *call)
     dgraft_client_timer_set(&call->queue->deadlines, &call->timer, call->request.until_ns);
 }
 
+static struct client_backlog *backlog_of(const struct client_call *call)
+{
+    return call->is_urgent ? &call->queue->urgent : &call->queue->queued;
+}
+
 void dgraft_client_queue_add(struct client_queue *queue, struct client_call *call)
 {
     call->queue = queue;
     call->request.server = CLIENT_LEADER;
     call->request.note_end = note_end;
-    enqueue_before(call->is_urgent ? &queue->urgent : &queue->queued, call);
+    enqueue_before(&backlog_of(call)->calls, call);
 }
 
 static void end_queued(struct client_call *call, const char *why)
@@ -81,10 +86,44 @@ void dgraft_client_queue_end_all(struct client_queue *queue)
     }
 }
 
-static void begin_in_order(struct client_queue *queue, const struct client_link *list)
+static dgraft_time_ns made_at_ns(const struct client_call *call)
+{
+    const struct client_request *request = &call->request;
+    return request->until_ns -
+           (request->timeout_ns != 0 ? request->timeout_ns : dgraft_client_timeout_ns(call->queue->client));
+}
+
+/* A younger call with a short timeout says nothing about the chances of the oldest. */
+static void note_timeout(const struct client_call *call)
+{
+    struct client_backlog *backlog = backlog_of(call);
+    const struct client_call *oldest = client_first_call(&backlog->calls);
+    if (oldest != NULL && made_at_ns(call) < made_at_ns(oldest)) {
+        backlog->missed_ns = dgraft_max(backlog->missed_ns, call->request.until_ns);
+    }
+}
+
+/* In order, a queue that is too long begins each call just before its deadline, and none is done. So the newest call
+ * goes first if the oldest has spent half of its time here, and has seen a call ahead of it time out. Without that
+ * timeout, the order may still get all calls done, as after a short outage or in a large batch. */
+static struct client_call *next_call(const struct client_backlog *backlog, dgraft_time_ns now_ns)
+{
+    struct client_call *oldest = client_first_call(&backlog->calls);
+    if (oldest == NULL) {
+        return NULL;
+    }
+
+    const dgraft_time_ns made_ns = made_at_ns(oldest);
+    if (backlog->missed_ns > made_ns && now_ns - made_ns >= oldest->request.until_ns - now_ns) {
+        return CLIENT_OWNER(backlog->calls.previous, struct client_call, link);
+    }
+    return oldest;
+}
+
+static void begin_calls(struct client_queue *queue, const struct client_backlog *backlog, dgraft_time_ns now_ns)
 {
     struct client_call *call;
-    while ((call = client_first_call(list)) != NULL && dgraft_client_begin(queue->client, &call->request)) {
+    while ((call = next_call(backlog, now_ns)) != NULL && dgraft_client_begin(queue->client, &call->request)) {
         dgraft_client_timer_clear(&call->timer);
         client_list_append(&queue->begun, &call->link);
     }
@@ -95,12 +134,13 @@ static dgraft_time_ns begin_queued(struct client_queue *queue)
 {
     const dgraft_time_ns now_ns = queue->host->clock(queue->host->context);
     while (client_timers_due_ns(&queue->deadlines) <= now_ns) {
-        end_queued(CLIENT_OWNER(queue->deadlines.first, struct client_call, timer),
-                   "the time was up before the request was sent, because earlier ones had no answer yet");
+        struct client_call *call = CLIENT_OWNER(queue->deadlines.first, struct client_call, timer);
+        end_queued(call, CLIENT_NO_ROOM_TEXT);
+        note_timeout(call);
     }
 
-    begin_in_order(queue, &queue->urgent);
-    begin_in_order(queue, &queue->queued);
+    begin_calls(queue, &queue->urgent, now_ns);
+    begin_calls(queue, &queue->queued, now_ns);
     return client_timers_due_ns(&queue->deadlines) - now_ns;
 }
 
@@ -118,9 +158,12 @@ static void copy_answer(struct client_call *call)
 
 static void sort_finished(struct client_queue *queue)
 {
-    struct client_link *younger = queue->urgent.next;
+    struct client_link *younger = queue->urgent.calls.next;
     struct client_call *call;
     while ((call = client_first_call(&queue->finished)) != NULL) {
+        if (dgraft_client_timed_out(&call->request)) {
+            note_timeout(call);
+        }
         if (dgraft_client_repeats(&call->request) && !call->is_unwanted) {
             enqueue_before(younger, call);
         } else {
@@ -139,7 +182,7 @@ void dgraft_client_queue_turn(struct client_queue *queue, dgraft_time_ns wait_ns
 
 struct client_call *dgraft_client_queue_newest(const struct client_queue *queue)
 {
-    const struct client_link *lists[] = {&queue->queued, &queue->urgent, &queue->begun};
+    const struct client_link *lists[] = {&queue->queued.calls, &queue->urgent.calls, &queue->begun};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         if (!client_list_is_empty(lists[i])) {
             return CLIENT_OWNER(lists[i]->previous, struct client_call, link);

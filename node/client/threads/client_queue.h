@@ -1,4 +1,5 @@
-/* Takes any number of calls for a client, and begins them in order as it has room. It is for one thread at a time.
+/* Takes any number of calls for a client, and begins them as it has room: in order, unless it is overloaded. It is for
+ * one thread at a time.
  *
  *     queued --> begun --> finished --> ended
  *       ^  |                  |           ^
@@ -31,11 +32,17 @@ struct client_call {
     bool ended; /* otherwise its thread was woken to run the client */
 };
 
+/* Calls that have not begun, oldest first. */
+struct client_backlog {
+    struct client_link calls;
+    dgraft_time_ns missed_ns; /* when a call last timed out that was ahead of the oldest */
+};
+
 struct client_queue {
     struct client_engine *client;
     const struct client_host *host;
-    struct client_link urgent;
-    struct client_link queued;
+    struct client_backlog urgent;
+    struct client_backlog queued;
     struct client_timers deadlines; /* of both */
     struct client_link begun;
     struct client_link finished; /* only within the functions below */

@@ -142,7 +142,8 @@ Test(lasting, looks_names_up_again_before_it_meets_a_cluster)
 
 Test(lasting, uses_a_name_that_did_not_exist_when_it_was_opened)
 {
-    open_client("db1:7001,db4:7001", 3 * SECOND, CLIENT_LASTING);
+    /* The second status poll looks it up after 2.3 s, and the next attempt follows within a second. */
+    open_client("db1:7001,db4:7001", 3400 * MS, CLIENT_LASTING);
     stop_members();
     world.names[4] = 4;
     world.servers[4].is_down = false;

@@ -14,7 +14,6 @@ Test(kv_client, opens_a_session_with_its_first_change_and_closes_it_at_the_end)
     struct client_request ask = put_ask();
     struct client_request other = put_ask();
     cr_assert(dgraft_client_begin(client, &ask));
-    cr_assert_not(dgraft_client_begin(client, &other), "one is enough to open it");
     while (fakes[0].requests == 0) {
         turn_all(client, 1);
     }
