@@ -31,6 +31,8 @@ dgraft_add_test(cluster/stale_get TIER ci COMMAND cluster_history ${CMAKE_CURREN
     PROPERTIES PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 4000 to 5000 us  <- cannot be\n$")
 dgraft_add_test(cluster/late_put TIER ci COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/late_put.txt
     PROPERTIES PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 1 from 5000 to 6000 us  <- cannot be\n$")
+dgraft_add_test(cluster/late_delete TIER ci COMMAND cluster_history ${CMAKE_CURRENT_SOURCE_DIR}/late_delete.txt
+    PROPERTIES PASS_REGULAR_EXPRESSION "^key 0: not linearizable.*get 0 from 5000 to 6000 us  <- cannot be\n$")
 
 add_executable(cluster_clients cluster_clients.c)
 dgraft_compile_options(cluster_clients)

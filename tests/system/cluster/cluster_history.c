@@ -49,28 +49,33 @@ static bool was_got(const struct line *lines, size_t count, const struct line *p
     return false;
 }
 
-/* A put in doubt that was done, was done before a later change of the same client was: its session does not accept it
- * any more (client_engine.h). */
+/* A change in doubt that was done, was done before a later change of the same client was (client.md). */
 static void settle_doubts(struct line *lines, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        struct key_operation *put = &lines[i].operation;
-        size_t next = i + 1;
-        if (put->kind != KEY_PUT || put->end != UINT64_MAX || !was_got(lines, count, &lines[i])) {
+        struct key_operation *change = &lines[i].operation;
+        if (change->kind == KEY_GET || change->end != UINT64_MAX ||
+            (change->kind == KEY_PUT && !was_got(lines, count, &lines[i]))) {
             continue;
         }
+
+        size_t next = i + 1;
         while (next < count && (lines[next].client != lines[i].client || lines[next].operation.kind == KEY_GET ||
                                 lines[next].operation.end == UINT64_MAX)) {
             next++;
         }
-        put->end = next < count ? lines[next].operation.end : UINT64_MAX;
+        if (next < count) {
+            change->end = lines[next].operation.end;
+            change->kind = change->kind == KEY_DELETE ? KEY_DOUBTED_DELETE : change->kind;
+        }
     }
 }
 
 /* Shows what was under way when no order was left, and what came just before. */
 static void around_print(const struct key *key, size_t at)
 {
-    static const char *const names[] = {[KEY_PUT] = "put", [KEY_GET] = "get", [KEY_DELETE] = "delete"};
+    static const char *const names[] = {
+        [KEY_PUT] = "put", [KEY_GET] = "get", [KEY_DELETE] = "delete", [KEY_DOUBTED_DELETE] = "doubted delete"};
     const uint64_t from = key->operations[at > 12 ? at - 12 : 0].begin;
     for (size_t i = 0; i < key->count && key->operations[i].begin <= key->operations[at].end; i++) {
         const struct key_operation *one = &key->operations[i];

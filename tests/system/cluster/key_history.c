@@ -78,7 +78,28 @@ static bool take_effect(const struct search *search, const struct key_operation 
     return order->value == operation->value;
 }
 
-/* An operation ends: goes on with the orders in which it has taken effect. */
+/* Of the doubted deletes, only the one that ends first is worth trying, and only if it changes the value. */
+static bool is_worth_trying(const struct search *search, unsigned slot, const struct order *order)
+{
+    const struct key_operation *operation = search->pending[slot];
+    if (operation == NULL || (order->done >> slot & 1) != 0) {
+        return false;
+    }
+    if (operation->kind != KEY_DOUBTED_DELETE) {
+        return true;
+    }
+
+    for (unsigned i = 0; i < KEY_HISTORY_PENDING_MAX; i++) {
+        const struct key_operation *other = search->pending[i];
+        if (other != NULL && other->kind == KEY_DOUBTED_DELETE && (order->done >> i & 1) == 0 &&
+            other->end < operation->end) {
+            return false;
+        }
+    }
+    return order->value != 0;
+}
+
+/* An operation ends: goes on with the orders in which it has taken effect, or need not have. */
 static enum key_verdict end(struct search *search, unsigned slot)
 {
     const uint64_t bit = UINT64_C(1) << slot;
@@ -86,8 +107,7 @@ static enum key_verdict end(struct search *search, unsigned slot)
     for (size_t i = 0; i < now->count; i++) { /* the list grows meanwhile */
         for (unsigned other = 0; other < KEY_HISTORY_PENDING_MAX && (now->list[i].done & bit) == 0; other++) {
             struct order order = now->list[i];
-            if (search->pending[other] == NULL || (order.done >> other & 1) != 0 ||
-                !take_effect(search, search->pending[other], &order)) {
+            if (!is_worth_trying(search, other, &order) || !take_effect(search, search->pending[other], &order)) {
                 continue;
             }
             order.done |= UINT64_C(1) << other;
@@ -99,7 +119,7 @@ static enum key_verdict end(struct search *search, unsigned slot)
     search->next.count = 0;
     for (size_t i = now->count; i-- > 0;) { /* of those alike, the last has used the fewest deletes */
         struct order order = now->list[i];
-        if ((order.done & bit) != 0) {
+        if ((order.done & bit) != 0 || search->pending[slot]->kind == KEY_DOUBTED_DELETE) {
             order.done &= ~bit;
             (void)add(&search->next, order); /* no more than there were */
         }

@@ -14,7 +14,12 @@
 
 #define KEY_HISTORY_PENDING_MAX 64 /* under way at one moment */
 
-enum key_operation_kind { KEY_PUT = 1, KEY_GET, KEY_DELETE };
+enum key_operation_kind {
+    KEY_PUT = 1,
+    KEY_GET,
+    KEY_DELETE,
+    KEY_DOUBTED_DELETE /* it has taken effect before its end, or never */
+};
 
 struct key_operation {
     enum key_operation_kind kind;

@@ -38,6 +38,12 @@ static const struct written histories[] = {
     {"is done once",
      KEY_NOT_LINEARIZABLE,
      {{KEY_DELETE, 0, 1, NEVER}, {KEY_PUT, 1, 2, 3}, {KEY_GET, 0, 4, 5}, {KEY_PUT, 2, 6, 7}, {KEY_GET, 0, 8, 9}}},
+    {"a doubted delete need not be done",
+     KEY_LINEARIZABLE,
+     {{KEY_PUT, 1, 1, 2}, {KEY_DOUBTED_DELETE, 0, 3, 4}, {KEY_GET, 1, 5, 6}}},
+    {"and is not done after its end",
+     KEY_NOT_LINEARIZABLE,
+     {{KEY_DOUBTED_DELETE, 0, 1, 3}, {KEY_PUT, 1, 2, 3}, {KEY_GET, 1, 4, 5}, {KEY_GET, 0, 6, 7}}},
     {"a deleted value is back", KEY_NOT_LINEARIZABLE, {{KEY_PUT, 1, 1, 2}, {KEY_DELETE, 0, 3, 4}, {KEY_GET, 1, 5, 6}}},
 };
 
@@ -56,7 +62,8 @@ static bool some_order(const struct key_operation *operations, unsigned count, u
         }
         if (first && (one->kind != KEY_GET || one->value == value || one->end == NEVER)) {
             const uint64_t next = one->kind == KEY_GET ? value : one->value;
-            all = some_order(operations, count, used | 1u << i, next);
+            all = some_order(operations, count, used | 1u << i, next) ||
+                  (one->kind == KEY_DOUBTED_DELETE && some_order(operations, count, used | 1u << i, value));
         }
     }
     return all;
@@ -85,14 +92,15 @@ int main(void)
     for (unsigned round = 0; round < ROUNDS; round++) {
         const unsigned count = 2 + (unsigned)draw(OPERATIONS_MAX - 1);
         for (unsigned i = 0; i < count; i++) {
-            const enum key_operation_kind kind = (enum key_operation_kind)(KEY_PUT + draw(3));
+            const enum key_operation_kind kind = (enum key_operation_kind)(KEY_PUT + draw(4));
             const uint64_t begin = draw(20);
-            operations[i] = (struct key_operation){.kind = kind,
-                                                   .value = kind == KEY_PUT   ? i + 1
-                                                            : kind == KEY_GET ? draw(count)
-                                                                              : 0,
-                                                   .begin = begin,
-                                                   .end = draw(4) == 0 ? NEVER : begin + draw(10)};
+            operations[i] =
+                (struct key_operation){.kind = kind,
+                                       .value = kind == KEY_PUT   ? i + 1
+                                                : kind == KEY_GET ? draw(count)
+                                                                  : 0,
+                                       .begin = begin,
+                                       .end = kind != KEY_DOUBTED_DELETE && draw(4) == 0 ? NEVER : begin + draw(10)};
         }
         const bool expected = some_order(operations, count, 0, 0);
         const enum key_verdict verdict = key_history_check(operations, count, &at);
