@@ -1,19 +1,21 @@
 # The simulator: a library, so that tests and `raftctl sim` can run it; and that command alone.
 add_library(simulator STATIC
     sim_run.c
-    acts/sim_acts.c acts/sim_calls.c acts/sim_calls_healed.c acts/sim_calls_operate.c acts/sim_churn.c
+    acts/sim_acts.c acts/sim_calls.c acts/sim_calls_healed.c acts/sim_calls_operate.c acts/sim_calls_steady.c
+    acts/sim_churn.c acts/sim_client_queue.c
     acts/sim_clients.c acts/sim_compare.c acts/sim_copies.c acts/sim_crowd.c acts/sim_durable.c acts/sim_faults.c
     acts/sim_forward.c acts/sim_lag.c acts/sim_leaders.c acts/sim_leave.c acts/sim_loss.c acts/sim_nat.c
     acts/sim_operator.c acts/sim_ports.c acts/sim_recreate.c acts/sim_replica.c acts/sim_rot.c acts/sim_sessions.c
-    acts/sim_short.c acts/sim_stage.c acts/sim_transfers.c acts/sim_versions.c
+    acts/sim_short.c acts/sim_stage.c acts/sim_steady.c acts/sim_transfers.c acts/sim_versions.c
     campaign/sim_campaign.c campaign/sim_command.c campaign/sim_counts.c campaign/sim_plan.c campaign/sim_replay.c
     campaign/sim_trace.c
     checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c
     checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
     checks/sim_linear.c checks/sim_members.c checks/sim_tree.c
-    kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_world.c
+    kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_steady.c
+    kv/sim_kv_world.c
     life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_clients.c life/sim_callers_overload.c life/sim_callers_program.c
-    life/sim_callers_recovery.c life/sim_callers_waiting.c
+    life/sim_callers_recovery.c life/sim_callers_steady.c life/sim_callers_waiting.c
     life/sim_life.c life/sim_life_backup.c life/sim_life_member.c life/sim_life_program.c life/sim_life_restore.c
     life/sim_life_system.c life/sim_life_world.c
     stored/sim_stored.c stored/sim_stored_calls.c stored/sim_stored_check.c stored/sim_stored_faults.c
@@ -28,7 +30,7 @@ target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.
 target_include_directories(simulator PUBLIC . acts campaign checks kv life stored world PRIVATE ${DGRAFT_STORAGE_FOLDERS})
 # The acts "calls", "stored", "life" and "callers" host a replica in place of a node.
-dgraft_uses_private(simulator PRIVATE admin client/caller driver/private metrics state system
+dgraft_uses_private(simulator PRIVATE admin client/caller client/threads driver/private metrics state system
                     replica replica/base replica/bootstrap replica/callers replica/calls replica/operate)
 target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_cli dgraft_kv)
 add_library(dgraft::sim ALIAS simulator)

@@ -24,6 +24,7 @@
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
  *   sim_operator.c  an operator who follows the manual, at any time
  *   sim_calls.c     programs that make the calls of replica.h; sim_calls.h lists the other files
+ *   sim_steady.c    calls that arrive at a fixed rate
  *   sim_causes.c    the requests behind each change of members or version
  *   sim_rot.c       damaged logs and state files
  *   sim_sessions.c  clients that retry through sessions
@@ -644,6 +645,8 @@ bool sim_calls_take_upgrade(struct sim_run *run, uint32_t version);
 bool sim_calls_operating(const struct sim_run *run);
 /* L-CALL and L-READ. */
 bool sim_calls_healed(struct sim_run *run);
+/* L-STEADY for a member, in some seeds. */
+bool sim_calls_steady(struct sim_run *run);
 /* I-CALL, at the end of a run. */
 bool sim_calls_check(struct sim_run *run);
 void sim_calls_free(struct sim_run *run);

@@ -90,6 +90,9 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
     if (!manner->told && count >= SIM_COUNT_CALLERS_OVERLOAD && count <= SIM_COUNT_CALLERS_GIVEN_UP) {
         return false; /* a few in a thousand seeds have them */
     }
+    if (!manner->told && (count == SIM_COUNT_CALLS_STEADY || count == SIM_COUNT_KV_STEADY)) {
+        return false; /* the same */
+    }
     if (count >= SIM_COUNT_EARLY_FORWARD && count <= SIM_COUNT_EARLY_NAT) {
         /* They need two acts. Preferred leaders are so rare that a short campaign may well have none. */
         return !manner->told && count != SIM_COUNT_EARLY_LEADERS;
@@ -110,7 +113,7 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
         count = SIM_COUNT_ACT_LEADERS;
     } else if (count >= SIM_COUNT_VOLUME_REPLACED && count <= SIM_COUNT_VOLUME_REMOVED) {
         count = SIM_COUNT_ACT_VOLUME;
-    } else if (count == SIM_COUNT_KV_OPERATED) {
+    } else if (count == SIM_COUNT_KV_STEADY || count == SIM_COUNT_KV_OPERATED) {
         count = SIM_COUNT_ACT_KV;
     } else if (count >= SIM_COUNT_UPGRADE_REFUSED && count <= SIM_COUNT_TOO_OLD) {
         count = SIM_COUNT_ACT_UPGRADE;

@@ -102,7 +102,7 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
     if (call->kind == SIM_CALL_COMMAND) {
         note_command(call, result);
     } else if (call->kind == SIM_CALL_LOCAL_READ && end != DGRAFT_REPLICA_DONE && !replica->closing &&
-               replica->node->losses == 0) {
+               replica->node->losses == 0 && sim_node_clock(replica->node) < call->deadline_ns) {
         sim_check_fail(&run->check, "I-LOCAL: a local read of node %u is not done: %s", call->node, result->why);
     } else if (call->kind == SIM_CALL_READ && call->operation != NULL &&
                call->operation->counts != (end == DGRAFT_REPLICA_DONE)) {
@@ -119,6 +119,7 @@ struct dgraft_replica_call sim_call_options(struct sim_call *call, const struct 
     call->pending = true;
     call->incarnation = replica->node->incarnation;
     call->begun_ns = call->run->now_ns;
+    call->deadline_ns = sim_node_clock(replica->node) + timeout_ms * NS_PER_MS;
     return (struct dgraft_replica_call){
         .done = take_end, .argument = call, .timeout_ms = timeout_ms, .local = call->kind == SIM_CALL_LOCAL_READ};
 }
@@ -193,7 +194,13 @@ static void look(void *state, void *argument)
     const struct sim_call *call = argument;
     struct sim_operation *operation = call->operation;
     const struct sim_machine *machine = &replica->node->machine;
-    if (operation == NULL || replica->node->dying) {
+    if (replica->node->dying) {
+        return;
+    }
+    if (sim_node_clock(replica->node) >= call->deadline_ns) {
+        sim_check_fail(&call->run->check, "I-LOOK: a read of node %u looks after its deadline", call->node);
+    }
+    if (operation == NULL) {
         return;
     }
 

@@ -5,12 +5,14 @@
  *   sim_calls.c          commands, retries and reads
  *   sim_calls_operate.c  changes of members, transfers, upgrades and saves
  *   sim_calls_healed.c   what calls must do when the faults have ended
+ *   sim_calls_steady.c   commands at a fixed rate, with retries
  *
  *   I-CALL    Every call ends once. A command that is DONE took effect once, with that result, and after the earlier
  *             ones of its member. One that is NOT_DONE never takes effect. An operation that is DONE was in force during
  *             the call; sim_causes.c has the rule for NOT_DONE.
  *   I-STATUS  The copy of the status is never behind an answer.
- *   I-LOCAL   A local read is done, whatever else waits.
+ *   I-LOCAL   A local read is done, whatever else waits, unless slow callbacks use up its time.
+ *   I-LOOK    No `look` runs after the deadline of its read.
  *   L-CALL    When faults have ended, no retry is UNKNOWN, and a member that was removed ends its calls at once.
  *   L-READ    A read takes about as long as a command, also behind a backlog. */
 #ifndef SIM_CALLS_H
@@ -44,6 +46,7 @@ struct sim_call {
     uint64_t incarnation;
     uint64_t begun_ns; /* of the newest try */
     uint64_t ended_ns;
+    uint64_t deadline_ns; /* of the newest try, on its node's clock */
     bool pending;
     bool retried;
     enum dgraft_replica_end end;
@@ -73,6 +76,7 @@ struct sim_calls {
     uint64_t every_ns;
     bool flooded;
     uint64_t backlog_until_ns;
+    struct sim_steady *steady; /* NULL: no steady load is under way */
 };
 
 /* sim_replica.c */

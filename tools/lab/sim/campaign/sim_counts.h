@@ -157,11 +157,13 @@
     X(CALLS_LEARNERS, "of those, learners added and votes changed")                                                    \
     X(CALLS_CLOSED, "replicas closed with calls under way")                                                            \
     X(CALLS_FLOODED, "local reads while all places were taken")                                                        \
+    X(CALLS_STEADY, "steady loads of a member that fitted again after a fault")                                        \
     X(CALLS_BACKLOG, "backlogs with reads behind them")                                                                \
     X(ACT_UPGRADE, "upgrades appended")                                                                                \
     X(UPGRADE_REFUSED, "upgrades refused because of a member")                                                         \
     X(TOO_OLD, "turns and starts of nodes that are too old")                                                           \
     X(ACT_CLOCK, "clocks that jumped")                                                                                 \
+    X(KV_STEADY, "steady loads of kv.h that fitted again after a fault")                                               \
     X(KV_OPERATED, "requests of raftctl that were done")                                                               \
     X(ACT_KV, "calls of kv.h that were done")                                                                          \
     X(IDLE_TURN, "turns of idle nodes that only kept up the heartbeats")                                               \
@@ -237,6 +239,7 @@
     X(CALLERS_WAITED, "queries that were postponed and then answered")                                                 \
     X(CALLERS_POLLED, "queries of old callers that polled until the answer")                                           \
     X(CALLERS_OVERLOAD, "overloads of questions")                                                                      \
+    X(CALLERS_STEADY, "steady loads of a caller that fitted again after a fault")                                      \
     X(CALLERS_EVICTED_IDLE, "commands of idle callers that had been evicted")                                          \
     X(CALLERS_EVICTED_COPY, "duplicates of applied commands that met an eviction")                                     \
     X(CALLERS_CROWD, "commands whose session a crowd had ended")                                                       \

@@ -3,7 +3,7 @@
  * During the faults, members move and are replaced, a stranger takes their old addresses, the key changes and sockets
  * get stuck. A new client could always reach the cluster afterwards, so the old ones must, too (L-KV). Then comes one
  * event that the clients survive only if they have kept up: the given servers die or are replaced, or the cluster is
- * restored. */
+ * restored. Some seeds have a steady load instead. */
 #include "sim_kv.h"
 
 #include "min_max.h"
@@ -17,6 +17,8 @@
 #define STUCK_NS  (5 * NS_PER_S)
 #define CHANGE_NS (30 * NS_PER_S) /* for a change of the members, after the faults */
 #define POLL_NS   (50 * NS_PER_MS)
+
+#define STEADY_EVERY 5u /* seeds */
 
 static uint64_t draw_ms(struct sim_kv *world, uint64_t least, uint64_t most)
 {
@@ -43,6 +45,7 @@ static void draw_world(struct sim_kv *world)
     world->number = sim_random_next(random) | 1;
     world->store_bytes_max = sim_random_chance(random, SIM_PERCENT(30)) ? sim_random_between(random, 2000, 5000) : 0;
     world->call_every_ns = draw_ms(world, 50, 300);
+    world->block = sim_client_draw_block(random);
     world->faulty_until_ns = world->now_ns + draw_ms(world, 4000, 14000);
     if (sim_random_chance(random, SIM_PERCENT(50))) {
         draw_key(world, &world->server_keys[0]);
@@ -318,6 +321,9 @@ static bool survive_last_event(struct sim_kv *world)
     world->stuck_port = 0;
     if (!sim_kv_wait(world, SETTLE_NS / 2)) {
         return false;
+    }
+    if (world->run->options.seed % STEADY_EVERY == 0) {
+        return sim_kv_survive_steady_load(&world->clients[0]);
     }
     if (kind == 0 && world->seats > 1) {
         sim_kv_node_discard(&world->nodes[first]);

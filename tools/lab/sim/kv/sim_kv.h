@@ -9,10 +9,12 @@
  *   sim_kv_nodes.c    the nodes
  *   sim_kv_clients.c  the clients and their host
  *   sim_kv_operator.c the requests of raftctl, and their rule
+ *   sim_kv_steady.c   calls at a fixed rate, with the rules of sim_steady.h
  *   sim_kv_check.c    the rules for calls */
 #ifndef SIM_KV_H
 #define SIM_KV_H
 
+#include "sim_client_queue.h"
 #include "sim_run.h"
 #include "time_units.h"
 
@@ -55,6 +57,7 @@ struct sim_kv_client {
     uint64_t next_ns[SIM_KV_THREADS]; /* when a thread without a call begins one */
     uint64_t put_ns;                  /* when the newest put that was DONE began */
     uint64_t get_ns;
+    struct sim_steady_kv *steady; /* NULL: it has no steady load. Otherwise its threads make no calls */
 };
 
 struct sim_kv_node {
@@ -118,6 +121,9 @@ struct sim_kv {
     uint64_t number;                  /* of the cluster */
     uint64_t store_bytes_max;         /* 0: no limit */
     uint64_t call_every_ns;           /* of each thread */
+    uint64_t block;                   /* as sim_client_draw_block returns it */
+    uint64_t answer_delay_ns;         /* datagrams to the clients take so much longer */
+    bool loses_answers;               /* all of them */
     struct dgraft_key server_keys[2]; /* kind 0: none */
     struct dgraft_key key_file;       /* kind 0: it is missing or half written */
     uint32_t next_port;
@@ -177,6 +183,14 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client);
 void sim_kv_client_wake(struct sim_kv_client *client, uint64_t at_ns);
 void sim_kv_client_step(struct sim_kv_client *client);
 void sim_kv_clients_close(struct sim_kv *world);
+/* Returns a put of the thread's key or a get of any key, for which `calls` has room; NULL if there is no memory. */
+struct sim_kv_call *sim_kv_draw_call(struct sim_kv_client *client, uint32_t thread);
+
+/* sim_kv_steady.c */
+/* Call it after the faults, and last. Returns false after a finding. */
+bool sim_kv_survive_steady_load(struct sim_kv_client *client);
+/* Returns when the next step is due. */
+uint64_t sim_kv_steady_step(struct sim_steady_kv *server);
 
 /* sim_kv_operator.c. The requests wait for their ends, and return false after a finding. */
 bool sim_kv_ask_change(struct sim_kv *world, const struct sim_kv_node *leader, enum dgraft_change_kind kind,

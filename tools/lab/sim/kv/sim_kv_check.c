@@ -1,7 +1,7 @@
 /* The rules for the calls of kv.h (sim_kv.h).
  *
  *   I-KV-ONCE     a put takes effect at most once, even across a restore. If it is DONE, it has taken effect
- *   I-KV-ORDER    a put never takes effect after one that began later in its session and is DONE
+ *   I-KV-ORDER    a put never takes effect after one that its client began when it had ended
  *   I-KV-NEVER    a put that is NOT_DONE never takes effect. One exception: a full store has refused it, and the
  *                 network has duplicated a datagram meanwhile. I-KV-ORDER still holds for that copy
  *   I-KV-READ     a get returns the newest value that was applied when it began, or a later one
@@ -24,7 +24,7 @@ static bool is_overtaken(const struct sim_kv *world, const struct sim_kv_call *c
 {
     for (uint64_t i = call->ended_after; call->ended && i < world->call_count; i++) {
         const struct sim_kv_call *later = world->calls[i];
-        if (later->client == call->client && later->ask.session == call->ask.session && later->applied != 0) {
+        if (later->client == call->client && later->applied != 0) {
             return true;
         }
     }

@@ -163,8 +163,7 @@ static void free_call(struct sim_kv_call *call)
     }
 }
 
-/* Returns a put of the thread's key or a get of any key; NULL if there is no memory. */
-static struct sim_kv_call *draw_call(struct sim_kv_client *client, uint32_t thread)
+struct sim_kv_call *sim_kv_draw_call(struct sim_kv_client *client, uint32_t thread)
 {
     struct sim_kv *world = client->world;
     struct sim_kv_call *call = make_room(world) ? calloc(1, sizeof *call) : NULL;
@@ -189,6 +188,10 @@ static struct sim_kv_call *draw_call(struct sim_kv_client *client, uint32_t thre
     const struct kv_request request = {puts ? KV_PUT : KV_GET, &key, 1, value, puts ? value_bytes : 0, NULL, 0};
     call->ask = (struct client_request){.kind = request.kind, .server = CLIENT_LEADER};
     call->ask.payload = call->payload = dgraft_client_kv_encode(&request, &call->ask.payload_bytes);
+    if (call->payload == NULL) {
+        free_call(call);
+        return NULL;
+    }
     return call;
 }
 
@@ -196,8 +199,8 @@ static struct sim_kv_call *draw_call(struct sim_kv_client *client, uint32_t thre
 static bool begin_call(struct sim_kv_client *client, uint32_t thread)
 {
     struct sim_kv *world = client->world;
-    struct sim_kv_call *call = draw_call(client, thread);
-    if (call == NULL || call->payload == NULL || !dgraft_client_begin(client->client, &call->ask)) {
+    struct sim_kv_call *call = sim_kv_draw_call(client, thread);
+    if (call == NULL || !dgraft_client_begin(client->client, &call->ask)) {
         free_call(call);
         return false;
     }
@@ -220,12 +223,11 @@ static void end_call(struct sim_kv_client *client, uint32_t thread)
     client->next_ns[thread] = world->now_ns + sim_random_between(world->random, 1, 2 * world->call_every_ns);
 }
 
-/* As in kv.h, the client works only while a call is under way. */
-void sim_kv_client_step(struct sim_kv_client *client)
+/* As in kv.h, the client works only while a call is under way. Returns when the next step is due. */
+static uint64_t step_threads(struct sim_kv_client *client)
 {
     struct sim_kv *world = client->world;
     bool is_called = client == &world->clients[0] && world->operating.waits;
-    client->due_ns = UINT64_MAX;
     for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
         const bool is_due = client->calls[thread] == NULL && world->now_ns >= client->next_ns[thread];
         is_called = (is_due && begin_call(client, thread)) || client->calls[thread] != NULL || is_called;
@@ -245,6 +247,16 @@ void sim_kv_client_step(struct sim_kv_client *client)
             sim_kv_client_wake(client, client->next_ns[thread]);
         }
     }
+    return due_ns;
+}
+
+void sim_kv_client_step(struct sim_kv_client *client)
+{
+    const struct sim_kv *world = client->world;
+    client->due_ns = UINT64_MAX;
+    sim_client_shorten_block(client->client, world->block);
+
+    const uint64_t due_ns = client->steady != NULL ? sim_kv_steady_step(client->steady) : step_threads(client);
     sim_kv_client_wake(client, due_ns > world->now_ns ? due_ns : world->now_ns + 1);
 }
 

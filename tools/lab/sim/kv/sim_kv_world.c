@@ -13,6 +13,8 @@
 #define PORT           7001u
 #define CLIENTS        0u /* their place in the simulated network, which partitions leave out */
 
+#define STRAGGLE_MAX_NS (4 * NS_PER_S)
+
 /* A datagram on its way. */
 struct datagram {
     struct dgraft_address from;
@@ -113,17 +115,31 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
         send_request(world, bytes, size);
     } else if (from->bytes[0] != 'n') {
         dgraft_sim_network_send(&world->network, world->now_ns, member_slot(from), member_slot(to), bytes, size);
-    } else if (public_address(world, socket_number(from), &world->from)) {
+    } else if (!world->loses_answers && public_address(world, socket_number(from), &world->from)) {
         dgraft_sim_network_send(&world->network, world->now_ns, socket_number(from), CLIENTS, bytes, size);
     }
+}
+
+/* A put in doubt is a risk if it arrives after its client has gone on to another session. */
+static uint64_t extra_delay_ns(struct sim_kv *world, const struct sim_packet *packet)
+{
+    if (packet->to == CLIENTS) {
+        return world->answer_delay_ns;
+    }
+    const bool may_straggle = packet->from == CLIENTS && world->block != 0 && world->now_ns < world->faulty_until_ns;
+    return may_straggle && sim_random_chance(world->random, SIM_PERCENT(30))
+               ? sim_random_below(world->random, STRAGGLE_MAX_NS)
+               : 0;
 }
 
 static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *packet)
 {
     struct sim_kv *world = context;
     struct datagram *datagram = malloc(sizeof *datagram + packet->size);
-    const struct sim_planned planned = {
-        .at_ns = world->now_ns + delay_ns, .kind = SIM_KV_ARRIVE, .node = packet->to, .data = datagram};
+    const struct sim_planned planned = {.at_ns = world->now_ns + delay_ns + extra_delay_ns(world, packet),
+                                        .kind = SIM_KV_ARRIVE,
+                                        .node = packet->to,
+                                        .data = datagram};
     if (datagram != NULL) {
         *datagram = (struct datagram){world->from, world->to, world->generation, packet->size};
         memcpy(datagram->bytes, packet->bytes, packet->size);

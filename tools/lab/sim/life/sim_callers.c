@@ -17,6 +17,7 @@
 #define CROWD_NS       (30 * NS_PER_S) /* at most */
 
 #define EVICTIONS_EVERY 29u /* seeds; it is not drawn, so that every short campaign has this scene */
+#define STEADY_EVERY    7u
 
 static void upgrade_cluster(void *context)
 {
@@ -263,6 +264,7 @@ static void draw_plan(struct sim_life_world *world, bool has_crowd)
     }
 
     callers->call_every_ns = sim_life_draw_ms(world, 50, 300);
+    callers->block = sim_client_draw_block(random);
     callers->may_upgrade = sim_random_chance(random, SIM_PERCENT(70));
     callers->may_lack = !has_crowd && sim_random_chance(random, SIM_PERCENT(40));
     if (callers->may_lack) {
@@ -275,9 +277,10 @@ static bool serves_callers(struct sim_life_world *world)
     struct sim_callers *callers = world->callers;
     const uint64_t ending = sim_random_below(world->random, 100);
     const bool has_evictions = world->run->options.seed % EVICTIONS_EVERY == 0;
+    const bool is_steady = world->run->options.seed % STEADY_EVERY == 0 && !has_evictions;
 
     draw_plan(world, ending < 4 || has_evictions);
-    callers->waiters = ending >= 60 && ending < 95 && !has_evictions ? SIM_CALLERS_WAITERS : 0;
+    callers->waiters = ending >= 60 && ending < 95 && !has_evictions && !is_steady ? SIM_CALLERS_WAITERS : 0;
     if (ending >= 30 && ending < 95 && !has_evictions && world->run->options.seed % 4 == 1) {
         callers->balancer = (enum sim_balancer)(1 + world->run->options.seed / 4 % SIM_BALANCER_FIREWALL);
     }
@@ -291,6 +294,8 @@ static bool serves_callers(struct sim_life_world *world)
     holds = holds && sim_life_recovers(world, 12000);
     if (holds && has_evictions) {
         holds = calls_succeed(world) && sim_callers_survive_evictions(world);
+    } else if (holds && is_steady) {
+        holds = calls_succeed(world) && sim_callers_survive_steadily(world);
     } else if (holds && ending < 4) {
         holds = calls_succeed(world) && survives_crowd(world);
     } else if (holds && ending < 7) {

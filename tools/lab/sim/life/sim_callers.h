@@ -9,6 +9,7 @@
  *   sim_callers_overload.c more questions than a slow `query` can answer
  *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
  *   sim_callers_recovery.c one lost datagram, and the eviction of idle and paused callers
+ *   sim_callers_steady.c   calls at a fixed rate, with the rules of sim_steady.h
  *   sim_callers_waiting.c  questions that `query` postpones
  *
  * The state is the list of its commands, and I-ONCE holds for the callers' too. With I-CALL-DONE and I-CALL-READ, that
@@ -33,6 +34,7 @@
 #ifndef SIM_CALLERS_H
 #define SIM_CALLERS_H
 
+#include "sim_client_queue.h"
 #include "sim_life.h"
 
 #include <caller_request.h>
@@ -91,7 +93,8 @@ struct sim_callers_client {
     bool is_paused;     /* its process does not run */
     uint64_t submit_ns; /* when the newest command that was DONE began */
     uint64_t query_ns;
-    dgraft_node_id balanced_to; /* the member that its last link through the balancer has led to */
+    dgraft_node_id balanced_to;       /* the member that its last link through the balancer has led to */
+    struct sim_steady_caller *steady; /* NULL: it has no steady load. Otherwise its threads make no calls */
 };
 
 /* If there is a balancer, the callers know no other address. It draws a member for each link, unless it sticks. */
@@ -107,6 +110,7 @@ struct sim_callers {
     struct sim_callers_client clients[SIM_CALLERS_COUNT];
     uint32_t ports; /* that their sockets have had */
     uint64_t call_every_ns;
+    uint64_t block;          /* as sim_client_draw_block returns it */
     uint64_t copy_late_ns;   /* during faults, a copy of some requests arrives up to so much later; 0: never */
     dgraft_node_set lacking; /* these members start without the callbacks */
     uint32_t waiters;        /* of each caller: 0 or SIM_CALLERS_WAITERS */
@@ -149,6 +153,13 @@ void sim_callers_reopen(struct sim_callers_client *client);
 void sim_callers_close(struct sim_callers_client *client);
 void sim_callers_wake(struct sim_callers_client *client, uint64_t at_ns);
 void sim_callers_set_idle(struct sim_callers_client *client, bool is_idle);
+/* Describes a small call that the program allows. */
+void sim_callers_make_plain(struct sim_life_world *world, struct sim_callers_call *call, uint32_t kind);
+/* Does what dgraft_caller_submit, _retry and _query do before they wait. */
+void sim_callers_prepare_try(struct sim_callers_client *client, struct sim_callers_call *call);
+/* Checks a try that has ended, and keeps the ticket of an UNKNOWN one. The answer is transferred. */
+enum dgraft_replica_end sim_callers_judge_try(struct sim_callers_client *client, struct sim_callers_call *call,
+                                              uint8_t *answer, size_t answer_bytes);
 /* Has the first thread, which must have no call, begin a small one that the program allows. */
 void sim_callers_begin_plain(struct sim_callers_client *client, uint32_t kind);
 /* Runs a SIM_LIFE_CALLER. */
@@ -162,12 +173,21 @@ bool sim_callers_survive_overload(struct sim_life_world *world, const struct sim
 /* In `query`: keeps the member busy if this is one of the slow questions. */
 void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *question, size_t size);
 
-/* sim_callers_recovery.c. Call the first two after the faults. They return false after a finding. */
+/* sim_callers_recovery.c. Call the first three after the faults. They return false after a finding. */
 bool sim_callers_survive_losses(struct sim_life_world *world);
 bool sim_callers_survive_evictions(struct sim_life_world *world);
+bool sim_callers_survive_steadily(struct sim_life_world *world);
 /* Shows the scene a datagram from or to a caller. Returns whether it is lost. */
 bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_address *from,
                            const struct dgraft_address *to, const uint8_t *bytes, size_t size);
+
+/* sim_callers_steady.c */
+/* For a caller without calls, in a calm cluster. Returns false after a finding. */
+bool sim_callers_survive_steady_load(struct sim_callers_client *client);
+/* Returns when the next step is due. */
+uint64_t sim_callers_steady_step(struct sim_steady_caller *caller);
+/* Returns whether a datagram between this host and another one is lost, where one of them is the callers'. */
+bool sim_callers_steady_loses(const struct sim_steady_caller *caller, uint32_t sender);
 
 /* sim_callers_waiting.c */
 /* Gives a question a condition and a timeout. */

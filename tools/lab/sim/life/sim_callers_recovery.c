@@ -44,6 +44,9 @@ bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_add
     if (recovery == NULL) {
         return false;
     }
+    if (world->callers->clients[0].steady != NULL) {
+        return sim_callers_steady_loses(world->callers->clients[0].steady, dgraft_sim_host_of(from));
+    }
     if (recovery->lose_in > 0) {
         return --recovery->lose_in == 0;
     }
@@ -292,4 +295,14 @@ bool sim_callers_survive_evictions(struct sim_life_world *world)
 {
     sim_trace_line(&world->run->trace, 0, "callers: idle and paused callers are evicted");
     return run_scene(world, evict_callers);
+}
+
+static bool load_first_caller(struct sim_life_world *world)
+{
+    return sim_callers_survive_steady_load(&world->callers->clients[0]);
+}
+
+bool sim_callers_survive_steadily(struct sim_life_world *world)
+{
+    return run_scene(world, load_first_caller);
 }
