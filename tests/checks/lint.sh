@@ -58,7 +58,7 @@ public=(-Icore/include -Iwire/record/include -Iwire/include -Istorage/include -I
 mapfile -t folders < <(dirname "${shipped[@]}" | sort -u | sed 's/^/-I/')
 cut -f 1 "$work/shipped" >"$work/names"
 
-# BUILD has no command for the fuzz targets, and for programs that scripts compile: they get every folder.
+# BUILD has no command for programs that scripts compile: they get every folder.
 includes=(--extra-arg=-D_GNU_SOURCE)
 for folder in "${public[@]}" "${folders[@]}" -Itests/unit/{storage,node/admin,tools} -Itests/{,fuzz/}support \
     -Inode/driver/private -Idocs/examples/core{,/host}; do

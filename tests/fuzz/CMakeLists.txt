@@ -1,5 +1,11 @@
-# tests/fuzz/run and tests/fuzz/build.sh both build the targets that are declared here.
-if(DGRAFT_FUZZ_ENGINE)
+# tests/fuzz/run and tests/fuzz/build.sh both build the targets that are declared here. Without DGRAFT_FUZZ they get a
+# plain `main`, so that CI notices one that no longer compiles or links.
+if(NOT DGRAFT_FUZZ)
+    set(DGRAFT_WERROR OFF) # the targets are written for clang
+    add_compile_options(-O0 -Wno-unused-result -Werror=implicit-function-declaration -Werror=incompatible-pointer-types)
+    add_library(fuzz_plain_main OBJECT support/plain_main.c)
+    dgraft_compile_options(fuzz_plain_main)
+elseif(DGRAFT_FUZZ_ENGINE)
     enable_language(CXX) # engines are written in C++
     if(EXISTS "${DGRAFT_FUZZ_ENGINE}")
         set(fuzz_engine "${DGRAFT_FUZZ_ENGINE}")
@@ -24,7 +30,9 @@ function(dgraft_fuzzer name)
     target_compile_definitions(fuzz_${name} PRIVATE _GNU_SOURCE)
     target_include_directories(fuzz_${name} PRIVATE ${FUZZ_INCLUDES})
     target_link_libraries(fuzz_${name} PRIVATE ${FUZZ_LINKS})
-    if(DGRAFT_FUZZ_ENGINE)
+    if(NOT DGRAFT_FUZZ)
+        target_link_libraries(fuzz_${name} PRIVATE fuzz_plain_main)
+    elseif(DGRAFT_FUZZ_ENGINE)
         set_target_properties(fuzz_${name} PROPERTIES LINKER_LANGUAGE CXX)
         target_link_libraries(fuzz_${name} PRIVATE ${fuzz_engine})
     else()
@@ -41,6 +49,10 @@ foreach(list IN ITEMS wire storage flight node tools sqlite examples)
     include(${list}.cmake OPTIONAL)
 endforeach()
 
+if(NOT DGRAFT_FUZZ)
+    dgraft_add_test(fuzz/plain SCRIPT TIER ci KIND fuzz NEEDS fuzz_all COMMAND tests/fuzz/plain ${CMAKE_CURRENT_BINARY_DIR})
+    return()
+endif()
 dgraft_add_test(fuzz/targets SCRIPT TIER sanitize KIND fuzz NEEDS fuzz_all COMMAND tests/support/with_seed tests/fuzz/briefly)
 # It builds in this folder.
 dgraft_add_test(fuzz/usage SCRIPT TIER sanitize KIND fuzz COMMAND tests/fuzz/selftest PROPERTIES RUN_SERIAL ON)

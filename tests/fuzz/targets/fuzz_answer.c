@@ -123,7 +123,10 @@ static void check(const struct scene *scene)
                     ask->outcome.answer_bytes <= ask->outcome.buffer->capacity - at);
         }
     }
-    require(under_way == scene->client->request_count && waiters == client_waiter_count(scene->client));
+    const struct client_opening *opening = &scene->client->opening;
+    require(under_way + dgraft_client_table_has(scene->client, &opening->request) ==
+            scene->client->request_count + opening->command_count);
+    require(waiters == client_waiter_count(scene->client));
     require(scene->client->servers.count <= CLIENT_SERVERS_MAX &&
             scene->client->search.target < scene->client->servers.count);
 }
@@ -153,12 +156,18 @@ static void arrive_sealed(struct scene *scene, unsigned what, unsigned which, co
     arrive(scene, which, bytes, size);
 }
 
+/* Returns the request that is sent for this one: for a command that waits for a session, the OPEN or the CLOSE. */
+static const struct client_request *sent_for(const struct scene *scene, const struct client_request *ask)
+{
+    return ask->awaits_session ? &scene->client->opening.request : ask;
+}
+
 /* An answer that fits a request, but for what the input makes of it. Returns the bytes of input used. */
 static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, size_t size)
 {
     uint8_t bytes[DGRAFT_FRAME_HEAD_MAX + 264] = {0};
     size_t padding = 0;
-    const struct client_request *ask = size < 4 ? NULL : &scene->asks[data[0] % ASKS];
+    const struct client_request *ask = size < 4 ? NULL : sent_for(scene, &scene->asks[data[0] % ASKS]);
     const bool polled = which >= 128;
     if (ask == NULL || (ask->sequence == 0 && !polled)) {
         return size < 4 ? size : 4;
@@ -169,14 +178,13 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
         .cluster = 5 + (which >> 2 & 1), .from = 1 + (which >> 3 & 3), .store = which >> 5 & 3};
     const uint64_t round = scene->client->status_poll.round * CLIENT_SERVERS_MAX * NAME_ADDRESSES_MAX;
     const uint32_t result = 1 + data[1] % 6u;
-    const bool refuses_call = caller_kind_is_known(ask->kind) && result == DGRAFT_CLIENT_REFUSED;
+    const bool refuses_call = scene->client->face == dgraft_client_caller_face() && result == DGRAFT_CLIENT_REFUSED;
     const struct dgraft_client_answer made = {.client = polled ? scene->client->id : ask->session,
                                               .sequence = polled ? round + data[0] : ask->sequence,
                                               .index = refuses_call ? data[2] % 4u : 9,
                                               .payload = bytes + DGRAFT_FRAME_HEAD_MAX,
                                               .payload_bytes = (uint32_t)length,
-                                              .kind =
-                                                  polled ? DGRAFT_ADMIN_STATUS : client_sent_kind(scene->client, ask),
+                                              .kind = polled ? DGRAFT_ADMIN_STATUS : ask->kind,
                                               .result = result,
                                               .leader = data[2] % (DGRAFT_NODE_ID_MAX + 1)};
     const size_t head = dgraft_frame_encode_answer(&header, &made, bytes, &padding);
