@@ -1,6 +1,7 @@
 #!/bin/bash
 # bursts.sh RELEASE TODAY: a follower of the release takes today's bursts, and then leads with the same values. The
 # cluster has two members, so nothing is committed without it. extension.sh forwards bursts to a leader of the release.
+# If the release sends bursts, too, today's follower must take them.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -31,14 +32,15 @@ put_through() {
     done
 }
 
-bursts_sent() {
-    { raftctl status --json || true; } | jq -e '.servers[].status | select(.node == 2).fragments.bursts_sent'
+bursts_sent() { # N
+    { raftctl status --json || true; } | jq -e ".servers[].status | select(.node == $1).fragments.bursts_sent"
 }
 
-# A burst that the follower dropped would pause the others.
+# put_in_bursts LEADER: a burst that the follower dropped would pause the others.
 put_in_bursts() {
     local before after
-    before=$(bursts_sent) && raftctl transfer 1 && put_through 2 && after=$(bursts_sent) && [ $((after - before)) -ge 10 ]
+    before=$(bursts_sent "$1") && raftctl transfer $((3 - $1)) && put_through "$1" && after=$(bursts_sent "$1") &&
+        [ $((after - before)) -ge 10 ]
 }
 
 check_at() { # LEADER
@@ -50,9 +52,9 @@ check_at() { # LEADER
 }
 
 mkdir values
-patiently put_in_bursts
+patiently put_in_bursts 2
 check_at 1
-patiently put_through 1
+if grep -rq bursts_sent "$release/include"; then patiently put_in_bursts 1; else patiently put_through 1; fi
 check_at 2
 stop TERM 1 2
 echo "a follower of the release takes bursts"

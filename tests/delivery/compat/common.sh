@@ -31,10 +31,12 @@ compile() {
     "${compiler[@]}" -D_POSIX_C_SOURCE=200809L -Wall -Wextra -Wno-missing-field-initializers -Werror -I"$1/include" -c "$2" -o "$3"
 }
 
-# link_with PREFIX OBJECT PROGRAM: an object with "core" in its name gets the core alone.
+# link_with PREFIX OBJECT PROGRAM: an object with "core" in its name gets the core alone, and one with "test_cluster"
+# gets that library, too.
 link_with() {
     local library=libdgraft flags
     [[ ${2##*/} != *core* ]] || library=libdgraft_core
+    [[ ${2##*/} != *test_cluster* ]] || library=libdgraft_test
     read -ra flags < <(PKG_CONFIG_PATH=$1/lib/pkgconfig pkg-config --libs $library)
     g++ "$2" "${flags[@]}" -o "$3"
 }

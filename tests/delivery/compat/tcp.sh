@@ -1,6 +1,7 @@
 #!/bin/bash
-# tcp.sh RELEASE TODAY: kv.h and raftctl of both versions reach a raftd of either by TCP, with a key. They are given only
-# the follower, which has the other version than the leader. waiting.sh checks callers.
+# tcp.sh RELEASE TODAY direct|relayed: kv.h and raftctl of both versions reach a raftd of either by TCP, with a key. They
+# are given only the follower, which has the other version than the leader. With `relayed`, the leader has no TCP port.
+# waiting.sh checks callers.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -22,9 +23,11 @@ export DGRAFT_KEY=client.key
 DGRAFT_SERVERS=$(servers 1 2)
 for node in 1 2; do
     "$release/bin/raftctl" format n$node --cluster compat --node $node --members "$(members 2)" >format.out
-    raftd=${prefixes[node]}/bin/raftd start $node --listen "udp+tcp://$(at $node)" --key cluster.key --spares 0
 done
-patiently raftctl upgrade 2
+
+start_member() { # N SCHEME
+    raftd=${prefixes[$1]}/bin/raftd start "$1" --listen "$2$(at "$1")" --key cluster.key --spares 0
+}
 
 # use_clients PREFIX SERVERS
 use_clients() {
@@ -41,11 +44,16 @@ use_clients() {
     patiently "$raftctl" status --servers "$2"
 }
 
+leaders_scheme=udp+tcp://
+[ "$3" = direct ] || leaders_scheme=''
 for leader in 1 2; do
+    start_member $leader "$leaders_scheme"
+    start_member $((3 - leader)) udp+tcp://
+    patiently raftctl upgrade 2
     for prefix in "${prefixes[@]}"; do
         patiently raftctl transfer $leader
         use_clients "$prefix" "tcp://$(at $((3 - leader)))" >out
     done
+    stop TERM 1 2
 done
-stop TERM 1 2
-echo 'by TCP, kv.h and raftctl of both versions work with leaders of both'
+echo "by TCP, $3, kv.h and raftctl of both versions work with leaders of both"

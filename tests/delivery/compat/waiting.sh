@@ -1,6 +1,7 @@
 #!/bin/bash
 # waiting.sh RELEASE TODAY udp|tcp: questions from callers of both versions wait at a leader of either, follow the
-# leadership to the other version, and are answered there. Calls that are not done have the right causes.
+# leadership to the other version, and are answered there. Calls that are not done have the right causes. From 0.7.0,
+# asynchronous calls of both versions work at leaders of both, too.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -57,6 +58,18 @@ wait_across_transfer() {
     done
 }
 
+# call_async ask|submit
+call_async() {
+    local leader prefix
+    for leader in 1 2; do
+        patiently raftctl transfer $leader --key cluster.key
+        for prefix in "${prefixes[@]}"; do
+            LD_LIBRARY_PATH=$prefix/lib ./async_calls "$1" "$DGRAFT_SERVERS" callers.key ||
+                die "asynchronous calls of $prefix fail with leader $leader"
+        done
+    done
+}
+
 for leader in 1 2; do
     patiently leads_and_keeps $leader 0
     for prefix in "${prefixes[@]}"; do
@@ -67,6 +80,12 @@ for leader in 1 2; do
     done
     wait_across_transfer $leader $((3 - leader))
 done
+if grep -q dgraft_caller_call_async "$release/include/dgraft/caller.h"; then
+    compile "$release" "$here/clients/0.7.0/async_calls.c" async_calls.o
+    gcc async_calls.o "$release/lib/libdgraft_shared.so.0" -o async_calls
+    call_async ask
+    call_async submit
+fi
 stop TERM 1 2
 patiently has_cause "$today" unavailable 0
 echo "by $3, questions of both versions wait at leaders of both"
