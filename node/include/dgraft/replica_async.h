@@ -78,7 +78,10 @@ const char *dgraft_replica_start_text(enum dgraft_replica_start start);
  *
  * Commands of one thread that end as DONE took effect in the order in which the thread submitted them, even if the
  * leader changed. All calls from your callbacks count as one thread. A retry may take effect in any order. A read
- * includes the commands that had ended before it began. */
+ * includes the commands that had ended before it began.
+ *
+ * A read's timeout counts from this call. If it is up before `look` can run, as behind slow callbacks, the read ends as
+ * NOT_DONE without it. That also holds for a local read. */
 enum dgraft_replica_start dgraft_replica_submit_async(struct dgraft_replica *replica, const void *command, size_t size,
                                                       const struct dgraft_replica_call *call);
 enum dgraft_replica_start dgraft_replica_read_async(struct dgraft_replica *replica,
