@@ -1,6 +1,7 @@
 /* Linked with --wrap, it makes every 50th asynchronous call of a caller BUSY, beginning with the first. */
 #include <dgraft/caller.h>
 
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
 __typeof__(dgraft_caller_call_async_sized) __real_dgraft_caller_call_async_sized, __wrap_dgraft_caller_call_async_sized;
 
 enum dgraft_replica_start __wrap_dgraft_caller_call_async_sized(const struct dgraft_replica_sizes *sizes,
@@ -14,3 +15,4 @@ enum dgraft_replica_start __wrap_dgraft_caller_call_async_sized(const struct dgr
     }
     return __real_dgraft_caller_call_async_sized(sizes, caller, kind, bytes, size, call);
 }
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */

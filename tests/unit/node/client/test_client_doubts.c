@@ -132,7 +132,8 @@ Test(doubts, keep_changes_back_until_the_close_is_answered)
 
 Test(doubts, may_arise_after_the_block_is_used_up)
 {
-    static struct client_request first, second;
+    static struct client_request first;
+    static struct client_request second;
     first = second = (struct client_request){
         .kind = KV_PUT, .payload = last.payload, .payload_bytes = last.payload_bytes, .server = CLIENT_LEADER};
     leader.delays_changes = true;

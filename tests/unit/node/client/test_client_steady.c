@@ -180,7 +180,8 @@ Test(client_steady, large_commands_fit_again_after_a_peak)
 Test(client_steady, a_batch_is_done_beside_new_calls_and_one_with_a_short_timeout)
 {
     enum { BATCH = CAPACITY * 9 };
-    static struct tally brief, later;
+    static struct tally brief;
+    static struct tally later;
     start_commands(&usual, BATCH, 10000);
     start_commands(&brief, 1, 100);
     for (unsigned i = 0; i < 1000; i++) {

@@ -31,6 +31,15 @@ uint64_t sim_client_queue_step(struct client_queue *queue, uint64_t now_ns)
     return dgraft_min(due_ns, client_timers_due_ns(&queue->deadlines));
 }
 
+struct client_call *sim_client_queue_take_ended(struct client_queue *queue)
+{
+    struct client_call *call = client_first_call(&queue->ended);
+    if (call != NULL) {
+        client_list_remove(&call->link);
+    }
+    return call;
+}
+
 uint64_t sim_client_draw_block(struct sim_random *random)
 {
     return sim_random_chance(random, SIM_PERCENT(30)) ? sim_random_between(random, 70, 700) : 0;

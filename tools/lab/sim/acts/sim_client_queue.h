@@ -12,6 +12,9 @@ void sim_client_queue_open(struct client_queue *queue, struct client_engine *cli
 /* Does what is due for the queue and its client. Returns when to call it again. */
 uint64_t sim_client_queue_step(struct client_queue *queue, uint64_t now_ns);
 
+/* Takes the oldest call that has ended out of the queue. Returns NULL if there is none. */
+struct client_call *sim_client_queue_take_ended(struct client_queue *queue);
+
 /* Returns how many sequences each of a client's sessions has; 0: a whole block. */
 uint64_t sim_client_draw_block(struct sim_random *random);
 

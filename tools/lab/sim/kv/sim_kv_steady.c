@@ -44,10 +44,9 @@ static void begin_call(void *context)
 static void end_calls(struct sim_steady_kv *server)
 {
     struct client_call *ended;
-    while ((ended = client_first_call(&server->queue.ended)) != NULL) {
+    while ((ended = sim_client_queue_take_ended(&server->queue)) != NULL) {
         struct steady_call *steady_call = CLIENT_OWNER(ended, struct steady_call, queued);
         struct sim_kv_call *call = steady_call->call;
-        client_list_remove(&ended->link);
         call->ask = ended->request;
         call->ask.outcome.answer = ended->answer;
         sim_kv_check_ended(server->client->world, call);

@@ -62,7 +62,6 @@ static void begin_call(void *context)
 static void end_try(struct sim_steady_caller *caller, struct steady_call *steady_call)
 {
     struct sim_callers_call *call = &steady_call->call;
-    client_list_remove(&steady_call->queued.link);
     client_list_remove(&steady_call->cancel_link);
     call->ask = steady_call->queued.request;
     const enum dgraft_replica_end end =
@@ -81,7 +80,7 @@ static void end_try(struct sim_steady_caller *caller, struct steady_call *steady
 static void end_tries(struct sim_steady_caller *caller)
 {
     struct client_call *ended;
-    while ((ended = client_first_call(&caller->queue.ended)) != NULL) {
+    while ((ended = sim_client_queue_take_ended(&caller->queue)) != NULL) {
         end_try(caller, CLIENT_OWNER(ended, struct steady_call, queued));
     }
 }
