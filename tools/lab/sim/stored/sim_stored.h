@@ -19,7 +19,7 @@
  *   I-CALL     A command that is DONE has the result of that one effect. One that is NOT_DONE has no effect.
  *   I-KEPT     A command that is DONE is in some member's log or snapshot.
  *   I-READ     A read sees all commands that were DONE before. A local read sees no less than the last one did.
- *   I-LOCAL    A local read is done unless the state is lost, with or without room.
+ *   I-LOCAL    A local read is done, with or without room, unless the state is lost or slow callbacks use up its time.
  *   I-BATCH    A batch ends with `commit` or `roll_back`, before its turn ends and before anything else sees the state.
  *   I-ERASE    `load` and `clear` take commands from a state only if it is not trusted, and the log has them undamaged.
  *              They never take an only member's data from before its first start, and take unknown data only
@@ -162,6 +162,7 @@ struct sim_stored_call {
     uint64_t must;   /* a read: how many commands it must see */
     uint64_t place;  /* a command: its place in all states, from 1; 0: it was not applied */
     dgraft_index index;
+    dgraft_time_ns deadline_ns;
     struct dgraft_replica_result *unknown; /* for a retry; NULL: none is due */
 };
 

@@ -69,7 +69,7 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
     if (call->kind == SIM_STORED_COMMAND) {
         end_command(call, end, result);
     } else if (call->kind == SIM_STORED_LOCAL_READ && end != DGRAFT_REPLICA_DONE && !call->may_fail &&
-               call->losses == member->process->losses) {
+               call->losses == member->process->losses && member->world->now_ns < call->deadline_ns) {
         sim_stored_fail(member, "I-LOCAL", "does not do a local read: %s", result->why);
     }
 }
@@ -116,6 +116,7 @@ static void start_call(struct sim_stored_call *call, uint64_t timeout_ms)
     call->retried = earlier != NULL;
     call->may_fail = sim_stored_is_lost(member) || member->status.health == DGRAFT_HEALTH_STATE_LOST;
     call->losses = member->process->losses;
+    call->deadline_ns = world->now_ns + timeout_ms * NS_PER_MS;
     call->must = call->kind == SIM_STORED_READ && world->done != NULL ? world->done->place : 0;
     dgraft_put_u32(command, number_of(call));
     const enum dgraft_replica_start start =
