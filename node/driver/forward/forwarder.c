@@ -179,14 +179,16 @@ static bool answer_from_table(const struct forwarder *forwarder, const struct dr
 /* Adds a command to the stream, unless its owner has withdrawn it. `session` is NULL if the command names its own. */
 static void enter_stream(struct forwarder *forwarder, struct driver_command *command, struct forward_session *session)
 {
-    uint32_t unsent = COMMAND_UNSENT;
+    uint32_t state = COMMAND_UNSENT;
     command->session = session;
     command->unchecked = session == NULL && command->head.session > *forwarder->applied;
     if (session != NULL) {
         command->head = (struct dgraft_session_head){session->id, session->next};
         command->token = session->token;
     }
-    if (!atomic_compare_exchange_strong(&command->state, &unsent, COMMAND_SENT)) {
+
+    /* A retry is SENT already if its copy was applied while it was parked, and that batch was rolled back. */
+    if (!atomic_compare_exchange_strong(&command->state, &state, COMMAND_SENT) && state != COMMAND_SENT) {
         refuse(forwarder, command, DGRAFT_OUTCOME_EXPIRED);
         return;
     }

@@ -195,8 +195,8 @@ static inline struct driver_command **dgraft_forwarder_bucket(const struct forwa
     return &forwarder->buckets[(head->session * UINT64_C(0x9e3779b1) + head->sequence) % FORWARD_BUCKETS];
 }
 
-/* Returns the newest try, in the stream or parked, of the command that an entry carries; NULL: none. It is in the header because
- * every command of a session is looked up. */
+/* Returns the newest try, in the stream or parked, of the command that an entry carries; NULL: none. It is in the
+ * header because every command of a session is looked up. */
 static inline struct driver_command *dgraft_forwarder_find(const struct forwarder *forwarder,
                                                            const struct dgraft_session_head *head)
 {

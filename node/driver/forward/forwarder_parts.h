@@ -46,7 +46,7 @@ void dgraft_forwarder_stop_opening(struct forwarder *forwarder);
 void dgraft_forwarder_note_withdrawn(struct forwarder *forwarder, const struct driver_command *command);
 /* Returns whether a retry must wait for a barrier, and adds one unless that is under way. */
 bool dgraft_forwarder_must_park(struct forwarder *forwarder, const struct driver_command *retry);
-/* Returns whether the parked retries should be looked at again. Call it before the last function. */
+/* Returns whether the parked retries should be looked at again. Call it before dgraft_forwarder_must_park. */
 bool dgraft_forwarder_ends_parking(struct forwarder *forwarder);
 
 /* forwarder_stream.c */

@@ -214,6 +214,38 @@ Test(forwarder_retries, withdrawn_commands_make_no_room_in_the_window)
     (void)await_commit(submit(follower, NULL));
 }
 
+/* Each call ends before the stream's timer does, and no other one keeps that timer running. */
+Test(forwarder_retries, lost_commands_do_not_block_the_window_for_brief_calls)
+{
+    cluster.cut = dgraft_node_set_of(follower);
+    command_bytes = LARGE_BYTES;
+    for (unsigned i = 0; i < 60; i++) {
+        struct attempt *attempt = submit(follower, NULL);
+        dgraft_driver_turn(cluster.nodes[follower].driver, cluster.now_ns, cluster.now_ns);
+        withdraw(follower, attempt);
+        dgraft_driver_turn(cluster.nodes[follower].driver, cluster.now_ns, cluster.now_ns);
+    }
+
+    const uint64_t end = cluster.nodes[follower].driver->forwarder.stream.end;
+    (void)submit(follower, NULL);
+    dgraft_driver_turn(cluster.nodes[follower].driver, cluster.now_ns, cluster.now_ns);
+    cr_assert_gt(cluster.nodes[follower].driver->forwarder.stream.end, end);
+}
+
+Test(forwarder_retries, are_sent_after_their_copy_was_rolled_back)
+{
+    cluster.cut = dgraft_node_set_of(follower);
+    struct attempt *lost = submit(follower, NULL);
+    time_out(follower, lost);
+    struct attempt *retry = submit(follower, lost);
+    rig_run(&cluster, 1);
+    cr_assert(retry->command.is_parked);
+
+    atomic_store(&retry->command.state, COMMAND_SENT); /* as a replica leaves it after `apply` */
+    cluster.cut = 0;
+    (void)await_commit(retry);
+}
+
 Test(forwarder_retries, go_on_if_a_snapshot_covers_their_barrier)
 {
     cluster.cut = dgraft_node_set_of(follower);
