@@ -24,7 +24,11 @@ struct tcp_patience *dgraft_tcp_patience_for(struct tcp_patiences *all, const st
 
 void dgraft_tcp_patience_learn(struct tcp_patience *patience, dgraft_time_ns took_ns, dgraft_time_ns now_ns)
 {
-    patience->wait_ns = dgraft_min(dgraft_max(QUEUE_FACTOR * took_ns, WAIT_MIN_NS), WAIT_MAX_NS);
+    /* One slow link may only show a stall. If a member still hangs after it, a long wait would be spent on that one. */
+    const dgraft_time_ns most_ns =
+        dgraft_min(dgraft_max(QUEUE_FACTOR * patience->took_ns, DOUBLED_MAX_NS), WAIT_MAX_NS);
+    patience->wait_ns = dgraft_min(dgraft_max(QUEUE_FACTOR * took_ns, WAIT_MIN_NS), most_ns);
+    patience->took_ns = took_ns;
     patience->learned_at_ns = now_ns;
 }
 
@@ -36,6 +40,7 @@ void dgraft_tcp_patience_double(struct tcp_patience *patience)
 void dgraft_tcp_patience_forget(struct tcp_patience *patience)
 {
     patience->wait_ns = WAIT_MIN_NS;
+    patience->took_ns = 0;
 }
 
 void dgraft_tcp_patience_forget_old(struct tcp_patience *patience, dgraft_time_ns now_ns)

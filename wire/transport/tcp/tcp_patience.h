@@ -12,6 +12,7 @@
 struct tcp_patience {
     struct dgraft_address address;
     dgraft_time_ns wait_ns;
+    dgraft_time_ns took_ns; /* until the last link was greeted or closed */
     dgraft_time_ns learned_at_ns;
 };
 

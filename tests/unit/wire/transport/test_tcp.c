@@ -335,6 +335,40 @@ Test(tcp, a_client_waits_three_times_as_long_as_its_last_link_has_but_dials_at_o
     proxy.client->ops->close(proxy.client);
 }
 
+/* Lets the client wait for its newest link, and then greets and ends that one. It dials again at once. */
+static void end_links_after(struct proxy *proxy, unsigned ms)
+{
+    const unsigned first = proxy->link_count - 1;
+    for (unsigned passed = 0; passed < ms; passed += 100) {
+        clock_advance_ms(CLOCK_MONOTONIC, 100);
+        (void)dials_again(proxy);
+    }
+
+    greet_link(proxy, first);
+    (void)close(proxy->links[first]);
+    receive_something(proxy->client);
+    if (first != proxy->link_count - 1) {
+        (void)close(proxy->links[proxy->link_count - 1]);
+    }
+    proxy->links[proxy->link_count - 1] = -1;
+    cr_assert(dials_again(proxy));
+}
+
+Test(tcp, a_client_takes_one_slow_link_for_a_stall_and_two_for_a_queue)
+{
+    open_member(FILES);
+    struct proxy proxy = open_slow_proxy(0);
+    end_links_after(&proxy, 10000);
+    cr_assert_eq(ms_until_dial(&proxy), 3600 + 100);
+    proxy.client->ops->close(proxy.client);
+
+    proxy = open_slow_proxy(0);
+    end_links_after(&proxy, 4000);
+    end_links_after(&proxy, 3000);
+    cr_assert_eq(ms_until_dial(&proxy), 9000 + 100);
+    proxy.client->ops->close(proxy.client);
+}
+
 Test(tcp, a_client_forgets_a_long_queue_when_a_greeted_link_falls_silent_or_ends_later)
 {
     open_member(FILES);
