@@ -12,6 +12,8 @@
 #define SEARCH_PER_REQUEST_NS (NS_PER_MS / 10)
 #define BACK_OFF_NS           (20 * NS_PER_MS) /* after the first rejection; it doubles each time */
 #define DOUBLINGS_MAX         4u               /* 320 ms */
+#define SILENT_TRIPS          3u               /* round trips without an answer before another server is tried, */
+#define CONGESTED_MAX_NS      (2 * CLIENT_WAIT_FIRST_NS) /* but no more than one further attempt */
 #define SPREAD_FACTOR         UINT64_C(0x9e3779b97f4a7c15)
 
 static dgraft_time_ns transfer_ns(const struct client_request *request)
@@ -201,6 +203,14 @@ static void leave_silent_address(struct client_engine *client, struct client_req
     }
 }
 
+/* A path whose answers are slow may have a full queue, which loses datagrams. If each loss sent the requests to the other
+ * servers, these copies would keep that queue full. */
+static bool may_be_congested(struct client_engine *client, const struct client_request *request, dgraft_time_ns now_ns)
+{
+    const dgraft_time_ns since_ns = client_server_of(client, request)->unanswered_since_ns[request->attempt.address];
+    return since_ns != 0 && now_ns - since_ns < dgraft_min(SILENT_TRIPS * client->rtt_ns, CONGESTED_MAX_NS);
+}
+
 /* On a slow link, a server cannot answer before a transfer has ended, so its silence counts from the last fragment. A
  * large request is not repeated meanwhile: acknowledgements of its copies would hide a server that never answers. */
 void dgraft_client_attempt_retry(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
@@ -209,7 +219,9 @@ void dgraft_client_attempt_retry(struct client_engine *client, struct client_req
     const struct client_server *server = client_server_of(client, request);
     const dgraft_time_ns silent_at_ns = server->fragment_at_ns + least_wait_ns(client) + transfer_ns(request);
     if (now_ns >= silent_at_ns) {
-        leave_silent_address(client, request, now_ns);
+        if (!may_be_congested(client, request, now_ns)) {
+            leave_silent_address(client, request, now_ns);
+        }
     } else if (attempt->state == ATTEMPT_SENT && dgraft_client_socket_fragments(client, request) &&
                server->heard_at_ns <= attempt->sent_at_ns) {
         dgraft_client_attempt_plan(client, request, silent_at_ns);

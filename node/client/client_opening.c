@@ -67,6 +67,7 @@ static void send_command(struct client_engine *client, struct client_request *co
     command->history.tried = history->tried;
     command->history.answered = history->answered;
     command->history.probed = now_ns >= command->history.probe_at_ns;
+    command->begun_ns = now_ns; /* the OPEN's back-off is over */
     dgraft_client_request_start(client, command, now_ns);
 }
 

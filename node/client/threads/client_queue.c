@@ -99,13 +99,16 @@ static void note_timeout(const struct client_call *call)
     struct client_backlog *backlog = backlog_of(call);
     const struct client_call *oldest = client_first_call(&backlog->calls);
     if (oldest != NULL && made_at_ns(call) < made_at_ns(oldest)) {
-        backlog->missed_ns = dgraft_max(backlog->missed_ns, call->request.until_ns);
+        const dgraft_time_ns end_ns = call->request.until_ns;
+        backlog->missed_ns = dgraft_max(backlog->missed_ns, end_ns);
+        backlog->missing_until_ns = dgraft_max(backlog->missing_until_ns, end_ns + (end_ns - made_at_ns(call)));
     }
 }
 
 /* In order, a queue that is too long begins each call just before its deadline, and none is done. So the newest call
  * goes first if the oldest has spent half of its time here, and has seen a call ahead of it time out. Without that
- * timeout, the order may still get all calls done, as after a short outage or in a large batch. */
+ * timeout, the order may still get all calls done, as after a short outage or in a large batch. An overload causes ever
+ * new timeouts, so each counts only for as long as its call had: a batch outlives those of an outage. */
 static struct client_call *next_call(const struct client_backlog *backlog, dgraft_time_ns now_ns)
 {
     struct client_call *oldest = client_first_call(&backlog->calls);
@@ -114,7 +117,8 @@ static struct client_call *next_call(const struct client_backlog *backlog, dgraf
     }
 
     const dgraft_time_ns made_ns = made_at_ns(oldest);
-    if (backlog->missed_ns > made_ns && now_ns - made_ns >= oldest->request.until_ns - now_ns) {
+    const bool has_seen_timeout = backlog->missed_ns > made_ns && now_ns < backlog->missing_until_ns;
+    if (has_seen_timeout && now_ns - made_ns >= oldest->request.until_ns - now_ns) {
         return CLIENT_OWNER(backlog->calls.previous, struct client_call, link);
     }
     return oldest;

@@ -35,7 +35,8 @@ struct client_call {
 /* Calls that have not begun, oldest first. */
 struct client_backlog {
     struct client_link calls;
-    dgraft_time_ns missed_ns; /* when a call last timed out that was ahead of the oldest */
+    dgraft_time_ns missed_ns;        /* when a call last timed out that was ahead of the oldest, */
+    dgraft_time_ns missing_until_ns; /* and until when that counts */
 };
 
 struct client_queue {

@@ -192,3 +192,33 @@ Test(client_steady, a_batch_is_done_beside_new_calls_and_one_with_a_short_timeou
     cr_assert_eq(usual.ends[DGRAFT_REPLICA_DONE], BATCH, "%u are done: %s", usual.ends[DGRAFT_REPLICA_DONE],
                  usual.last.why);
 }
+
+Test(client_steady, a_batch_is_done_after_an_outage_in_which_earlier_calls_time_out)
+{
+    enum { BATCH = CAPACITY * 5 };
+    cr_assert_eq(dgraft_caller_submit(caller, "x", 1, NULL), DGRAFT_REPLICA_DONE);
+    loses_answers = true;
+    start_commands(&other, 1, 0);
+    sleep_for(10 * MS);
+    start_commands(&usual, BATCH, 10000);
+    offer_commands(&other, CAPACITY, 3);
+
+    loses_answers = false;
+    offer_commands(&other, CAPACITY, 8);
+    cr_assert_eq(usual.ends[DGRAFT_REPLICA_DONE], BATCH, "%u are done", usual.ends[DGRAFT_REPLICA_DONE]);
+}
+
+Test(client_steady, one_loss_on_a_slow_path_sends_no_command_to_another_server)
+{
+    cr_assert_eq(dgraft_caller_submit(caller, "x", 1, NULL), DGRAFT_REPLICA_DONE);
+    sleep_for(TRIP_MS * MS);
+    const unsigned at_followers = world.servers[0].requests + world.servers[2].requests;
+
+    loses_answers = true;
+    start_commands(&usual, 1, 0);
+    sleep_for(TRIP_MS * MS);
+    loses_answers = false;
+    sleep_for(SECOND);
+    cr_assert_eq(usual.ends[DGRAFT_REPLICA_DONE], 1);
+    cr_assert_eq(world.servers[0].requests + world.servers[2].requests, at_followers);
+}
