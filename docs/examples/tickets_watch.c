@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #ifndef WATCHES
-#define WATCHES 1 /* one is enough for a process, but the loop works for any number of calls */
+#define WATCHES 1 /* one is enough for a process, but a caller can have up to 4,096 */
 #endif
 #define BUSY_MS 100 /* until a call that did not start is tried again */
 
