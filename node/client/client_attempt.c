@@ -203,12 +203,14 @@ static void leave_silent_address(struct client_engine *client, struct client_req
     }
 }
 
-/* A path whose answers are slow may have a full queue, which loses datagrams. If each loss sent the requests to the other
- * servers, these copies would keep that queue full. */
+/* Returns whether the attempt may just have been lost: a path whose answers are slow may have a full queue. If each loss
+ * sent the requests to the other servers, these copies would keep that queue full. */
 static bool may_be_congested(struct client_engine *client, const struct client_request *request, dgraft_time_ns now_ns)
 {
-    const dgraft_time_ns since_ns = client_server_of(client, request)->unanswered_since_ns[request->attempt.address];
-    return since_ns != 0 && now_ns - since_ns < dgraft_min(SILENT_TRIPS * client->rtt_ns, CONGESTED_MAX_NS);
+    const struct client_server *server = client_server_of(client, request);
+    const dgraft_time_ns since_ns = server->unanswered_since_ns[request->attempt.address];
+    return since_ns != 0 && server->heard_at_ns < request->attempt.sent_at_ns &&
+           now_ns - since_ns < dgraft_min(SILENT_TRIPS * client->rtt_ns, CONGESTED_MAX_NS);
 }
 
 /* On a slow link, a server cannot answer before a transfer has ended, so its silence counts from the last fragment. A
@@ -218,10 +220,10 @@ void dgraft_client_attempt_retry(struct client_engine *client, struct client_req
     struct client_attempt *attempt = &request->attempt;
     const struct client_server *server = client_server_of(client, request);
     const dgraft_time_ns silent_at_ns = server->fragment_at_ns + least_wait_ns(client) + transfer_ns(request);
-    if (now_ns >= silent_at_ns) {
-        if (!may_be_congested(client, request, now_ns)) {
-            leave_silent_address(client, request, now_ns);
-        }
+    if (now_ns >= silent_at_ns && may_be_congested(client, request, now_ns)) {
+        attempt->wait_ns = CLIENT_WAIT_FIRST_NS; /* it may also be dead */
+    } else if (now_ns >= silent_at_ns) {
+        leave_silent_address(client, request, now_ns);
     } else if (attempt->state == ATTEMPT_SENT && dgraft_client_socket_fragments(client, request) &&
                server->heard_at_ns <= attempt->sent_at_ns) {
         dgraft_client_attempt_plan(client, request, silent_at_ns);

@@ -101,14 +101,14 @@ static void note_timeout(const struct client_call *call)
     if (oldest != NULL && made_at_ns(call) < made_at_ns(oldest)) {
         const dgraft_time_ns end_ns = call->request.until_ns;
         backlog->missed_ns = dgraft_max(backlog->missed_ns, end_ns);
-        backlog->missing_until_ns = dgraft_max(backlog->missing_until_ns, end_ns + (end_ns - made_at_ns(call)));
+        backlog->missing_until_ns = dgraft_max(backlog->missing_until_ns, end_ns + (end_ns - made_at_ns(call)) / 4);
     }
 }
 
 /* In order, a queue that is too long begins each call just before its deadline, and none is done. So the newest call
  * goes first if the oldest has spent half of its time here, and has seen a call ahead of it time out. Without that
  * timeout, the order may still get all calls done, as after a short outage or in a large batch. An overload causes ever
- * new timeouts, so each counts only for as long as its call had: a batch outlives those of an outage. */
+ * new timeouts, so each counts only for a quarter of its call's time: a batch outlives those of an outage. */
 static struct client_call *next_call(const struct client_backlog *backlog, dgraft_time_ns now_ns)
 {
     struct client_call *oldest = client_first_call(&backlog->calls);
