@@ -12,7 +12,7 @@ void sim_client_queue_open(struct client_queue *queue, struct client_engine *cli
 /* Does what is due for the queue and its client. Returns when to call it again. */
 uint64_t sim_client_queue_step(struct client_queue *queue, uint64_t now_ns);
 
-/* Takes the oldest call that has ended out of the queue. Returns NULL if there is none. */
+/* Removes the oldest ended call from the queue and returns it, or NULL if no call has ended. */
 struct client_call *sim_client_queue_take_ended(struct client_queue *queue);
 
 /* Returns how many sequences each of a client's sessions has; 0: a whole block. */
