@@ -203,8 +203,8 @@ static void leave_silent_address(struct client_engine *client, struct client_req
     }
 }
 
-/* Returns whether the attempt may just have been lost: a path whose answers are slow may have a full queue. If each loss
- * sent the requests to the other servers, these copies would keep that queue full. */
+/* Returns whether the attempt may just have been lost: a path whose answers are slow may have a full queue. If each
+ * loss sent the requests to the other servers, these copies would keep that queue full. */
 static bool may_be_congested(struct client_engine *client, const struct client_request *request, dgraft_time_ns now_ns)
 {
     const struct client_server *server = client_server_of(client, request);
