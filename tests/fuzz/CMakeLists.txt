@@ -50,7 +50,8 @@ foreach(list IN ITEMS wire storage flight node tools sqlite examples)
 endforeach()
 
 if(NOT DGRAFT_FUZZ)
-    dgraft_add_test(fuzz/plain SCRIPT TIER ci KIND fuzz NEEDS fuzz_all COMMAND tests/fuzz/plain ${CMAKE_CURRENT_BINARY_DIR})
+    dgraft_add_test(fuzz/plain SCRIPT TIER ci KIND fuzz NEEDS fuzz_all
+                    COMMAND tests/fuzz/plain ${CMAKE_CURRENT_BINARY_DIR})
     return()
 endif()
 dgraft_add_test(fuzz/targets SCRIPT TIER sanitize KIND fuzz NEEDS fuzz_all COMMAND tests/support/with_seed tests/fuzz/briefly)

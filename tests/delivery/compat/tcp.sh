@@ -1,7 +1,7 @@
 #!/bin/bash
-# tcp.sh RELEASE TODAY direct|relayed: kv.h and raftctl of both versions reach a raftd of either by TCP, with a key. They
-# are given only the follower, which has the other version than the leader. With `relayed`, the leader has no TCP port.
-# waiting.sh checks callers.
+# tcp.sh RELEASE TODAY direct|relayed: kv.h and raftctl of both versions reach a raftd of either by TCP, with a key.
+# They are given only the follower, which has the other version than the leader. With `relayed`, the leader has no TCP
+# port. waiting.sh checks callers.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail

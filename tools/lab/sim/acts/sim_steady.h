@@ -3,7 +3,7 @@
  *
  *   L-STEADY    A load that fitted before the fault fits again soon after it: nine of ten new calls are done within
  *               their timeout.
- *   L-OVERLOAD  During a peak, a client still does half of what it can. A member need not: its calls keep their order. */
+ *   L-OVERLOAD  During a peak, a client still does half of what it can. A member need not: it keeps the order. */
 #ifndef SIM_STEADY_H
 #define SIM_STEADY_H
 
