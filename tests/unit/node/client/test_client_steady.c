@@ -210,14 +210,12 @@ Test(client_steady, a_batch_is_done_after_an_outage_in_which_earlier_calls_time_
 
 Test(client_steady, one_loss_on_a_slow_path_sends_no_command_to_another_server)
 {
-    enum { FIRST_WAIT_MS = 150 };
     cr_assert_eq(dgraft_caller_submit(caller, "x", 1, NULL), DGRAFT_REPLICA_DONE);
     sleep_for(TRIP_MS * MS);
+    const unsigned at_followers = world.servers[2].requests + world.servers[3].requests;
 
-    loses_answers = true;
-    start_commands(&usual, 1, 0);
-    sleep_for(TRIP_MS * MS);
-    loses_answers = false;
-    sleep_for(FIRST_WAIT_MS * MS + TRIP_MS * MS / 2);
-    cr_assert_eq(usual.ends[DGRAFT_REPLICA_DONE], 1, "the second attempt has not gone straight to the leader");
+    world.servers[1].lost_requests = 1;
+    cr_assert_eq(dgraft_caller_submit(caller, "x", 1, NULL), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(world.servers[1].lost_requests, 0);
+    cr_assert_eq(world.servers[2].requests + world.servers[3].requests, at_followers);
 }
