@@ -26,8 +26,8 @@ enum {
 /*     IDLE --> READING --read done--> REQUESTING --OK--> ACCEPTED
  *                                            \--> REFUSED
  *
- * REQUESTING and ACCEPTED end as DONE as soon as this member sees the result. ACCEPTED also ends after another read,
- * because somebody else may have undone the result. */
+ * Each stage after READING ends as DONE as soon as this member sees the result. ACCEPTED also ends after another read,
+ * because somebody else may have undone the result. REFUSED waits only while an unsettled list shows the result. */
 enum operation_stage { STAGE_IDLE = 0, STAGE_READING, STAGE_REQUESTING, STAGE_ACCEPTED, STAGE_REFUSED };
 
 /* How far the oldest operation is. */

@@ -84,24 +84,23 @@ static void begin_read(struct dgraft_replica *replica, struct dgraft_driver *dri
     operating->progress.due_ns = now_ns + OPERATE_PAUSE_NS;
 }
 
-/* Returns whether this member sees the result: of this call, of an earlier one, or of somebody else's. */
-static bool is_in_force(const struct operation *operation, const struct operation_progress *progress,
-                        const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+/* Returns whether this member's newest list, its leader or its version is as the operation would leave it. */
+static bool shows_result(const struct operation *operation, const struct operation_progress *progress,
+                         const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
 {
     const struct dgraft_core_status *core = &status->core;
     const struct dgraft_member *member = dgraft_members_find(&status->members, operation->id);
-    const bool settled = core->membership.index <= core->applied && core->membership.outgoing == 0;
 
     switch (operation->kind) {
     case OPERATION_ADD:
     case OPERATION_ADD_LEARNER:
-        return settled && member != NULL && dgraft_member_will_vote(member) == (operation->kind == OPERATION_ADD) &&
+        return member != NULL && dgraft_member_will_vote(member) == (operation->kind == OPERATION_ADD) &&
                (progress->stage == STAGE_ACCEPTED || dgraft_driver_has_address(driver, member, operation->address));
     case OPERATION_PROMOTE:
     case OPERATION_DEMOTE:
-        return settled && member != NULL && dgraft_member_will_vote(member) == (operation->kind == OPERATION_PROMOTE);
+        return member != NULL && dgraft_member_will_vote(member) == (operation->kind == OPERATION_PROMOTE);
     case OPERATION_REMOVE:
-        return settled && dgraft_driver_removal_of(driver, operation->id, 0) != 0;
+        return dgraft_driver_removal_of(driver, operation->id, 0) != 0;
     case OPERATION_TRANSFER:
         return operation->id != 0 ? core->leader == operation->id
                                   : core->leader != 0 && core->leader != progress->old_leader;
@@ -111,6 +110,17 @@ static bool is_in_force(const struct operation *operation, const struct operatio
         break;
     }
     return false;
+}
+
+/* Returns whether this member sees the result: of this call, of an earlier one, or of somebody else's. A list counts
+ * only once it is applied, and is not joint. */
+static bool is_in_force(const struct operation *operation, const struct operation_progress *progress,
+                        const struct dgraft_driver *driver, const struct dgraft_driver_status *status)
+{
+    const struct dgraft_core_status *core = &status->core;
+    const bool settled = core->membership.index <= core->applied && core->membership.outgoing == 0;
+    const bool changes_members = operation->kind != OPERATION_TRANSFER && operation->kind != OPERATION_UPGRADE;
+    return (settled || !changes_members) && shows_result(operation, progress, driver, status);
 }
 
 static uint32_t encode_request(const struct dgraft_replica *replica, const struct operation *operation,
@@ -346,14 +356,19 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     }
 
     note_old_leader(progress, status.core.leader);
+
+    /* A leader refuses a change that has been made already. That is DONE, as soon as this member's list is settled. */
+    const bool awaits_list = shows_result(operation, progress, driver, &status);
     if (is_done(operation, progress, driver, &status)) {
         settle_oldest(replica, DGRAFT_REPLICA_DONE, "", "");
     } else if (needs_new_request(operating->queue.first, progress, now_ns)) {
         renew_request(progress, now_ns);
-    } else if (progress->stage == STAGE_REFUSED) {
+    } else if (progress->stage == STAGE_REFUSED && !awaits_list) {
         end_refused(replica, driver, &status);
     } else if (participation != PARTICIPATION_ACTIVE) {
         give_up_oldest(replica, participation, &status);
+    } else if (progress->stage == STAGE_REFUSED) {
+        progress->due_ns = now_ns + OPERATE_PAUSE_NS;
     } else if (progress->stage == STAGE_REQUESTING) {
         send_to_leader(replica, driver, &status, now_ns);
     } else {
