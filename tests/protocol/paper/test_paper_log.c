@@ -81,7 +81,7 @@ Test(section_3_5, missing_entries_are_resent_until_they_are_stored)
     rig_durable(&rig);
     rig_receive(&rig, rig_ack(2, 5, 2, 1)); /* committed: 3 is a straggler */
     for (uint32_t i = 0; i < 50; i++) {
-        rig_wake_at(&rig, rig.actions->wake_at_ns);
+        rig_wake_at(&rig, rig.now + rig.config.heartbeat_interval_ns);
         rig_receive(&rig, rig_ack(2, 5, 2, rig_status(&rig).round));
         rig_receive(&rig, rig_refuse(3, 5, 2, AT(1, 5), rig_status(&rig).round));
         if (i > 2) {

@@ -317,9 +317,7 @@ Test(replication, sends_again_what_is_overtaken_only_when_a_heartbeat_misses_it)
         rig_receive(&rig, rig_refuse(2, 3, prev, AT(last, 3), rig_status(&rig).round));
         cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_SEND), 0u);
     }
-    for (uint32_t i = 0; i < 2; i++) {
-        rig_wake_at(&rig, rig.actions->wake_at_ns);
-    }
+    rig_wake_at(&rig, rig.now + rig.config.heartbeat_interval_ns);
     rig_receive(&rig, rig_refuse(2, 3, last + 4, AT(last, 3), rig_status(&rig).round));
     cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2)->message.u.append.prev.index, last, "it was lost");
     rig_close(&rig);
@@ -442,7 +440,7 @@ Test(followers, learn_a_commit_with_the_next_append_when_there_is_one)
     const struct dgraft_action_send *send = rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2);
     cr_assert_eq(send->message.u.append.commit, last + 1);
     rig_sent_all(&rig);
-    rig_wake_at(&rig, rig.now + rig.config.heartbeat_interval_ns / 4);
+    rig_wake_at(&rig, rig.now + MS); /* a notice would be due by now, and no probe is yet */
     cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_SEND), 0u, "no message of its own");
     rig_close(&rig);
 }
@@ -543,7 +541,7 @@ Test(a_full_follower, is_asked_again_with_the_next_heartbeat)
     full.u.append_refuse.reason = DGRAFT_REFUSE_FULL;
     rig_receive(&rig, full);
     cr_assert_null(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2));
-    rig_wake_at(&rig, rig.actions->wake_at_ns);
+    rig_wake_at(&rig, rig.now + rig.config.heartbeat_interval_ns);
     const struct dgraft_action *again = rig_action(&rig, DGRAFT_ACTION_SEND, rig_count(&rig, DGRAFT_ACTION_SEND) - 1);
     cr_assert_eq(again->u.send.message.u.append.prev.index, last);
     cr_assert_eq(again->u.send.last.index, last + 4);

@@ -74,6 +74,7 @@ Test(light_load, a_notice_follows_only_a_command_that_comes_after_a_pause)
     cr_assert_eq(rig.actions->wake_at_ns, rig.now + 1);
     cr_assert_not(beats_after(2));
     commit_with_node_2();
+    acknowledge(3); /* or it would be probed */
     cr_assert_gt(rig.actions->wake_at_ns, rig.now + rig.config.heartbeat_interval_ns / 2);
     cr_assert(beats_after(8));
     cr_assert_eq(rig_sent(&rig, DGRAFT_MESSAGE_APPEND, 2)->message.u.append.commit, rig_status(&rig).last.index);
