@@ -28,6 +28,7 @@ static bool set_key_of_start(struct seal_cipher *cipher, const struct dgraft_sea
     dgraft_sealer_key_for_aes(sealer, start, key);
     dgraft_aes_take_key(cipher->aes, key);
     memcpy(cipher->start, start, sizeof cipher->start);
+    cipher->sealed_bytes = 0;
     explicit_bzero(key, sizeof key);
     return true;
 }
@@ -55,10 +56,15 @@ static struct aes_text text_of(uint8_t *bytes, size_t size)
 size_t dgraft_seal_cipher_seal(struct seal_cipher *cipher, struct dgraft_sealer *sealer, uint8_t *bytes, size_t size)
 {
     const struct aes_text text = text_of(bytes, size);
+    if (cipher->sealed_bytes + size > SEAL_START_BYTES_MAX) {
+        dgraft_sealer_begin_start(sealer);
+    }
+
     dgraft_sealer_write_header(sealer, SEAL_VERSION_AES, bytes);
     if (!set_key_of_start(cipher, sealer, bytes + START_AT) || !dgraft_aes_seal(cipher->aes, &text)) {
         explicit_bzero(text.bytes, size); /* nothing leaves unencrypted: the datagram is lost */
     }
+    cipher->sealed_bytes += size;
     return size + DGRAFT_SEAL_BYTES;
 }
 

@@ -12,10 +12,14 @@
 #define SEAL_SETS 16u
 #define SEAL_WAYS 4u
 
+/* A sender draws a new start after so many bytes. libsodium advises at most about 350 GB for one key of AES-GCM. */
+#define SEAL_START_BYTES_MAX (UINT64_C(64) << 30)
+
 /* The cipher of one start of a sender. Must be all zero at the beginning. */
 struct seal_cipher {
     uint8_t start[16];
-    struct aes *aes; /* with the key for `start`; NULL: none yet */
+    struct aes *aes;       /* with the key for `start`; NULL: none yet */
+    uint64_t sealed_bytes; /* with that key */
 };
 
 struct seal_sender {

@@ -89,8 +89,7 @@ uint32_t dgraft_key_name(const struct dgraft_key *key)
     return number != 0 ? number : 1;
 }
 
-/* Begins a new start: with other random bytes no nonce repeats. */
-static void begin_start(struct dgraft_sealer *sealer)
+void dgraft_sealer_begin_start(struct dgraft_sealer *sealer)
 {
     randombytes_buf(sealer->start, sizeof sealer->start);
     sealer->count &= DGRAFT_SEAL_COUNT_OPENS_AES;
@@ -129,7 +128,7 @@ enum dgraft_status dgraft_sealer_init(struct dgraft_sealer *sealer, const struct
     assert(counts_forks); /* otherwise a child would repeat nonces; there was memory for much more a moment ago */
     (void)counts_forks;
     sealer->count = 0;
-    begin_start(sealer);
+    dgraft_sealer_begin_start(sealer);
     return DGRAFT_OK;
 }
 
@@ -147,7 +146,7 @@ void dgraft_sealer_write_header(struct dgraft_sealer *sealer, uint8_t version, u
 {
     const uint64_t sealed = sealer->count & ~DGRAFT_SEAL_COUNT_OPENS_AES;
     if (sealed == DGRAFT_SEAL_COUNT_MAX || sealer->forks != dgraft_fork_count()) {
-        begin_start(sealer);
+        dgraft_sealer_begin_start(sealer);
     }
     memcpy(bytes, sealer->head, sizeof sealer->head);
     bytes[4] = version;

@@ -7,6 +7,9 @@
 #define SEAL_VERSION_XCHACHA 1u
 #define SEAL_VERSION_AES     2u
 
+/* Draws a new start, and counts from 0. With other random bytes, no nonce repeats. */
+void dgraft_sealer_begin_start(struct dgraft_sealer *sealer);
+
 /* Writes the header of the sender's next datagram. */
 void dgraft_sealer_write_header(struct dgraft_sealer *sealer, uint8_t version, uint8_t *bytes);
 

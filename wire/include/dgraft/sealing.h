@@ -16,8 +16,9 @@
  * A nonce must never repeat under one key. In version 1 the nonce is bytes 8 to 31. In version 2 each start has a key
  * of its own, derived from the direction's key and the start, and the nonce is bytes 20 to 31. So in both versions it
  * is enough that no two datagrams have the same start and count. A sender never uses a count twice, and draws a new
- * start after a fork and after DGRAFT_SEAL_COUNT_MAX datagrams. Two senders, or two starts of one, share a start only
- * if they draw the same 128 bits at random: after 2^40 starts the probability of that is 2^-49.
+ * start after a fork, after DGRAFT_SEAL_COUNT_MAX datagrams, and after 64 GiB in version 2. Two senders, or two starts
+ * of one, share a start only if they draw the same 128 bits at random: after 2^40 starts the probability of that is
+ * 2^-49.
  *
  * AES-256-GCM takes a third of the time if the processor has instructions for it. Nodes use it between each other,
  * where the sender's processor has them and all receivers have shown by their count that they open it.

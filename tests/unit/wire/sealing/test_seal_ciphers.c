@@ -190,3 +190,22 @@ Test(seal_ciphers, begin_a_new_start_after_a_fork_and_before_the_count_ends)
     (void)dgraft_sealer_seal(&sealer, bytes, 0);
     cr_assert_eq(memcmp(bytes + 8, before.start, 16), 0, "the parent goes on");
 }
+
+Test(seal_ciphers, begin_a_new_start_before_one_key_has_sealed_too_much)
+{
+    struct dgraft_sealer sealer = peers_sealer();
+    const struct dgraft_sealer opener = sealer;
+    struct seal_cipher cipher = {.aes = NULL};
+    uint8_t bytes[4][SEALED_MAX] = {{0}};
+    cr_assert(dgraft_seal_cipher_begin(&cipher, &sealer));
+    cipher.sealed_bytes = SEAL_START_BYTES_MAX - 2 * TEXT_MAX;
+    for (unsigned i = 0; i < 4; i++) {
+        const size_t size = dgraft_seal_cipher_seal(&cipher, &sealer, bytes[i], TEXT_MAX);
+        cr_assert_eq(open_copy(NULL, &opener, bytes[i], size), DGRAFT_ACCEPT);
+    }
+    dgraft_seal_cipher_end(&cipher);
+
+    cr_assert_eq(memcmp(bytes[1] + 8, opener.start, 16), 0);
+    cr_assert_neq(memcmp(bytes[2] + 8, opener.start, 16), 0);
+    cr_assert_eq(memcmp(bytes[3] + 8, bytes[2] + 8, 16), 0, "the new start has sealed little");
+}
