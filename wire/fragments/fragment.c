@@ -13,6 +13,7 @@
 #define GIVE_UP_NS          (5 * NS_PER_S)
 #define TIME_NS_MAX         (3600 * NS_PER_S) /* the largest that an option may have: an hour */
 #define MESSAGE_BYTES_TOP   (1u << 30)
+#define BOOKKEEPING_BYTES   256u /* more than a receiver needs for a message, besides its bytes */
 
 static void fill_defaults(struct dgraft_fragments_options *options)
 {
@@ -68,6 +69,16 @@ enum dgraft_status dgraft_fragments_open(const struct dgraft_fragments_options *
     dgraft_put_u64(fragments->stream_key + 8, ~filled.seed);
     *out = fragments;
     return DGRAFT_OK;
+}
+
+void dgraft_fragments_widen(struct dgraft_fragments *fragments, enum wide_lanes lanes)
+{
+    const struct dgraft_fragments_options *options = &fragments->options;
+    const uint64_t wide_bytes = WIDE_BYTES_MAX + WIDE_MESSAGES_MAX * BOOKKEEPING_BYTES;
+    const uint64_t narrow_bytes = (uint64_t)options->incoming_per_source * options->message_bytes_max;
+    if (wide_bytes <= narrow_bytes && wide_bytes <= options->incoming_bytes_max / 2) {
+        fragments->wide_lanes = lanes;
+    }
 }
 
 void dgraft_fragments_close(struct dgraft_fragments *fragments)

@@ -2,7 +2,6 @@
  * when these end or are evicted. */
 #include "fragment_lane.h"
 
-#include "fragment_private.h"
 #include "min_max.h"
 
 #include <sodium.h>

@@ -56,10 +56,12 @@ struct dgraft_lane {
     uint64_t stream;
     bool peer;                        /* may change while no message is under way, */
     struct dgraft_flow_bounds bounds; /* as may these: a datagram is as large as the path allows */
+    bool is_wide;                     /* the receiver has just said that it keeps many messages (fragment_private.h) */
     struct dgraft_flow flow;
     struct dgraft_path path;
     struct outgoing *first; /* messages under way, the oldest first */
     uint32_t message_count;
+    uint32_t singly_left;                      /* so many more pieces leave in no batch */
     uint64_t round_bytes;                      /* bytes sent since the oldest message became the oldest */
     size_t memory_bytes;                       /* memory used by its messages */
     size_t unacknowledged_bytes;               /* of pieces that were sent and are not acknowledged */

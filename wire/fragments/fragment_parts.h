@@ -4,6 +4,7 @@
 
 #include "fragment_flow.h"
 #include "fragment_format.h"
+#include "fragment_private.h"
 
 #define DGRAFT_FRAGMENT_NEVER UINT64_MAX
 
@@ -16,6 +17,7 @@ struct dgraft_fragments {
     struct dgraft_transport *transport;
     uint32_t span; /* how many fragments an acknowledgement can name, and a sender may be ahead of the first
                       unacknowledged one */
+    enum wide_lanes wide_lanes;
     dgraft_time_ns wake_at_ns;
     struct dgraft_fragments_stats stats;
 
@@ -44,6 +46,18 @@ static inline void dgraft_fragments_wake_by(struct dgraft_fragments *fragments, 
     if (at_ns < fragments->wake_at_ns) {
         fragments->wake_at_ns = at_ns;
     }
+}
+
+/* Returns whether the lanes to and from a peer, or another address, may be wide. */
+static inline bool dgraft_fragments_may_be_wide(const struct dgraft_fragments *fragments, bool peer)
+{
+    return fragments->wide_lanes == WIDE_ALL || (fragments->wide_lanes == WIDE_NON_PEERS && !peer);
+}
+
+/* Returns whether so many messages, with this total size, fit into a wide lane. */
+static inline bool dgraft_fragments_fit_wide_lane(uint32_t count, uint64_t bytes)
+{
+    return count <= WIDE_MESSAGES_MAX && bytes <= WIDE_BYTES_MAX;
 }
 
 /* Returns whether an address is that of a peer. Clients are non-peers. */

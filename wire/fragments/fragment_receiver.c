@@ -145,6 +145,7 @@ struct newcomer {
     const struct dgraft_address *address;
     bool peer;
     bool burst;
+    uint32_t message_bytes;
     dgraft_time_ns now_ns;
 };
 
@@ -213,14 +214,22 @@ static bool evict_another(struct dgraft_fragments *fragments, const struct newco
     return evict(fragments, SILENT_NON_PEER, newcomer);
 }
 
-/* Bursts do not count. */
-static uint32_t count_of(const struct dgraft_fragments *fragments, const struct dgraft_address *address)
+/* Returns whether an address may have another message besides those that it has. Bursts do not count. */
+static bool has_slot(const struct dgraft_fragments *fragments, const struct newcomer *newcomer)
 {
-    uint32_t count = 0;
+    uint32_t count = 1;
+    uint64_t bytes = newcomer->message_bytes;
     for (const struct dgraft_incoming *at = fragments->incoming; at != NULL; at = at->next) {
-        count += !dgraft_fragment_is_burst(at->number) && dgraft_address_equal(&at->source->address, address);
+        if (!dgraft_fragment_is_burst(at->number) && dgraft_address_equal(&at->source->address, newcomer->address)) {
+            count++;
+            bytes += at->message_bytes;
+        }
     }
-    return count;
+
+    if (count <= fragments->options.incoming_per_source) {
+        return true;
+    }
+    return dgraft_fragments_may_be_wide(fragments, newcomer->peer) && dgraft_fragments_fit_wide_lane(count, bytes);
 }
 
 /* Keeps the number of messages within its limit. Returns false if no other message may be dropped. */
@@ -229,8 +238,12 @@ static bool make_slot(struct dgraft_fragments *fragments, const struct newcomer 
     if (newcomer->burst) {
         return fragments->burst_count < BURSTS_MAX || evict_burst(fragments, newcomer);
     }
-    return count_of(fragments, newcomer->address) < fragments->options.incoming_per_source ||
-           evict(fragments, SAME_ADDRESS, newcomer);
+    while (!has_slot(fragments, newcomer)) {
+        if (!evict(fragments, SAME_ADDRESS, newcomer)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Makes space for a message of this size. Returns false if no other message may be dropped. */
@@ -309,8 +322,11 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
                                      const struct dgraft_address *address, const struct dgraft_fragment *piece)
 {
     const bool peer = dgraft_fragments_is_peer(fragments->transport, address);
-    const struct newcomer newcomer = {
-        .address = address, .peer = peer, .burst = dgraft_fragment_is_burst(piece->message), .now_ns = now_ns};
+    const struct newcomer newcomer = {.address = address,
+                                      .peer = peer,
+                                      .burst = dgraft_fragment_is_burst(piece->message),
+                                      .message_bytes = piece->message_bytes,
+                                      .now_ns = now_ns};
     const size_t words = (piece->count + 63u) / 64u;
     const size_t struct_bytes = sizeof(struct dgraft_incoming) + words * sizeof(uint64_t);
     const size_t memory_bytes = struct_bytes + sizeof(struct dgraft_buffer) + piece->message_bytes;
@@ -402,15 +418,15 @@ static void acknowledge(struct dgraft_fragments *fragments, struct dgraft_incomi
     }
 }
 
-/* Acknowledges a complete message. */
-static void acknowledge_whole(struct dgraft_fragments *fragments, const struct dgraft_address *address,
+/* Acknowledges a complete message. An empty word lets the sender's lane be wide. */
+static void acknowledge_whole(struct dgraft_fragments *fragments, const struct dgraft_source *source,
                               const struct dgraft_fragment *piece)
 {
-    uint8_t bytes[DGRAFT_FRAGMENT_HEADER_BYTES];
+    uint8_t bytes[DGRAFT_FRAGMENT_HEADER_BYTES + 8] = {0};
     struct dgraft_fragment ack = *piece;
     ack.number = (uint16_t)piece->count;
-    ack.payload_bytes = 0;
-    send_datagram(fragments, address, &ack, bytes);
+    ack.payload_bytes = dgraft_fragments_may_be_wide(fragments, source->peer) ? 8 : 0;
+    send_datagram(fragments, &source->address, &ack, bytes);
 }
 
 /* Copies a piece into the message. Returns whether it was missing. */
@@ -479,7 +495,7 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
     struct dgraft_incoming *incoming = source != NULL ? find_incoming(fragments, source, piece->message) : NULL;
     if (incoming == NULL && source != NULL && finished(source, piece->message)) {
         if (!burst) {
-            acknowledge_whole(fragments, &datagram->source, piece);
+            acknowledge_whole(fragments, source, piece);
         }
         return false;
     }
@@ -501,7 +517,7 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
     const bool missing = place(incoming, piece);
     fragments->stats.peer_bytes += missing && incoming->source->peer ? piece->payload_bytes : 0;
     if (incoming->received == incoming->count) {
-        acknowledge_whole(fragments, &datagram->source, piece);
+        acknowledge_whole(fragments, incoming->source, piece);
         fragments->stats.messages_received++;
         finish(fragments, incoming, message);
         return true;

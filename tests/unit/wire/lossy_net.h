@@ -32,7 +32,8 @@ struct lossy_net {
     dgraft_time_ns jitter_ns; /* more than the gap between two datagrams: they overtake each other */
     uint32_t loss_percent;
     uint32_t repeat_percent;
-    bool peers_known; /* the ends are each other's peers */
+    bool drops_batches; /* datagrams that were sent together, and not singly */
+    bool peers_known;   /* the ends are each other's peers */
     struct lossy_packet *queue;
     size_t queued;
     size_t space;

@@ -47,7 +47,7 @@ bool decode_open(struct decode *decode)
                                                      .message_bytes_max = DGRAFT_FRAME_BYTES_MAX,
                                                      .incoming_bytes_max = FRAGMENT_MEMORY,
                                                      .outgoing_bytes_max = FRAGMENT_MEMORY,
-                                                     .incoming_per_source = 16,
+                                                     .incoming_per_source = 64, /* as between client and member */
                                                      .give_up_ns = FRAGMENT_KEEPS_NS};
     decode->silent = (struct dgraft_transport){.ops = &silent_ops, .datagram_bytes_max = 65000};
     decode->counts = (struct decode_counts){.frames = 0};

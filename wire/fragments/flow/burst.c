@@ -80,8 +80,11 @@ void dgraft_burst_send(struct dgraft_fragments *fragments, const struct dgraft_o
         return;
     }
 
-    struct dgraft_outgoing datagrams = {
-        .to = message->to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = vectors, .segment_bytes = datagram};
+    struct dgraft_outgoing datagrams = {.to = message->to,
+                                        .class_ = DGRAFT_SEND_ONE_WAY,
+                                        .pieces = vectors,
+                                        .segment_bytes = datagram,
+                                        .singly = message->singly};
     struct dgraft_pieces rest = {.items = message->pieces, .count = message->piece_count};
     uint8_t *header = (uint8_t *)(vectors + vectors_max);
     for (size_t i = 0; i < count; i++) {

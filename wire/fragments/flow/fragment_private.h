@@ -8,4 +8,23 @@
  * holds one of the receiver's few places until it is complete. */
 void dgraft_fragments_withdraw(struct dgraft_fragments *fragments, const struct dgraft_address *address, uint64_t key);
 
+/* Between a client and a member, a *wide* lane has up to WIDE_MESSAGES_MAX messages under way, if they total no more
+ * than WIDE_BYTES_MAX. Otherwise it has `incoming_per_source`, as any lane.
+ *
+ * An older receiver would drop acknowledged pieces to make room for a fifth message. So a lane is wide only while the
+ * acknowledgements of whole messages say that the receiver keeps so many: they then carry one word without any bit,
+ * which older senders ignore. The receiver may be replaced at any time, so a silence ends that. */
+#define WIDE_MESSAGES_MAX 64u
+#define WIDE_BYTES_MAX    (256u * 1024)
+
+enum wide_lanes {
+    WIDE_NONE = 0,
+    WIDE_NON_PEERS, /* for a member */
+    WIDE_ALL        /* for a client, whose transport has the leader as a peer */
+};
+
+/* Allows wide lanes to and from these addresses. Does nothing if the options give an address less memory than that
+ * takes. */
+void dgraft_fragments_widen(struct dgraft_fragments *fragments, enum wide_lanes lanes);
+
 #endif

@@ -53,7 +53,8 @@ struct dgraft_fragments_options {
                                      full, messages to an address that is not a peer's are dropped after 6 timeouts in a
                                      row; otherwise, further messages are BUSY */
     uint32_t incoming_per_source;  /* how many messages may be reassembled at once per address, and sent at once to one;
-                                     the same at both ends; 0: 4 */
+                                     the same at both ends; 0: 4. The library's own clients and members may agree on
+                                     more */
     dgraft_time_ns retry_ns;       /* first wait for an acknowledgement; 0: 20 ms. It doubles up to 32 times this, and
                                      follows the round trip time once that is known */
     dgraft_time_ns give_up_ns;     /* a message is dropped if nothing of it was acknowledged for this long; one to an

@@ -51,6 +51,8 @@ struct dgraft_outgoing {
     enum dgraft_piece_life life;
     size_t segment_bytes; /* 0: send one datagram. Otherwise the pieces are split into datagrams of this size, the last
                              of which may be shorter: a transport with segmentation sends them with one system call */
+    bool singly; /* set for repetitions: no datagram of these is passed to the system in a batch with others, because
+                    some hosts silently drop such batches */
 };
 
 struct dgraft_datagram {

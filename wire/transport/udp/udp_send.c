@@ -397,6 +397,14 @@ static void watch_datagram(struct dgraft_udp *udp, const struct dgraft_outgoing 
     }
 }
 
+/* Lets no further segment join the newest messages, if `outgoing` must leave singly. */
+static void end_batch_for(struct dgraft_udp *udp, const struct dgraft_outgoing *outgoing)
+{
+    if (outgoing->singly) {
+        udp->out.open_count = 0;
+    }
+}
+
 enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {
     struct dgraft_udp *udp = dgraft_udp_of(transport);
@@ -424,9 +432,11 @@ enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const str
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     do {
         const size_t size = dgraft_min(left, datagram);
+        end_batch_for(udp, outgoing);
         queue(udp, &pieces, size, copies, &list);
         left -= size;
     } while (left > 0);
+    end_batch_for(udp, outgoing);
     if (!retained && !copies) {
         hand_over_all(udp); /* while the borrowed bytes are still valid */
     }

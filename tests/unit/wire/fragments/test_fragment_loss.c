@@ -346,3 +346,38 @@ Test(fragments, carry_messages_over_datagrams_of_any_size)
         bench_close(bench);
     }
 }
+
+static uint64_t pieces_sent_again(const struct bench *bench)
+{
+    struct dgraft_fragments_stats stats;
+    dgraft_fragments_stats(bench->sides[0], &stats);
+    return stats.pieces_sent_again;
+}
+
+Test(fragments, lose_few_pieces_on_a_host_that_drops_every_batch)
+{
+    struct bench *bench = bench_open(1, 1400);
+    bench->net.latency_ns = MS;
+    bench->net.drops_batches = true;
+    for (uint32_t name = 0; name < 50; name++) {
+        send_message(bench, name, 4000);
+        run(bench);
+        cr_assert_eq(bench->delivered[name], 1);
+    }
+    cr_assert_lt(pieces_sent_again(bench), 10);
+    bench_close(bench);
+}
+
+/* A repeated piece cannot be timed, so a sender that repeats too early never learns the round trip. */
+Test(fragments, send_a_peer_nothing_twice_before_its_long_round_trip_is_known)
+{
+    struct bench *bench = bench_open(1, 1400);
+    bench->net.latency_ns = 25 * MS;
+    bench->net.peers_known = true;
+    for (uint32_t name = 0; name < 5; name++) {
+        send_message(bench, name, 4000);
+        run(bench);
+    }
+    cr_assert(bench->delivered_total == 5 && pieces_sent_again(bench) == 0);
+    bench_close(bench);
+}

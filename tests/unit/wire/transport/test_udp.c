@@ -280,6 +280,31 @@ Test(udp, splits_what_was_sent_in_segments_into_views_of_shared_buffers)
     server->ops->close(server);
 }
 
+Test(udp, puts_a_datagram_that_must_leave_singly_into_no_batch)
+{
+    struct dgraft_transport *server = open_any();
+    struct dgraft_transport *client = open_any();
+    add_peer(client, 1, server);
+    int on = 1; /* without checksums the kernel refuses every batch, which costs further system calls */
+    cr_assert_eq(setsockopt(client->ops->descriptor(client), SOL_SOCKET, SO_NO_CHECK, &on, sizeof on), 0);
+    client->ops->flush(client);
+    const uint64_t before = stats_of(client).system_calls;
+
+    uint8_t *bytes = pattern(5000);
+    const struct iovec pieces[3] = {{bytes, 1000}, {bytes + 1000, 3000}, {bytes + 4000, 1000}};
+    for (unsigned i = 0; i < 3; i++) {
+        const struct dgraft_outgoing outgoing = {
+            .to = 1, .pieces = &pieces[i], .piece_count = 1, .segment_bytes = 1000, .singly = i == 1};
+        cr_assert_eq(client->ops->send(client, &outgoing), DGRAFT_OK);
+    }
+    client->ops->flush(client);
+    expect_pattern(server, 5000, 1000);
+    cr_assert_eq(stats_of(client).system_calls - before, 1);
+    free(bytes);
+    client->ops->close(client);
+    server->ops->close(server);
+}
+
 Test(udp, sends_plain_datagrams_where_the_kernel_refuses_segmentation)
 {
     struct dgraft_transport *server = open_any();
