@@ -8,7 +8,7 @@ macro(node_folder folder)
     endforeach()
 endmacro()
 
-node_folder(system node_system.c)
+node_folder(system name_lookup.c node_system.c)
 node_folder(metrics metrics_record.c metrics_text.c)
 node_folder(protocol admin_payload.c)
 node_folder(state file_read.c file_write.c machine_stream.c sessions.c sessions_encode.c snapshot_loader.c
@@ -24,8 +24,8 @@ node_folder(driver/log log.c log_append.c log_bound.c log_cache.c log_poll.c log
 node_folder(driver/peers peers_admission.c peers_warnings.c
     peers_configured.c peers_consent.c peers_fingerprint.c peers_leader.c peers_members.c
     peers_handover.c peers_notices.c peers_reports.c peers_routes.c peers_silence.c peers_table.c)
-node_folder(driver/send frame_send.c sender.c sender_answers.c sender_appends.c sender_fetched.c sender_flow.c
-    sender_frames.c)
+node_folder(driver/send answer_repeats.c frame_send.c sender.c sender_answers.c sender_appends.c sender_fetched.c
+    sender_flow.c sender_frames.c)
 node_folder(driver/requests change_check.c requests.c requests_changes.c requests_encode.c requests_inbox.c
     requests_proposals.c requests_reads.c requests_sessions.c requests_target.c requests_transfer.c requests_upgrade.c)
 node_folder(driver/forward forwarder.c forwarder_intake.c forwarder_legacy.c forwarder_proposals.c forwarder_retries.c
@@ -50,11 +50,11 @@ node_folder(restore node_format.c restore.c restore_source.c restore_state.c sto
     stored_state.c verdict.c)
 node_folder(admin admin.c admin_backup.c admin_change.c admin_escape.c admin_json.c admin_status.c admin_transfer.c
     admin_upgrade.c admin_verdicts.c)
-node_folder(client client_address.c client_answer.c client_attempt.c client_check.c client_cluster.c client_expire.c
-    client_host.c client_keys.c client_open.c client_opening.c client_outcome.c client_redial.c client_relay.c
-    client_report.c client_request.c client_search.c
+node_folder(client client_address.c client_answer.c client_attempt.c client_check.c client_cluster.c client_copies.c
+    client_expire.c client_host.c client_keys.c client_open.c client_opening.c client_outcome.c client_redial.c
+    client_relay.c client_report.c client_request.c client_search.c
     client_server.c client_servers.c client_session.c client_socket.c client_status_poll.c client_table.c
-    client_timers.c client_turn.c name_lookup.c)
+    client_timers.c client_turn.c)
 node_folder(client/threads client_async.c client_queue.c client_threads.c)
 node_folder(client/kv kv_calls.c kv_face.c kv_page.c kv_request.c)
 node_folder(client/caller caller_calls.c caller_face.c caller_request.c)
@@ -88,12 +88,14 @@ foreach(folder IN LISTS folders)
     endif()
 endforeach()
 
-# Appends and fragments share the arithmetic of flow control, which is not a public interface.
-target_include_directories(dgraft_node_objects PRIVATE ../wire/fragments/flow)
+# Appends and fragments share the arithmetic of flow control, and clients and the core that of probes. Neither is a
+# public interface.
+target_include_directories(dgraft_node_objects PRIVATE ../wire/fragments/flow ../core/probes)
 target_include_directories(dgraft_node_objects PRIVATE ../storage/backup ../storage/history ../storage/names ../storage/room
                            ../wire/posix ../wire/transport/tcp) # nor are these
 set_property(CACHE DGRAFT_NODE_FOLDERS APPEND PROPERTY VALUE "${PROJECT_SOURCE_DIR}/storage/names"
-             "${PROJECT_SOURCE_DIR}/storage/backup" "${PROJECT_SOURCE_DIR}/storage/history") # for its headers
+             "${PROJECT_SOURCE_DIR}/storage/backup" "${PROJECT_SOURCE_DIR}/storage/history"
+             "${PROJECT_SOURCE_DIR}/core/probes") # for its headers
 target_include_directories(dgraft_node_objects PRIVATE ${DGRAFT_RECORD_FOLDERS}) # remedies.h
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_report.c replica/replica_save.c replica/replica_status.c

@@ -89,6 +89,9 @@ endfunction()
 # dgraft_uses_private(TARGET SCOPE FOLDERS...): lets a tool find the private headers in these folders of node/.
 # tests/checks/private_headers.txt says which of them it may include.
 function(dgraft_uses_private target scope)
+    if(ARGN MATCHES "(^|;)client")
+        target_include_directories(${target} ${scope} "${PROJECT_SOURCE_DIR}/core/probes") # for client_state.h
+    endif()
     list(TRANSFORM ARGN PREPEND "${PROJECT_SOURCE_DIR}/node/")
     target_include_directories(${target} ${scope} ${ARGN})
 endfunction()

@@ -4,6 +4,7 @@
 #ifndef DGRAFT_NODE_SENDER_H
 #define DGRAFT_NODE_SENDER_H
 
+#include "answer_repeats.h"
 #include "frame_send.h"
 #include "peers.h"
 #include "sender_flow.h"
@@ -39,6 +40,7 @@ struct sender {
     struct dgraft_address fragments_to[DGRAFT_NODE_ID_MAX + 1]; /* where each peer was last sent fragments */
     pthread_mutex_t answers_lock;
     struct deferred_answer *answers; /* to clients, given by the state machine while it applies */
+    struct answer_repeats repeats;
     struct sender_flow flow;
 };
 
@@ -55,7 +57,7 @@ void dgraft_sender_flush(struct sender *sender);
 void dgraft_sender_flush_all(struct sender *sender);
 /* The same, if an append was sent since the last flush. Call it before records are released or overwritten. */
 void dgraft_sender_flush_appends(struct sender *sender);
-/* Sends and repeats fragments, and sends tail loss probes, if that is due. */
+/* Sends and repeats fragments, if that is due. */
 void dgraft_sender_wake(struct sender *sender);
 /* Passes a fragment to one of the two sets of fragments, as dgraft_fragments_receive does. */
 bool dgraft_sender_reassemble(struct sender *sender, struct dgraft_fragments *fragments,

@@ -58,7 +58,8 @@ static bool send_answer(struct sender *sender, const struct dgraft_address *to,
                                           .pieces = pieces,
                                           .piece_count = answer->payload_bytes == 0 ? 1
                                                          : padding == 0             ? 2
-                                                                                    : 3};
+                                                                                    : 3,
+                                          .singly = dgraft_answer_repeats_note(&sender->repeats, to, answer)};
 
     return !dgraft_sender_send_frame(sender, &frame, (struct frame_options){.key = answer_key(answer)}).lacks_room;
 }

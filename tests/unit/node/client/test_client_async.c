@@ -202,7 +202,7 @@ Test(client_async, a_cancelled_command_goes_on_only_if_it_was_sent)
 Test(client_async, a_cancelled_retry_stays_unknown)
 {
     submit_blocking();
-    world.servers[1].lost_requests = 1;
+    world.servers[1].lost_requests = 3; /* with its copies */
     start_call(DGRAFT_CALLER_SUBMIT, "x", &first, 50);
     sleep_for(60 * MS);
     const uint64_t sequence = first.result.sequence;
@@ -220,8 +220,8 @@ Test(client_async, a_cancelled_retry_stays_unknown)
 
 Test(client_async, a_timeout_includes_the_queue)
 {
-    submit_blocking();
     world.round_trip_ns = 100 * MS;
+    submit_blocking();
     for (unsigned i = 0; i < 2 * IN_FLIGHT; i++) {
         start_call(DGRAFT_CALLER_SUBMIT, "x", &first, 0);
     }

@@ -173,6 +173,15 @@ Test(driver_bursts, to_the_leader_are_repaired_without_a_heartbeat)
     expect_a_quick_repair(follower, leader);
 }
 
+Test(driver_bursts, are_not_needed_for_a_repair_without_a_heartbeat)
+{
+    start(2);
+    begin_loss(follower, 1000);
+    const int ms = commit(leader, 1, 1100);
+    cr_assert(loss.count == 2 && stats_of(leader).bursts_sent == 0);
+    cr_assert_lt(ms, 25, "%d ms", ms);
+}
+
 /* Commits more than a pause's bytes, in more than its time. */
 static void outlast_a_pause(dgraft_node_id at)
 {
