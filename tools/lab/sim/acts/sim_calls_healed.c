@@ -107,7 +107,8 @@ static uint64_t longest_ns(struct sim_call *const *calls, unsigned count)
 }
 
 /* Keeps a member's state machine busy, and makes more reads than the core takes at a time, and some commands.
- * The slowest read may take a quarter longer than the slowest command. */
+ * The slowest read may take a quarter longer than the slowest command. Times are compared only within one term: a read
+ * begins again with a new leader, and then waits for the commands that came after it, too. */
 static bool reads_keep_up(struct sim_run *run, struct sim_replica *replica)
 {
     enum { READS = 100 };
@@ -115,6 +116,7 @@ static bool reads_keep_up(struct sim_run *run, struct sim_replica *replica)
     struct sim_call *commands[READS] = {NULL};
     struct sim_call *reads[READS] = {NULL};
     struct sim_call seed = {.run = run, .node = replica->node->id};
+    const dgraft_term term = run->check.ghosts[seed.node].seen.term;
     replica->apply_ns = BACKLOG_APPLY_NS;
     run->calls->backlog_until_ns = run->now_ns + 2 * BACKLOG_NS;
     for (unsigned i = 0; i < BACKLOG_COMMANDS; i++) {
@@ -131,7 +133,8 @@ static bool reads_keep_up(struct sim_run *run, struct sim_replica *replica)
     good = good && all_end_within(run, 7 * BACKLOG_NS);
     const uint64_t command_ns = longest_ns(commands, READS);
     const uint64_t read_ns = longest_ns(reads, READS);
-    if (good && read_ns > command_ns + command_ns / 4 + 2 * run->election_timeout_ns) {
+    const bool is_same_term = run->check.ghosts[seed.node].seen.term == term;
+    if (good && is_same_term && read_ns > command_ns + command_ns / 4 + 2 * run->election_timeout_ns) {
         return sim_check_fail(&run->check, "L-READ: a command takes %llu ms on node %u, and a read %llu ms",
                               (unsigned long long)(command_ns / NS_PER_MS), seed.node,
                               (unsigned long long)(read_ns / NS_PER_MS));
