@@ -1,7 +1,8 @@
 /* The load of `raftctl bench` on cowsql/raft: three processes on loopback replicate durably, and the leader proposes
  * each command again when it is answered. With RATE it proposes that many commands a second instead. Prints commands a
  * second, p50 and p99 in microseconds, and the processors used by all three and by the kernel's threads. A latency
- * counts from the call. Sizes vary by SPREAD percent around BYTES. tools/compare/run builds and runs it. */
+ * counts from the call. Sizes vary by SPREAD percent around BYTES. With DOWN 1, the third process never starts.
+ * tools/compare/run builds and runs it. */
 #include "bench_cpu.h"
 #include "bench_sizes.h"
 
@@ -229,9 +230,10 @@ int main(int count, char **arguments)
     pid_t nodes[NODES];
     char line[128] = "";
     const unsigned long spread = count > 7 ? strtoul(arguments[7], NULL, 10) : 0;
-    if (count < 6 || count > 8 || spread > BENCH_SPREAD_MAX) {
+    const unsigned running = count > 8 && strcmp(arguments[8], "1") == 0 ? NODES - 1 : NODES;
+    if (count < 6 || count > 9 || spread > BENCH_SPREAD_MAX) {
         (void)fprintf(stderr,
-                      "usage: cowsql_load DIRECTORY PORT BYTES OUTSTANDING SECONDS [RATE [SPREAD (0 to 99)]]\n");
+                      "usage: cowsql_load DIRECTORY PORT BYTES OUTSTANDING SECONDS [RATE [SPREAD (0 to 99) [DOWN]]]\n");
         return 2;
     }
 
@@ -248,7 +250,7 @@ int main(int count, char **arguments)
     }
 
     load.result = ends[1];
-    for (unsigned i = 0; i < NODES; i++) {
+    for (unsigned i = 0; i < running; i++) {
         nodes[i] = fork();
         must(nodes[i] >= 0, "fork");
         if (nodes[i] == 0) {
@@ -261,13 +263,13 @@ int main(int count, char **arguments)
     struct bench_cpu cpu = {0};
     ssize_t size = 0;
     if (read(ends[0], line, 1) == 1) {
-        cpu = bench_cpu_measure(nodes, NODES, (uint64_t)WARM_MS * 1000000u, load.seconds * 1000000000u);
+        cpu = bench_cpu_measure(nodes, running, (uint64_t)WARM_MS * 1000000u, load.seconds * 1000000000u);
         if (poll(&(struct pollfd){.fd = ends[0], .events = POLLIN}, 1, RESULT_WAIT_MS) == 1) {
             size = read(ends[0], line, sizeof line - 1);
         }
     }
 
-    for (unsigned i = 0; i < NODES; i++) {
+    for (unsigned i = 0; i < running; i++) {
         (void)kill(nodes[i], SIGKILL);
         (void)waitpid(nodes[i], NULL, 0);
     }

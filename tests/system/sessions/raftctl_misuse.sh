@@ -172,6 +172,7 @@ expect 2 'seconds or a duration.*unit is unknown' "$raftctl" status --timeout 5x
 expect 2 'GiB or a size.*whole number of MiB' "$raftctl" explore --memory 100k
 expect 2 'minutes or a duration.*too little' "$raftctl" bench --minutes 30ms
 expect 2 'up to 64000 bytes' "$raftctl" bench --carriers --bytes 1k,64k
+expect 2 'down needs --replica' "$raftctl" bench --down
 expect 2 'spread wants .*0 to 99' "$raftctl" bench --spread 100
 expect 2 'up to 1059061, but the limit is 1048576' "$raftctl" bench --bytes 128,1M --spread 1
 expect 2 'up to 75000, but the limit is 64000' "$raftctl" bench --carriers --bytes 50000 --spread 50

@@ -68,6 +68,7 @@ struct bench_settings {
     uint64_t measure_ns;
     uint64_t warm_ns;
     bool record;        /* the nodes write a flight record */
+    bool down;          /* with --replica: one follower is stopped before the first load */
     bool sealed;        /* the nodes seal their datagrams */
     bool scrub;         /* the nodes search for damage in the background */
     bool sustained;     /* the nodes prepare segments and make snapshots as raftd does */

@@ -58,6 +58,7 @@ enum option_key {
     OPTION_SEALED,
     OPTION_SCRUB,
     OPTION_RATE,
+    OPTION_DOWN,
     OPTION_JSON,
     OPTION_QUICK
 };
@@ -101,6 +102,7 @@ static const struct argp_option options[] = {
     {"batch", OPTION_BATCH, "LIST", 0, "With --storage: how many commands to write and sync at once (1,16,256)", 0},
     {"entries", OPTION_ENTRIES, "N", 0, "With --storage: entries in the logs to open (1000000; 0: open none)", 0},
     {"rate", OPTION_RATE, "N", 0, "With --replica: commands a second of the load steady (1 to 100000; 1000)", 0},
+    {"down", OPTION_DOWN, NULL, 0, "With --replica: one follower is down", 0},
     {"record", OPTION_RECORD, NULL, 0, "Nodes, or cores, also write flight records", 0},
     {"sealed", OPTION_SEALED, NULL, 0, "Nodes have a key and encrypt their datagrams", 0},
     {"scrub", OPTION_SCRUB, NULL, 0, "Nodes search for damage in the background, as raftd does", 0},
@@ -147,6 +149,9 @@ static void complete_replica(struct bench_arguments *arguments, const struct arg
 {
     if (arguments->load >= 0 && !arguments->replica) {
         argp_error(state, "--load needs --replica");
+    }
+    if (arguments->down && !arguments->replica) {
+        argp_error(state, "--down needs --replica");
     }
     if (!arguments->replica && !arguments->failover) {
         return;
@@ -344,6 +349,9 @@ static bool flag_set(struct bench_arguments *arguments, int key)
         return true;
     case OPTION_RECORD:
         arguments->record = true;
+        return true;
+    case OPTION_DOWN:
+        arguments->down = true;
         return true;
     case OPTION_SEALED:
         arguments->sealed = true;

@@ -37,6 +37,7 @@ struct bench_arguments {
     uint64_t state_mib;
     const char *plot; /* NULL: none */
     bool record;
+    bool down;
     bool sealed;
     bool scrub;
     bool json;

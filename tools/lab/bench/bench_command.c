@@ -444,6 +444,7 @@ int command_bench(int argc, char **argv)
                                       .measure_ns = measure_ns,
                                       .warm_ns = measure_ns / 4 + NS_PER_S / 10,
                                       .record = arguments.record,
+                                      .down = arguments.down,
                                       .sealed = arguments.sealed,
                                       .scrub = arguments.scrub};
     struct bench_report report = {

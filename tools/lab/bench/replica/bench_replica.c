@@ -45,8 +45,15 @@ static bool start_side(struct side *side, const char *directory, const struct be
 {
     struct bench_load_result ignored;
     side->started = true;
-    return bench_cluster_start(&side->cluster, directory, why) &&
-           (load->calls == BENCH_CALLS_STEADY || run_load(&side->cluster, load, &ignored, why));
+    if (!bench_cluster_start(&side->cluster, directory, why)) {
+        return false;
+    }
+
+    const int nodes = (int)side->cluster.settings->nodes;
+    if (side->cluster.settings->down) { /* not the one after the leader, which makes the followers' loads */
+        bench_process_stop(&side->cluster.processes[(side->cluster.leader + nodes - 1) % nodes]);
+    }
+    return load->calls == BENCH_CALLS_STEADY || run_load(&side->cluster, load, &ignored, why);
 }
 
 static void end_side(struct side *side)

@@ -114,10 +114,10 @@ static void text_faults(const struct bench_replica *bench)
 
 void bench_replica_text(const struct bench_replica *bench)
 {
-    (void)printf("%u processes on 127.0.0.1, %s, %s, commands of %u bytes, spread %u%%\n", bench->settings.nodes,
-                 bench->durable ? "synced to a disk" : "nothing is durable",
-                 bench->settings.sealed ? "with a key" : "without a key", bench->point.bytes,
-                 bench->point.spread_percent);
+    (void)printf(
+        "%u processes on 127.0.0.1%s, %s, %s, commands of %u bytes, spread %u%%\n", bench->settings.nodes,
+        bench->settings.down ? " (one is down)" : "", bench->durable ? "synced to a disk" : "nothing is durable",
+        bench->settings.sealed ? "with a key" : "without a key", bench->point.bytes, bench->point.spread_percent);
     (bench->failover ? text_faults : text_loads)(bench);
     if (bench->retries > 0) {
         (void)printf("\n%u measurements had to be made again\n", bench->retries);
