@@ -114,6 +114,9 @@ void dgraft_sim_disk_close(struct sim_disk *disk);
 /* Returns a disk with the same contents, of which no file may be open; NULL when there is no memory. */
 struct sim_disk *dgraft_sim_disk_copy(const struct sim_disk *disk);
 
+/* Makes all that a reader sees durable, as if the files had been copied and synced. */
+void dgraft_sim_disk_settle(struct sim_disk *disk);
+
 /* Switches the power off: from now on every operation fails and changes nothing. */
 void dgraft_sim_disk_power_off(struct sim_disk *disk);
 

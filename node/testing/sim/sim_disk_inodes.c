@@ -172,6 +172,19 @@ static bool copy_bytes(uint8_t **bytes, size_t size)
     return copy != NULL;
 }
 
+void dgraft_sim_disk_settle(struct sim_disk *disk)
+{
+    for (int i = 0; i < disk->slots; i++) {
+        struct sim_inode *inode = &disk->inodes[i];
+        if (inode->capacity > 0) {
+            memcpy(inode->disk, inode->now, inode->capacity);
+        }
+        inode->disk_size = inode->now_size;
+        disk->names[i].disk = disk->names[i].now;
+    }
+    disk->change_count = 0;
+}
+
 struct sim_disk *dgraft_sim_disk_copy(const struct sim_disk *disk)
 {
     struct sim_disk *copy = malloc(sizeof *copy);

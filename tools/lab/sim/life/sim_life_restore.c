@@ -308,6 +308,7 @@ bool sim_life_restore(struct sim_life_world *world, uint32_t size)
     if (restoring == NULL || disk == NULL) {
         sim_check_fail(&world->run->check, "out of memory");
     } else {
+        dgraft_sim_disk_settle(disk); /* or a power failure would take the survivor's unsynced entries from one copy */
         restoring->world = world;
         restoring->disk = disk;
         restoring->state = survivor->committed;
