@@ -6,7 +6,8 @@
 #include "fragment_parts.h"
 #include "fragment_path.h"
 
-/* How many delivered messages are remembered: as many as a leader has chunks of a snapshot in flight. */
+/* How many delivered messages a lane remembers, unless it is wide: as many as a leader has chunks of a snapshot in
+ * flight. */
 #define DELIVERED_MAX 4u
 
 enum piece_state { UNSENT = 0, IN_FLIGHT = 1, LOST = 2, ACKNOWLEDGED = 3 };
@@ -61,11 +62,11 @@ struct dgraft_lane {
     struct dgraft_path path;
     struct outgoing *first; /* messages under way, the oldest first */
     uint32_t message_count;
-    uint32_t singly_left;                      /* so many more pieces leave in no batch */
-    uint64_t round_bytes;                      /* bytes sent since the oldest message became the oldest */
-    size_t memory_bytes;                       /* memory used by its messages */
-    size_t unacknowledged_bytes;               /* of pieces that were sent and are not acknowledged */
-    struct delivered delivered[DELIVERED_MAX]; /* a ring */
+    uint32_t singly_left;                          /* so many more pieces leave in no batch */
+    uint64_t round_bytes;                          /* bytes sent since the oldest message became the oldest */
+    size_t memory_bytes;                           /* memory used by its messages */
+    size_t unacknowledged_bytes;                   /* of pieces that were sent and are not acknowledged */
+    struct delivered delivered[WIDE_MESSAGES_MAX]; /* a ring */
     uint32_t delivered_count;
     uint64_t newest;         /* number of the newest piece acknowledged, of any message */
     dgraft_time_ns late_ns;  /* when the next overtaken piece is regarded as lost */

@@ -18,6 +18,7 @@
 #define BURSTS_MAX     64u   /* incomplete at once, on paths that reorder */
 #define FINISHED_MAX   64u   /* completed messages remembered per source, to recognize repeated ones */
 #define ACK_EACH_BYTES 6144u /* acknowledge after this many bytes, or at the end of the turn */
+#define SINGLY_ACKS    256u  /* after a repeated piece: the host may have dropped a batch of them */
 #define SILENT_RETRIES 16u   /* a sender doubles its waits up to this */
 
 /* An address, and one start of the sender there. */
@@ -28,6 +29,7 @@ struct dgraft_source {
     bool peer;
     dgraft_time_ns heard_ns;
     uint32_t incoming_count;
+    uint32_t singly_left;            /* so many more acknowledgements leave in no batch */
     uint32_t finished_count;         /* never reset; the ring holds the newest FINISHED_MAX */
     uint64_t finished[FINISHED_MAX]; /* numbers of completed messages */
 };
@@ -375,14 +377,21 @@ static struct dgraft_incoming *begin(struct dgraft_fragments *fragments, dgraft_
     return incoming;
 }
 
-static void send_datagram(struct dgraft_fragments *fragments, const struct dgraft_address *address,
-                          struct dgraft_fragment *ack, uint8_t *bytes)
+static void send_datagram(struct dgraft_fragments *fragments, struct dgraft_source *source, struct dgraft_fragment *ack,
+                          uint8_t *bytes)
 {
     ack->kind = DGRAFT_FRAGMENT_ACK;
     dgraft_fragment_encode(ack, bytes);
     const struct iovec span = {.iov_base = bytes, .iov_len = DGRAFT_FRAGMENT_HEADER_BYTES + ack->payload_bytes};
-    const struct dgraft_outgoing outgoing = {
-        .address = *address, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &span, .piece_count = 1};
+    const struct dgraft_outgoing outgoing = {.address = source->address,
+                                             .class_ = DGRAFT_SEND_ONE_WAY,
+                                             .pieces = &span,
+                                             .piece_count = 1,
+                                             .singly = source->singly_left > 0};
+    if (outgoing.singly) {
+        source->singly_left--;
+    }
+
     /* If this acknowledgement is lost, the next one replaces it. */
     (void)fragments->transport->ops->send(fragments->transport, &outgoing);
 }
@@ -410,7 +419,7 @@ static void acknowledge(struct dgraft_fragments *fragments, struct dgraft_incomi
                                   .message = incoming->number,
                                   .fragment_bytes = incoming->fragment_bytes,
                                   .payload_bytes = (end - incoming->base + 63u) / 64u * 8u};
-    send_datagram(fragments, &incoming->source->address, &ack, bytes);
+    send_datagram(fragments, incoming->source, &ack, bytes);
     incoming->fresh_bytes = 0;
     if (incoming->ack_due) {
         incoming->ack_due = false;
@@ -419,14 +428,14 @@ static void acknowledge(struct dgraft_fragments *fragments, struct dgraft_incomi
 }
 
 /* Acknowledges a complete message. An empty word lets the sender's lane be wide. */
-static void acknowledge_whole(struct dgraft_fragments *fragments, const struct dgraft_source *source,
+static void acknowledge_whole(struct dgraft_fragments *fragments, struct dgraft_source *source,
                               const struct dgraft_fragment *piece)
 {
     uint8_t bytes[DGRAFT_FRAGMENT_HEADER_BYTES + 8] = {0};
     struct dgraft_fragment ack = *piece;
     ack.number = (uint16_t)piece->count;
     ack.payload_bytes = dgraft_fragments_may_be_wide(fragments, source->peer) ? 8 : 0;
-    send_datagram(fragments, &source->address, &ack, bytes);
+    send_datagram(fragments, source, &ack, bytes);
 }
 
 /* Copies a piece into the message. Returns whether it was missing. */
@@ -495,6 +504,7 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
     struct dgraft_incoming *incoming = source != NULL ? find_incoming(fragments, source, piece->message) : NULL;
     if (incoming == NULL && source != NULL && finished(source, piece->message)) {
         if (!burst) {
+            source->singly_left = SINGLY_ACKS;
             acknowledge_whole(fragments, source, piece);
         }
         return false;
@@ -525,6 +535,8 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
     if (missing) {
         incoming->source->heard_ns = now_ns;
         incoming->heard_ns = now_ns;
+    } else {
+        incoming->source->singly_left = SINGLY_ACKS;
     }
 
     /* A gap or a repeated piece is reported at once, so that the sender learns what to send again and what not. */

@@ -120,7 +120,8 @@ static enum dgraft_status lossy_send(struct dgraft_transport *transport, const s
     if (transport->peer_bytes_max > end->peer_bytes_seen) {
         end->peer_bytes_seen = transport->peer_bytes_max;
     }
-    const bool is_dropped = end->net->drops_batches && size > segment && !outgoing->singly;
+    const bool may_be_in_batch = size > segment || whole[17] == 2; /* acknowledgements have equal sizes */
+    const bool is_dropped = end->net->drops_batches && may_be_in_batch && !outgoing->singly;
     for (at = 0; at < size && !is_dropped; at += segment, count++) {
         const size_t step = size - at < segment ? size - at : segment;
         cr_assert(step <= transport->datagram_bytes_max || step <= end->peer_bytes_seen);

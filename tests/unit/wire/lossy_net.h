@@ -32,7 +32,7 @@ struct lossy_net {
     dgraft_time_ns jitter_ns; /* more than the gap between two datagrams: they overtake each other */
     uint32_t loss_percent;
     uint32_t repeat_percent;
-    bool drops_batches; /* datagrams that were sent together, and not singly */
+    bool drops_batches; /* pieces that are sent together, and acknowledgements, unless they leave singly */
     bool peers_known;   /* the ends are each other's peers */
     struct lossy_packet *queue;
     size_t queued;

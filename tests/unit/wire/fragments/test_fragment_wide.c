@@ -170,6 +170,25 @@ Test(wide, lanes_are_narrow_once_an_older_receiver_acknowledges)
     cr_assert_eq(begun_at_once(100, SMALL_BYTES), 4);
 }
 
+Test(wide, lanes_do_not_repeat_a_message_that_has_just_arrived)
+{
+    static uint8_t bytes[SMALL_BYTES];
+    const struct iovec piece = {bytes, sizeof bytes};
+    const struct dgraft_address to = lossy_address(1);
+    warm_up(LARGE_BYTES);
+    for (uint64_t sent = 0; sent < 64; sent++) {
+        cr_assert_eq(dgraft_fragments_send(ends[0], net.now_ns, &to, 1 + sent % 32, &piece, 1), DGRAFT_OK);
+        if (sent == 31) {
+            run_for(TRIP_NS + 10 * MS);
+            cr_assert_not(dgraft_fragments_under_way(ends[0], &to));
+        }
+    }
+    cr_assert_not(dgraft_fragments_under_way(ends[0], &to));
+
+    run_for(10 * TRIP_NS);
+    cr_assert_not(dgraft_fragments_has_key(ends[0], net.now_ns, &to, 1), "its receiver may have dropped it");
+}
+
 /* Gives the receiver the first piece of each of 80 messages. Returns the memory that it then uses. */
 static size_t memory_after_announcing(size_t size)
 {
