@@ -52,8 +52,14 @@ static bool may_copy(struct client_engine *client, const struct client_request *
         return false; /* a crowd of idle clients would flood a stalled server */
     }
 
-    /* A fragment may be the beginning of a large answer, which would then travel twice. */
-    return client_server_of(client, request)->fragment_at_ns <= attempt->sent_at_ns;
+    if (client_server_of(client, request)->fragment_at_ns <= attempt->sent_at_ns) {
+        return true;
+    }
+
+    /* An incomplete message may be this request's large answer, which would then travel twice. */
+    struct dgraft_fragments_stats stats;
+    dgraft_fragments_stats(client->socket.fragments, &stats);
+    return stats.incoming_bytes == 0;
 }
 
 /* All requests share the back-off, so that a stalled server gets only a few copies. */

@@ -160,14 +160,43 @@ Test(copies, are_not_made_over_tcp)
     finish(&request);
 }
 
-Test(copies, are_not_made_once_the_server_has_sent_a_fragment)
+static bool answer_at_length(const struct dgraft_client_request *asked, struct dgraft_client_answer *answer)
+{
+    (void)asked;
+    answer->payload = payload;
+    answer->payload_bytes = LARGE_BYTES;
+    return true;
+}
+
+Test(copies, are_not_made_while_an_answer_arrives_in_fragments)
+{
+    open_busy(KV_GET, CLIENT_LASTING);
+    world.carry_out = answer_at_length;
+    world.answer_byte_ns = 10000;
+    begin_unanswered();
+    LEADER->is_stuck = false;
+    while (world.client->servers.items[0].fragment_at_ns == 0) {
+        run_for(5 * MS);
+    }
+
+    const unsigned copies = request.attempt.copies;
+    cr_assert_lt(copies, 2);
+    for (int i = 0; i < 20; i++) { /* the other fragments are late */
+        (void)dgraft_client_step(world.client);
+        world.now_ns += 5 * MS;
+    }
+    cr_assert(request.outcome.state == CLIENT_UNDER_WAY && request.attempt.copies == copies);
+    finish(&request);
+}
+
+Test(copies, are_made_beside_large_calls)
 {
     open_busy(KV_GET, CLIENT_LASTING);
     begin_unanswered();
     run_for(MS);
     dgraft_client_servers_hear_fragment(&world.client->servers, &world.client->servers.items[0].addresses[0],
                                         world.now_ns);
-    cr_assert_eq(count_copies(), 0);
+    cr_assert_eq(count_copies(), 2);
 }
 
 Test(copies, are_not_made_once_the_servers_name_has_moved)
