@@ -72,10 +72,7 @@ dgraft_time_ns dgraft_client_copies_wake(struct client_engine *client, struct cl
 
     struct client_attempt *attempt = &request->attempt;
     struct probe_timer *timer = timer_of(client, request);
-    dgraft_time_ns since_ns = dgraft_max(attempt->sent_at_ns, attempt->copied_at_ns);
-    if (timer->probes > 0) {
-        since_ns = dgraft_max(since_ns, client->copies.sent_at_ns);
-    }
+    const dgraft_time_ns since_ns = dgraft_max(attempt->sent_at_ns, attempt->copied_at_ns);
     const dgraft_time_ns due_ns = since_ns + probe_timer_wait_ns(timer, CLIENT_WAIT_MAX_NS);
     if (now_ns < due_ns) {
         return due_ns;
@@ -87,6 +84,5 @@ dgraft_time_ns dgraft_client_copies_wake(struct client_engine *client, struct cl
     attempt->copies++;
     attempt->copied_at_ns = now_ns;
     timer->probes++;
-    client->copies.sent_at_ns = now_ns;
     return now_ns + probe_timer_wait_ns(timer, CLIENT_WAIT_MAX_NS);
 }

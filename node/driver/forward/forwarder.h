@@ -63,7 +63,7 @@ struct forward_bursts {
 struct forward_stream {
     struct driver_command *cursor; /* the next one to send; NULL: all are sent */
     uint64_t end;                  /* of the newest item */
-    uint64_t sent_end;             /* of the newest item that was sent: earlier ones are repetitions */
+    uint64_t singly_end;           /* items before this offset leave in no batch: above all, repeated ones */
     uint64_t acked;
     uint64_t withdrawn_bytes; /* of the items that were withdrawn before the leader acknowledged them */
     uint64_t window;          /* how many bytes may be unacknowledged */

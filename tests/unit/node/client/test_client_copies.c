@@ -77,7 +77,7 @@ Test(copies, mend_a_lost_command_of_a_caller)
     expect_a_quick_repair(CALLER_SUBMIT);
 }
 
-Test(copies, are_two_at_most_and_go_to_the_same_server)
+Test(copies, go_to_the_same_server_and_put_nothing_in_doubt)
 {
     open_busy(CALLER_SUBMIT, CLIENT_LASTING);
     const size_t before = world.sent_bytes;
@@ -88,6 +88,29 @@ Test(copies, are_two_at_most_and_go_to_the_same_server)
     cr_assert(LEADER->requests == 3 && world.sent_bytes - before == 3 * request_bytes);
     cr_assert(!request.may_be_done && request.attempt.state == ATTEMPT_SENT);
     LEADER->is_stuck = false;
+    finish(&request);
+}
+
+static unsigned unanswered;
+
+static bool ignore_one(const struct dgraft_client_request *asked, struct dgraft_client_answer *answer)
+{
+    (void)answer;
+    unanswered += asked->sequence == request.sequence;
+    return asked->sequence != request.sequence;
+}
+
+Test(copies, are_two_at_most_although_other_answers_end_the_back_off)
+{
+    open_busy(KV_GET, CLIENT_LASTING);
+    world.carry_out = ignore_one;
+    begin_unanswered();
+    LEADER->is_stuck = false;
+    while (world.now_ns < request.begun_ns + 120 * MS) {
+        cr_assert_eq(call(KV_GET), DGRAFT_KV_DONE);
+    }
+    cr_assert_eq(unanswered, 3);
+    world.carry_out = NULL;
     finish(&request);
 }
 
@@ -211,9 +234,8 @@ Test(copies, are_not_made_after_a_rejection)
 {
     open_busy(KV_GET, CLIENT_LASTING);
     LEADER->busy_answers = 1;
-    const dgraft_time_ns begun_ns = world.now_ns;
     cr_assert_eq(call(KV_GET), DGRAFT_KV_DONE);
-    cr_assert_geq(world.now_ns - begun_ns, 20 * MS, "the client backs off");
+    cr_assert(last.history.rejections == 1 && last.attempt.copied_at_ns == 0);
 }
 
 /* Another call keeps the client busy meanwhile. */

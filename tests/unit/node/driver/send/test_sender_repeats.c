@@ -119,13 +119,27 @@ static enum dgraft_status send_only_singly(struct dgraft_transport *transport, c
     return is_large && !outgoing->singly ? DGRAFT_OK : real_ops->send(transport, outgoing);
 }
 
-Test(driver_repeats, forwarded_commands_leave_singly_the_second_time)
+static void drop_batches_of(dgraft_node_id id)
 {
-    struct dgraft_transport *transport = cluster.nodes[3 - leader].transport;
+    struct dgraft_transport *transport = cluster.nodes[id].transport;
     real_ops = transport->ops;
     ops = *real_ops;
     ops.send = send_only_singly;
     transport->ops = &ops;
-    cr_assert_gt(commit(3 - leader, 1000), 10, "the first time it is lost");
+}
+
+Test(driver_repeats, forwarded_commands_leave_singly_after_a_timeout)
+{
+    drop_batches_of(3 - leader);
+    cr_assert_gt(commit(3 - leader, 1000), 10, "the first one is lost");
+    cr_assert_lt(commit(3 - leader, 1000), 10);
     commit(3 - leader, 4096);
+}
+
+Test(driver_repeats, appends_leave_singly_after_a_loss)
+{
+    drop_batches_of(leader);
+    const unsigned first_ms = commit(leader, 1000);
+    cr_assert_lt(commit(leader, 1000), first_ms);
+    commit(leader, 4096);
 }
