@@ -1,4 +1,4 @@
-/* Decides when an answer is late: after twice its usual time and a little more. The one who waits then sends a probe,
+/* Decides when an answer is late: after twice its usual time and a little more. The waiting side then sends a probe,
  * and waits twice as long (compare RFC 9002 §6.2). Leaders, followers that read, and clients share this arithmetic.
  *
  * Late answers are far more common than lost ones, so a probe must change nothing by itself. Only its answer can show a

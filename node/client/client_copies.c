@@ -51,12 +51,11 @@ static bool may_copy(struct client_engine *client, const struct client_request *
     if (attempt->sent_at_ns >= client->rtt_at_ns + CLIENT_WAIT_FIRST_NS) {
         return false; /* a crowd of idle clients would flood a stalled server */
     }
-
     if (client_server_of(client, request)->fragment_at_ns <= attempt->sent_at_ns) {
         return true;
     }
 
-    /* An incomplete message may be this request's large answer, which would then travel twice. */
+    /* Fragments have come since. An incomplete message may be this request's answer, which would travel twice. */
     struct dgraft_fragments_stats stats;
     dgraft_fragments_stats(client->socket.fragments, &stats);
     return stats.incoming_bytes == 0;
