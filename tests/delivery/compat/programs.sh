@@ -25,7 +25,7 @@ try() {
 # layout PREFIX SOURCE: prints the checksum of the structs that the program uses.
 layout() {
     local name=DGRAFT_LAYOUT
-    ! grep -q '<dgraft/replica.h>' "$2" || name=DGRAFT_REPLICA_LAYOUT
+    ! grep -qE '<dgraft/(replica|test_cluster)\.h>' "$2" || name=DGRAFT_REPLICA_LAYOUT
     grep -rh "^#define $name " "$1/include" || true
 }
 
