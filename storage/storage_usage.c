@@ -1,4 +1,5 @@
 /* Measures the directory for monitoring. It uses only what stays the same while the storage is open. */
+#include "space_rules.h"
 #include "storage_private.h"
 
 #include <stdio.h>
@@ -34,7 +35,10 @@ void dgraft_storage_get_usage(struct dgraft_storage *storage, struct dgraft_stor
 {
     struct dgraft_fs *fs = storage->disk.fs;
     struct measuring measuring = {.disk = &storage->disk, .usage = usage};
-    *usage = (struct dgraft_storage_usage){.free_bytes = dgraft_storage_free_bytes(storage)};
-    usage->known = fs->ops->describe != NULL && fs->ops->free_bytes != NULL &&
-                   fs->ops->list(fs, storage->disk.place, add_file, &measuring) == 0;
+    const struct free_space space = dgraft_space_of(storage);
+    *usage = (struct dgraft_storage_usage){.free_bytes = space.bytes};
+
+    const bool is_listed =
+        fs->ops->describe != NULL && fs->ops->list(fs, storage->disk.place, add_file, &measuring) == 0;
+    usage->known = is_listed && space.is_known;
 }

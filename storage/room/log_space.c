@@ -1,6 +1,7 @@
 /* Measures the space that the log takes (log_space.h). */
 #include "log_space.h"
 
+#include "space_rules.h"
 #include "storage_private.h"
 
 #include <assert.h>
@@ -117,10 +118,9 @@ uint64_t dgraft_log_space_end(const struct dgraft_storage *storage)
 
 uint64_t dgraft_log_space_available(struct dgraft_storage *storage)
 {
-    struct dgraft_fs *fs = storage->disk.fs;
     const struct dgraft_writer *writer = &storage->writer;
-    const int64_t free_bytes = fs->ops->free_bytes(fs, writer->state_file);
-    if (free_bytes < 0) {
+    const struct free_space space = space_measure(storage->disk.fs, writer->state_file);
+    if (!space.is_known) {
         return 0;
     }
 
@@ -129,7 +129,7 @@ uint64_t dgraft_log_space_available(struct dgraft_storage *storage)
         spare_bytes += atomic_load(&writer->next_bytes); /* the prepared segment */
     }
     const uint64_t log_bytes = storage->space.file_end - dgraft_log_space_begin(storage);
-    return (uint64_t)free_bytes + storage->snapshot.size + log_bytes + spare_bytes;
+    return space.bytes + storage->snapshot.size + log_bytes + spare_bytes;
 }
 
 uint64_t dgraft_log_space_volume(struct dgraft_storage *storage)

@@ -3,6 +3,7 @@
 # folders of node/ keep their order.
 #   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
+#   - The driver does not call dgraft_storage_free_bytes, which returns 0 for unknown space.
 #   - The client's socket calls no other file of the client but client_server.c, and that one calls none.
 #   - No file assigns to a field of another of the driver's modules, or of the client's.
 #   - Tools include exactly the private headers that private_headers.txt lists. Everybody may use wire/posix, and
@@ -92,6 +93,7 @@ complain < <(in_order '
             split(use, part, " ")
             if (part[2] in home && level[home[part[2]]] > level[part[1]]) print part[1] " uses " part[2] " of " home[part[2]]
             if (part[2] ~ /^dgraft_step(_layout|$)/ && part[1] !~ /(driver|flight)$/) print part[1] " steps the core"
+            if (part[2] == "dgraft_storage_free_bytes" && part[1] ~ /driver/) print part[1] " must measure with space_rules.h"
         }
     }' <<<"$found" | sort)
 

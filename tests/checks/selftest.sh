@@ -57,6 +57,8 @@ expect pass 'the modules as they are' $here/modules.sh "$build"
 expect pass 'a call downwards' $here/modules.sh "$build" --object driver/apply "$work/upwards.o"
 expect refuse 'a call upwards' $here/modules.sh "$build" --object driver/log "$work/upwards.o"
 expect refuse 'a call into the driver from below' $here/modules.sh "$build" --object directory "$work/upwards.o"
+archive measures <<<'void dgraft_storage_free_bytes(void); void dgraft_e(void); void dgraft_e(void) { dgraft_storage_free_bytes(); }'
+expect refuse 'a measurement that takes unknown space for none' $here/modules.sh "$build" --object driver/log "$work/measures.o"
 archive resends <<<'void dgraft_client_resend(void); void dgraft_e(void); void dgraft_e(void) { dgraft_client_resend(); }'
 expect refuse "a call upwards from the client's socket" $here/modules.sh "$build" --socket "$work/resends.o"
 printf '#include "replica_operate.h"\n' >"$work/includes.c"

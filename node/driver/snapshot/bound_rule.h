@@ -15,7 +15,7 @@ enum save_outcome {
 };
 
 struct bound_facts {
-    uint64_t volume_bytes;
+    uint64_t volume_bytes;    /* 0: unknown */
     uint64_t available_bytes; /* the free space, the newest snapshot, the log and its spares; 0: unknown */
     uint64_t backup_bytes;    /* of the files that backups keep open */
     uint64_t snapshot_bytes;  /* of the newest one */

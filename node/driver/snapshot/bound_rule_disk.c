@@ -57,7 +57,7 @@ static uint64_t allow_for_growth(const struct bound_facts *facts, uint64_t end)
  * The free space is no part of this, because temporary files of the program come and go. */
 struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts)
 {
-    if (facts->stored_bytes == 0) {
+    if (facts->stored_bytes == 0 || facts->volume_bytes == 0) {
         return (struct bound_verdict){.end = 0};
     }
     if (is_hopeless(facts)) {

@@ -73,8 +73,8 @@ struct dgraft_fs_ops {
     /* As `locked`, but waits up to a second until the lock is free: a process that was killed keeps its locks until the
      * system has freed its memory. Does not wait for a lock of this process. NULL: `locked` is called. */
     int (*still_locked)(struct dgraft_fs *fs, int file);
-    /* Returns how many more bytes fit on the file system of an open file. NULL: this cannot be determined, and
-     * snapshots are never postponed. */
+    /* Returns how many more bytes fit on the file system of an open file. NULL, or a failure: the space is unknown.
+     * A node then takes it to be neither short nor plentiful, and postpones no snapshot. */
     int64_t (*free_bytes)(struct dgraft_fs *fs, int file);
     /* Sets how an open file is read and written; fails if direct access is unsupported or gains nothing. If a direct
      * read or write fails with -EINVAL, storage repeats it through the cache. NULL: all access is cached. The same
