@@ -37,12 +37,12 @@ node_folder(driver/reconcile reconcile.c reconcile_table.c state_backup.c)
 node_folder(driver/quarantine quarantine.c quarantine_markers.c quarantine_peers.c quarantine_publish.c)
 node_folder(driver/snapshot bound_rule.c bound_rule_disk.c
     snapshotter.c snapshotter_backup.c snapshotter_bound.c snapshotter_early.c
-    snapshotter_extras.c snapshotter_first.c snapshotter_followers.c snapshotter_load.c snapshotter_make.c snapshotter_postpone.c
-    snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_space.c snapshotter_send.c
+    snapshotter_extras.c snapshotter_first.c snapshotter_followers.c snapshotter_load.c snapshotter_make.c snapshotter_pace.c
+    snapshotter_postpone.c snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_space.c snapshotter_send.c
     snapshotter_stream.c snapshotter_tail.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)
 node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_participation.c assessor_stop.c
-    assessor_watch.c)
+    assessor_snapshot.c assessor_watch.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_check.c driver_crowd.c driver_fitness.c
     driver_flight.c driver_forward.c driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c
     driver_reorder.c driver_idle.c driver_start.c driver_status.c driver_step.c driver_turn.c options_check.c)

@@ -53,6 +53,8 @@ void dgraft_driver_watch_health(struct dgraft_driver *driver)
     dgraft_driver_prefer_leaders(driver);
     const dgraft_time_ns passed_ns = dgraft_assessor_begin_check(&driver->assessor);
     if (passed_ns != 0) {
+        dgraft_assessor_watch_snapshot(&driver->assessor, dgraft_pace_measure(&driver->snapshotter));
+
         struct dgraft_driver_status status;
         dgraft_driver_status(driver, &status);
         dgraft_assessor_end_check(&driver->assessor, &status, passed_ns);

@@ -94,6 +94,8 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->understood = dgraft_peers_understood(&driver->peers);
     status->snapshot_failed = driver->base.health.save_failed;
     status->snapshot_hindrance = dgraft_bound_hindrance(&driver->snapshotter);
+    status->snapshot_advanced_at_ns = driver->assessor.snapshot.advanced_at_ns;
+    status->entries_refused = driver->counts.appends_cut + driver->forwarder.refusals;
     status->version = dgraft_applier_known_version(&driver->applier);
     status->own_version = dgraft_machine_version(&driver->base.options.machine);
     for (uint32_t i = 0; i < status->members.count; i++) {

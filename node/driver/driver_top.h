@@ -97,6 +97,7 @@ struct driver_counts {
     struct dgraft_address refused_last;
     uint64_t frames_received;
     uint64_t frames_overheard;
+    uint64_t appends_cut; /* of which this node has not taken all entries */
 };
 
 /* The recent handovers to a member, whether they succeeded or not. */

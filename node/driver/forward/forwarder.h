@@ -138,6 +138,7 @@ struct forwarder {
     dgraft_node_id leader;
     dgraft_term sent_in;     /* the last term in which the stream was sent; 0: none */
     dgraft_term sent_before; /* the one before that */
+    uint64_t refusals;       /* how often a leader has answered BUSY */
 
     struct driver_command *first_waiting; /* commands that are not in the stream yet */
     struct driver_command *last_waiting;

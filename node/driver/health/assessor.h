@@ -6,6 +6,7 @@
 #ifndef DGRAFT_NODE_ASSESSOR_H
 #define DGRAFT_NODE_ASSESSOR_H
 
+#include "bound_rule.h"
 #include "health_cause.h"
 #include "quarantine.h"
 
@@ -83,6 +84,13 @@ struct assessor_room {
     dgraft_time_ns measure_at_ns;
 };
 
+/* The snapshots for which logs wait, as of the last look. */
+struct assessor_snapshot {
+    bool advances;                 /* this node's own does */
+    bool hangs;                    /* its draft has stood still for the write-stall time */
+    dgraft_time_ns advanced_at_ns; /* as `snapshot_advanced_at_ns` in the status */
+};
+
 struct assessor {
     struct base *base;
     const struct jobs *jobs;
@@ -97,6 +105,7 @@ struct assessor {
     struct assessor_watch watch;
     struct assessor_stop stop;
     struct assessor_room room;
+    struct assessor_snapshot snapshot;
     dgraft_index joined_by; /* see dgraft_driver_note_joined; 0: unknown */
 };
 
@@ -105,8 +114,16 @@ struct assessor {
 void dgraft_assessor_watch_room(struct assessor *assessor);
 /* The same for a state in memory, after the log's bound was set. */
 void dgraft_assessor_watch_bound(struct assessor *assessor);
+void dgraft_assessor_send_room_notices(struct assessor *assessor);
 /* `status` has its members, and those that are silent. */
 bool dgraft_assessor_majority_lacks_room(const struct assessor *assessor, const struct dgraft_driver_status *status);
+
+/* assessor_snapshot.c */
+
+/* Call it with each look at the node's health. */
+void dgraft_assessor_watch_snapshot(struct assessor *assessor, struct snapshot_pace pace);
+/* Notes whether a member says that its snapshot advances. */
+void dgraft_assessor_take_consent(struct assessor *assessor, dgraft_node_id from, const struct dgraft_consent *consent);
 
 /* assessor_watch.c */
 

@@ -82,6 +82,10 @@ void dgraft_assessor_end_check(struct assessor *assessor, const struct dgraft_dr
 /* Heartbeats and reports wake a node with peers often enough. One that is alone must wake to see that its disk hangs. */
 dgraft_time_ns dgraft_assessor_wake_at(const struct assessor *assessor)
 {
+    if (assessor->snapshot.advances) {
+        return assessor->base->now_ns + CHECK_INTERVAL_NS; /* waiting calls must see that */
+    }
+
     const bool waits = dgraft_log_write_state(assessor->log) != WRITE_IDLE || !dgraft_jobs_idle(assessor->jobs) ||
                        assessor->watch.logged != HEALTH_CAUSE_NONE || assessor->log->bound.reached_at_ns != 0;
     return waits ? assessor->base->now_ns + WAKE_EVERY_NS : UINT64_MAX;

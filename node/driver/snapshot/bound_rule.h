@@ -57,6 +57,12 @@ struct bound_verdict {
     bool is_full; /* the log has all of its share, so whatever else takes space must yield */
 };
 
+/* How a node's work on its snapshot goes. */
+struct snapshot_pace {
+    uint64_t advanced_at_ns;   /* when it last got nearer to freeing the log; 0: never, or a save has failed */
+    uint64_t longest_pause_ns; /* between two steps of the present draft, even a backup's; 0: there is none */
+};
+
 /* For a state in memory. */
 struct bound_verdict dgraft_bound_decide(const struct bound_facts *facts);
 /* For a state on a disk whose program heeds notices of shortage. */

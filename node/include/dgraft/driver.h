@@ -635,6 +635,11 @@ struct dgraft_driver_status {
     /* During that wait: what hinders the snapshot, and what to do, as a static text. NULL: it only takes its time. */
     const char *snapshot_hindrance;
     dgraft_node_set diverted; /* members to which this node sends at another address than the listed one */
+    /* The last time at which a snapshot was advancing for which this node's log, or a voter's, waited; 0: never. */
+    dgraft_time_ns snapshot_advanced_at_ns;
+    /* How often this node has left entries of an append for later, or its leader commands of this node. Their bytes are
+     * then sent again. */
+    uint64_t entries_refused;
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -36,7 +36,10 @@ enum call_slot { SLOT_MAJORITY = 0, SLOT_LOCAL = 1, SLOT_KINDS = 2 };
 /* Numbers that change while a member catches up. */
 struct call_progress {
     uint64_t done;        /* with commands that are committed or applied */
+    uint64_t stored;      /* with entries and parts of snapshots that a member has stored */
     uint64_t transferred; /* with bytes that are on their way to that */
+    uint64_t refused;     /* with each time that such bytes were turned away */
+    uint64_t snapshot;    /* while a snapshot advances for which a full log waits */
     uint64_t program;     /* as `keeps_waiting` says */
     uint64_t failed;      /* snapshots that were not stored */
     uint64_t receiving;   /* the digest of the one that is arriving; 0: none is */
@@ -50,7 +53,8 @@ struct progress_timeout {
     dgraft_time_ns until_ns;       /* when the time is up, unless there is progress */
     dgraft_time_ns advanced_at_ns; /* 0: there was no look yet */
     unsigned losses;               /* the replica's, at the first look */
-    unsigned repeats; /* looks since the last command at which a received snapshot had failed or was replaced */
+    unsigned repeats;  /* looks since the last command at which a received snapshot had failed or was replaced */
+    unsigned refusals; /* looks since the last lasting progress at which bytes had been turned away */
     struct call_progress progress; /* at the last look */
 };
 

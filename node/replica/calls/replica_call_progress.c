@@ -12,7 +12,7 @@
 /* How long work that shows no progress, such as a sync, is taken to go on. */
 #define UNSEEN_WORK_NS (60 * NS_PER_S)
 
-/* How often a snapshot may be sent again, or be replaced by a newer one, and still count as progress. */
+/* How often entries or a snapshot may be sent again, or that be replaced by a newer one, and still count as progress. */
 #define REPEATS_MAX 2u
 
 static dgraft_time_ns check_interval_ns(const struct progress_timeout *progress_timeout)
@@ -30,35 +30,51 @@ static struct call_progress measure_progress(const struct dgraft_driver_status *
 {
     const struct dgraft_core_status *core = &status->core;
     struct call_progress progress = {.done = core->commit + core->applied,
-                                     .transferred = core->received_bytes + status->fragments.peer_bytes,
+                                     .stored = core->received_bytes,
+                                     .transferred = status->fragments.peer_bytes,
+                                     .refused = status->entries_refused,
+                                     .snapshot = status->snapshot_advanced_at_ns,
                                      .program = program,
                                      .failed = status->snapshots.failed,
                                      .receiving =
                                          core->receiving.position.index > core->applied ? core->receiving.digest : 0,
                                      .goal = dgraft_max(status->leader_commit, core->commit)};
     for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
-        progress.transferred += peer->voter ? peer->match + peer->snapshot_offset : 0;
+        progress.stored += peer->voter ? peer->match + peer->snapshot_offset : 0;
     }
     return progress;
+}
+
+/* Returns whether this member could learn of a commit, and apply it. */
+static bool can_follow(const struct dgraft_driver_status *status)
+{
+    return status->health != DGRAFT_HEALTH_NO_LEADER && status->health != DGRAFT_HEALTH_UNHEARD &&
+           status->health != DGRAFT_HEALTH_DISK_HANGS;
 }
 
 /* Bytes that nobody stores or answers may be sent again and again. */
 static bool transfers_help(const struct dgraft_driver_status *status)
 {
-    return !status->lacks_room && status->health != DGRAFT_HEALTH_NO_LEADER &&
-           status->health != DGRAFT_HEALTH_UNHEARD && status->health != DGRAFT_HEALTH_NOT_COMMITTING &&
-           status->health != DGRAFT_HEALTH_DISK_HANGS;
+    return can_follow(status) && !status->lacks_room && status->health != DGRAFT_HEALTH_NOT_COMMITTING;
 }
 
-/* A member that keeps up with the commands of others gets no nearer to the end of its own call. */
-static bool has_advanced(const struct call_progress *before, const struct call_progress *now,
+static bool has_advanced(const struct progress_timeout *progress_timeout, const struct call_progress *now,
                          const struct dgraft_driver_status *status)
 {
+    const struct call_progress *before = &progress_timeout->progress;
+    if (now->program != before->program || (now->snapshot != before->snapshot && can_follow(status))) {
+        return true;
+    }
+
+    /* A member that keeps up with the commands of others gets no nearer to the end of its own call. */
     const bool is_behind = status->core.applied < before->goal || status->health == DGRAFT_HEALTH_CATCHING_UP ||
                            status->health == DGRAFT_HEALTH_STATE_LOST;
-    return now->program != before->program ||
-           (now->done != before->done && is_behind && status->health != DGRAFT_HEALTH_UNHEARD) ||
-           (now->transferred != before->transferred && transfers_help(status));
+    if (now->done != before->done && is_behind && status->health != DGRAFT_HEALTH_UNHEARD) {
+        return true;
+    }
+
+    const bool transfers = now->transferred != before->transferred && progress_timeout->refusals <= REPEATS_MAX;
+    return (transfers || now->stored != before->stored) && transfers_help(status);
 }
 
 static bool program_changes_state(struct dgraft_replica *replica)
@@ -92,6 +108,13 @@ static void count_repeats(struct progress_timeout *progress_timeout, const struc
     const bool is_repeated = before->receiving != 0 && now->receiving != 0 &&
                              (now->failed != before->failed || now->receiving != before->receiving);
     progress_timeout->repeats = now->done != before->done ? 0 : progress_timeout->repeats + is_repeated;
+
+    /* What was refused before such progress may be taken now, and may need long on a slow link. */
+    if (now->done != before->done || now->stored != before->stored || now->snapshot != before->snapshot) {
+        progress_timeout->refusals = 0;
+    } else if (now->refused != before->refused) {
+        progress_timeout->refusals++;
+    }
 }
 
 dgraft_time_ns dgraft_progress_check(struct dgraft_replica *replica, struct progress_timeout *progress_timeout)
@@ -112,7 +135,7 @@ dgraft_time_ns dgraft_progress_check(struct dgraft_replica *replica, struct prog
         progress_timeout->losses = atomic_load(&replica->losses);
         progress_timeout->until_ns = dgraft_max(progress_timeout->until_ns, next_ns);
     } else if (!fails_to_store(replica, progress_timeout, &status)) {
-        const bool advanced = has_advanced(&progress_timeout->progress, &progress, &status);
+        const bool advanced = has_advanced(progress_timeout, &progress, &status);
         if (advanced) {
             progress_timeout->advanced_at_ns = now_ns;
         }

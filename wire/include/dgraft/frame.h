@@ -112,8 +112,10 @@ enum dgraft_consent_kind {
 };
 
 struct dgraft_consent {
-    uint64_t snapshot; /* the digest of a suspect snapshot's bytes; otherwise 0 */
-    uint32_t kind;     /* enum dgraft_consent_kind */
+    /* With SUSPECT_*, the digest of that snapshot's bytes. With ROOM_*, 1 while the sender's log waits for a snapshot that
+     * advances. Otherwise 0. */
+    uint64_t snapshot;
+    uint32_t kind; /* enum dgraft_consent_kind */
 };
 
 enum dgraft_forward_state {

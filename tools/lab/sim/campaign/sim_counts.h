@@ -246,6 +246,8 @@
     X(CALLERS_GIVEN_UP, "retries of callers that were given up")                                                       \
     X(ACT_SPACE, "clusters with a stored state that wrote again after other files were removed")                       \
     X(SPACE_REFUSED, "clusters that refused commits to keep room for a snapshot")                                      \
+    X(SPACE_WAITED, "commits that waited for a slow snapshot beyond their timeout")                                    \
+    X(SPACE_TIMED_OUT, "commits that timed out behind a hanging snapshot")                                             \
     X(SPACE_OUTGROWN, "stored states that outgrew their volumes")                                                      \
     X(BURST_WHOLE, "bursts that arrived whole")                                                                        \
     X(BURST_BROKEN, "bursts that lacked a fragment")                                                                   \

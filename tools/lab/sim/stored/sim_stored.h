@@ -7,6 +7,7 @@
  *   sim_stored.c          what a seed draws, the trials after the faults, and the rules L-*
  *   sim_stored_trust.c    the trials of the rules I-TRUST and L-SENT
  *   sim_stored_space.c    the act "space", which uses the same members
+ *   sim_stored_slow.c     its scenes with slow and hanging snapshots
  *   sim_stored_world.c    events and the network
  *   sim_stored_faults.c   the faults that come from outside
  *   sim_stored_member.c   a member's process and disk
@@ -54,9 +55,11 @@
 #define SIM_STORED_CALLS_MAX     4096u
 
 #define SIM_STORED_COMMAND_BYTES_MAX 1200u
+#define SIM_STORED_LARGE_BYTES       4000u /* of a command that travels in fragments; only in sim_stored_slow.c */
 #define SIM_STORED_SEGMENT_BYTES     UINT64_C(16384)
 
 #define SIM_STORED_SETTLE_NS       (6 * NS_PER_S)
+#define SIM_STORED_WRITE_STALL_NS  (10 * NS_PER_S) /* only in the act "space" */
 #define SIM_STORED_POLL_NS         (50 * NS_PER_MS)
 #define SIM_STORED_REBUILD_MAX_NS  (30 * NS_PER_S) /* the longest pause of replica.h before it rebuilds a state */
 #define SIM_STORED_HANDOVER_MAX_NS (50 * NS_PER_S) /* the longest pause of a leader between attempts to hand over */
@@ -135,6 +138,9 @@ struct sim_stored_member {
     /* The synced version, then the later commits. */
     struct sim_stored_state versions[SIM_STORED_VERSIONS_MAX];
     uint32_t newest;
+
+    uint64_t slow_work_ns; /* each step of its snapshots takes this much longer */
+    bool draft_hangs;      /* its jobs stop once it has begun the file of a snapshot */
 
     uint64_t withheld_ns; /* when it was last told that a snapshot is withheld; 0: never */
     bool stays_down;
@@ -261,6 +267,12 @@ bool sim_stored_recovers(struct sim_stored_world *world);
 /* Runs one trial, if no state has been wrong so far. Returns false after a finding. */
 bool sim_stored_try_trust(struct sim_stored_world *world);
 
+/* sim_stored_slow.c */
+/* Plays one scene on a cluster without other faults, and ends its own. Returns false after a finding. */
+bool sim_stored_slow_down(struct sim_stored_world *world);
+/* Returns how much longer than usual its next job takes; UINT64_MAX: it hangs. */
+uint64_t sim_stored_work_delay_ns(const struct sim_stored_member *member);
+
 /* sim_stored_world.c */
 bool sim_stored_world_open(struct sim_stored_world *world);
 void sim_stored_world_close(struct sim_stored_world *world);
@@ -319,7 +331,7 @@ bool sim_stored_use_state(struct sim_stored_member *member, const char *function
 /* sim_stored_calls.c */
 void sim_stored_call(struct sim_stored_world *world);
 /* Starts one command at a member that is usable. Returns NULL after a finding. */
-const struct sim_stored_call *sim_stored_submit(struct sim_stored_member *member, uint32_t bytes);
+const struct sim_stored_call *sim_stored_submit(struct sim_stored_member *member, uint32_t bytes, uint64_t timeout_ms);
 
 /* sim_stored_check.c */
 /* Checks the command that `apply` has just counted. */

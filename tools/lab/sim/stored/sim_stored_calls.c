@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SUBMIT_TIMEOUT_MS 1000u
-
 static uint32_t number_of(const struct sim_stored_call *call)
 {
     return (uint32_t)(call - call->member->world->calls);
@@ -105,7 +103,7 @@ static void start_call(struct sim_stored_call *call, uint64_t timeout_ms)
     struct sim_stored_member *member = call->member;
     struct sim_stored_world *world = member->world;
     struct dgraft_replica_result *earlier = call->unknown;
-    uint8_t command[SIM_STORED_COMMAND_BYTES_MAX] = {0};
+    uint8_t command[SIM_STORED_LARGE_BYTES] = {0};
     const struct dgraft_replica_call options = {.done = take_end,
                                                 .argument = call,
                                                 .timeout_ms = (unsigned)timeout_ms,
@@ -174,7 +172,7 @@ void sim_stored_call(struct sim_stored_world *world)
     sim_stored_later(world, sim_random_between(world->random, 1, 2 * world->plan.call_every_ns), SIM_STORED_CALL, 0);
 }
 
-const struct sim_stored_call *sim_stored_submit(struct sim_stored_member *member, uint32_t bytes)
+const struct sim_stored_call *sim_stored_submit(struct sim_stored_member *member, uint32_t bytes, uint64_t timeout_ms)
 {
     struct sim_stored_world *world = member->world;
     if (world->call_count == SIM_STORED_CALLS_MAX) {
@@ -184,6 +182,6 @@ const struct sim_stored_call *sim_stored_submit(struct sim_stored_member *member
 
     struct sim_stored_call *call = &world->calls[world->call_count++];
     *call = (struct sim_stored_call){.member = member, .kind = SIM_STORED_COMMAND, .bytes = bytes};
-    start_call(call, SUBMIT_TIMEOUT_MS);
+    start_call(call, timeout_ms);
     return call;
 }

@@ -199,6 +199,7 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
     if (world->plan.volume_bytes != 0) {
         options.snapshot_log_bytes = 8 * SIM_STORED_SEGMENT_BYTES; /* in the ratios of replica.h */
         options.snapshot_tail_bytes = options.snapshot_long_tail_bytes = 4 * SIM_STORED_SEGMENT_BYTES;
+        options.core.write_stall_ns = SIM_STORED_WRITE_STALL_NS;
         replica->extension.footprint = &process->footprint;
         sim_stored_note_footprint(member);
     }
@@ -406,10 +407,12 @@ static void plan_steps(struct sim_stored_member *member)
         process->performing = true;
         sim_stored_later(world, sim_stored_draw_ms(world, 1, 8), SIM_STORED_PERFORM, member->id);
     }
-    if (!process->working && dgraft_driver_file_work_ready(process->driver)) {
+
+    const uint64_t delay_ns = sim_stored_work_delay_ns(member);
+    if (!process->working && dgraft_driver_file_work_ready(process->driver) && delay_ns != UINT64_MAX) {
+        const uint64_t usual_ns = sim_stored_draw_ms(world, 1, world->faulty ? world->plan.work_ms : 8);
         process->working = true;
-        sim_stored_later(world, sim_stored_draw_ms(world, 1, world->faulty ? world->plan.work_ms : 8), SIM_STORED_WORK,
-                         member->id);
+        sim_stored_later(world, usual_ns + delay_ns, SIM_STORED_WORK, member->id);
     }
 
     const uint64_t at_ns = dgraft_driver_wake_at(process->driver);

@@ -11,6 +11,7 @@
 
 #define STEP_NS       (5 * NS_PER_MS)
 #define PATIENCE_NS   (20 * NS_PER_S)
+#define TIMEOUT_MS    1000u
 #define COMMIT_BYTES  SIM_STORED_COMMAND_BYTES_MAX
 #define SMALL_BYTES   8u
 #define REMOVAL_STEPS 12u
@@ -60,7 +61,7 @@ static bool is_disk_full(struct sim_stored_member *member)
 static bool await_command(struct sim_stored_member *member, uint32_t bytes)
 {
     const uint64_t starts = member->starts;
-    const struct sim_stored_call *call = sim_stored_submit(member, bytes);
+    const struct sim_stored_call *call = sim_stored_submit(member, bytes, TIMEOUT_MS);
     while (call != NULL && !call->has_ended && is_running(member) && member->starts == starts) {
         if (!sim_stored_wait(member->world, STEP_NS)) {
             return false;
@@ -299,10 +300,8 @@ static bool keeps_space(struct sim_stored_world *world)
     if (scene == 0) {
         return outgrows_volume(world);
     }
-    if (scene < 3) {
-        return refuses_nothing(world) && does_small_commands(world) && resumes(world);
-    }
-    return refuses_nothing(world) && remove_files_in_steps(world) && resumes(world);
+    return refuses_nothing(world) && (scene < 3 ? does_small_commands(world) : remove_files_in_steps(world)) &&
+           resumes(world) && sim_stored_slow_down(world) && demand_command(draw_member(world), COMMIT_BYTES, "L-SPACE");
 }
 
 bool sim_stored_space(struct sim_run *run)

@@ -1,0 +1,37 @@
+/* Watches the snapshots for which logs wait at their bounds (bound_rule.h).
+ *
+ * A call on any member may wait for such a snapshot, so its member tells all others while it advances. One step of it may
+ * take as long as a write before the disk counts as hanging. The notices go on during that step, so neither a slow step
+ * nor a lost notice ends a call. A member whose draft stands still for longer avoids leading. */
+#include "assessor.h"
+
+static bool is_voter(const struct assessor *assessor, dgraft_node_id id)
+{
+    const struct dgraft_membership *members = dgraft_core_membership(assessor->base->core);
+    return dgraft_node_set_has(members->voters | members->outgoing, id);
+}
+
+void dgraft_assessor_watch_snapshot(struct assessor *assessor, struct snapshot_pace pace)
+{
+    const struct base *base = assessor->base;
+    struct assessor_snapshot *snapshot = &assessor->snapshot;
+    const dgraft_time_ns hang_ns = dgraft_assessor_hang_ns(assessor);
+    const bool is_awaited = dgraft_log_is_at_bound(assessor->log);
+
+    snapshot->hangs = is_awaited && base->options.core.write_stall_ns != 0 && pace.longest_pause_ns >= hang_ns;
+    snapshot->advances = is_awaited && pace.advanced_at_ns != 0 && base->now_ns - pace.advanced_at_ns < hang_ns;
+    if (snapshot->advances) {
+        snapshot->advanced_at_ns = base->now_ns;
+        dgraft_assessor_send_room_notices(assessor);
+    }
+}
+
+/* No commit waits for a learner. */
+void dgraft_assessor_take_consent(struct assessor *assessor, dgraft_node_id from, const struct dgraft_consent *consent)
+{
+    const bool is_about_room = consent->kind == DGRAFT_CONSENT_ROOM_SHORT ||
+                               consent->kind == DGRAFT_CONSENT_ROOM_ENDS || consent->kind == DGRAFT_CONSENT_ROOM_AGAIN;
+    if (is_about_room && consent->snapshot != 0 && is_voter(assessor, from)) {
+        assessor->snapshot.advanced_at_ns = assessor->base->now_ns;
+    }
+}
