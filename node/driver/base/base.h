@@ -59,7 +59,7 @@ struct health {
     bool reported_full;              /* what the core was last told about the disk's space */
     bool reluctant;                  /* what it was last told about leading */
     bool reopen_wanted;              /* the core has asked for the storage to be opened again */
-    bool save_failed;                /* the newest attempt to make a snapshot */
+    bool save_failed;                /* the newest attempt to make a snapshot, but not one for a backup */
     struct health_damage damage;
 };
 

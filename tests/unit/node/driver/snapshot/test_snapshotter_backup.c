@@ -182,3 +182,31 @@ Test(backup, drops_no_log_and_puts_off_no_snapshot)
     rig_run(&cluster, 200);
     cr_assert_geq(rig_status(&cluster, node->id).core.snapshot.position.index, 10u);
 }
+
+Test(backup, that_fails_leaves_the_health_alone)
+{
+    node->machine.refuses = true;
+    cr_assert_eq(prepare(1, BACKUP_FROM_DISK), DGRAFT_STATUS_IO);
+    rig_run(&cluster, 100);
+    cr_assert_not(rig_status(&cluster, node->id).snapshot_failed);
+    cr_assert_eq(rig_status(&cluster, node->id).snapshots.failed, 1);
+
+    node->machine.refuses = false;
+    cr_assert_eq(prepare(ID, BACKUP_FROM_DISK), DGRAFT_OK, "%s", why.text);
+}
+
+Test(backup, neither_hides_a_failed_snapshot_nor_delays_its_retry)
+{
+    node->machine.refuses = true;
+    cr_assert_eq(dgraft_driver_snapshot(node->driver), DGRAFT_OK);
+    rig_run(&cluster, 100);
+    cr_assert_eq(prepare(1, BACKUP_FROM_DISK), DGRAFT_STATUS_IO);
+
+    node->machine.refuses = false;
+    cr_assert_eq(prepare(ID, BACKUP_FROM_DISK), DGRAFT_OK, "%s", why.text);
+    rig_run(&cluster, 100);
+    cr_assert(rig_status(&cluster, node->id).snapshot_failed);
+    rig_run(&cluster, 5000);
+    cr_assert_not(rig_status(&cluster, node->id).snapshot_failed);
+    cr_assert_eq(rig_status(&cluster, node->id).snapshots.made, 1);
+}
