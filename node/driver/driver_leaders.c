@@ -82,7 +82,8 @@ static bool is_fit_to_lead(const struct dgraft_driver *driver, const struct dgra
 {
     const bool is_healthy = driver->assessor.watch.cause == HEALTH_CAUSE_NONE && driver->assessor.progress.caught_up;
     const bool avoids_leading = core->disk_alarm || driver->base.health.reluctant ||
-                                dgraft_applier_refuses_to_lead(&driver->applier) || atomic_load(&driver->leaving.asked);
+                                dgraft_assessor_refuses_to_lead(&driver->assessor) ||
+                                atomic_load(&driver->leaving.asked);
     return is_healthy && !avoids_leading && dgraft_node_set_has(core->membership.voters, core->self) &&
            driver->applier.applied >= driver->leaders.due;
 }

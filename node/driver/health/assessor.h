@@ -91,6 +91,13 @@ struct assessor_snapshot {
     dgraft_time_ns advanced_at_ns; /* as `snapshot_advanced_at_ns` in the status */
 };
 
+/* The last write of the log that was slow (assessor_slow_disk.c). */
+struct assessor_slow_disk {
+    dgraft_time_ns write_ns;         /* how long it took */
+    dgraft_time_ns refuses_until_ns; /* until then this node does not take over from a leader */
+    dgraft_time_ns leader_unfit_ns;  /* for how long the leader has been saying that it cannot store */
+};
+
 struct assessor {
     struct base *base;
     const struct jobs *jobs;
@@ -106,6 +113,7 @@ struct assessor {
     struct assessor_stop stop;
     struct assessor_room room;
     struct assessor_snapshot snapshot;
+    struct assessor_slow_disk slow_disk;
     dgraft_index joined_by; /* see dgraft_driver_note_joined; 0: unknown */
 };
 
@@ -124,6 +132,15 @@ bool dgraft_assessor_majority_lacks_room(const struct assessor *assessor, const 
 void dgraft_assessor_watch_snapshot(struct assessor *assessor, struct snapshot_pace pace);
 /* Notes whether a member says that its snapshot advances. */
 void dgraft_assessor_take_consent(struct assessor *assessor, dgraft_node_id from, const struct dgraft_consent *consent);
+
+/* assessor_slow_disk.c */
+
+/* Notes a write of the log that has just ended. */
+void dgraft_assessor_note_write(struct assessor *assessor, dgraft_time_ns planned_ns);
+void dgraft_assessor_watch_leader(struct assessor *assessor, const struct dgraft_driver_status *status,
+                                  dgraft_time_ns passed_ns);
+/* Returns whether this node's disk or program has lately been so slow that it must not take over from a leader. */
+bool dgraft_assessor_refuses_to_lead(const struct assessor *assessor);
 
 /* assessor_watch.c */
 

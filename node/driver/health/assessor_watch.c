@@ -72,6 +72,7 @@ void dgraft_assessor_end_check(struct assessor *assessor, const struct dgraft_dr
                                dgraft_time_ns passed_ns)
 {
     dgraft_assessor_watch_stalls(assessor, &status->core, passed_ns);
+    dgraft_assessor_watch_leader(assessor, status, passed_ns);
     const struct own_notices notices = {.unheard = assessor->stalls.unheard,
                                         .unfit = dgraft_node_set_has(status->unfit, status->identity.node),
                                         .wrong = status->wrong_from != 0};

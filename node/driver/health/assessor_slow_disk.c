@@ -1,0 +1,52 @@
+/* Keeps the leadership in place while all disks are slow.
+ *
+ * A leader whose write stalls asks the others to take over (core/repair/disk_alarm.c). A successor has finished its own
+ * write by then, so its core sees no reason to refuse, however long that write took. It would stall at its first write as
+ * the leader, and hand over again. So a node refuses after a write of half the write-stall time: the leader's write may
+ * have waited behind an earlier one.
+ *
+ * The refusal must not keep a leader whose disk hangs, nor outlast the slowness. */
+#include "assessor.h"
+#include "min_max.h"
+
+/* A leader's attempt to hand over ends within so many election timeouts. */
+#define ATTEMPT_TIMEOUTS 2u
+
+/* A write may have taken hours, if the process was suspended. */
+#define REFUSAL_MAX_NS (30 * NS_PER_S)
+
+void dgraft_assessor_note_write(struct assessor *assessor, dgraft_time_ns planned_ns)
+{
+    const struct base *base = assessor->base;
+    struct assessor_slow_disk *disk = &assessor->slow_disk;
+    const dgraft_time_ns stall_ns = base->options.core.write_stall_ns;
+    const dgraft_time_ns took_ns = dgraft_sub_or_zero(base->now_ns, planned_ns);
+    const dgraft_time_ns attempt_end_ns = base->now_ns + ATTEMPT_TIMEOUTS * base->options.core.election_timeout_ns;
+
+    if (stall_ns == 0 || took_ns < stall_ns / 2) {
+        disk->refuses_until_ns = dgraft_min(disk->refuses_until_ns, attempt_end_ns);
+        return;
+    }
+
+    disk->write_ns = took_ns;
+    disk->refuses_until_ns = attempt_end_ns + dgraft_min(took_ns, REFUSAL_MAX_NS);
+}
+
+void dgraft_assessor_watch_leader(struct assessor *assessor, const struct dgraft_driver_status *status,
+                                  dgraft_time_ns passed_ns)
+{
+    const dgraft_node_id leader = status->core.leader;
+    if (leader != 0 && dgraft_node_set_has(status->unfit, leader)) {
+        assessor->slow_disk.leader_unfit_ns += passed_ns;
+    } else {
+        assessor->slow_disk.leader_unfit_ns = 0;
+    }
+}
+
+bool dgraft_assessor_refuses_to_lead(const struct assessor *assessor)
+{
+    const struct assessor_slow_disk *disk = &assessor->slow_disk;
+    const bool leader_is_far_slower = disk->leader_unfit_ns > 2 * disk->write_ns;
+    return (assessor->base->now_ns < disk->refuses_until_ns && !leader_is_far_slower) ||
+           dgraft_applier_refuses_to_lead(assessor->applier);
+}
