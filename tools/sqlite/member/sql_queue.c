@@ -1,6 +1,7 @@
 /* Queues a member's writers, and asks for, keeps and gives the write token (sql_queue.h). */
 #include "sql_queue.h"
 
+#include "min_max.h"
 #include "sql_process.h"
 #include "sql_space.h"
 
@@ -181,8 +182,12 @@ static void *log_long_writer(void *argument)
     return NULL;
 }
 
+/* A writer that waits for the cluster, as for a snapshot, is not to blame. It gets time for its next command, too. */
 static void watch_writer(struct sql_queue *queue)
 {
+    if (queue->cluster->sending != NULL) {
+        queue->warn_ns = dgraft_max(queue->warn_ns, sql_now_ns() + PART_NS);
+    }
     if (queue->writer != NULL && sql_now_ns() >= queue->warn_ns) {
         queue->warn_ns += sql_now_ns() - queue->writer_since_ns;
         (void)sql_thread_start(log_long_writer, queue);
