@@ -113,6 +113,21 @@ Test(replica_patience, a_snapshot_that_is_sent_again_and_again_is_no_progress)
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.fragments.peer_bytes, LONG_NS), 15);
 }
 
+Test(replica_patience, a_snapshot_that_a_log_waits_for_is_progress)
+{
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_WRITES_WAIT, &status.snapshot_advanced_at_ns, LONG_NS), 601);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_COMMITTING, &status.snapshot_advanced_at_ns, LONG_NS), 601);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NO_LEADER, &status.snapshot_advanced_at_ns, LONG_NS), 1);
+}
+
+Test(replica_patience, bytes_that_are_refused_again_and_again_are_no_progress)
+{
+    setbacks = &status.entries_refused;
+    fails_every_ns = 5 * NS_PER_S;
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.fragments.peer_bytes, LONG_NS), 15);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.received_bytes, LONG_NS), 601);
+}
+
 Test(replica_patience, a_sync_or_a_load_gets_a_minute)
 {
     replica.function = "commit";

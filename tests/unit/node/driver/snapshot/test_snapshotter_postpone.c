@@ -154,3 +154,26 @@ Test(postponed_snapshots, do_not_occur_if_the_log_grows_slowly)
     rig_run(&cluster, 8 * TOOK_MS);
     cr_assert(grow_log(STATE_BYTES + 4000));
 }
+
+static void stage_parts(uint64_t bytes)
+{
+    static struct dgraft_machine_footprint footprint = {.saved_bytes = STATE_BYTES};
+    static const struct dgraft_machine_extension extension = {.footprint = &footprint};
+    footprint.staged_bytes = bytes;
+    cluster.nodes[1].driver->base.options.machine.extension = &extension;
+}
+
+Test(postponed_snapshots, wait_for_the_end_of_a_large_commit_but_not_for_ever)
+{
+    rig_run(&cluster, 8 * TOOK_MS);
+    stage_parts(1000);
+    cr_assert_not(grow_log(2 * STATE_BYTES));
+    stage_parts(0);
+    rig_run(&cluster, 50);
+    cr_assert_eq(made(), 2);
+
+    rig_run(&cluster, 8 * TOOK_MS);
+    stage_parts(1000);
+    cr_assert_not(grow_log(STATE_BYTES * 29 / 10));
+    cr_assert(grow_log(STATE_BYTES * 32 / 10));
+}
