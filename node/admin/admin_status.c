@@ -251,6 +251,7 @@ static void add_disk(struct dgraft_json *json, const struct admin_status *status
     dgraft_json_boolean(json, "files_lost", driver->files_lost);
     dgraft_json_boolean(json, "majority_lacks_room", driver->majority_lacks_room);
     dgraft_json_boolean(json, "log_lacks_room", driver->lacks_room);
+    dgraft_json_boolean(json, "own_files_fill", driver->own_files_fill);
     if (driver->waits_for_room && driver->poisoned_why.code != DGRAFT_STATUS_FULL) {
         dgraft_json_boolean(json, "other_shortage", true);
     }

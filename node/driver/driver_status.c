@@ -93,7 +93,8 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->remembered_by = driver->peers.admission.remembered_by;
     status->understood = dgraft_peers_understood(&driver->peers);
     status->snapshot_failed = driver->base.health.save_failed;
-    status->snapshot_hindrance = dgraft_bound_hindrance(&driver->snapshotter);
+    status->own_files_fill = driver->assessor.room.own_files_fill;
+    status->snapshot_hindrance = dgraft_bound_hindrance(&driver->snapshotter, status);
     status->snapshot_advanced_at_ns = driver->assessor.snapshot.advanced_at_ns;
     status->entries_refused = driver->counts.appends_cut + driver->forwarder.refusals;
     status->version = dgraft_applier_known_version(&driver->applier);

@@ -116,20 +116,21 @@ uint64_t dgraft_log_space_end(const struct dgraft_storage *storage)
     return storage->space.written;
 }
 
-uint64_t dgraft_log_space_available(struct dgraft_storage *storage)
+uint64_t dgraft_log_space_own(struct dgraft_storage *storage)
 {
     const struct dgraft_writer *writer = &storage->writer;
-    const struct free_space space = space_measure(storage->disk.fs, writer->state_file);
-    if (!space.is_known) {
-        return 0;
-    }
-
     uint64_t spare_bytes = dgraft_pool_count(&writer->pool) * writer->segment_bytes;
     if (atomic_load(&writer->needs_spare) && !dgraft_storage_lacks_room(storage)) {
         spare_bytes += atomic_load(&writer->next_bytes); /* the prepared segment */
     }
     const uint64_t log_bytes = storage->space.file_end - dgraft_log_space_begin(storage);
-    return space.bytes + storage->snapshot.size + log_bytes + spare_bytes;
+    return storage->snapshot.size + log_bytes + spare_bytes;
+}
+
+uint64_t dgraft_log_space_available(struct dgraft_storage *storage)
+{
+    const struct free_space space = space_measure(storage->disk.fs, storage->writer.state_file);
+    return space.is_known ? space.bytes + dgraft_log_space_own(storage) : 0;
 }
 
 uint64_t dgraft_log_space_volume(struct dgraft_storage *storage)

@@ -33,7 +33,9 @@ uint64_t dgraft_log_space_begin(const struct dgraft_storage *storage);
 uint64_t dgraft_log_space_after(const struct dgraft_storage *storage, dgraft_index index);
 uint64_t dgraft_log_space_end(const struct dgraft_storage *storage);
 
-/* Returns the free space, plus the newest snapshot, the log and its spares; 0: the file system does not tell. */
+/* Returns the size of the newest snapshot, the log and its spares. */
+uint64_t dgraft_log_space_own(struct dgraft_storage *storage);
+/* Returns that plus the free space; 0: the file system does not tell. */
 uint64_t dgraft_log_space_available(struct dgraft_storage *storage);
 /* Returns the size of the volume; 0: unknown. */
 uint64_t dgraft_log_space_volume(struct dgraft_storage *storage);

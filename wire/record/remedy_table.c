@@ -13,6 +13,8 @@ static const struct row {
                                         "UDP through between those that run"},
     [TROUBLE_CUT_OFF] = {.usual = "check the network and firewalls between them, in both directions"},
     [TROUBLE_DISK_FULL] = {.usual = "free some space or inodes, but delete nothing in its directory"},
+    [TROUBLE_VOLUME_SMALL] = {.usual =
+                                  "enlarge the volume, which its own files fill, and delete nothing in its directory"},
     [TROUBLE_STATE_FULL] =
         {.usual = "make room for its state or unlock it, but do not delete it; the member resumes by itself"},
     [TROUBLE_DISK_HANGS] = {.usual = "check the disk and the path to it"},
@@ -37,6 +39,8 @@ static const struct row {
     [TROUBLE_COPY] = {.usual = "stop that one at once"},
     [TROUBLE_SNAPSHOT_FAILED] = {.usual =
                                      "read its log, and free some space if its disk is full; it tries again by itself"},
+    [TROUBLE_SNAPSHOT_TOO_LARGE] = {.usual =
+                                        "read its log, and enlarge the volume if it is full; it tries again by itself"},
     [TROUBLE_STATE_DIFFERS] = {.usual = "see \"When members differ\" in docs/operations.md"},
     [TROUBLE_MEMORY] = {.usual =
                             "restart the node now, before it saves that state, and test its RAM. If `raftctl inspect` "

@@ -10,6 +10,7 @@ enum trouble {
     TROUBLE_MAJORITY_DOWN,
     TROUBLE_CUT_OFF,
     TROUBLE_DISK_FULL,
+    TROUBLE_VOLUME_SMALL, /* the same, and its own files fill it */
     TROUBLE_STATE_FULL,
     TROUBLE_DISK_HANGS,
     TROUBLE_WRITE_FAILED,
@@ -20,6 +21,7 @@ enum trouble {
     TROUBLE_OTHER_DATA, /* it has committed entries that the leader lacks */
     TROUBLE_COPY,
     TROUBLE_SNAPSHOT_FAILED,
+    TROUBLE_SNAPSHOT_TOO_LARGE, /* the same, and its own files fill its volume */
     TROUBLE_STATE_DIFFERS,
     TROUBLE_MEMORY, /* its state has changed in memory without its noticing */
     TROUBLE_TOO_OLD,

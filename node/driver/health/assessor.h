@@ -81,6 +81,7 @@ struct assessor_room {
     dgraft_time_ns told_at_ns;
     bool is_at_bound;         /* the notice of a state on a disk keeps the room for the next snapshot */
     bool snapshot_lacks_room; /* the next one would not fit; only the status shows that */
+    bool own_files_fill;      /* as in the status */
     dgraft_time_ns measure_at_ns;
 };
 

@@ -640,6 +640,9 @@ struct dgraft_driver_status {
     /* How often this node has left entries of an append for later, or its leader commands of this node. Their bytes are
      * then sent again. */
     uint64_t entries_refused;
+    /* This node's files take more of its volume than is free, and other files take less than an eighth of it. If space is
+     * short, the volume is too small. */
+    bool own_files_fill;
 };
 void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driver_status *status);
 

@@ -181,6 +181,7 @@ struct status_cause {
     unsigned voter_groups; /* SILENT: a bit for each group of voters that lacks it (status_check.h) */
     bool must_start;       /* SILENT: it is among the voters that FEW_ANSWER asks for */
     bool has_other_key;    /* SILENT: a server has refused its key */
+    bool own_files_fill;   /* DISK_FULL, DISK_SHORT, SNAPSHOT_FAILED: there are hardly any other files to remove */
     bool has_other_disk;   /* ELSEWHERE, LEADER_HIDDEN: a node with another disk answers at `address` */
     bool is_catching_up;   /* BEHIND: it has applied entries since the first poll */
     bool is_mutual;        /* CUT_APART: it does not hear `peer` either */

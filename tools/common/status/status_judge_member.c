@@ -52,8 +52,10 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
     const json_t *disk = json_object_get(row->json, "disk");
     const json_t *health = json_object_get(row->json, "health");
     const json_t *since_ms = json_object_get(row->json, "since");
-    struct status_cause cause = {
-        .node = row->node, .since_ms = status_since(since_ms, "disk_ms"), .message = row->poisoned};
+    struct status_cause cause = {.node = row->node,
+                                 .since_ms = status_since(since_ms, "disk_ms"),
+                                 .message = row->poisoned,
+                                 .own_files_fill = status_flag(disk, "own_files_fill")};
     if (row->poisoned != NULL) {
         /* A node waits in the same way for other resources, which more disk space would not provide. */
         const bool is_full = status_flag(disk, "waits_for_room") && !status_flag(disk, "other_shortage");
@@ -91,7 +93,8 @@ bool status_judge_disk(struct status_check *check, const struct status_row *row)
         status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_SNAPSHOT_FAILED,
                                                       .node = row->node,
                                                       .since_ms = STATUS_UNKNOWN_MS,
-                                                      .server = row->server});
+                                                      .server = row->server,
+                                                      .own_files_fill = cause.own_files_fill});
     }
     if (row->recovering) {
         cause.kind = STATUS_CAUSE_RECOVERING;

@@ -47,7 +47,8 @@ void describe_snapshot_failed(struct line *line, const struct status_judgement *
 {
     char server[DGRAFT_ADDRESS_TEXT_BYTES];
     line_add(line, "; node %" PRIu64 " could not store its last snapshot", cause->node);
-    status_text_remedy(line, judged, cause->node, TROUBLE_SNAPSHOT_FAILED);
+    status_text_remedy(line, judged, cause->node,
+                       cause->own_files_fill ? TROUBLE_SNAPSHOT_TOO_LARGE : TROUBLE_SNAPSHOT_FAILED);
     line_add(line, ", or at once after `raftctl snapshot --servers %s%s`", status_text_scheme(judged),
              status_text_escape(cause->server, server, sizeof(server)));
 }
@@ -56,14 +57,14 @@ void describe_disk_full(struct line *line, const struct status_judgement *judged
 {
     line_add(line, "; the disk of node %" PRIu64 " is full or out of inodes", cause->node);
     line_add_since(line, cause->since_ms);
-    status_text_remedy(line, judged, cause->node, TROUBLE_DISK_FULL);
+    status_text_remedy(line, judged, cause->node, cause->own_files_fill ? TROUBLE_VOLUME_SMALL : TROUBLE_DISK_FULL);
 }
 
 void describe_disk_short(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     line_add(line, "; the disk of node %" PRIu64 " is short of room for its log or its next snapshot", cause->node);
     line_add_since(line, cause->since_ms);
-    status_text_remedy(line, judged, cause->node, TROUBLE_DISK_FULL);
+    status_text_remedy(line, judged, cause->node, cause->own_files_fill ? TROUBLE_VOLUME_SMALL : TROUBLE_DISK_FULL);
 }
 
 void describe_disk_slow(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)

@@ -71,7 +71,7 @@ enum status_writes status_writes_of(const struct status_judgement *judged, uint6
         *since_ms = leaderless_ms != STATUS_UNKNOWN_MS ? leaderless_ms : 0;
         return STATUS_WRITES_STOPPED;
     }
-    if (status_row_blames(best, "writes_wait_for_snapshot")) {
+    if (best->leader == best->node && status_snapshot_wait_ms(best) >= OUTAGE_MS) {
         *since_ms = status_snapshot_wait_ms(best);
         return STATUS_WRITES_STOPPED;
     }

@@ -147,11 +147,36 @@ Test(status_advice, a_wait_for_a_snapshot_is_a_note_until_the_leader_calls_it_a_
     uint64_t since_ms;
     change(1, "{\"health\":{\"snapshot_wait_ms\":3000}}");
     cr_assert_eq(nodes_with(STATUS_CAUSE_SNAPSHOT_WAIT), 1, "%s", verdict);
-    cr_assert(judged.healthy && status_writes_of(&judged, &since_ms) == STATUS_WRITES_WORK);
+    cr_assert(judged.healthy && status_writes_of(&judged, &since_ms) == STATUS_WRITES_STOPPED && since_ms == 3000);
     change(1, "{\"healthy\":false,\"health\":{\"snapshot_wait_ms\":11000,\"cause\":\"writes_wait_for_snapshot\"}}");
     cr_assert_eq(nodes_with(STATUS_CAUSE_WRITES_WAIT), 1, "%s", verdict);
     cr_assert_eq(nodes_with(STATUS_CAUSE_UNHEALTHY), 0, "%s", verdict);
     cr_assert(!judged.healthy && status_writes_of(&judged, &since_ms) == STATUS_WRITES_STOPPED && since_ms == 11000);
+}
+
+Test(status_advice, writes_work_during_a_short_wait_for_a_snapshot_or_that_of_a_follower)
+{
+    uint64_t since_ms;
+    change(1, "{\"health\":{\"snapshot_wait_ms\":1900}}");
+    change(2, "{\"health\":{\"snapshot_wait_ms\":30000}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_SNAPSHOT_WAIT), 12, "%s", verdict);
+    cr_assert_eq(status_writes_of(&judged, &since_ms), STATUS_WRITES_WORK);
+}
+
+Test(status_advice, a_volume_that_the_members_own_files_fill_is_to_be_enlarged)
+{
+    static const char *const faults[] = {"{\"snapshots\":{\"last_failed\":true},\"disk\":{}}",
+                                         "{\"disk\":{\"lacks_room\":true}}",
+                                         "{\"poisoned\":\"no space\",\"disk\":{\"waits_for_room\":true}}"};
+    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
+        change(2, faults[i]);
+        (void)nodes_with(STATUS_CAUSE_DISK_FULL);
+        cr_assert(strstr(verdict, "free") != NULL && strstr(verdict, "enlarge") == NULL, "%s", verdict);
+
+        json_object_set_new(json_object_get(view.rows[1].json, "disk"), "own_files_fill", json_true());
+        (void)nodes_with(STATUS_CAUSE_DISK_FULL);
+        cr_assert(strstr(verdict, "free") == NULL && strstr(verdict, "enlarge") != NULL, "%s", verdict);
+    }
 }
 
 Test(status_advice, a_wait_for_a_snapshot_names_what_hinders_it)

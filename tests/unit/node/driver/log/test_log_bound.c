@@ -14,6 +14,7 @@
 static struct rig_cluster cluster;
 static struct rig_node *leader;
 static struct rig_node *limited;
+static struct dgraft_fs_ops limited_ops;
 static int64_t foreign_bytes;
 static bool hides_free_bytes;
 static struct dgraft_state_machine plain; /* the rig's functions */
@@ -40,11 +41,10 @@ static void set_foreign_bytes(int64_t bytes)
 
 static void limit_volume(struct rig_node *node)
 {
-    static struct dgraft_fs_ops ops;
     struct dgraft_fs *fs = memory_fs_seam(node->disk);
-    ops = *fs->ops;
-    ops.free_bytes = tell_free_bytes;
-    fs->ops = &ops;
+    limited_ops = *fs->ops;
+    limited_ops.free_bytes = tell_free_bytes;
+    fs->ops = &limited_ops;
 
     limited = node;
     set_foreign_bytes(0);
@@ -304,6 +304,97 @@ Test(bound, a_failed_measurement_is_not_taken_for_a_full_disk)
     propose(20);
     rig_run(&cluster, 200);
     cr_assert(counts.committed == 20 && status_of(leader).snapshots.made == 1);
+}
+
+Test(bound, a_follower_that_cannot_measure_its_space_takes_a_snapshot)
+{
+    begin(3);
+    struct rig_node *follower = &cluster.nodes[leader->id % 3 + 1];
+    limit_volume(follower);
+    hides_free_bytes = true;
+    cluster.cut = dgraft_node_set_of(follower->id);
+    rig_commit(&cluster, 20);
+    rig_run(&cluster, 6000);
+    save_state_of(leader->machine.padding);
+
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 5000));
+    cr_assert_eq(status_of(follower).snapshots.received, 1);
+    cr_assert_not(status_of(follower).room_is_short);
+}
+
+static int64_t tell_volume_bytes(struct dgraft_fs *fs, int file)
+{
+    (void)fs, (void)file;
+    return VOLUME_BYTES;
+}
+
+Test(bound, the_status_tells_own_files_from_others)
+{
+    begin(1);
+    limit_volume(leader);
+    limited_ops.volume_bytes = tell_volume_bytes;
+    rig_run(&cluster, 1100);
+    cr_assert_not(status_of(leader).own_files_fill);
+
+    save_state_of(VOLUME_BYTES / 5 * 3);
+    rig_run(&cluster, 1100);
+    cr_assert(status_of(leader).room_is_short && status_of(leader).own_files_fill);
+
+    set_foreign_bytes(VOLUME_BYTES / 6);
+    rig_run(&cluster, 1100);
+    cr_assert(status_of(leader).room_is_short && !status_of(leader).own_files_fill);
+}
+
+static bool sees_snapshot_advance(const struct rig_node *node)
+{
+    const dgraft_time_ns before_ns = status_of(node).snapshot_advanced_at_ns;
+    rig_run(&cluster, 250);
+    return status_of(node).snapshot_advanced_at_ns > before_ns;
+}
+
+Test(bound, all_members_learn_that_a_snapshot_advances_until_it_hangs)
+{
+    begin(3);
+    struct rig_node *slow = &cluster.nodes[leader->id % 3 + 1];
+    const struct rig_node *other = &cluster.nodes[slow->id % 3 + 1];
+    limit_volume(slow);
+    slow->files_stall = true;
+    cr_assert_not(sees_snapshot_advance(leader));
+
+    reach_bound();
+    cr_assert(sees_snapshot_advance(slow) && sees_snapshot_advance(leader) && sees_snapshot_advance(other));
+    rig_run(&cluster, STALL_MS);
+    cr_assert_not(sees_snapshot_advance(slow) || sees_snapshot_advance(leader) || sees_snapshot_advance(other));
+}
+
+Test(bound, neither_a_backup_nor_an_attempt_after_a_failure_advances)
+{
+    struct dgraft_why why;
+    begin(1);
+    limit_volume(leader);
+    leader->files_stall = true;
+    cr_assert_eq(dgraft_driver_backup_begin(leader->driver, 1, BACKUP_FROM_DISK, &why), DGRAFT_OK);
+    rig_run(&cluster, 10);
+    reach_bound();
+    cr_assert_not(sees_snapshot_advance(leader));
+
+    leader->files_stall = false;
+    leader->machine.refuses = true;
+    rig_run(&cluster, 100);
+    reach_bound();
+    leader->files_stall = true;
+    leader->machine.refuses = false;
+    rig_run(&cluster, 2200);
+    cr_assert_not(sees_snapshot_advance(leader));
+}
+
+Test(bound, a_leader_whose_snapshot_hangs_hands_over)
+{
+    begin_with_stalled_snapshot();
+    reach_bound();
+    rig_run(&cluster, STALL_MS + 500);
+    cr_assert_neq(rig_lead(&cluster), leader->id);
 }
 
 Test(bound, a_follower_at_it_takes_only_a_first_entry_and_what_leads_to_a_change_of_members)
