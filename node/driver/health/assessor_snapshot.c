@@ -5,12 +5,6 @@
  * nor a lost notice ends a call. A member whose draft stands still for longer avoids leading. */
 #include "assessor.h"
 
-static bool is_voter(const struct assessor *assessor, dgraft_node_id id)
-{
-    const struct dgraft_membership *members = dgraft_core_membership(assessor->base->core);
-    return dgraft_node_set_has(members->voters | members->outgoing, id);
-}
-
 void dgraft_assessor_watch_snapshot(struct assessor *assessor, struct snapshot_pace pace)
 {
     const struct base *base = assessor->base;
@@ -18,7 +12,7 @@ void dgraft_assessor_watch_snapshot(struct assessor *assessor, struct snapshot_p
     const dgraft_time_ns hang_ns = dgraft_assessor_hang_ns(assessor);
     const bool is_awaited = dgraft_log_is_at_bound(assessor->log);
 
-    snapshot->hangs = is_awaited && base->options.core.write_stall_ns != 0 && pace.longest_pause_ns >= hang_ns;
+    snapshot->hangs = is_awaited && pace.longest_pause_ns >= hang_ns;
     snapshot->advances = is_awaited && pace.advanced_at_ns != 0 && base->now_ns - pace.advanced_at_ns < hang_ns;
     if (snapshot->advances) {
         snapshot->advanced_at_ns = base->now_ns;
@@ -26,12 +20,19 @@ void dgraft_assessor_watch_snapshot(struct assessor *assessor, struct snapshot_p
     }
 }
 
-/* No commit waits for a learner. */
+/* No commit waits for a learner. Nor does another member's snapshot help a call on a node that cannot store. */
+static bool may_help(const struct assessor *assessor, dgraft_node_id id)
+{
+    const struct dgraft_membership *members = dgraft_core_membership(assessor->base->core);
+    return dgraft_node_set_has(members->voters | members->outgoing, id) && !assessor->snapshot.hangs &&
+           dgraft_assessor_disk_wait_ns(assessor, assessor->base->now_ns) < dgraft_assessor_hang_ns(assessor);
+}
+
 void dgraft_assessor_take_consent(struct assessor *assessor, dgraft_node_id from, const struct dgraft_consent *consent)
 {
     const bool is_about_room = consent->kind == DGRAFT_CONSENT_ROOM_SHORT ||
                                consent->kind == DGRAFT_CONSENT_ROOM_ENDS || consent->kind == DGRAFT_CONSENT_ROOM_AGAIN;
-    if (is_about_room && consent->snapshot != 0 && is_voter(assessor, from)) {
+    if (is_about_room && consent->snapshot != 0 && may_help(assessor, from)) {
         assessor->snapshot.advanced_at_ns = assessor->base->now_ns;
     }
 }

@@ -45,24 +45,23 @@ static struct call_progress measure_progress(const struct dgraft_driver_status *
     return progress;
 }
 
-/* Returns whether this member could learn of a commit, and apply it. */
-static bool can_follow(const struct dgraft_driver_status *status)
+static bool is_in_contact(const struct dgraft_driver_status *status)
 {
-    return status->health != DGRAFT_HEALTH_NO_LEADER && status->health != DGRAFT_HEALTH_UNHEARD &&
-           status->health != DGRAFT_HEALTH_DISK_HANGS;
+    return status->health != DGRAFT_HEALTH_NO_LEADER && status->health != DGRAFT_HEALTH_UNHEARD;
 }
 
 /* Bytes that nobody stores or answers may be sent again and again. */
 static bool transfers_help(const struct dgraft_driver_status *status)
 {
-    return can_follow(status) && !status->lacks_room && status->health != DGRAFT_HEALTH_NOT_COMMITTING;
+    return is_in_contact(status) && !status->lacks_room && status->health != DGRAFT_HEALTH_NOT_COMMITTING &&
+           status->health != DGRAFT_HEALTH_DISK_HANGS;
 }
 
 static bool has_advanced(const struct progress_timeout *progress_timeout, const struct call_progress *now,
                          const struct dgraft_driver_status *status)
 {
     const struct call_progress *before = &progress_timeout->progress;
-    if (now->program != before->program || (now->snapshot != before->snapshot && can_follow(status))) {
+    if (now->program != before->program || (now->snapshot != before->snapshot && is_in_contact(status))) {
         return true;
     }
 

@@ -117,6 +117,7 @@ Test(replica_patience, a_snapshot_that_a_log_waits_for_is_progress)
 {
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_WRITES_WAIT, &status.snapshot_advanced_at_ns, LONG_NS), 601);
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_COMMITTING, &status.snapshot_advanced_at_ns, LONG_NS), 601);
+    cr_assert_eq(seconds_waited(DGRAFT_HEALTH_DISK_HANGS, &status.snapshot_advanced_at_ns, LONG_NS), 601);
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NO_LEADER, &status.snapshot_advanced_at_ns, LONG_NS), 1);
 }
 

@@ -368,6 +368,20 @@ Test(bound, all_members_learn_that_a_snapshot_advances_until_it_hangs)
     cr_assert_not(sees_snapshot_advance(slow) || sees_snapshot_advance(leader) || sees_snapshot_advance(other));
 }
 
+Test(bound, a_member_whose_disk_hangs_ignores_the_snapshots_of_others)
+{
+    begin(3);
+    struct rig_node *slow = &cluster.nodes[leader->id % 3 + 1];
+    struct rig_node *other = &cluster.nodes[slow->id % 3 + 1];
+    other->stalls = true;
+    propose(1);
+    rig_run(&cluster, STALL_MS);
+    limit_volume(slow);
+    slow->files_stall = true;
+    reach_bound();
+    cr_assert(sees_snapshot_advance(leader) && !sees_snapshot_advance(other));
+}
+
 Test(bound, neither_a_backup_nor_an_attempt_after_a_failure_advances)
 {
     struct dgraft_why why;
