@@ -56,8 +56,8 @@ struct dgraft_node_options {
     uint32_t lease_drift_ppm;    /* 0: no reads under a lease; see struct dgraft_config */
     uint32_t lag_notice_entries; /* 0: 10,000 */
     /* A leader steps down if a write to its log, or one call of its state machine's `apply`, takes longer; 0: 10 s. A
-     * voter whose own `apply` has taken half as long refuses to take over. So if a command is slow on all nodes, their
-     * leader stays. If `apply` often takes that long, set more. */
+     * voter whose own write or `apply` has taken half as long refuses to take over. So if all nodes are slow, their
+     * leader stays. If writes or `apply` often take that long, set more. */
     dgraft_time_ns write_stall_ns;
     /* When to make a snapshot: after this many entries, or when they take this many bytes of the log and at least as
      * many as the last snapshot. 0 in both: only on request. The log before the snapshot is deleted except for the
