@@ -8,6 +8,9 @@
 
 #define FOLDER "data/"
 
+/* Far more than fit on a volume. The disk's table of names may be larger, from before it got its limit. */
+#define SEGMENTS_MAX 1024u
+
 struct segment_file {
     uint64_t sequence;
     uint64_t bytes;
@@ -18,7 +21,7 @@ struct node_files {
     dgraft_index snapshot; /* the newest one */
     uint64_t snapshot_bytes;
     uint32_t segment_count;
-    struct segment_file segments[SIM_DISK_FIRST_SLOTS];
+    struct segment_file segments[SEGMENTS_MAX];
 };
 
 /* A segment without a batch is a spare, which a snapshot may take. */
@@ -27,6 +30,7 @@ static void add_segment(struct node_files *files, const struct sim_inode *inode,
     struct dgraft_batch batch;
     if (inode->now_size >= place->offset + DGRAFT_BATCH_HEADER_BYTES &&
         dgraft_batch_decode(inode->now + place->offset, place, &batch) == DGRAFT_ACCEPT) {
+        assert(files->segment_count < SEGMENTS_MAX);
         files->segments[files->segment_count++] = (struct segment_file){place->sequence, inode->now_size, batch.keep};
     }
 }
@@ -36,7 +40,6 @@ static void list_files(const struct sim_node *node, struct node_files *files)
     const struct sim_disk *disk = node->disk;
     files->snapshot = files->snapshot_bytes = 0;
     files->segment_count = 0;
-    assert(disk->slots <= SIM_DISK_FIRST_SLOTS);
 
     for (const struct sim_name *name = disk->names; name < disk->names + disk->slots; name++) {
         if (name->path[0] == '\0' || name->now < 0 || strncmp(name->path, FOLDER, strlen(FOLDER)) != 0) {
