@@ -53,6 +53,10 @@ void dgraft_driver_watch_health(struct dgraft_driver *driver)
     dgraft_driver_prefer_leaders(driver);
     const dgraft_time_ns passed_ns = dgraft_assessor_begin_check(&driver->assessor);
     if (passed_ns != 0) {
+        struct dgraft_event event;
+        if (dgraft_assessor_hand_over_event(&driver->assessor, &event)) {
+            dgraft_driver_step(driver, &event);
+        }
         dgraft_assessor_watch_snapshot(&driver->assessor, dgraft_pace_measure(&driver->snapshotter));
 
         struct dgraft_driver_status status;

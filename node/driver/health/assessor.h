@@ -97,6 +97,7 @@ struct assessor_slow_disk {
     dgraft_time_ns write_ns;         /* how long it took */
     dgraft_time_ns refuses_until_ns; /* until then this node does not take over from a leader */
     dgraft_time_ns leader_unfit_ns;  /* for how long the leader has been saying that it cannot store */
+    dgraft_time_ns asked_after_ns;   /* the present write's age when this leader last asked others to take over */
 };
 
 struct assessor {
@@ -138,6 +139,8 @@ void dgraft_assessor_take_consent(struct assessor *assessor, dgraft_node_id from
 
 /* Notes a write of the log that has just ended. */
 void dgraft_assessor_note_write(struct assessor *assessor, dgraft_time_ns planned_ns);
+/* Returns an event if this node leads, and should ask the others to take over because its write hangs. */
+bool dgraft_assessor_hand_over_event(struct assessor *assessor, struct dgraft_event *event);
 void dgraft_assessor_watch_leader(struct assessor *assessor, const struct dgraft_driver_status *status,
                                   dgraft_time_ns passed_ns);
 /* Returns whether this node's disk or program has lately been so slow that it must not take over from a leader. */

@@ -5,7 +5,8 @@
  * the leader, and hand over again. So a node refuses after a write of half the write-stall time: the leader's write may
  * have waited behind an earlier one.
  *
- * The refusal must not keep a leader whose disk hangs, nor outlast the slowness. */
+ * The refusal must not outlast the slowness, nor keep a leader whose disk hangs. Refusals make the core's attempts rare,
+ * so such a leader also asks whenever the age of its write has doubled. */
 #include "assessor.h"
 #include "min_max.h"
 
@@ -23,6 +24,7 @@ void dgraft_assessor_note_write(struct assessor *assessor, dgraft_time_ns planne
     const dgraft_time_ns took_ns = dgraft_sub_or_zero(base->now_ns, planned_ns);
     const dgraft_time_ns attempt_end_ns = base->now_ns + ATTEMPT_TIMEOUTS * base->options.core.election_timeout_ns;
 
+    disk->asked_after_ns = 0;
     if (stall_ns == 0 || took_ns < stall_ns / 2) {
         disk->refuses_until_ns = dgraft_min(disk->refuses_until_ns, attempt_end_ns);
         return;
@@ -30,6 +32,21 @@ void dgraft_assessor_note_write(struct assessor *assessor, dgraft_time_ns planne
 
     disk->write_ns = took_ns;
     disk->refuses_until_ns = attempt_end_ns + dgraft_min(took_ns, REFUSAL_MAX_NS);
+}
+
+bool dgraft_assessor_hand_over_event(struct assessor *assessor, struct dgraft_event *event)
+{
+    struct base *base = assessor->base;
+    struct assessor_slow_disk *disk = &assessor->slow_disk;
+    const dgraft_time_ns waited_ns = dgraft_sub_or_zero(base->now_ns, dgraft_log_waits_since(assessor->log));
+    if (!base->leads || base->options.core.write_stall_ns == 0 ||
+        waited_ns < dgraft_max(dgraft_assessor_hang_ns(assessor), 2 * disk->asked_after_ns)) {
+        return false;
+    }
+
+    disk->asked_after_ns = waited_ns;
+    *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER, .u.transfer.id = dgraft_base_next_id(base)};
+    return true;
 }
 
 void dgraft_assessor_watch_leader(struct assessor *assessor, const struct dgraft_driver_status *status,

@@ -94,6 +94,16 @@ Test(slow_disks, take_over_from_one_that_hangs)
     cr_assert_neq(rig_lead(&cluster), leader);
 }
 
+Test(slow_disks, replace_a_hanging_leader_soon_although_they_have_refused_it_often)
+{
+    slow_down(200, 200);
+    cr_assert_eq(run_for(60000, 200), 0);
+    slow_down(0, 0);
+    cr_assert_eq(run_for(1000, 200), 0);
+    slow_down(HANGS, 0);
+    cr_assert_eq(run_for(2500, 200), 1);
+}
+
 Test(slow_disks, take_over_again_as_soon_as_they_are_quick)
 {
     slow_down(20000, 20000);
