@@ -403,6 +403,24 @@ Test(bound, neither_a_backup_nor_an_attempt_after_a_failure_advances)
     cr_assert_not(sees_snapshot_advance(leader));
 }
 
+Test(bound, the_draft_of_a_backup_gives_way_to_a_snapshot_that_serves_both)
+{
+    struct dgraft_why why;
+    struct backup_piece piece = {.size = 0};
+    begin(1);
+    limit_volume(leader);
+    leader->files_stall = true;
+    cr_assert_eq(dgraft_driver_backup_begin(leader->driver, 1, BACKUP_FROM_DISK, &why), DGRAFT_OK);
+    rig_run(&cluster, 10);
+    reach_bound();
+
+    cr_assert(dgraft_driver_file_work(leader->driver));
+    cr_assert(sees_snapshot_advance(leader));
+    expect_end_of_wait(500);
+    cr_assert_eq(dgraft_driver_backup_read(leader->driver, 1, &piece, &why), DGRAFT_OK, "%s", why.text);
+    cr_assert_eq(piece.index, status_of(leader).core.snapshot.position.index);
+}
+
 Test(bound, a_leader_whose_snapshot_hangs_hands_over)
 {
     begin_with_stalled_snapshot();
