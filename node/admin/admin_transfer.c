@@ -46,8 +46,8 @@ static void answer_transfer(void *context, enum dgraft_outcome how, dgraft_node_
             dgraft_advice("no voter took over within an election timeout",
                           "nobody took over within an election timeout; see `raftctl status`"),
             dgraft_advice(
-                "did not take over within an election timeout: it is unreachable or far behind, or not healthy",
-                "did not take over within an election timeout: it is unreachable or far behind, or not healthy; see "
+                "did not take over within an election timeout: it is unreachable, far behind, slow or not healthy",
+                "did not take over within an election timeout: it is unreachable, far behind, slow or not healthy; see "
                 "`raftctl status`"));
         return;
     case DGRAFT_OUTCOME_CHANGING:

@@ -13,8 +13,8 @@ static const struct row {
                                         "UDP through between those that run"},
     [TROUBLE_CUT_OFF] = {.usual = "check the network and firewalls between them, in both directions"},
     [TROUBLE_DISK_FULL] = {.usual = "free some space or inodes, but delete nothing in its directory"},
-    [TROUBLE_VOLUME_SMALL] = {.usual =
-                                  "enlarge the volume, which its own files fill, and delete nothing in its directory"},
+    [TROUBLE_VOLUME_SMALL] =
+        {.usual = "the member's own files fill the volume, so enlarge it, and delete nothing in the directory"},
     [TROUBLE_STATE_FULL] =
         {.usual = "make room for its state or unlock it, but do not delete it; the member resumes by itself"},
     [TROUBLE_DISK_HANGS] = {.usual = "check the disk and the path to it"},

@@ -635,10 +635,11 @@ struct dgraft_driver_status {
     /* During that wait: what hinders the snapshot, and what to do, as a static text. NULL: it only takes its time. */
     const char *snapshot_hindrance;
     dgraft_node_set diverted; /* members to which this node sends at another address than the listed one */
-    /* The last time at which a snapshot was advancing for which this node's log, or a voter's, waited; 0: never. */
+    /* Follows the clock while this node's log, or a voter's, waits for a snapshot that has advanced within the write-stall
+     * time. 0: that has never happened. */
     dgraft_time_ns snapshot_advanced_at_ns;
-    /* How often this node has left entries of an append for later, or its leader commands of this node. Their bytes are
-     * then sent again. */
+    /* Counts appends of which this node did not take all entries, and its commands that the leader refused as BUSY. Both
+     * are sent again. */
     uint64_t entries_refused;
     /* This node's files take more of its volume than is free, and other files take less than an eighth of it. If space is
      * short, the volume is too small. */

@@ -12,7 +12,7 @@
 /* How long work that shows no progress, such as a sync, is taken to go on. */
 #define UNSEEN_WORK_NS (60 * NS_PER_S)
 
-/* How often entries or a snapshot may be sent again, or that be replaced by a newer one, and still count as progress. */
+/* How often entries may be refused, or a snapshot be sent again or replaced, before they no longer count as progress. */
 #define REPEATS_MAX 2u
 
 static dgraft_time_ns check_interval_ns(const struct progress_timeout *progress_timeout)

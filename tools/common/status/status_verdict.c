@@ -91,6 +91,10 @@ static int rank_of(const struct status_cause *cause)
             return 2 + (int)i;
         }
     }
+    if ((cause->kind == STATUS_CAUSE_SNAPSHOT_WAIT || cause->kind == STATUS_CAUSE_WRITES_WAIT) &&
+        cause->message != NULL) {
+        return 2; /* the member knows why its snapshot fails, which may not be for lack of space */
+    }
     return cause->node != 0 && cause->kind != STATUS_CAUSE_CLAIMED && cause->kind != STATUS_CAUSE_TIME_AHEAD;
 }
 

@@ -19,11 +19,15 @@ static int check_logs(struct sql_cluster *cluster, uint64_t change_bytes, struct
     dgraft_replica_get_status(cluster->replica, &status);
     cluster->has_room_until_ns = 0;
     if (status.lacks_room) {
-        return SQL_FAIL(why, SQLITE_FULL, "not committed: %s has no room for more log and a snapshot: make room there",
+        return SQL_FAIL(why, SQLITE_FULL,
+                        "not committed: %s has no room for more log and a snapshot: remove other files there, or "
+                        "enlarge the volume",
                         cluster->machine.directory);
     }
     if (status.majority_lacks_room) {
-        return SQL_FAIL(why, SQLITE_FULL, "not committed: too many members' disks are full: make room on them");
+        return SQL_FAIL(
+            why, SQLITE_FULL,
+            "not committed: too many members' disks are full: remove other files, or enlarge their volumes");
     }
 
     cluster->has_room_until_ns = now_ns + ASK_EVERY_NS;
@@ -37,7 +41,9 @@ static int check_room(struct sql_cluster *cluster, uint64_t change_bytes, uint64
         return SQL_FAIL(why, SQL_NOT_DONE, "not committed: %s: %s", cluster->machine.directory, sql_error_text(error));
     }
     if (error != 0) {
-        return SQL_FAIL(why, SQLITE_FULL, "not committed: %s has no room for it and %u MiB more (%s): make room there",
+        return SQL_FAIL(why, SQLITE_FULL,
+                        "not committed: %s has no room for it and %u MiB more (%s): remove other files there, or "
+                        "enlarge the volume",
                         cluster->machine.directory, (unsigned)(SQL_MARGIN_BYTES >> 20), sql_error_text(error));
     }
     return check_logs(cluster, change_bytes, why);

@@ -184,6 +184,10 @@ Test(status_advice, a_wait_for_a_snapshot_names_what_hinders_it)
     change(1, "{\"health\":{\"snapshot_wait_ms\":3000,\"snapshot_hindrance\":\"a\\u001b backup\"}}");
     cr_assert_eq(nodes_with(STATUS_CAUSE_SNAPSHOT_WAIT), 1, "%s", verdict);
     cr_assert(strstr(verdict, " backup") != NULL && strchr(verdict, '\033') == NULL, "%s", verdict);
+
+    change(1, "{\"disk\":{\"lacks_room\":true,\"own_files_fill\":true}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_DISK_SHORT), 1, "%s", verdict);
+    cr_assert(strstr(verdict, " backup") != NULL && strstr(verdict, "enlarge") == NULL, "%s", verdict);
 }
 
 Test(status_advice, writes_have_stopped_if_the_log_of_the_leader_of_raftd_has_no_room)
