@@ -100,8 +100,9 @@ Test(admin_status, says_what_its_disk_lacks_and_since_when)
     driver.core.disk_alarm = true;
     driver.lacks_room = true;
     json_t *json = asked();
-    cr_assert(is(json_object_get(json, "disk"), "{\"lacks_room\":true,\"waits_for_room\":false,\"slow\":false,\"files_"
-                                                "lost\":false,\"majority_lacks_room\":false,\"log_lacks_room\":true}"));
+    cr_assert(is(json_object_get(json, "disk"),
+                 "{\"lacks_room\":true,\"waits_for_room\":false,\"slow\":false,\"files_"
+                 "lost\":false,\"majority_lacks_room\":false,\"log_lacks_room\":true,\"own_files_fill\":false}"));
     json_decref(json);
     driver.lacks_room = false;
     driver.waits_for_room = true;
