@@ -6,7 +6,7 @@
  * have waited behind an earlier one.
  *
  * The refusal must not outlast the slowness, nor keep a leader whose disk hangs. Refusals make the core's attempts rare,
- * so such a leader also asks whenever the age of its write has doubled. */
+ * so such a leader also asks once its write is twice as old as its last slow one, and whenever that age has doubled. */
 #include "assessor.h"
 #include "min_max.h"
 
@@ -39,8 +39,9 @@ bool dgraft_assessor_hand_over_event(struct assessor *assessor, struct dgraft_ev
     struct base *base = assessor->base;
     struct assessor_slow_disk *disk = &assessor->slow_disk;
     const dgraft_time_ns waited_ns = dgraft_sub_or_zero(base->now_ns, dgraft_log_waits_since(assessor->log));
+    const dgraft_time_ns refused_ns = dgraft_max(dgraft_min(disk->write_ns, REFUSAL_MAX_NS), disk->asked_after_ns);
     if (!base->leads || base->options.core.write_stall_ns == 0 ||
-        waited_ns < dgraft_max(dgraft_assessor_hang_ns(assessor), 2 * disk->asked_after_ns)) {
+        waited_ns < dgraft_max(dgraft_assessor_hang_ns(assessor), 2 * refused_ns)) {
         return false;
     }
 

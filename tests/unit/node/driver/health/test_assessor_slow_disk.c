@@ -77,6 +77,7 @@ Test(slow_disks, keep_their_leader_if_all_are_as_slow)
         cr_assert_eq(run_for(10000, 70), 0, "with writes of %u ms", durations_ms[i]);
         cr_assert_eq(run_for(10000, 1700), 0, "with rare writes of %u ms", durations_ms[i]);
     }
+    cr_assert_eq(run_for(60000, 9000), 0, "with idle disks between the writes");
 }
 
 Test(slow_disks, let_a_leader_go_that_alone_stalls)
