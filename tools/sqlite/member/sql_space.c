@@ -20,8 +20,7 @@ static int check_logs(struct sql_cluster *cluster, uint64_t change_bytes, struct
     cluster->has_room_until_ns = 0;
     if (status.lacks_room) {
         return SQL_FAIL(why, SQLITE_FULL,
-                        "not committed: %s has no room for more log and a snapshot: remove other files there, or "
-                        "enlarge the volume",
+                        "not committed: %s has no room for more log and a snapshot: `raftctl status` says what to do",
                         cluster->machine.directory);
     }
     if (status.majority_lacks_room) {
