@@ -115,7 +115,7 @@ Test(admin_status, says_what_its_disk_lacks_and_since_when)
     json = asked();
     cr_assert(is(json_object_get(json, "disk"),
                  "{\"lacks_room\":false,\"waits_for_room\":true,\"slow\":true,\"files_"
-                 "lost\":false,\"majority_lacks_room\":false,\"log_lacks_room\":false}"));
+                 "lost\":false,\"majority_lacks_room\":false,\"log_lacks_room\":false,\"own_files_fill\":false}"));
     cr_assert(is(json_object_get(json, "since"),
                  "{\"leader_ms\":7000,\"commit_ms\":null,\"poisoned_ms\":500,\"disk_ms\":null,\"start_ms\":8000}"));
     json_decref(json);
