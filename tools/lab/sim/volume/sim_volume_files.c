@@ -85,6 +85,11 @@ static void check_reserve(void *context)
 {
     struct sim_node *node = context;
     const uint64_t volume_bytes = node->disk->volume_bytes;
+    const struct dgraft_membership *members = &sim_volume_seen(node)->membership;
+    if (members->voters != 0 && !dgraft_node_set_has(dgraft_membership_all(members), node->id)) {
+        return; /* the append that removes it may pass its bound (decision 28, exception 3) */
+    }
+
     struct node_files files;
     list_files(node, &files);
 
