@@ -42,7 +42,7 @@ node_folder(driver/snapshot bound_rule.c bound_rule_disk.c
     snapshotter_stream.c snapshotter_tail.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)
 node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_participation.c assessor_stop.c
-    assessor_slow_disk.c assessor_snapshot.c assessor_watch.c)
+    assessor_slow_disk.c assessor_slowness.c assessor_snapshot.c assessor_watch.c)
 node_folder(driver driver.c driver_actions.c driver_calls.c driver_check.c driver_crowd.c driver_fitness.c
     driver_flight.c driver_forward.c driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c
     driver_reorder.c driver_idle.c driver_start.c driver_status.c driver_step.c driver_turn.c options_check.c)

@@ -1,4 +1,4 @@
-/* Records durations in histograms, and times a leader's entries until they are committed (metrics_record.h). */
+/* Records durations in histograms, and times a leader's entries until they are committed and applied (metrics_record.h). */
 #include "metrics_record.h"
 
 #include "min_max.h"
@@ -21,38 +21,57 @@ void dgraft_histogram_add(struct histogram *histogram, dgraft_time_ns took_ns, u
     atomic_store_explicit(&histogram->sum_ns, sum_ns + (double)took_ns * (double)count, memory_order_relaxed);
 }
 
-static struct append_mark *mark_at(struct metrics *metrics, uint32_t position)
+static struct append_mark *mark_at(struct append_marks *marks, uint32_t position)
 {
-    return &metrics->marks[(metrics->marks_first + position) % APPEND_MARKS_MAX];
+    return &marks->items[(marks->first + position) % APPEND_MARKS_MAX];
 }
 
 /* Entries share a mark if they follow it within a sixteenth of the time that the oldest one has waited. So the marks
  * last on a path with a long round trip, too, and an entry seems at most that much slower than it was. */
-void dgraft_metrics_note_append(struct metrics *metrics, const struct append_mark *appended)
+static void add_mark(struct append_marks *marks, const struct append_mark *appended)
 {
-    if (metrics->marks_count > 0) {
-        struct append_mark *newest = mark_at(metrics, metrics->marks_count - 1);
-        const dgraft_time_ns waited_ns = appended->at_ns - mark_at(metrics, 0)->at_ns;
-        if (appended->at_ns - newest->at_ns <= waited_ns / 16 || metrics->marks_count == APPEND_MARKS_MAX) {
+    if (marks->count > 0) {
+        struct append_mark *newest = mark_at(marks, marks->count - 1);
+        const dgraft_time_ns waited_ns = appended->at_ns - mark_at(marks, 0)->at_ns;
+        if (appended->at_ns - newest->at_ns <= waited_ns / 16 || marks->count == APPEND_MARKS_MAX) {
             newest->last = appended->last;
             return;
         }
     }
-    *mark_at(metrics, metrics->marks_count++) = *appended;
+    *mark_at(marks, marks->count++) = *appended;
 }
 
-static void note_commit(struct metrics *metrics, dgraft_index commit, dgraft_time_ns now_ns)
+/* Each has marks of its own, or a slow `apply` would make the commits seem slower. */
+void dgraft_metrics_note_append(struct metrics *metrics, const struct append_mark *appended)
 {
-    while (metrics->marks_count > 0 && mark_at(metrics, 0)->first <= commit) {
-        struct append_mark *oldest = mark_at(metrics, 0);
-        const dgraft_index last = dgraft_min(oldest->last, commit);
-        dgraft_histogram_add(&metrics->commit, now_ns - oldest->at_ns, last + 1 - oldest->first);
+    add_mark(&metrics->uncommitted, appended);
+    add_mark(&metrics->unapplied, appended);
+}
+
+static void time_entries(struct append_marks *marks, struct histogram *histogram, dgraft_index up_to,
+                         dgraft_time_ns now_ns)
+{
+    while (marks->count > 0 && mark_at(marks, 0)->first <= up_to) {
+        struct append_mark *oldest = mark_at(marks, 0);
+        const dgraft_index last = dgraft_min(oldest->last, up_to);
+        dgraft_histogram_add(histogram, now_ns - oldest->at_ns, last + 1 - oldest->first);
         oldest->first = last + 1;
         if (last == oldest->last) {
-            metrics->marks_first = (metrics->marks_first + 1) % APPEND_MARKS_MAX;
-            metrics->marks_count--;
+            marks->first = (marks->first + 1) % APPEND_MARKS_MAX;
+            marks->count--;
         }
     }
+}
+
+void dgraft_metrics_note_applied(struct metrics *metrics, dgraft_index index, dgraft_time_ns now_ns)
+{
+    time_entries(&metrics->unapplied, &metrics->applied, index, now_ns);
+}
+
+void dgraft_metrics_forget_appends(struct metrics *metrics)
+{
+    metrics->uncommitted.count = 0;
+    metrics->unapplied.count = 0;
 }
 
 /* A follower that loses its leader and finds it again in the same term has seen no change. */
@@ -68,9 +87,9 @@ void dgraft_metrics_take_notice(struct metrics *metrics, const struct dgraft_cor
                                 const struct dgraft_action_notice *notice, dgraft_time_ns now_ns)
 {
     if (notice->kind == DGRAFT_NOTICE_COMMIT) {
-        note_commit(metrics, notice->after, now_ns);
+        time_entries(&metrics->uncommitted, &metrics->commit, notice->after, now_ns);
     } else if (notice->kind == DGRAFT_NOTICE_ROLE) {
-        metrics->marks_count = 0; /* another leader may replace these entries */
+        dgraft_metrics_forget_appends(metrics);
     } else if (notice->kind == DGRAFT_NOTICE_LEADER && notice->after != 0) {
         note_leader(metrics, core);
     }

@@ -20,12 +20,29 @@ struct histogram {
     _Atomic double sum_ns;                      /* an integer would overflow within days under full load */
 };
 
-/* Entries that a leader appended in one turn, and that are not committed yet. */
+/* Entries that a leader appended in one turn. */
 struct append_mark {
     dgraft_index first;
     dgraft_index last;
     dgraft_time_ns at_ns;
 };
+
+/* The entries that a leader has yet to commit, or to apply. A ring; if it is full, the newest mark grows. */
+struct append_marks {
+    uint32_t first;
+    uint32_t count;
+    struct append_mark items[APPEND_MARKS_MAX];
+};
+
+/* The program's functions for which commands wait. LOOK includes `done`, and the `ready` of reads. SAVE
+ * includes `freeze`, `load` and `digest`, but not the saving of a frozen view. */
+enum callback_kind { CALLBACK_APPLY, CALLBACK_ACCEPT, CALLBACK_QUERY, CALLBACK_LOOK, CALLBACK_SAVE, CALLBACK_KINDS };
+
+static inline const char *dgraft_callback_name(enum callback_kind kind)
+{
+    static const char *const names[CALLBACK_KINDS] = {"apply", "accept", "query", "look", "save"};
+    return names[kind];
+}
 
 #define CALLER_KINDS 4u /* OPEN, CLOSE, SUBMIT and QUERY */
 
@@ -34,7 +51,9 @@ enum caller_outcome { CALLER_OUTCOME_DONE, CALLER_OUTCOME_REFUSED, CALLER_OUTCOM
 struct metrics {
     struct histogram sync;
     struct histogram commit;
+    struct histogram applied;
     struct histogram apply;
+    _Atomic uint64_t callbacks_ns[CALLBACK_KINDS];             /* written by the thread that calls the program */
     _Atomic uint64_t proposals[DGRAFT_PROPOSAL_FORGOTTEN + 1]; /* by fate */
     _Atomic uint64_t calls;                                    /* of a replica, under way; written with its lock */
     _Atomic uint64_t caller_requests[CALLER_KINDS][CALLER_OUTCOMES];
@@ -46,9 +65,8 @@ struct metrics {
     _Atomic uint64_t start_wall_ns; /* 0: there was no turn yet */
 
     dgraft_term leader_term; /* of the last leader that was counted */
-    uint32_t marks_first;
-    uint32_t marks_count;
-    struct append_mark marks[APPEND_MARKS_MAX]; /* a ring; if it is full, the newest one grows */
+    struct append_marks uncommitted;
+    struct append_marks unapplied;
 
     struct histogram round_trips[DGRAFT_NODE_ID_MAX + 1]; /* by peer */
 };
@@ -73,6 +91,18 @@ void dgraft_histogram_add(struct histogram *histogram, dgraft_time_ns took_ns, u
 
 /* Notes that this node, as the leader, has appended entries. */
 void dgraft_metrics_note_append(struct metrics *metrics, const struct append_mark *appended);
+
+/* Notes that the entries up to `index` were applied by this time. */
+void dgraft_metrics_note_applied(struct metrics *metrics, dgraft_index index, dgraft_time_ns now_ns);
+
+/* Stops timing the appended entries, because another leader may replace them. */
+void dgraft_metrics_forget_appends(struct metrics *metrics);
+
+static inline void dgraft_metrics_time_callback(struct metrics *metrics, enum callback_kind kind,
+                                                dgraft_time_ns took_ns)
+{
+    dgraft_counter_add(&metrics->callbacks_ns[kind], took_ns);
+}
 
 /* Follows the commit index, the role and the leader. */
 void dgraft_metrics_take_notice(struct metrics *metrics, const struct dgraft_core *core,

@@ -151,6 +151,18 @@ static void write_durations(struct writer *out, const struct metrics *recorded)
     sample_histogram(out, &recorded->commit);
     begin_typed(out, "apply_duration_seconds", "histogram", "Time that the state machine takes for a batch.");
     sample_histogram(out, &recorded->apply);
+    begin_typed(out, "applied_duration_seconds", "histogram",
+                "Time from appending an entry to having applied it, while this node leads.");
+    sample_histogram(out, &recorded->applied);
+}
+
+static void write_callbacks(struct writer *out, const struct metrics *recorded)
+{
+    begin(out, "callback_seconds_total", "Time in the program's functions, which run one at a time.");
+    for (enum callback_kind kind = 0; kind < CALLBACK_KINDS; kind++) {
+        (void)snprintf(out->label, sizeof out->label, ",callback=\"%s\"", dgraft_callback_name(kind));
+        sample_seconds(out, 0, atomic_load(&recorded->callbacks_ns[kind]));
+    }
 }
 
 static void write_identity(struct writer *out, const struct metrics_source *source)
@@ -400,6 +412,7 @@ size_t dgraft_metrics_write(const struct metrics_source *source, char *text, siz
     write_storage(&out, source);
     write_history(&out, source);
     write_durations(&out, source->recorded);
+    write_callbacks(&out, source->recorded);
     write_contacts(&out, source);
     write_peers(&out, source);
     return out.length;

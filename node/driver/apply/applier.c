@@ -202,6 +202,7 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
 
 void dgraft_applier_begin_snapshot_call(struct applier *applier)
 {
+    applier->snapshot_call_ns = dgraft_base_clock_ns(applier->base);
     applier->in_snapshot_call = true; /* while this thread still has the lock */
     if (!dgraft_base_begin_apply(applier->base)) {
         applier->in_snapshot_call = false;
@@ -210,6 +211,10 @@ void dgraft_applier_begin_snapshot_call(struct applier *applier)
 
 void dgraft_applier_end_snapshot_call(struct applier *applier)
 {
+    if (applier->snapshot_call_ns != 0) {
+        dgraft_base_time_callback(applier->base, CALLBACK_SAVE, applier->snapshot_call_ns);
+        applier->snapshot_call_ns = 0;
+    }
     if (applier->in_snapshot_call) {
         dgraft_base_end_apply(applier->base);
     }

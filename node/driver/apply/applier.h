@@ -127,10 +127,11 @@ struct applier {
     uint64_t arrived;         /* entries from a leader since the last applying */
     apply_hook *hook;         /* NULL: none */
     void *hook_context;
-    uint32_t batch_max;    /* how many commands the state machine gets at once, depending on its speed */
-    bool in_sessions;      /* the batch has a command of a session */
-    bool keeps_slot;       /* see dgraft_applier_keep_slot */
-    bool in_snapshot_call; /* `snapshot` or `restore` runs, and another thread runs brief turns */
+    uint32_t batch_max;              /* how many commands the state machine gets at once, depending on its speed */
+    bool in_sessions;                /* the batch has a command of a session */
+    bool keeps_slot;                 /* see dgraft_applier_keep_slot */
+    bool in_snapshot_call;           /* `snapshot` or `restore` runs, and another thread runs brief turns */
+    dgraft_time_ns snapshot_call_ns; /* when it began; 0: none is timed */
     dgraft_time_ns warn_at_ns;
     struct dgraft_applied *batch;
     struct dgraft_remembered *remembered; /* where it writes the answers to remember */

@@ -60,6 +60,7 @@ static uint64_t compute_digest(struct applier *applier)
     }
 
     const dgraft_time_ns took_ns = dgraft_base_clock_ns(applier->base) - began_ns;
+    dgraft_metrics_time_callback(&applier->base->metrics, CALLBACK_SAVE, took_ns);
     applier->checkpoints.digest_every_ns = DIGEST_SHARE * took_ns;
 
     /* This limit only matters while the log's time passes faster than real time, as in a replay, or while an idle

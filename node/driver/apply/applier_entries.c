@@ -163,6 +163,9 @@ static size_t hand_over(struct applier *applier, size_t commands)
 
     const dgraft_time_ns took_ns = dgraft_base_clock_ns(applier->base) - began_ns;
     dgraft_histogram_add(&applier->base->metrics.apply, took_ns, 1);
+    dgraft_metrics_time_callback(&applier->base->metrics, CALLBACK_APPLY, took_ns);
+    dgraft_metrics_note_applied(&applier->base->metrics, bookmark.position.index,
+                                dgraft_max(began_ns + took_ns, applier->base->now_ns));
     adapt_batch(applier, commands, took_ns);
     return commands;
 }

@@ -98,7 +98,7 @@ void dgraft_base_draw_successor(struct base *base)
 void dgraft_base_reset(struct base *base)
 {
     base->leads = false;
-    base->metrics.marks_count = 0;
+    dgraft_metrics_forget_appends(&base->metrics);
     dgraft_health_reset(base);
 }
 
@@ -174,6 +174,11 @@ const char *dgraft_nodes_text(dgraft_node_set nodes, char text[NODES_TEXT_BYTES]
 dgraft_time_ns dgraft_base_clock_ns(const struct base *base)
 {
     return base->options.clock != NULL ? base->options.clock(base->options.clock_context) : 0;
+}
+
+void dgraft_base_time_callback(struct base *base, enum callback_kind kind, dgraft_time_ns began_ns)
+{
+    dgraft_metrics_time_callback(&base->metrics, kind, dgraft_base_clock_ns(base) - began_ns);
 }
 
 struct dgraft_frame_header dgraft_base_frame_header(const struct base *base, dgraft_node_set to)

@@ -100,6 +100,15 @@ struct assessor_slow_disk {
     dgraft_time_ns asked_after_ns;   /* the present write's age when this leader last asked others to take over */
 };
 
+/* The metrics at the start of the present interval (assessor_slowness.c). */
+struct assessor_slowness {
+    dgraft_time_ns began_ns; /* 0: none has begun */
+    dgraft_time_ns quiet_until_ns;
+    uint64_t syncs;
+    uint64_t sync_ns;
+    uint64_t callbacks_ns[CALLBACK_KINDS];
+};
+
 struct assessor {
     struct base *base;
     const struct jobs *jobs;
@@ -116,6 +125,7 @@ struct assessor {
     struct assessor_room room;
     struct assessor_snapshot snapshot;
     struct assessor_slow_disk slow_disk;
+    struct assessor_slowness slowness;
     dgraft_index joined_by; /* see dgraft_driver_note_joined; 0: unknown */
 };
 
@@ -145,6 +155,10 @@ void dgraft_assessor_watch_leader(struct assessor *assessor, const struct dgraft
                                   dgraft_time_ns passed_ns);
 /* Returns whether this node's disk or program has lately been so slow that it must not take over from a leader. */
 bool dgraft_assessor_refuses_to_lead(const struct assessor *assessor);
+
+/* assessor_slowness.c */
+
+void dgraft_assessor_log_slowness(struct assessor *assessor);
 
 /* assessor_watch.c */
 

@@ -78,6 +78,7 @@ void dgraft_assessor_end_check(struct assessor *assessor, const struct dgraft_dr
                                         .wrong = status->wrong_from != 0};
     dgraft_peers_send_notices(assessor->peers, &notices);
     log_health(assessor, status, passed_ns);
+    dgraft_assessor_log_slowness(assessor);
 }
 
 /* Heartbeats and reports wake a node with peers often enough. One that is alone must wake to see that its disk hangs. */

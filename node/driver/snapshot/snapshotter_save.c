@@ -108,9 +108,11 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
 void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter, uint32_t version)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
-    if (dgraft_machine_freezes(machine)) {
-        dgraft_applier_begin_snapshot_call(snapshotter->applier);
+    if (!dgraft_machine_freezes(machine)) {
+        return dgraft_machine_save_begin(machine, version);
     }
+
+    dgraft_applier_begin_snapshot_call(snapshotter->applier);
     void *saving = dgraft_machine_save_begin(machine, version);
     dgraft_applier_end_snapshot_call(snapshotter->applier);
     return saving;

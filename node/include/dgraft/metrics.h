@@ -12,7 +12,7 @@
 extern "C" {
 #endif
 
-/* Enough for the largest cluster, with the terminating zero. Three members need about 11 kB. */
+/* Enough for the largest cluster, with the terminating zero. Three members need about 13 kB. */
 #define DGRAFT_METRICS_BYTES_MAX 65536u
 
 #define DGRAFT_METRICS_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
@@ -23,7 +23,7 @@ extern "C" {
 size_t dgraft_node_metrics(struct dgraft_node *node, char *text, size_t text_bytes);
 
 /* The same for a driver. Call it wherever dgraft_driver_status may be called. Without the option `clock`, syncs and
- * calls of `apply` are counted as taking no time. */
+ * callbacks are counted as taking no time. */
 size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, size_t text_bytes);
 
 #ifdef __cplusplus

@@ -176,6 +176,7 @@ void dgraft_callers_count_sessions(struct callers *callers, struct dgraft_driver
 
 /* Counts an answer for the metrics. */
 void dgraft_callers_count(struct dgraft_driver *driver, uint32_t kind, enum caller_outcome outcome);
+void dgraft_callers_time(const struct dgraft_replica *replica, enum callback_kind kind, dgraft_time_ns took_ns);
 /* Says that a question is postponed, and keeps the request. */
 void dgraft_callers_say_not_yet(const struct caller_request *request);
 /* Sends OK, and keeps the request. Returns false if the sender has no room for so large an answer now. */

@@ -5,6 +5,11 @@
 
 _Static_assert(CALLER_QUERY - CALLER_OPEN + 1 == CALLER_KINDS, "the metrics have a row for each kind");
 
+void dgraft_callers_time(const struct dgraft_replica *replica, enum callback_kind kind, dgraft_time_ns took_ns)
+{
+    dgraft_metrics_time_callback(dgraft_driver_recorded(replica->driver), kind, took_ns);
+}
+
 void dgraft_callers_count(struct dgraft_driver *driver, uint32_t kind, enum caller_outcome outcome)
 {
     dgraft_counter_add(&dgraft_driver_recorded(driver)->caller_requests[kind - CALLER_OPEN][outcome], 1);

@@ -31,8 +31,13 @@ static void call_accept(struct caller_request *request)
 static void deliver_commands(struct dgraft_replica *replica)
 {
     struct caller_list *ready = &replica->callers->ready;
-    const dgraft_time_ns began_ns = ready->first != NULL ? dgraft_replica_clock_ns(replica) : 0;
-    while (ready->first != NULL && dgraft_replica_clock_ns(replica) - began_ns < DELIVER_NS) {
+    if (ready->first == NULL) {
+        return;
+    }
+
+    const dgraft_time_ns began_ns = dgraft_replica_clock_ns(replica);
+    dgraft_time_ns took_ns = 0;
+    while (ready->first != NULL && took_ns < DELIVER_NS) {
         struct caller_request *request = dgraft_callers_pop(ready);
         if (began_ns > request->heard_at_ns + CALLER_ABANDONED_NS) { /* or an overload would outlast its callers */
             dgraft_callers_release(request);
@@ -41,7 +46,9 @@ static void deliver_commands(struct dgraft_replica *replica)
         } else {
             call_accept(request);
         }
+        took_ns = dgraft_replica_clock_ns(replica) - began_ns;
     }
+    dgraft_callers_time(replica, CALLBACK_ACCEPT, took_ns);
 }
 
 /* Questions run in order while the oldest one is still repeated. Otherwise the queue is longer than callers wait, and
@@ -66,11 +73,12 @@ static void deliver_questions(struct dgraft_replica *replica, void (*query)(stru
     }
 
     const dgraft_time_ns began_ns = dgraft_replica_clock_ns(replica);
+    dgraft_time_ns took_ns = 0;
     size_t answered_bytes = 0;
     do {
         struct caller_request *request = pop_next_question(&callers->questions, began_ns);
         if (request == NULL) {
-            return;
+            break;
         }
         /* The answer waits for the next turn. The repetitions that have arrived meanwhile then find the request under
          * way, and do not make a slow `query` run again. */
@@ -78,7 +86,9 @@ static void deliver_questions(struct dgraft_replica *replica, void (*query)(stru
         query(request);
         dgraft_callers_push(&callers->answered, request);
         answered_bytes += request->reply.size;
-    } while (answered_bytes < CALLER_REPLIES_BYTES_MAX && dgraft_replica_clock_ns(replica) - began_ns < DELIVER_NS);
+        took_ns = dgraft_replica_clock_ns(replica) - began_ns;
+    } while (answered_bytes < CALLER_REPLIES_BYTES_MAX && took_ns < DELIVER_NS);
+    dgraft_callers_time(replica, CALLBACK_QUERY, took_ns);
 }
 
 void dgraft_callers_deliver(struct dgraft_replica *replica, void (*query)(struct caller_request *request))

@@ -126,4 +126,5 @@ void dgraft_callers_run_waiters(struct dgraft_replica *replica, void (*query)(st
         waiters->ran_at_ns = dgraft_replica_clock_ns(replica);
     }
     waiters->cost_ns += waiters->ran_at_ns - began_ns;
+    dgraft_callers_time(replica, CALLBACK_QUERY, waiters->ran_at_ns - began_ns);
 }

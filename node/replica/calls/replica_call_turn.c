@@ -310,12 +310,10 @@ static void expire_calls(struct dgraft_replica *replica)
     pool->expire_at_ns = withdrew ? now_ns : next_ns;
 }
 
-static void deliver_results(void *context)
+static void deliver_ready_calls(struct dgraft_replica *replica)
 {
-    struct dgraft_replica *replica = context;
     struct call_pool *pool = replica->pool;
-    dgraft_replica_enter(replica, "leader_changed");
-    dgraft_replica_tell_leader(replica);
+    const dgraft_time_ns began_ns = dgraft_replica_clock_ns(replica);
     for (struct call *call = dgraft_calls_take_all(&pool->ready), *next; call != NULL; call = next) {
         next = call->next;
         if (dgraft_calls_is_read(call) && !run_look(call)) {
@@ -327,6 +325,19 @@ static void deliver_results(void *context)
             dgraft_calls_note_ended(call);
             dgraft_calls_release(call, 1);
         }
+    }
+
+    dgraft_metrics_time_callback(pool->metrics, CALLBACK_LOOK, dgraft_replica_clock_ns(replica) - began_ns);
+}
+
+static void deliver_results(void *context)
+{
+    struct dgraft_replica *replica = context;
+    struct call_pool *pool = replica->pool;
+    dgraft_replica_enter(replica, "leader_changed");
+    dgraft_replica_tell_leader(replica);
+    if (pool->ready.first != NULL) {
+        deliver_ready_calls(replica);
     }
 
     dgraft_calls_wake(pool);

@@ -124,6 +124,23 @@ class Serve(Case):
         writer.sql("COMMIT")
         self.assertEqual(reader.status()["writer_seconds"], 0)
 
+    def test_the_wait_for_another_writer_is_measured(self):
+        self.alone().end()
+        serve = self.serve("--http", address(1))
+        until("the start", lambda: "is ready" in serve.log())
+        self.worker().open(guest=1).sql("BEGIN IMMEDIATE")
+        waiter = self.worker().open(guest=1)
+        waiter.sql("PRAGMA busy_timeout=300")
+        waiter.send("""
+            try:
+                db.execute('BEGIN IMMEDIATE')
+            except Exception:
+                pass
+            0""")
+        waiter.receive()
+        waited = re.search(r'^dgraft_token_wait_seconds_total{node="1"} (.*)', http_get(address(1), "metrics")[1], re.M)
+        self.assertGreaterEqual(float(waited[1]), 0.25)
+
     def test_http_answers_from_the_start(self):
         run(RAFTCTL, "key", "new", "key")
         self.alone(members=member_list(1), key="key").end()

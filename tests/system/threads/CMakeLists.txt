@@ -65,6 +65,7 @@ foreach(name replica_guards replica_metrics replica_forwarding replica_async rep
     target_link_libraries(${name} PRIVATE relayed_replicas)
 endforeach()
 target_link_options(replica_operations PRIVATE -Wl,--wrap=dgraft_node_open_replica)
+dgraft_threads_test(replica_callback_times)
 dgraft_threads_test(replica_footprint)
 target_link_libraries(replica_footprint PRIVATE harness_replicas)
 string(COMPARE NOTEQUAL "${DGRAFT_SANITIZE}" "" sanitized)

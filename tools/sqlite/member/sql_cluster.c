@@ -396,3 +396,14 @@ void sql_cluster_describe(struct sql_cluster *cluster, struct sql_long_writer wr
         ledger->file_bytes, ledger->holder, (int)getpid(), writer.pid, writer.seconds);
     (void)pthread_mutex_unlock(&cluster->machine.lock);
 }
+
+size_t sql_cluster_write_metrics(void *cluster, unsigned node, char *text, size_t text_bytes)
+{
+    const uint64_t waited_ns = ((struct sql_cluster *)cluster)->token_wait_ns;
+    return (size_t)snprintf(
+        text, text_bytes,
+        "# HELP dgraft_token_wait_seconds_total Time that SQLite's writers on this node have waited "
+        "for other writers.\n# TYPE dgraft_token_wait_seconds_total counter\n"
+        "dgraft_token_wait_seconds_total{node=\"%u\"} %" PRIu64 ".%09" PRIu64 "\n",
+        node, waited_ns / NS_PER_S, waited_ns % NS_PER_S);
+}

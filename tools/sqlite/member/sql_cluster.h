@@ -22,6 +22,7 @@ struct sql_cluster {
     struct sql_gate gate;
     int (*hand_over)(struct sql_cluster *cluster, struct sql_why *why); /* as SQL_CALL_HAND_OVER; may be NULL */
     _Atomic uint64_t has_room_until_ns; /* for so long a majority is taken to have room (sql_space.h) */
+    _Atomic uint64_t token_wait_ns;     /* that its writers have slept, in all */
     /* The rest is under the machine's lock. A commit of an epoch below this one may still be under way: one that has no
      * result, one of a dead guest, or one of the member's last process. 0 until the member has caught up. */
     uint64_t settled_epoch;
@@ -74,5 +75,8 @@ int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *co
 
 /* Writes the answer to PRAGMA dgraft_status. */
 void sql_cluster_describe(struct sql_cluster *cluster, struct sql_long_writer writer, char *text, size_t text_bytes);
+
+/* The `write_metrics` of the replica. Any thread. */
+size_t sql_cluster_write_metrics(void *cluster, unsigned node, char *text, size_t text_bytes);
 
 #endif

@@ -358,7 +358,8 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
                                                    .ahead_to = member->last_commit.entry,
                                                    .keep_ahead = keep_ahead,
                                                    .keeper = member,
-                                                   .footprint = &machine->footprint};
+                                                   .footprint = &machine->footprint,
+                                                   .write_metrics = sql_cluster_write_metrics};
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct dgraft_why cause;
     unsigned attempt = 0;

@@ -347,14 +347,18 @@ int sql_queue_acquire(struct sql_queue *queue, struct sql_waiter *waiter, uint64
 
 void sql_queue_sleep(struct sql_queue *queue, struct sql_waiter *waiter, uint64_t duration_ns)
 {
-    const uint64_t end_ns = sql_now_ns() + duration_ns;
+    const uint64_t began_ns = sql_now_ns();
+    const uint64_t end_ns = began_ns + duration_ns;
     (void)pthread_mutex_lock(lock_of(queue));
     join_queue(queue, waiter);
     while (sql_now_ns() < end_ns &&
            !(first_waiter(queue) == waiter && queue->writer == NULL && (may_write(queue) || must_ask(queue)))) {
         sql_wait_until(&waiter->woken, lock_of(queue), end_ns);
     }
-    waiter->place_until_ns = sql_now_ns() + PLACE_MAX_NS;
+
+    const uint64_t now_ns = sql_now_ns();
+    queue->cluster->token_wait_ns += now_ns - began_ns;
+    waiter->place_until_ns = now_ns + PLACE_MAX_NS;
     waiter->first_refused_ns = 0;
     (void)pthread_mutex_unlock(lock_of(queue));
 }

@@ -124,6 +124,18 @@ Test(metrics, commits_are_timed_with_more_batches_in_flight_than_marks)
     EXPECT_WITHIN(written("commit_duration_seconds_sum", "") / 20000, 0.1, 0.107);
 }
 
+Test(metrics, entries_that_are_applied_late_do_not_make_their_commits_seem_slower)
+{
+    for (dgraft_index index = 1; index <= 21000; index++) { /* each is committed after 1 ms, and applied after 100 */
+        dgraft_metrics_note_append(&recorded, &(struct append_mark){index, index, index * MS / 10});
+        commit_at(index > 10 ? index - 10 : 0, index * MS / 10);
+        dgraft_metrics_note_applied(&recorded, index > 1000 ? index - 1000 : 0, index * MS / 10);
+    }
+    EXPECT(written("applied_duration_seconds_count", ""), 20000);
+    EXPECT_WITHIN(written("applied_duration_seconds_sum", "") / 20000, 0.1, 0.107);
+    EXPECT_WITHIN(written("commit_duration_seconds_sum", "") / 20990, 0.00099, 0.00107);
+}
+
 Test(metrics, a_name_stays_one_valid_label)
 {
     strcpy(status.identity.cluster_name, "a\"} 1\n\\ \xc3\xa4\xf0\x9f\x98\x80|\xff|\xed\xa0\x80|\r|\xe2\x82");
@@ -306,6 +318,8 @@ Test(metrics, time_syncs_and_apply_and_measure_the_directory)
     cr_assert_eq(dgraft_driver_propose(lone.driver, &call.proposal), DGRAFT_OK);
     lone_run(&lone, 10);
     EXPECT(scrape(lone.driver, "apply_duration_seconds_sum", ""), 0.002);
+    EXPECT(find(1, "callback_seconds_total", ",callback=\"apply\""), 0.002);
+    EXPECT(find(1, "applied_duration_seconds_count", ""), find(1, "commit_duration_seconds_count", ""));
     EXPECT_WITHIN(find(1, "sync_duration_seconds_sum", "") / find(1, "sync_duration_seconds_count", ""), 0.0019,
                   0.0021);
     EXPECT_WITHIN(find(1, "start_time_seconds", ""), 1000, 1000.001);

@@ -1,0 +1,104 @@
+/* The metrics count the time of each callback under its own label. */
+#include "harness.h"
+#include "temp_directory.h"
+
+#include <dgraft/caller.h>
+#include <string.h>
+
+#define PAUSE_US 20000
+
+static struct dgraft_replica *replica;
+
+static size_t apply(void *state, const void *command, size_t size, void *result)
+{
+    (void)state, (void)command, (void)size, (void)result, nap_us(PAUSE_US);
+    return 0;
+}
+
+static const char *accept_any(void *state, const void *command, size_t size, unsigned version)
+{
+    (void)state, (void)command, (void)size, (void)version, nap_us(PAUSE_US);
+    return NULL;
+}
+
+static void query(void *state, const void *question, size_t size)
+{
+    (void)state, (void)question, (void)size, nap_us(PAUSE_US);
+}
+
+static void look(void *state, void *argument)
+{
+    (void)state, (void)argument, nap_us(PAUSE_US);
+}
+
+static bool save(void *state, struct dgraft_replica_writer *writer)
+{
+    (void)state, nap_us(PAUSE_US);
+    dgraft_replica_write(writer, "x", 1);
+    return true;
+}
+
+static bool load(void *state, const void *bytes, size_t size)
+{
+    (void)state, (void)bytes, (void)size;
+    return true;
+}
+
+static double seconds_in(const char *callback)
+{
+    static char text[65536];
+    char series[80];
+    (void)dgraft_replica_metrics(replica, text, sizeof text);
+    (void)snprintf(series, sizeof series, "\ndgraft_callback_seconds_total{node=\"1\",callback=\"%s\"} ", callback);
+    const char *found = strstr(text, series);
+    CHECK(found != NULL, "%s is missing", callback);
+    return strtod(found + strlen(series), NULL);
+}
+
+/* A call may end before its time is counted. */
+static void await_time(const char *callback)
+{
+    AWAIT(seconds_in(callback) >= PAUSE_US / 1e6);
+}
+
+int main(void)
+{
+    char base[] = "/tmp/dgraft-times-XXXXXX";
+    char directory[48];
+    char host[OWN_ADDRESS_BYTES];
+    char members[64];
+    struct dgraft_replica_result result;
+    temp_directory_make(base);
+    (void)snprintf(directory, sizeof directory, "%s/m", base);
+    (void)snprintf(members, sizeof members, "1=%s:7001", own_host(host));
+    const struct dgraft_replica_options options = {.directory = directory,
+                                                   .members = members,
+                                                   .apply = apply,
+                                                   .accept = accept_any,
+                                                   .query = query,
+                                                   .save = save,
+                                                   .load = load};
+    replica = dgraft_replica_open(&options, result.why, sizeof result.why);
+    CHECK(replica != NULL, "%s", result.why);
+    struct dgraft_caller *caller = dgraft_caller_open(
+        &(struct dgraft_caller_options){.servers = members, .timeout_ms = PATIENCE_MS}, result.why, sizeof result.why);
+    CHECK(caller != NULL, "%s", result.why);
+
+    CHECK(dgraft_caller_submit(caller, "x", 1, &result) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    await_time("accept");
+    await_time("apply");
+    CHECK(seconds_in("query") <= 0 && seconds_in("look") <= 0, "a command counts as a read");
+
+    CHECK(dgraft_caller_query(caller, "x", 1, &result) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    await_time("query");
+    const struct dgraft_replica_call patient = {.timeout_ms = PATIENCE_MS};
+    CHECK(dgraft_replica_read_with(replica, look, &patient, &result) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    await_time("look");
+    CHECK(dgraft_replica_save(replica, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
+    await_time("save");
+
+    dgraft_caller_close(caller);
+    dgraft_replica_close(replica);
+    temp_directory_remove(base);
+    return 0;
+}
