@@ -337,6 +337,33 @@ groups:
             Cluster {{ $labels.cluster }}: commits on node {{ $labels.node }} take over a second. Check the syncs and
             the round trips.
 
+      # Followers commit without the leader's disk and program, but the leader's answers wait for both.
+      - record: node:dgraft_applied_duration_seconds:mean5m
+        expr: rate(dgraft_applied_duration_seconds_sum[5m]) / rate(dgraft_applied_duration_seconds_count[5m])
+
+      - alert: DgraftSlowLeader
+        expr: >
+          (node:dgraft_applied_duration_seconds:mean5m > 0.05 and node:dgraft_applied_duration_seconds:mean5m >
+          5 * rate(dgraft_commit_duration_seconds_sum[5m]) / rate(dgraft_commit_duration_seconds_count[5m]))
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: its leader, node {{ $labels.node }}, answers long after the commit.
+            `raftctl status --slow` says why.
+
+      - alert: DgraftProgramBusy
+        expr: >
+          (sum by (job, instance, node) (rate(dgraft_callback_seconds_total[5m])) > 0.8)
+          * on (job, instance, node) group_left (cluster) node:dgraft_info:live
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster }}: the program's callbacks take over 80% of the time on node
+            {{ $labels.node }}. `raftctl status --slow` says which.
+
       - alert: DgraftDiskFilling
         expr: >
           (dgraft_disk_free_bytes < 256 * 2^20 or predict_linear(dgraft_disk_free_bytes[1h], 4 * 3600) < 0)

@@ -125,6 +125,37 @@ tests:
           - {labels: '{alertname="DgraftSlowSyncs",node="1"}', value: 1}
           - {labels: '{alertname="DgraftSlowCommits",node="1"}', value: 1}
 
+  - name: slow stages; node 2 applies little later than it commits, and node 3 is quick all the same
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_info{node="3",cluster="demo"}', values: 1x30}
+      - {series: 'dgraft_applied_duration_seconds_sum{node="1"}', values: 0+30x30}
+      - {series: 'dgraft_applied_duration_seconds_sum{node="2"}', values: 0+30x30}
+      - {series: 'dgraft_applied_duration_seconds_sum{node="3"}', values: 0+4x30}
+      - {series: 'dgraft_applied_duration_seconds_count{node="1"}', values: 0+100x30}
+      - {series: 'dgraft_applied_duration_seconds_count{node="2"}', values: 0+100x30}
+      - {series: 'dgraft_applied_duration_seconds_count{node="3"}', values: 0+100x30}
+      - {series: 'dgraft_commit_duration_seconds_sum{node="1"}', values: 0+1x30}
+      - {series: 'dgraft_commit_duration_seconds_sum{node="2"}', values: 0+10x30}
+      - {series: 'dgraft_commit_duration_seconds_sum{node="3"}', values: 0+0.1x30}
+      - {series: 'dgraft_commit_duration_seconds_count{node="1"}', values: 0+100x30}
+      - {series: 'dgraft_commit_duration_seconds_count{node="2"}', values: 0+100x30}
+      - {series: 'dgraft_commit_duration_seconds_count{node="3"}', values: 0+100x30}
+      - {series: 'dgraft_callback_seconds_total{node="2",callback="apply"}', values: 0+25x30}
+      - {series: 'dgraft_callback_seconds_total{node="2",callback="query"}', values: 0+25x30}
+      - {series: 'dgraft_callback_seconds_total{node="3",callback="apply"}', values: 0+45x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DgraftSlowLeader",node="1"}', value: 1}
+          - {labels: '{alertname="DgraftProgramBusy",node="2"}', value: 1}
+
   - name: disks; node 3 is nearly full, and found damage when it started
     interval: 1m
     input_series:
