@@ -18,9 +18,8 @@ dgraft_fuzzer(address INPUT_BYTES_MAX 320 COVERS "network addresses, parsed from
               SOURCES targets/fuzz_address.c RIG support/numeric_hosts.c LINKS dgraft::wire)
 dgraft_fuzzer(status INPUT_BYTES_MAX 768 COVERS "the servers' JSON that raftctl status reads and prints"
               SOURCES targets/fuzz_status.c RIG support/printable_stream.c LINKS dgraft_http)
-dgraft_fuzzer(metrics INPUT_BYTES_MAX 2304 COVERS "Prometheus text that raftctl serve merges"
-              SOURCES targets/fuzz_metrics.c "${tools}/common/http/http_metrics.c"
-              LINKS PkgConfig::JANSSON INCLUDES "${tools}/common/http")
+dgraft_fuzzer(metrics INPUT_BYTES_MAX 2304 COVERS "Prometheus text that raftctl merges and measures by"
+              SOURCES targets/fuzz_metrics.c RIG support/printable_stream.c LINKS dgraft_cluster_metrics)
 dgraft_fuzzer(report INPUT_BYTES_MAX 1536 COVERS "the text and JSON that raftctl inspect and log print about a damaged directory"
               SOURCES targets/fuzz_report.c RIG support/printable_stream.c ${storage_fuzz_rig}
               LINKS raftctl_log INCLUDES ${storage_fuzz_includes})

@@ -32,7 +32,7 @@ raftctl_folder(store LINKS raftctl_common
             value_file.c)
 raftctl_folder(call LINKS raftctl_store PkgConfig::DGRAFT_SODIUM
     SOURCES call_options.c command_query.c command_submit.c)
-raftctl_folder(status LINKS raftctl_common dgraft_status
+raftctl_folder(status LINKS raftctl_common dgraft_cluster_metrics
     SOURCES command_status.c)
 raftctl_folder(serve LINKS raftctl_common dgraft_http
     SOURCES command_serve.c)

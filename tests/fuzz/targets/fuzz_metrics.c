@@ -1,11 +1,32 @@
 /* Merges two texts of any content, separated by the first zero byte. The result must read back unchanged and complete. */
 #include "exact_copy.h"
+#include "printable_stream.h"
 
 #include <assert.h>
-#include <http_metrics.h>
+#include <metrics_merge.h>
+#include <slow.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* Takes the texts for two readings of three members. */
+static void judge_slowness(const json_t *before, const json_t *now)
+{
+    static struct status_view view = {.count = 1};
+    struct slow_figures figures;
+    view.rows[0].json =
+        json_loads("{\"node\":1,\"leader\":1,\"last\":1,\"members\":[{\"id\":1},{\"id\":2},{\"id\":3}]}", 0, NULL);
+    status_row_read(&view.rows[0]);
+    slow_figures_take(before, now, 5, &view, &view.rows[0], &figures);
+    json_decref(view.rows[0].json);
+
+    FILE *stream = printable_stream();
+    slow_print(&figures, stream);
+    json_t *json = slow_json(&figures);
+    const size_t printed = printable_stream_end(stream);
+    assert(json != NULL && printed > 0);
+    json_decref(json);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -16,18 +37,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     json_t *merged = json_object();
     json_t *again = json_object();
     char *exact = exact_copy(text, first);
-    (void)http_metrics_add(merged, exact, first);
+    (void)metrics_merge_add(merged, exact, first);
     free(exact);
     if (first < size) {
-        (void)http_metrics_add(merged, text + first + 1, size - first - 1);
-        (void)http_metrics_add(again, text + first + 1, size - first - 1);
-        (void)http_metrics_quantile(again, merged, "h", 0.5);
+        (void)metrics_merge_add(merged, text + first + 1, size - first - 1);
+        (void)metrics_merge_add(again, text + first + 1, size - first - 1);
+        (void)metrics_merge_quantile(again, merged, "h", 0.5);
+        judge_slowness(again, merged);
         (void)json_object_clear(again);
     }
-    char *written = http_metrics_text(merged);
+    char *written = metrics_merge_text(merged);
     assert(written != NULL);
-    const size_t dropped = http_metrics_add(again, written, strlen(written));
-    char *rewritten = http_metrics_text(again);
+    const size_t dropped = metrics_merge_add(again, written, strlen(written));
+    char *rewritten = metrics_merge_text(again);
     assert(dropped == 0 && rewritten != NULL && strcmp(written, rewritten) == 0);
     free(written);
     free(rewritten);

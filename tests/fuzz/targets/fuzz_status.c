@@ -6,6 +6,7 @@
 #include "printable_stream.h"
 
 #include <http_state.h>
+#include <slow.h>
 #include <status_verdict.h>
 
 #include <stdlib.h>
@@ -44,6 +45,10 @@ static void make_page(const struct status_view *view, struct status_judgement *j
         json_decref(members);
     }
     json_decref(http_causes_json(judged, "verdict"));
+
+    struct slow_figures figures;
+    slow_figures_take(NULL, NULL, 5, view, judged->best, &figures);
+    json_decref(slow_json(&figures));
 }
 
 static void judge(const struct status_view *first, const struct status_view *view)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The HTTP answers of `raftctl serve` and `raftd --http` while a cluster fails. Arguments: RAFTCTL RAFTD."""
 
+import json
 import re
 import select
 import socket
@@ -52,12 +53,21 @@ def has_rate(cluster, address):
     return any(point["rate"] for point in state(address)["history"])
 
 
+def check_slowest(cluster, address):
+    """The page measures during the same five seconds."""
+    measured = json.loads(cluster.raftctl("status", "--slow", "--json", "--wait", "-s", cluster.at[1], "-k",
+                                          "monitor"))["slow"]
+    assert [member["node"] for member in measured["members"]] == [1, 2, 3] and measured["seconds"] >= 5, measured
+    until("the page's slowest stage", lambda: state(address)["slow"]["stage"] != "unknown")
+
+
 with Cluster() as cluster:
     cluster.begin()
     serve = cluster.address
     check_requests(cluster, serve)
     check_requests(cluster, cluster.http[1])
     slow = connect(cluster, serve)
+    check_slowest(cluster, serve)
     slow.send(b"GET /")
     until("the metrics of all nodes", lambda: nodes_with(serve, "dgraft_term") == {1, 2, 3})
     until("node 2 to show only itself", lambda: nodes_with(cluster.http[2], "dgraft_term") == {2})

@@ -81,7 +81,7 @@ with Cluster() as cluster:
     page = until("the page to show that", lambda: shows_the_loss(cluster), 300)
     assert page.count(html.escape(MARKUP)) >= 6, page
     assert re.findall(r"<h2>Node (\d)", page) == ["1", "2", "3"], page
-    assert len(re.findall(r'<path [^>]*d="M', page)) == 3, page
+    assert len(re.findall(r'<path [^>]*d="M', page)) == 4, page
 
     until("both targets to be scraped", lambda: len(query("up == 1")) == 2)
     until("the terms of two nodes", lambda: len(query('dgraft_term{job="serve"}')) == 2)

@@ -17,7 +17,7 @@
     "{\"node\":" #id ",\"role\":\"x\",\"term\":5,\"leader\":" #leader ",\"commit\":" #commit ",\"applied\":" #applied  \
     ",\"last\":" #last "," MEMBERS "}"
 #define START   ": start it; if it runs, check its address and its network"
-#define FRAGILE "; stop no other voter meanwhile: that would stop all writes"
+#define FRAGILE "; stop no other voter meanwhile: that could stop all writes"
 #define LED     "healthy: node 1 leads term 5, 3 of 3 reachable"
 
 extern struct status_view view;

@@ -8,9 +8,9 @@ foreach(suffix html css js)
 endforeach()
 file(CONFIGURE OUTPUT http_files.h CONTENT "${arrays}")
 
-add_library(dgraft_http STATIC http_address.c http_metrics.c http_node.c http_process.c http_server.c
+add_library(dgraft_http STATIC http_address.c http_node.c http_process.c http_server.c
     http_state.c http_watch.c)
 dgraft_compile_options(dgraft_http)
 target_compile_definitions(dgraft_http PRIVATE _GNU_SOURCE)
 target_include_directories(dgraft_http PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
-target_link_libraries(dgraft_http PUBLIC dgraft_status dgraft::dgraft PRIVATE PkgConfig::DGRAFT_MICROHTTPD)
+target_link_libraries(dgraft_http PUBLIC dgraft_cluster_metrics dgraft::dgraft PRIVATE PkgConfig::DGRAFT_MICROHTTPD)

@@ -25,9 +25,10 @@ json_t *http_history_json(const struct http_history *history, dgraft_time_ns now
     const uint64_t first = history->count > HTTP_HISTORY_POINTS ? history->count - HTTP_HISTORY_POINTS : 0;
     for (uint64_t i = first; i < history->count; i++) {
         const struct http_point *point = &history->points[i % HTTP_HISTORY_POINTS];
-        (void)json_array_append_new(points, json_pack("{sf sb so so so}", "age", (double)(now_ns - point->at_ns) / 1e9,
-                                                      "healthy", point->healthy, "rate", measured(point->rate), "p50",
-                                                      measured(point->p50_s), "p99", measured(point->p99_s)));
+        (void)json_array_append_new(
+            points, json_pack("{sf sb so so so so}", "age", (double)(now_ns - point->at_ns) / 1e9, "healthy",
+                              point->healthy, "rate", measured(point->rate), "p50", measured(point->p50_s), "p99",
+                              measured(point->p99_s), "applied", measured(point->applied_s)));
     }
     return points;
 }

@@ -17,6 +17,7 @@ struct http_history {
         double rate;     /* entries committed per second since the previous point; this and the next two: -1 unknown */
         double p50_s;
         double p99_s;
+        double applied_s; /* the median time from appending an entry to having applied it; negative: unknown */
     } points[HTTP_HISTORY_POINTS];
 };
 

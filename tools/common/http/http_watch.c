@@ -2,13 +2,14 @@
 #include "http_watch.h"
 
 #include "clock.h"
-#include "http_metrics.h"
 #include "http_state.h"
 
 #include <cli_escape.h>
-#include <dgraft/admin.h>
 #include <inttypes.h>
+#include <metrics_fetch.h>
+#include <metrics_merge.h>
 #include <pthread.h>
+#include <slow.h>
 #include <status_ask.h>
 #include <status_check.h>
 #include <status_verdict.h>
@@ -19,8 +20,14 @@
 
 #define COMMIT  "dgraft_commit_index"
 #define LATENCY "dgraft_commit_duration_seconds"
+#define APPLIED "dgraft_applied_duration_seconds"
 
 #define CONNECTING_NS (30 * NS_PER_S) /* a new client would drop the connection that a slow tunnel is still making */
+
+struct reading {
+    json_t *families; /* NULL: there was no such round */
+    dgraft_time_ns at_ns;
+};
 
 struct http_watch {
     const char *servers;
@@ -32,9 +39,11 @@ struct http_watch {
     /* Only the thread uses these. */
     struct client_engine *client;
     dgraft_time_ns renewed_at_ns;
-    json_t *cluster;  /* its name; this and `members` are as last reported */
-    json_t *members;  /* as in state.json */
-    json_t *families; /* the metrics of the last round */
+    json_t *cluster;                          /* its name; this and `members` are as last reported */
+    json_t *members;                          /* as in state.json */
+    json_t *families;                         /* the metrics of the last round */
+    struct reading readings[SLOW_INTERVAL_S]; /* of the last rounds; the next one replaces the oldest */
+    struct slow_figures slow;
     enum status_writes writes;
     dgraft_time_ns writes_seen_ns; /* when that was first seen, */
     uint64_t writes_before_ms;     /* and for how long it had been so */
@@ -93,57 +102,20 @@ static bool has_same_addresses(const json_t *members, const json_t *others)
     return json_array_size(members) == json_array_size(others);
 }
 
-/* Returns the client's index of the server to ask for a row's metrics; -1: none. Version 0.1 has no metrics. */
-static int metrics_server(const struct http_watch *watch, const struct status_row *row)
-{
-    const char *version = status_string(row->json, "version", NULL);
-    if (version == NULL || strncmp(version, "0.1.", 4) == 0 ||
-        strcmp(row->cluster_id, watch->judged.best->cluster_id) != 0) {
-        return -1;
-    }
-    for (unsigned i = 0; i < dgraft_client_server_count(watch->client); i++) {
-        if (strcmp(dgraft_client_server(watch->client, i), row->server) == 0) {
-            return (int)i;
-        }
-    }
-    return -1;
-}
-
-/* Asks all servers that have answered for their metrics at the same time, and merges them. */
-static void add_node_metrics(struct http_watch *watch, const struct status_view *view, json_t *families)
-{
-    unsigned count = 0;
-    for (unsigned i = 0; i < view->count; i++) {
-        struct client_request *ask = &watch->asks[count];
-        *ask = (struct client_request){.kind = DGRAFT_ADMIN_METRICS, .server = metrics_server(watch, &view->rows[i])};
-        count += ask->server >= 0 && dgraft_client_begin(watch->client, ask) ? 1 : 0;
-    }
-
-    for (struct client_request *ask = watch->asks; ask < watch->asks + count; ask++) {
-        while (ask->outcome.state == CLIENT_UNDER_WAY) {
-            dgraft_client_turn(watch->client, UINT64_MAX);
-        }
-        if (ask->outcome.state == CLIENT_DONE) {
-            (void)http_metrics_add(families, (const char *)ask->outcome.answer, ask->outcome.answer_bytes);
-        }
-        dgraft_client_clear(ask);
-    }
-}
-
 static void add_gauge(json_t *families, const char *name, const char *labels, unsigned value, const char *help)
 {
-    char text[2 * HTTP_METRICS_LINE_BYTES];
+    char text[2 * METRICS_LINE_BYTES];
     (void)snprintf(text, sizeof(text), "# HELP %s %s\n# TYPE %s gauge\n%s%s %u\n", name, help, name, name, labels,
                    value);
-    (void)http_metrics_add(families, text, strlen(text));
+    (void)metrics_merge_add(families, text, strlen(text));
 }
 
 /* Until a member has answered, the servers' addresses stand for the cluster's name. JSON escapes a printable text as
  * Prometheus does. */
 static void add_cluster_name(const struct http_watch *watch, json_t *families)
 {
-    char text[HTTP_METRICS_LINE_BYTES / 4];
-    char labels[HTTP_METRICS_LINE_BYTES];
+    char text[METRICS_LINE_BYTES / 4];
+    char labels[METRICS_LINE_BYTES];
     const char *known = json_string_value(watch->cluster);
     json_t *name = json_string(cli_escape_text(known != NULL ? known : watch->servers, text, sizeof(text)));
     char *quoted = json_dumps(name, JSON_ENCODE_ANY);
@@ -185,6 +157,15 @@ static uint64_t commit_of(const struct status_row *row, const json_t *families)
     return value != NULL ? strtoull(value, NULL, 10) : row->commit;
 }
 
+static void measure_slowness(struct http_watch *watch, const struct status_view *view, struct reading newest)
+{
+    struct reading *oldest = &watch->readings[watch->history.count % SLOW_INTERVAL_S];
+    slow_figures_take(oldest->families, newest.families, (double)(newest.at_ns - oldest->at_ns) / 1e9, view,
+                      watch->judged.best, &watch->slow);
+    json_decref(oldest->families);
+    *oldest = (struct reading){json_incref(newest.families), newest.at_ns};
+}
+
 /* Fetches the metrics, and adds a point to the history. */
 static void measure(struct http_watch *watch, const struct status_view *view)
 {
@@ -194,12 +175,14 @@ static void measure(struct http_watch *watch, const struct status_view *view)
 
     add_own_metrics(watch, families);
     if (best != NULL) {
-        add_node_metrics(watch, view, families);
+        metrics_fetch(watch->client, view, best, watch->asks, families);
         point.commit = commit_of(best, families);
     }
 
-    point.p50_s = http_metrics_quantile(watch->families, families, LATENCY, 0.5);
-    point.p99_s = http_metrics_quantile(watch->families, families, LATENCY, 0.99);
+    point.p50_s = metrics_merge_quantile(watch->families, families, LATENCY, 0.5);
+    point.p99_s = metrics_merge_quantile(watch->families, families, LATENCY, 0.99);
+    point.applied_s = metrics_merge_quantile(watch->families, families, APPLIED, 0.5);
+    measure_slowness(watch, view, (struct reading){families, point.at_ns});
     http_history_add(&watch->history, point);
     json_decref(watch->families);
     watch->families = families;
@@ -212,11 +195,12 @@ static char *state_text(const struct http_watch *watch, const char *verdict)
     const uint64_t leader = best != NULL && (judged->led || watch->node != 0) ? best->leader : 0;
     const uint64_t writes_ms = watch->writes_before_ms + (dgraft_client_clock() - watch->writes_seen_ns) / NS_PER_MS;
     json_t *state = json_pack(
-        "{sO? si sb sI sI sb sO so so ss sI}", "cluster", watch->cluster, "node", (int)watch->node, "healthy",
+        "{sO? si sb sI sI sb sO so so ss sI so}", "cluster", watch->cluster, "node", (int)watch->node, "healthy",
         judged->healthy, "leader", (json_int_t)leader, "term", (json_int_t)(best != NULL ? best->term : 0), "measured",
         json_object_get(watch->families, LATENCY) != NULL, "members", watch->members, "causes",
         http_causes_json(judged, verdict), "history", http_history_json(&watch->history, dgraft_client_clock()),
-        "writes", status_writes_name(watch->writes), "writes_ms", (json_int_t)writes_ms);
+        "writes", status_writes_name(watch->writes), "writes_ms", (json_int_t)writes_ms, "slow",
+        slow_json(&watch->slow));
     char *text = json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(5));
 
     json_decref(state);
@@ -226,7 +210,7 @@ static char *state_text(const struct http_watch *watch, const char *verdict)
 static void publish(struct http_watch *watch, const char *verdict)
 {
     char *texts[HTTP_RESOURCES] = {
-        [HTTP_METRICS] = http_metrics_text(watch->families), [HTTP_STATE] = state_text(watch, verdict)};
+        [HTTP_METRICS] = metrics_merge_text(watch->families), [HTTP_STATE] = state_text(watch, verdict)};
     if (asprintf(&texts[HTTP_HEALTH], "%s\n", verdict) < 0) {
         texts[HTTP_HEALTH] = NULL;
     }
@@ -319,6 +303,9 @@ static void free_watch(struct http_watch *watch)
     json_decref(watch->cluster);
     json_decref(watch->members);
     json_decref(watch->families);
+    for (unsigned i = 0; i < SLOW_INTERVAL_S; i++) {
+        json_decref(watch->readings[i].families);
+    }
     for (unsigned i = 0; i < HTTP_RESOURCES; i++) {
         free(watch->texts[i]);
     }

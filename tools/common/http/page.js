@@ -37,9 +37,11 @@ function update(parent, children) {
   while (parent.children.length > children.length) parent.lastElementChild.remove();
 }
 
-// A cause reads "what is wrong: what to do", with commands in backquotes.
+// The cluster's texts have commands in backquotes.
+const withCode = (text) => text.split("`").map((piece, i) => (i % 2 ? element("code", "", piece) : piece));
+
+// A cause reads "what is wrong: what to do".
 function causeItem({ severity, text }) {
-  const withCode = (part) => part.split("`").map((piece, i) => (i % 2 ? element("code", "", piece) : piece));
   const [, fault, remedy] = /^(.*?)[:.] (.*)$/s.exec(text) ?? [text, text, ""];
   const tone = { fault: "bad", passing: "warn" }[severity] ?? "";
   return element("li", `card ${tone}`, element("strong", "", ...withCode(sentence(fault))),
@@ -130,7 +132,8 @@ function drawChart(figure, history, { series, format, axis, empty }) {
   const last = history.at(-1) ?? {};
   figure.querySelector(".now").replaceChildren(...(last[series[0].key] == null
     ? [empty, ...series.filter(({ label }) => label).flatMap(({ tone, label }) => [element("b", tone, "–"), ` ${label}`])]
-    : series.flatMap(({ key, tone, label }) => [element("b", tone, format(last[key] ?? 0)), ` ${label}`])));
+    : series.flatMap(({ key, tone, label }) => [element("b", tone, last[key] == null ? UNKNOWN : format(last[key])),
+      ` ${label}`])));
 }
 
 function showVerdict(text, tone) {
@@ -157,6 +160,12 @@ function showWrites({ writes, writes_ms: lastedMs, node }) {
   update(byId("writes"), [element("strong", "", text), element("span", "", details.filter(Boolean).join(", "))]);
 }
 
+function showSlowest({ stage, text }) {
+  const isKnown = stage !== "unknown" && stage !== "idle";
+  byId("slowest").className = `card ${stage === "quick" ? "" : "warn"}`;
+  update(byId("slowest"), isKnown ? [element("strong", "", "Slowest: "), element("span", "", ...withCode(text))] : []);
+}
+
 function draw(state) {
   const answering = state.members.filter((member) => !member.down).length;
   const leader = state.leader ? `Node ${state.leader} leads term ${state.term}` : "No leader is known";
@@ -167,12 +176,14 @@ function draw(state) {
   showVerdict(state.healthy ? healthy : state.leader ? "Not healthy" : answering ? "No leader" : "No answer",
     state.healthy ? "good" : state.writes === "work" ? "warn" : "bad");
   showWrites(state);
+  showSlowest(state.slow);
   update(byId("causes"), state.causes.map(causeItem));
   update(byId("members"), state.members.map(memberCard));
   drawChart(byId("rate"), state.history,
     { series: [{ key: "rate", tone: "first", label: "" }], format: rounded, axis: linearAxis, empty: UNKNOWN });
   drawChart(byId("latency"), state.history, {
-    series: [{ key: "p50", tone: "first", label: "median" }, { key: "p99", tone: "second", label: "p99" }],
+    series: [{ key: "p50", tone: "first", label: "committed" }, { key: "p99", tone: "second", label: "p99" },
+      { key: "applied", tone: "third", label: "applied" }],
     format: duration, axis: logarithmicAxis,
     empty: !state.measured ? "No metrics" : state.node && state.leader !== state.node ? "Measured by the leader"
       : "No commits",
@@ -189,6 +200,7 @@ async function refresh() {
     document.body.classList.add("stale");
     showVerdict("Not connected", "");
     update(byId("writes"), []);
+    update(byId("slowest"), []);
     update(byId("causes"), [causeItem({ text: `this page is not up to date: ${error.message}` })]);
   }
   setTimeout(refresh, 1000);

@@ -14,6 +14,9 @@
 #define SEPARATOR_BYTES 2u /* "; " before a fault, and ": " or the like before its advice */
 #define CAUSE_BYTES     4096u
 
+#define CAUSE_NAME(kind, name, severity, describe) name,
+enum { CAUSE_KINDS = 1 + sizeof(const char *[]){STATUS_CAUSES(CAUSE_NAME)} / sizeof(const char *) };
+
 struct described {
     char text[CAUSE_BYTES];
     const char *fault; /* views of `text` */
@@ -211,6 +214,25 @@ void status_verdict(const struct status_judgement *judged, const char *silence, 
     }
 }
 
+/* Writes the names of the causes in a paragraph, by which the manual lists them. */
+static void add_names(struct line *line, const struct status_judgement *judged, unsigned index)
+{
+    struct described own;
+    struct described other;
+    bool is_named[CAUSE_KINDS] = {false};
+    (void)describe_folded(judged, index, &own);
+    for (unsigned i = index; i < judged->count; i++) {
+        const enum status_cause_kind kind = judged->causes[i].kind;
+        const bool is_in_it = i == index || (own.advice[0] != '\0' && describe_folded(judged, i, &other) &&
+                                             strcmp(own.advice, other.advice) == 0);
+        if (is_in_it && !is_named[kind]) {
+            line_add(line, "%s%s", i == index ? "[" : ", ", status_cause_name(kind));
+            is_named[kind] = true;
+        }
+    }
+    line_add(line, "] ");
+}
+
 void status_verdict_print(const struct status_judgement *judged, const char *silence, FILE *stream)
 {
     char paragraph[2 * CAUSE_BYTES] = "";
@@ -218,8 +240,12 @@ void status_verdict_print(const struct status_judgement *judged, const char *sil
     cli_wrap(stream, paragraph, 0, 2);
     for (unsigned i = 0; i < judged->count; i++) {
         if (status_paragraph(judged, i, paragraph, sizeof(paragraph))) {
+            char named[3 * CAUSE_BYTES];
+            struct line line = {.text = named, .capacity = sizeof named};
+            add_names(&line, judged, i);
+            line_add(&line, "%s", paragraph);
             (void)fputs("- ", stream);
-            cli_wrap(stream, paragraph, 2, 2);
+            cli_wrap(stream, named, 2, 2);
         }
     }
 }

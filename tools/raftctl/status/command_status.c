@@ -9,6 +9,8 @@
 
 #include <cli_parse.h>
 #include <cli_value.h>
+#include <metrics_fetch.h>
+#include <slow.h>
 #include <status_writes.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -16,16 +18,20 @@
 #define VERDICT_BYTES 8192u
 #define WAIT_SECONDS  60
 
+enum { OPTION_SLOW = 0x200 };
+
 struct arguments {
     struct client_options client;
     bool json;
     bool waits;
+    bool measures;       /* --slow */
     dgraft_node_id node; /* 0: judge the cluster */
 };
 
 static const struct argp_option options[] = {
     {"json", 'j', NULL, 0, "Print the verdict and each server's full status as JSON", 0},
     {"node", 'n', "N", 0, "Check only this node: it must have caught up, and be in contact with a leader", 0},
+    {"slow", OPTION_SLOW, NULL, 0, "Measure for five seconds, and name the member and the stage that take the time", 0},
     {"wait", 'w', NULL, 0,
      "Wait until the node is healthy, or the cluster is and its new voters vote, at most for --timeout (default: 60s)",
      0},
@@ -44,6 +50,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         return 0;
     case 'w':
         arguments->waits = true;
+        return 0;
+    case OPTION_SLOW:
+        arguments->measures = true;
         return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
@@ -78,7 +87,9 @@ static json_t *causes_json(const struct status_judgement *judged, const char *ve
     return causes;
 }
 
-static void print_json(const struct status_view *view, const char *verdict, const struct status_judgement *judged)
+/* `slow` is NULL without --slow. */
+static void print_json(const struct status_view *view, const char *verdict, const struct status_judgement *judged,
+                       const struct slow_figures *slow)
 {
     json_t *servers = json_array();
     json_t *root = json_object();
@@ -96,7 +107,10 @@ static void print_json(const struct status_view *view, const char *verdict, cons
     json_object_set_new(root, "causes", causes_json(judged, verdict));
     uint64_t since_ms;
     json_object_set_new(root, "writes", json_string(status_writes_name(status_writes_of(judged, &since_ms))));
-    output_print(stdout, root, JSON_INDENT(2) | JSON_ENSURE_ASCII);
+    if (slow != NULL) {
+        json_object_set_new(root, "slow", slow_json(slow));
+    }
+    output_print(stdout, root, JSON_INDENT(2) | JSON_ENSURE_ASCII | JSON_REAL_PRECISION(5));
 }
 
 static const struct argp_child children[] = {{&client_argp, 0, NULL, 0}, {0}};
@@ -110,6 +124,7 @@ const struct argp command_status_argp = {
     "\vA server that does not answer within a second counts as unreachable; without --wait, --timeout changes that.\n\n"
     "Examples:\n"
     "  raftctl status --wait --timeout 2m --servers 127.0.0.1:7001\n"
+    "  raftctl status --slow --servers 127.0.0.1:7001\n"
     "  raftctl status --wait --json --node 2 --servers 127.0.0.1:7001",
     children,
     NULL,
@@ -123,6 +138,36 @@ static void await_connection(struct client_engine *client)
     while (dgraft_client_is_connecting(client) && dgraft_client_clock() < end_ns) {
         (void)member_view_of_any(client, &view);
     }
+}
+
+/* Fetches the metrics before and after the interval. The status is asked for again between the two, so that it is as new
+ * as the figures. Returns that status. */
+static const struct status_view *measure(struct client_engine *client, dgraft_node_id node,
+                                         const struct status_view *view, struct status_polls *polls,
+                                         struct status_judgement *judged, struct slow_figures *slow)
+{
+    static struct client_request asks[STATUS_ROWS_MAX];
+    json_t *before = json_object();
+    json_t *now = json_object();
+    const dgraft_time_ns began_ns = dgraft_client_clock();
+    const dgraft_time_ns end_ns = began_ns + SLOW_INTERVAL_S * NS_PER_S;
+    if (judged->best != NULL) {
+        metrics_fetch(client, view, judged->best, asks, before);
+        for (dgraft_time_ns now_ns; (now_ns = dgraft_client_clock()) < end_ns;) {
+            dgraft_client_turn(client, end_ns - now_ns);
+        }
+        status_polls_clear(polls);
+        view = status_ask(client, node, polls, judged);
+    }
+
+    const double seconds = (double)(dgraft_client_clock() - began_ns) / 1e9;
+    if (judged->best != NULL) {
+        metrics_fetch(client, view, judged->best, asks, now);
+    }
+    slow_figures_take(before, now, seconds, view, judged->best, slow);
+    json_decref(before);
+    json_decref(now);
+    return view;
 }
 
 int command_status(int argc, char **argv)
@@ -148,15 +193,24 @@ int command_status(int argc, char **argv)
 
     const struct status_view *view = arguments.waits ? status_await(client, arguments.node, end_ns, &polls, &judged)
                                                      : status_ask(client, arguments.node, &polls, &judged);
+    static struct slow_figures slow;
+    if (arguments.measures) {
+        view = measure(client, arguments.node, view, &polls, &judged, &slow);
+    }
+
     status_verdict(&judged, dgraft_client_silence(client), verdict, sizeof(verdict));
     if (arguments.json) {
-        print_json(view, verdict, &judged);
-    } else if (isatty(STDOUT_FILENO)) {
+        print_json(view, verdict, &judged, arguments.measures ? &slow : NULL);
+    } else {
         status_view_print(view, stdout);
-        status_verdict_print(&judged, dgraft_client_silence(client), stdout);
-    } else { /* scripts read the last line */
-        status_view_print(view, stdout);
-        (void)printf("%s\n", verdict);
+        if (slow.count > 0) {
+            slow_print(&slow, stdout);
+        }
+        if (isatty(STDOUT_FILENO)) {
+            status_verdict_print(&judged, dgraft_client_silence(client), stdout);
+        } else { /* scripts read the last line */
+            (void)printf("%s\n", verdict);
+        }
     }
 
     const bool is_unfinished = arguments.waits && judged.healthy && status_members_are_changing(&judged);

@@ -1,19 +1,19 @@
 /* The parts of the HTTP server that need no socket. tests/system/web has the rest. */
 #include <criterion/criterion.h>
 #include <http_address.h>
-#include <http_metrics.h>
 #include <http_state.h>
+#include <metrics_merge.h>
 #include <stdlib.h>
 #include <string.h>
 
 static size_t add(json_t *families, const char *text)
 {
-    return http_metrics_add(families, text, strlen(text));
+    return metrics_merge_add(families, text, strlen(text));
 }
 
 static void expect_text(json_t *families, const char *expected)
 {
-    char *text = http_metrics_text(families);
+    char *text = metrics_merge_text(families);
     cr_expect_str_eq(text, expected);
     free(text);
     json_decref(families);
@@ -68,8 +68,8 @@ Test(latency, is_that_of_the_last_round_whichever_nodes_restart_or_return)
     json_t *now = json_object();
     (void)add(before, BUCKETS(1, 100, 100) BUCKETS(2, 900, 900));
     (void)add(now, BUCKETS(1, 100, 110) BUCKETS(2, 0, 0) BUCKETS(3, 500, 500));
-    cr_expect_float_eq(http_metrics_quantile(before, now, "h", 0.5), 2, 1e-9);
-    cr_expect_lt(http_metrics_quantile(now, now, "h", 0.5), 0);
+    cr_expect_float_eq(metrics_merge_quantile(before, now, "h", 0.5), 2, 1e-9);
+    cr_expect_lt(metrics_merge_quantile(now, now, "h", 0.5), 0);
     json_decref(before);
     json_decref(now);
 }

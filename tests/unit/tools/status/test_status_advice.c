@@ -154,6 +154,20 @@ Test(status_advice, a_wait_for_a_snapshot_is_a_note_until_the_leader_calls_it_a_
     cr_assert(!judged.healthy && status_writes_of(&judged, &since_ms) == STATUS_WRITES_STOPPED && since_ms == 11000);
 }
 
+Test(status_advice, a_terminal_gets_the_names_of_the_causes)
+{
+    char printed[2000] = "";
+    change(2, "{\"disk\":{\"lacks_room\":true}}");
+    change(3, "{\"poisoned\":\"no space\",\"disk\":{\"waits_for_room\":true}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_DISK_SHORT), 2, "%s", verdict);
+    cr_assert_null(strstr(verdict, "disk_short"), "%s", verdict);
+
+    FILE *stream = fmemopen(printed, sizeof printed, "w");
+    status_verdict_print(&judged, "why?", stream);
+    cr_assert_eq(fclose(stream), 0);
+    cr_assert_not_null(strstr(printed, "\n- [disk_short, disk_full] "), "%s", printed);
+}
+
 Test(status_advice, writes_work_during_a_short_wait_for_a_snapshot_or_that_of_a_follower)
 {
     uint64_t since_ms;

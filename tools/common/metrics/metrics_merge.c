@@ -1,6 +1,6 @@
-/* Parses, merges and writes Prometheus' text format 0.0.4, as far as nodes use it (http_metrics.h). Jansson's objects
+/* Parses, merges and writes Prometheus' text format 0.0.4, as far as nodes use it (metrics_merge.h). Jansson's objects
  * serve as maps that keep their order, and reject keys and strings that are not UTF-8. */
-#include "http_metrics.h"
+#include "metrics_merge.h"
 
 #include <math.h>
 #include <stdbool.h>
@@ -14,7 +14,7 @@
 struct reader {
     json_t *families;
     json_t *family; /* of the last TYPE line; NULL: samples are dropped */
-    char name[HTTP_METRICS_LINE_BYTES];
+    char name[METRICS_LINE_BYTES];
 };
 
 /* Returns the length of the name at the start of a text; 0 if it begins otherwise. */
@@ -139,7 +139,7 @@ static bool read_type(struct reader *reader, const char *text)
 
 static bool read_line(struct reader *reader, const char *text, size_t size)
 {
-    char line[HTTP_METRICS_LINE_BYTES] = "";
+    char line[METRICS_LINE_BYTES] = "";
     if (size >= sizeof(line) || memchr(text, '\0', size) != NULL) {
         return false;
     }
@@ -154,7 +154,7 @@ static bool read_line(struct reader *reader, const char *text, size_t size)
     return line[0] == '\0' || line[0] == '#' || read_sample(reader, line);
 }
 
-size_t http_metrics_add(json_t *families, const char *text, size_t text_bytes)
+size_t metrics_merge_add(json_t *families, const char *text, size_t text_bytes)
 {
     struct reader reader = {.families = families};
     size_t dropped = 0;
@@ -190,7 +190,7 @@ static void write_family(FILE *stream, const char *name, const json_t *family)
     }
 }
 
-char *http_metrics_text(json_t *families)
+char *metrics_merge_text(json_t *families)
 {
     char *text = NULL;
     size_t size = 0;
@@ -237,7 +237,7 @@ static void add_to_bucket(struct buckets *buckets, double bound, double added)
     }
 }
 
-double http_metrics_quantile(const json_t *before, const json_t *now, const char *family, double quantile)
+double metrics_merge_quantile(const json_t *before, const json_t *now, const char *family, double quantile)
 {
     struct buckets buckets = {.count = 0};
     const json_t *earlier = json_object_get(json_object_get(before, family), "samples");

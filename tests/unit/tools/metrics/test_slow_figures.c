@@ -1,0 +1,98 @@
+/* The figures that `raftctl status --slow` takes from two readings of the metrics. */
+#include <metrics_merge.h>
+#include <slow.h>
+
+#include <criterion/criterion.h>
+#include <string.h>
+
+static json_t *readings[2];
+static struct status_view view = {.count = 1};
+static struct slow_figures figures;
+
+static void begin(void)
+{
+    readings[0] = json_object();
+    readings[1] = json_object();
+    view.rows[0].json = json_loads("{\"node\":1,\"leader\":1,\"commit\":9,\"applied\":5,\"last\":9,\"durable\":5,"
+                                   "\"members\":[{\"id\":1},{\"id\":2,\"role\":\"learner\"},{\"id\":999}]}",
+                                   0, NULL);
+    status_row_read(&view.rows[0]);
+}
+
+static void end(void)
+{
+    json_decref(readings[0]);
+    json_decref(readings[1]);
+    json_decref(view.rows[0].json);
+}
+
+TestSuite(slow_figures, .init = begin, .fini = end);
+
+/* `rest` follows the family's name in the series. */
+static void add(const char *family, const char *rest, double before, double now)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        char text[400];
+        (void)snprintf(text, sizeof text, "# TYPE dgraft_%s %s\ndgraft_%s%s %f\n", family,
+                       rest[0] == '_' ? "histogram" : "gauge", family, rest, i == 0 ? before : now);
+        cr_assert_eq(metrics_merge_add(readings[i], text, strlen(text)), 0);
+    }
+}
+
+static const struct slow_member *take(void)
+{
+    slow_figures_take(readings[0], readings[1], 4, &view, &view.rows[0], &figures);
+    cr_assert_eq(figures.count, 2);
+    return figures.members;
+}
+
+static void add_syncs(void)
+{
+    add("sync_duration_seconds", "_sum{node=\"1\"}", 100, 102);
+    add("sync_duration_seconds", "_count{node=\"1\"}", 1000, 1008);
+}
+
+Test(slow_figures, are_means_and_shares_of_the_interval)
+{
+    add_syncs();
+    add("callback_seconds_total", "{node=\"1\",callback=\"query\"}", 7, 8);
+    add("callback_seconds_total", "{node=\"1\",callback=\"save\"}", 0, 30);
+    add("peer_round_trip_seconds", "_sum{node=\"1\",peer=\"2\"}", 1, 2);
+    add("peer_round_trip_seconds", "_count{node=\"1\",peer=\"2\"}", 10, 18);
+
+    const struct slow_member *members = take();
+    cr_assert_float_eq(members[0].sync_s, 0.25, 1e-9);
+    cr_assert_float_eq(members[0].shares[SLOW_QUERY], 0.25, 1e-9);
+    cr_assert_float_eq(members[0].shares[SLOW_SAVE], 1, 1e-9);
+    cr_assert_float_eq(members[0].queue, 4, 1e-9);
+    cr_assert_float_eq(members[1].round_trip_s, 0.125, 1e-9);
+    cr_assert(members[0].votes && !members[1].votes);
+}
+
+Test(slow_figures, are_unknown_where_an_older_member_measures_nothing)
+{
+    add("apply_duration_seconds", "_sum{node=\"1\"}", 0, 2);
+    const struct slow_member *members = take();
+    cr_assert_float_eq(members[0].shares[SLOW_APPLY], 0.5, 1e-9);
+    cr_assert(members[0].shares[SLOW_QUERY] < SLOW_NONE && figures.applied_s < SLOW_NONE);
+
+    json_t *json = slow_json(&figures);
+    cr_assert(json_is_null(json_object_get(json, "applied_ms")));
+    json_decref(json);
+}
+
+Test(slow_figures, are_unknown_after_a_restart)
+{
+    add_syncs();
+    add("start_time_seconds", "{node=\"1\"}", 1700000000, 1700000003);
+    cr_assert_lt(take()->sync_s, SLOW_NONE);
+}
+
+Test(slow_figures, include_a_sync_that_has_not_ended)
+{
+    add_syncs();
+    add("disk_wait_seconds", "{node=\"1\"}", 0, 3);
+    cr_assert_float_eq(take()->sync_s, 3, 1e-9);
+    view.rows[0].durable = view.rows[0].last; /* a snapshot waits */
+    cr_assert_float_eq(take()->sync_s, 0.25, 1e-9);
+}

@@ -1,0 +1,179 @@
+/* Takes each member's figures from two readings of the metrics (slow.h). */
+#include "slow.h"
+
+#include "min_max.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Larger values are not believed, so that no sum or conversion overflows. */
+#define VALUE_MAX 1e18
+
+struct readings {
+    const json_t *before;
+    const json_t *now;
+    dgraft_node_id node;
+};
+
+/* Names a series without `dgraft_` and the label `node`. */
+struct series {
+    const char *family;
+    const char *suffix; /* of a histogram; NULL: none */
+    const char *label;  /* with its value; NULL: none */
+};
+
+const char *slow_callback_name(enum slow_callback callback)
+{
+    static const char *const names[SLOW_CALLBACKS] = {"apply", "accept", "query", "look", "save"};
+    return names[callback];
+}
+
+const struct slow_member *slow_member_of(const struct slow_figures *figures, dgraft_node_id id)
+{
+    for (unsigned i = 0; i < figures->count; i++) {
+        if (figures->members[i].id == id) {
+            return &figures->members[i];
+        }
+    }
+    return NULL;
+}
+
+static double read_value(const json_t *families, dgraft_node_id node, struct series series)
+{
+    char family[64];
+    char name[192];
+    (void)snprintf(family, sizeof family, "dgraft_%s", series.family);
+    (void)snprintf(name, sizeof name, "%s%s{node=\"%u\"%s%s}", family, series.suffix != NULL ? series.suffix : "", node,
+                   series.label != NULL ? "," : "", series.label != NULL ? series.label : "");
+
+    const char *text = status_string(json_object_get(json_object_get(families, family), "samples"), name, NULL);
+    const double value = text != NULL ? strtod(text, NULL) : SLOW_UNKNOWN;
+    return value >= 0 && value < VALUE_MAX ? value : SLOW_UNKNOWN;
+}
+
+static double read_added(const struct readings *readings, struct series series)
+{
+    const struct series start = {.family = "start_time_seconds"};
+    const double before = read_value(readings->before, readings->node, series);
+    const double now = read_value(readings->now, readings->node, series);
+    const double started = read_value(readings->now, readings->node, start);
+    const double had_started = read_value(readings->before, readings->node, start);
+    const bool has_restarted = started < had_started || started > had_started;
+    return before >= 0 && now >= before && !has_restarted ? now - before : SLOW_UNKNOWN;
+}
+
+static double divide(double sum, double count)
+{
+    if (sum < 0 || count < 0) {
+        return SLOW_UNKNOWN;
+    }
+    return count >= 1 ? sum / count : SLOW_NONE;
+}
+
+static double read_mean(const struct readings *readings, const char *histogram, const char *label)
+{
+    return divide(read_added(readings, (struct series){histogram, "_sum", label}),
+                  read_added(readings, (struct series){histogram, "_count", label}));
+}
+
+/* A request that is refused has been through its callback, too. */
+static double count_requests(const struct readings *readings, const char *kind)
+{
+    char done[48];
+    char refused[48];
+    (void)snprintf(done, sizeof done, "kind=\"%s\",outcome=\"done\"", kind);
+    (void)snprintf(refused, sizeof refused, "kind=\"%s\",outcome=\"refused\"", kind);
+    return read_added(readings, (struct series){"caller_requests_total", .label = done}) +
+           read_added(readings, (struct series){"caller_requests_total", .label = refused});
+}
+
+/* Members before 0.8.0 time only `apply`. A call counts when it ends, so it may have begun before the interval. */
+static void take_callbacks(const struct readings *readings, double seconds, struct slow_member *member)
+{
+    double took_s[SLOW_CALLBACKS];
+    took_s[SLOW_APPLY] = read_added(readings, (struct series){"apply_duration_seconds", .suffix = "_sum"});
+    for (enum slow_callback callback = SLOW_ACCEPT; callback < SLOW_CALLBACKS; callback++) {
+        char label[32];
+        (void)snprintf(label, sizeof label, "callback=\"%s\"", slow_callback_name(callback));
+        took_s[callback] = read_added(readings, (struct series){"callback_seconds_total", .label = label});
+    }
+
+    for (enum slow_callback callback = 0; callback < SLOW_CALLBACKS; callback++) {
+        const double share = divide(took_s[callback], seconds);
+        member->shares[callback] = share < 1 ? share : 1;
+        member->call_s[callback] = SLOW_UNKNOWN;
+    }
+
+    member->call_s[SLOW_APPLY] = read_mean(readings, "apply_duration_seconds", NULL);
+    member->call_s[SLOW_ACCEPT] = divide(took_s[SLOW_ACCEPT], count_requests(readings, "submit"));
+    if (read_value(readings->now, member->id, (struct series){.family = "caller_questions_waiting"}) < 1) {
+        member->call_s[SLOW_QUERY] = divide(took_s[SLOW_QUERY], count_requests(readings, "query")); /* none ran again */
+    }
+}
+
+/* `row` is NULL if the member has given no status. */
+static void take_member(const struct readings *readings, double seconds, const struct status_row *row,
+                        struct slow_member *member)
+{
+    const struct series snapshot_wait = {.family = "snapshot_wait_seconds"};
+    const struct series commands = {"proposals_total", .label = "outcome=\"committed\""};
+    take_callbacks(readings, seconds, member);
+    member->has_calls = read_added(readings, commands) > 0 || member->shares[SLOW_LOOK] > 0;
+    member->is_stuck =
+        read_value(readings->now, member->id, (struct series){"unhealthy", .label = "cause=\"stuck\""}) > 0;
+    member->waits_for_snapshot = read_value(readings->before, member->id, snapshot_wait) > 0 ||
+                                 read_value(readings->now, member->id, snapshot_wait) > 0;
+    member->token_share = divide(read_added(readings, (struct series){.family = "token_wait_seconds_total"}), seconds);
+    member->sync_s = read_mean(readings, "sync_duration_seconds", NULL);
+    member->queue = SLOW_UNKNOWN;
+    if (row == NULL) {
+        return;
+    }
+
+    /* A sync counts when it ends. The wait for the disk may also be a snapshot's, unless entries are not durable. */
+    const double disk_wait_s = read_value(readings->now, member->id, (struct series){.family = "disk_wait_seconds"});
+    if (row->durable < row->last && disk_wait_s >= 1 && disk_wait_s > member->sync_s) {
+        member->sync_s = disk_wait_s;
+    }
+
+    const uint64_t waiting =
+        dgraft_max(status_number(row->json, "proposals_waiting"), dgraft_sub_or_zero(row->commit, row->applied));
+    member->is_healthy = status_flag(row->json, "healthy");
+    member->queue = (double)dgraft_min(waiting, (uint64_t)VALUE_MAX);
+}
+
+void slow_figures_take(const json_t *before, const json_t *now, double seconds, const struct status_view *view,
+                       const struct status_row *best, struct slow_figures *out)
+{
+    *out = (struct slow_figures){
+        .seconds = seconds, .entries = SLOW_UNKNOWN, .commit_s = SLOW_UNKNOWN, .applied_s = SLOW_UNKNOWN};
+    if (best == NULL) {
+        return;
+    }
+
+    out->leader = best->leader <= DGRAFT_NODE_ID_MAX ? (dgraft_node_id)best->leader : 0;
+    out->leaders = status_leaders(best->json);
+    const struct readings of_leader = {before, now, out->leader};
+    out->entries = read_added(&of_leader, (struct series){"commit_duration_seconds", .suffix = "_count"});
+    out->commit_s = read_mean(&of_leader, "commit_duration_seconds", NULL);
+    out->applied_s = read_mean(&of_leader, "applied_duration_seconds", NULL);
+    out->entries_wait = best->leader == best->node && best->applied < best->last;
+
+    size_t index;
+    const json_t *listed;
+    json_array_foreach(json_object_get(best->json, "members"), index, listed)
+    {
+        const uint64_t id = status_number(listed, "id");
+        if (id < 1 || id > DGRAFT_NODE_ID_MAX || out->count == DGRAFT_MEMBERS_MAX) {
+            continue;
+        }
+
+        char peer[24];
+        struct slow_member *member = &out->members[out->count++];
+        member->id = (dgraft_node_id)id;
+        member->votes = strcmp(status_string(listed, "role", "voter"), "voter") == 0;
+        (void)snprintf(peer, sizeof peer, "peer=\"%u\"", member->id);
+        member->round_trip_s = id == out->leader ? SLOW_NONE : read_mean(&of_leader, "peer_round_trip_seconds", peer);
+        take_member(&(struct readings){before, now, member->id}, seconds, status_view_find(view, id), member);
+    }
+}
