@@ -74,7 +74,8 @@ enum dgraft_replica_finding {
 
 struct dgraft_replica_check_report {
     /* The first command after which the states differ, or else the first whose results differ. If a state differs as
-     * soon as it is loaded, the last command before `save`. 0: no command. */
+     * soon as it is loaded, the last command before `save`. If a function fails, the last command that was given to
+     * `apply`. 0: no command. */
     uint64_t index;
     bool states_differ;
     bool results_differ;
@@ -89,6 +90,10 @@ struct dgraft_replica_check_report {
  * It returns NOT_CHECKED if a comparison never took place although you gave the functions for it: if `save` or `digest`
  * fails for every state after a command, or if no command has the version of `older`. A check without commands passes,
  * and so does a `path` that has none of that version.
+ *
+ * It also returns NOT_CHECKED if `save`, `freeze` or `digest` fails after the last command, after the last one of
+ * `older`, or for the state in a backup. A `save` or `freeze` that cannot work there must postpone with
+ * dgraft_replica_save_later. Earlier failures are only counted in `why`.
  *
  * States are compared by `digest`. Without one, the check compares how often each byte value occurs in what `save`
  * writes. Equal states can be saved differently, so a difference is NOT_CHECKED, and a `digest` settles it. If two

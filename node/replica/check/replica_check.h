@@ -61,6 +61,7 @@ struct check_record {
     uint64_t unstable; /* one bit for each byte of the result that later runs ignore */
     uint64_t digest;
     uint32_t result_bytes;
+    unsigned failed; /* in any run: one bit for each enum check_function */
     bool has_digest;
 };
 
@@ -193,11 +194,23 @@ struct check_coverage {
     bool lacks_writes; /* `commit` was not seen to write, so its kills were timed */
 };
 
+/* A failure of `save`, `freeze` or `digest` after the last command of the check, or of the older program. No later state
+ * shows that the function works again. */
+struct check_final_failure {
+    bool exists;
+    enum check_function function;
+    size_t point;
+    enum check_program program;
+    enum check_condition condition;
+    bool follows_load;
+};
+
 /* The memory that the supervisor shares with the runs. */
 struct check_shared {
     _Atomic uint64_t calls; /* rises while a run makes progress */
     struct check_outcome outcome;
     struct check_coverage coverage;
+    struct check_final_failure final_failure; /* the first one */
     struct check_saved saved[CHECK_PROGRAMS][CHECK_SAVES_MAX];
     uint64_t file_bytes;
     bool has_bookmark; /* a `commit` in the folder has received one, and has returned */
@@ -308,6 +321,8 @@ _Noreturn void dgraft_check_end_run(const struct check *check, enum check_end en
 void dgraft_check_enter(const struct check *check, enum check_function function, size_t point);
 /* Ends the run if that function has reported a failure. */
 void dgraft_check_end_if_failed(const struct check *check);
+/* Notes that this function, a `save`, `freeze` or `digest`, has failed without postponing. The run goes on. */
+void dgraft_check_note_failure(const struct check *check);
 
 /* replica_check_save.c */
 

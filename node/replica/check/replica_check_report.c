@@ -148,7 +148,7 @@ enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const 
                                                                                        : DGRAFT_REPLICA_FOUND_APPLY;
 }
 
-static void add_failure(struct check_verdict *verdict, const struct check *check, const struct check_outcome *outcome)
+static const char *function_name(enum check_function function)
 {
     static const char *const names[] = {"a process of the check",
                                         "`apply`",
@@ -159,7 +159,12 @@ static void add_failure(struct check_verdict *verdict, const struct check *check
                                         "`commit`",
                                         "`roll_back`",
                                         "`freeze`"};
-    const char *name = names[(size_t)outcome->function % (sizeof names / sizeof *names)];
+    return names[(size_t)function % (sizeof names / sizeof *names)];
+}
+
+static void add_failure(struct check_verdict *verdict, const struct check *check, const struct check_outcome *outcome)
+{
+    const char *name = function_name(outcome->function);
     switch (outcome->end) {
     case CHECK_NO_RESOURCES:
         add_text(verdict, "the check cannot go on (%s)", strerror(outcome->code));
@@ -446,6 +451,40 @@ static void add_blind_spots(struct check_verdict *verdict, const struct check *c
     }
 }
 
+static void add_final_failure(struct check_verdict *verdict, const struct check *check)
+{
+    const struct check_final_failure *failure = &check->shared->final_failure;
+    add_text(verdict, ". But %s failed ", function_name(failure->function));
+    add_point(verdict, check, "after", failure->point);
+    add_text(verdict, ", the last of version %u%s%s%s", (unsigned)dgraft_check_version_at(check, failure->point),
+             failure->program == CHECK_OLDER ? ", in the older program" : "",
+             describe_condition(failure->condition).circumstance, failure->follows_load ? ", following a `load`" : "");
+    verdict->report.index = index_at(check, failure->point);
+
+    if (failure->function == CHECK_IN_DIGEST) {
+        add_text(verdict, ". Members could not compare such states: `digest` must succeed there");
+        return;
+    }
+    add_text(verdict,
+             ". A member could make no snapshot of that state: correct the function, or, if it fails on purpose, "
+             "postpone with dgraft_replica_save_later%s",
+             check->programs[failure->program]->freeze != NULL ? " in `freeze`" : "");
+}
+
+static void add_earlier_failures(struct check_verdict *verdict, const struct check *check)
+{
+    static const enum check_function functions[] = {CHECK_IN_FREEZE, CHECK_IN_SAVE, CHECK_IN_DIGEST};
+    for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
+        size_t count = 0;
+        for (size_t point = 0; point < check->input.count; point++) {
+            count += (check->shared->records[point].failed >> functions[i]) & 1;
+        }
+        if (count > 0) {
+            add_text(verdict, ". %s failed for %zu of the earlier states", function_name(functions[i]), count);
+        }
+    }
+}
+
 void dgraft_check_report_nothing(const struct check *check, struct check_verdict *verdict)
 {
     const struct dgraft_replica_options *program = check->programs[CHECK_CURRENT];
@@ -463,7 +502,13 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
         add_text(verdict, ". %s", omission);
         return;
     }
+    if (check->shared->final_failure.exists) {
+        verdict->finding = DGRAFT_REPLICA_NOT_CHECKED;
+        add_final_failure(verdict, check);
+        return;
+    }
 
+    add_earlier_failures(verdict, check);
     add_how_states_were_compared(verdict, check);
     if (saves == 0) {
         add_text(verdict, ". Loading was not checked: %s",

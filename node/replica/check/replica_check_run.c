@@ -64,6 +64,25 @@ void dgraft_check_end_if_failed(const struct check *check)
     }
 }
 
+void dgraft_check_note_failure(const struct check *check)
+{
+    const struct check_outcome *outcome = self.outcome;
+    const size_t point = outcome->point;
+    check->shared->records[point].failed |= 1u << outcome->function;
+
+    /* A backup has no commands, but its state follows some. */
+    const bool is_last = point == check->input.count && (point > 0 || check->input.base_index > 0);
+    const bool is_last_of_older = point == check->older_end && point > 0;
+    if ((is_last || is_last_of_older) && !check->shared->final_failure.exists) {
+        check->shared->final_failure = (struct check_final_failure){.exists = true,
+                                                                    .function = outcome->function,
+                                                                    .point = point,
+                                                                    .program = self.run->program,
+                                                                    .condition = self.run->condition,
+                                                                    .follows_load = outcome->loaded};
+    }
+}
+
 /* Makes the compiler believe that this memory is used. */
 static void keep_allocated(const void *memory)
 {
@@ -201,6 +220,9 @@ static uint64_t take_digest(size_t point)
     dgraft_check_enter(self.check, CHECK_IN_DIGEST, point);
     const uint64_t digest = dgraft_replica_call_digest(self.check->replica, dgraft_check_version_at(self.check, point));
     dgraft_check_end_if_failed(self.check);
+    if (digest == DGRAFT_NO_DIGEST) {
+        dgraft_check_note_failure(self.check);
+    }
     return digest;
 }
 

@@ -31,10 +31,15 @@ void *dgraft_check_freeze(const struct check *check, size_t point)
 {
     struct dgraft_replica *replica = check->replica;
     dgraft_check_enter(check, CHECK_IN_FREEZE, point);
+    replica->save_later = false;
     dgraft_replica_enter(replica, "freeze");
     void *view = replica->program.freeze(replica->program.state);
     dgraft_replica_return(replica);
     dgraft_check_end_if_failed(check);
+
+    if (view == NULL && !replica->save_later) {
+        dgraft_check_note_failure(check);
+    }
     return view;
 }
 
@@ -48,11 +53,23 @@ static bool save_view(struct dgraft_replica *replica, void *view, struct dgraft_
 
 static bool call_save(const struct check *check, size_t point, void *view, struct dgraft_snapshot_writer writer)
 {
+    if (view == NULL && check->replica->program.freeze != NULL) {
+        view = dgraft_check_freeze(check, point);
+        if (view == NULL) {
+            return false;
+        }
+    }
+
     writer.version = dgraft_check_version_at(check, point);
     dgraft_check_enter(check, CHECK_IN_SAVE, point);
     const bool saved =
         view != NULL ? save_view(check->replica, view, &writer) : dgraft_replica_call_save(check->replica, &writer);
     dgraft_check_end_if_failed(check);
+
+    const bool is_postponed = view == NULL && check->replica->save_later; /* the save of a view cannot be */
+    if (!saved && !is_postponed) {
+        dgraft_check_note_failure(check);
+    }
     return saved;
 }
 

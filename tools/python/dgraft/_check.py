@@ -88,6 +88,10 @@ def check(make_state: Callable[[], State] | Callable[[str], State], commands: It
     returns, and a difference is NOT_CHECKED. Only results are then compared between hash seeds, or if two saves of one
     state differ, as with the time in a gzip header.
 
+    The finding is also NOT_CHECKED if `save`, `freeze` or `digest` fails after the last command, or after the last one
+    of `older`. A `save` or `freeze` that cannot work there must raise SaveLater. Earlier failures are only counted in
+    `why`. `query` is never called.
+
     make_state      your class, or a function that returns a new state. New interpreters import it, so define it at the
                     top level of a module. If that is the main script, guard its work by `if __name__ == '__main__':`
     commands        the first has index 1
