@@ -4,9 +4,10 @@
  *   run                                         finds
  *   the second, in other circumstances          an `apply` that is not deterministic
  *   one that saves                              a `save` that changes the state
+ *   the older program's                         a change that does not wait for the cluster's version
  *   those that load into a fresh state          something that `save` or `load` leaves out
  *   those that load into an older or newer one  something that `load` does not reset
- *   the older program's, and loads between both a change that does not wait for the cluster's version
+ *   those that load the other program's state   a format that does not wait for the cluster's version
  *   those under another condition               a dependence on `caller_waits`, the time zone, locale or rounding mode
  *
  * With `open` there are more:
@@ -185,19 +186,26 @@ static bool used_loads_pass(struct plan *plan)
     return true;
 }
 
-static bool saving_passes(struct plan *plan)
+/* The older program runs before any load: a change that comes too early would seem to be a part that `save` leaves out.
+ * Two programs may save one state in different ways, so their saves are not compared. */
+static bool saving_and_versions_pass(struct plan *plan)
 {
-    return plan->check->programs[CHECK_CURRENT]->save == NULL ||
-           (run_passes(plan, whole_run(plan->check, CHECK_SAVER, CHECK_CURRENT)) &&
-            fresh_loads_pass(plan, CHECK_CURRENT, CHECK_CURRENT) && used_loads_pass(plan));
-}
+    const struct check *check = plan->check;
+    const bool saves = check->programs[CHECK_CURRENT]->save != NULL;
+    const bool runs_older = check->older_end > 0 && !check->compares_saves;
 
-/* Two programs may save one state in different ways, so their saves are not compared. */
-static bool versions_pass(struct plan *plan)
-{
-    return plan->check->older_end == 0 || plan->check->compares_saves ||
-           (run_passes(plan, whole_run(plan->check, CHECK_SAVER, CHECK_OLDER)) &&
-            fresh_loads_pass(plan, CHECK_OLDER, CHECK_CURRENT) && fresh_loads_pass(plan, CHECK_CURRENT, CHECK_OLDER));
+    if (saves && !run_passes(plan, whole_run(check, CHECK_SAVER, CHECK_CURRENT))) {
+        return false;
+    }
+    if (runs_older && !run_passes(plan, whole_run(check, CHECK_SAVER, CHECK_OLDER))) {
+        return false;
+    }
+
+    if (saves && !(fresh_loads_pass(plan, CHECK_CURRENT, CHECK_CURRENT) && used_loads_pass(plan))) {
+        return false;
+    }
+    return !runs_older ||
+           (fresh_loads_pass(plan, CHECK_OLDER, CHECK_CURRENT) && fresh_loads_pass(plan, CHECK_CURRENT, CHECK_OLDER));
 }
 
 /* Members also load what was saved under another condition. A state from the middle leaves commands to compare. */
@@ -328,9 +336,9 @@ static bool restarts_pass(struct plan *plan)
 static bool later_runs_pass(struct plan *plan)
 {
     if (!dgraft_check_is_on_disk(plan->check)) {
-        return saving_passes(plan) && versions_pass(plan) && conditions_pass(plan);
+        return saving_and_versions_pass(plan) && conditions_pass(plan);
     }
-    return batches_pass(plan) && saving_passes(plan) && conditions_pass(plan) &&
+    return batches_pass(plan) && saving_and_versions_pass(plan) && conditions_pass(plan) &&
            run_passes(plan, whole_run(plan->check, CHECK_UNDOER, CHECK_CURRENT)) && views_pass(plan) &&
            restarts_pass(plan);
 }

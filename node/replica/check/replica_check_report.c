@@ -5,6 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#define EARLY_USE_TEXT                                                                                                 \
+    "The likely cause is a new command or behaviour that is used too early: let `apply` wait for the `version` in "    \
+    "its context"
+
 __attribute__((format(printf, 2, 3))) static void add_text(struct check_verdict *verdict, const char *format, ...)
 {
     char *why = verdict->report.why;
@@ -318,6 +322,18 @@ static const char *save_load_advice(const struct check_run *run, const struct ch
                                           : "The likely cause is that `load` does not reset a part of the state";
 }
 
+static const char *version_advice(const struct check_run *run, const struct check_outcome *outcome)
+{
+    if (run->role == CHECK_LOADER) {
+        return "Until the cluster's version has risen, each program must load what the other saves";
+    }
+    if (outcome->state_at != CHECK_NO_POINT && outcome->result_at == CHECK_NO_POINT) {
+        return EARLY_USE_TEXT ". Only the digests differ, so `digest` may have changed instead: let it wait for its "
+                              "`version`, too";
+    }
+    return EARLY_USE_TEXT;
+}
+
 static const char *store_advice(const struct check_run *run, const struct check_outcome *outcome)
 {
     if (run->role == CHECK_BATCHER) {
@@ -376,10 +392,7 @@ static const char *advice_for(const struct check *check, enum dgraft_replica_fin
     case DGRAFT_REPLICA_FOUND_SAVE_LOAD:
         return save_load_advice(run, outcome);
     case DGRAFT_REPLICA_FOUND_VERSION:
-        return run->role == CHECK_LOADER
-                   ? "Until the cluster's version has risen, each program must load what the other saves"
-                   : "The likely cause is a new command or behaviour that is used too early: let `apply` wait for the "
-                     "`version` in its context";
+        return version_advice(run, outcome);
     case DGRAFT_REPLICA_FOUND_RESULTS:
         return outcome->result_set
                    ? "The digests agree, so this is unset padding, or `apply` returns something like the clock or an "
