@@ -195,7 +195,7 @@ static enum dgraft_status check_digest(struct stored *stored, const struct start
         is_accepted ? &state->suspect : why, DGRAFT_STATUS_UNSUPPORTED,
         "the state that was loaded from %.200s differs from the one that was saved. Possible causes "
         "are faulty memory on the member that saved it, a bug in saving or loading, or a changed `digest`: see "
-        "\"When members differ\" in docs/operations.md",
+        "\"When members differ\" in docs/divergence.md",
         base->path);
     return is_accepted ? DGRAFT_OK : DGRAFT_STATUS_UNSUPPORTED;
 }

@@ -8,6 +8,7 @@ status=0
 while read -r page heading; do
     grep -qsxE "#+ ${heading:-.*}" "$page" || { echo "programs cite docs/$page $heading, which is missing" && status=1; }
 done <<'END'
+divergence.md When members differ
 operations.md When members differ
 performance.md
 security.md

@@ -41,10 +41,10 @@ static const struct row {
                                      "read its log, and free some space if its disk is full; it tries again by itself"},
     [TROUBLE_SNAPSHOT_TOO_LARGE] = {.usual =
                                         "read its log, and enlarge the volume if it is full; it tries again by itself"},
-    [TROUBLE_STATE_DIFFERS] = {.usual = "see \"When members differ\" in docs/operations.md"},
+    [TROUBLE_STATE_DIFFERS] = {.usual = "see \"When members differ\" in docs/divergence.md"},
     [TROUBLE_MEMORY] = {.usual =
                             "restart the node now, before it saves that state, and test its RAM. If `raftctl inspect` "
-                            "then calls its snapshot suspect, see \"When members differ\" in docs/operations.md"},
+                            "then calls its snapshot suspect, see \"When members differ\" in docs/divergence.md"},
     [TROUBLE_TOO_OLD] = {.usual = "start a newer program with the same directory"},
     [TROUBLE_NO_MEMBER] = {.usual = "stop it, or add it to the cluster"},
     [TROUBLE_STUCK] = {.usual = "look for a lock that it cannot get, or for other work that takes long"},

@@ -157,7 +157,7 @@ static void describe_load(const struct applier *applier, char text[DGRAFT_WHY_BY
 {
     (void)snprintf(text, DGRAFT_WHY_BYTES,
                    "the state that node %u loaded differs from the one that was saved at entry %llu. The program has a "
-                   "bug in saving or loading: see \"When members differ\" in docs/operations.md",
+                   "bug in saving or loading: see \"When members differ\" in docs/divergence.md",
                    applier->base->identity.node, (unsigned long long)applier->checkpoints.load_differs);
 }
 
@@ -221,7 +221,7 @@ static void describe_distrust(const struct applier *applier, char text[DGRAFT_WH
 {
     (void)snprintf(text, DGRAFT_WHY_BYTES,
                    "the state of node %u was found to be wrong, or goes with a suspect snapshot, and no majority has "
-                   "confirmed it since: see \"When members differ\" in docs/operations.md",
+                   "confirmed it since: see \"When members differ\" in docs/divergence.md",
                    applier->base->identity.node);
 }
 

@@ -318,7 +318,7 @@ void dgraft_comparison_describe(const struct comparison *comparison, enum compar
                    (unsigned long long)difference->last, minority,
                    aspect == ASPECT_RESULTS
                        ? "That is harmless if `apply` returns unset bytes, such as the padding of a struct. Otherwise "
-                         "the program has a bug: see \"When members differ\" in docs/operations.md"
+                         "the program has a bug: see \"When members differ\" in docs/divergence.md"
                        : "The program has a bug in applying, saving or loading: see \"When members differ\" in "
-                         "docs/operations.md");
+                         "docs/divergence.md");
 }
