@@ -1,6 +1,8 @@
 /* Passes control between the simulator and a task (sim_task.h). */
 #include "sim_task.h"
 
+#include "library_thread.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -24,7 +26,7 @@ void dgraft_sim_task_start(struct sim_task *task, void (*run)(void *argument), v
 {
     *task = (struct sim_task){.run = run, .argument = argument, .is_under_way = true};
     if (sem_init(&task->resumed, 0, 0) != 0 || sem_init(&task->yielded, 0, 0) != 0 ||
-        pthread_create(&task->thread, NULL, task_main, task) != 0) {
+        dgraft_thread_create(&task->thread, NULL, task_main, task) != 0) {
         (void)fputs("the simulator cannot start a thread\n", stderr);
         abort();
     }
