@@ -74,6 +74,9 @@ static bool open_replica(struct test_member *member)
     options.listen = address;
     options.key_file = options.flight_path = NULL;
     options.first_start_ms = 0;
+    if (member->test->traces) {
+        dgraft_testing_trace_failures(&options);
+    }
 
     struct dgraft_why why;
     struct dgraft_replica *replica =

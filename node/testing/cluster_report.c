@@ -12,6 +12,9 @@
 
 #define WATCHDOG_TICK_MS 100u
 
+#define DIFFERENCE_ADVICE                                                                                              \
+    ": run dgraft_replica_check; if it passes, see whether `query`, `look`, `accept` or `done` changes the state"
+
 /* Of all clusters, because a test may leave one idle while it uses another. */
 static atomic_uint events;
 
@@ -75,6 +78,74 @@ void *dgraft_testing_need(const struct dgraft_test *test, void *allocated)
     return allocated;
 }
 
+static struct test_member *running_member(void)
+{
+    return dgraft_replica_running()->private_options.system->context;
+}
+
+static void *freeze_and_trace(void *state)
+{
+    const struct test_member *member = running_member();
+    void *view = member->options.freeze(state);
+    if (view == NULL && !dgraft_replica_running()->save_later) {
+        dgraft_testing_trace(member->test, "`freeze` fails on member %u", member->id);
+    }
+    return view;
+}
+
+static bool save_and_trace(void *state, struct dgraft_replica_writer *writer)
+{
+    const struct test_member *member = running_member();
+    const bool saved = member->options.save(state, writer);
+    const bool is_postponed = member->options.freeze == NULL && dgraft_replica_running()->save_later;
+    if (!saved && !is_postponed && dgraft_replica_save_is_wanted(writer)) {
+        dgraft_testing_trace(member->test, "`save` fails on member %u", member->id);
+    }
+    return saved;
+}
+
+static uint64_t digest_and_trace(void *state, unsigned version)
+{
+    const struct test_member *member = running_member();
+    const uint64_t digest = member->options.digest(state, version);
+    if (digest == DGRAFT_REPLICA_NO_DIGEST) {
+        dgraft_testing_trace(member->test, "`digest` fails on member %u", member->id);
+    }
+    return digest;
+}
+
+void dgraft_testing_trace_failures(struct dgraft_replica_options *options)
+{
+    options->freeze = options->freeze != NULL ? freeze_and_trace : NULL;
+    options->save = options->save != NULL ? save_and_trace : NULL;
+    options->digest = options->digest != NULL ? digest_and_trace : NULL;
+}
+
+/* The status has a sentence, too, but its advice is for an operator. */
+static void note_any_difference(const struct test_member *member, const struct dgraft_driver_status *status)
+{
+    const struct dgraft_comparison *comparison = &status->comparison;
+    const bool states_differ = comparison->states.members != 0;
+    const struct dgraft_difference *difference = states_differ ? &comparison->states : &comparison->results;
+    char nodes[NODES_TEXT_BYTES];
+
+    if (comparison->load_differs != 0) {
+        dgraft_testing_note_finding(
+            member->test,
+            "the state that node %u loaded differs from the one that was saved at entry %" PRIu64 DIFFERENCE_ADVICE,
+            member->id, comparison->load_differs);
+    } else if (difference->members != 0) {
+        dgraft_testing_note_finding(
+            member->test, "the %s of node %u %s of %s, first in entries %" PRIu64 " to %" PRIu64 DIFFERENCE_ADVICE,
+            states_differ ? "state" : "results", member->id, states_differ ? "differs from that" : "differ from those",
+            dgraft_nodes_text(difference->members, nodes), difference->first, difference->last);
+    } else if (status->wrong_from != 0) {
+        dgraft_testing_note_finding(
+            member->test,
+            "the state of node %u was found to be wrong, and may differ from the others" DIFFERENCE_ADVICE, member->id);
+    }
+}
+
 void dgraft_testing_check_member(struct test_member *member)
 {
     struct dgraft_test *test = member->test;
@@ -88,9 +159,7 @@ void dgraft_testing_check_member(struct test_member *member)
         test->commit = status.core.commit;
         test->removed = dgraft_driver_removed(member->driver);
     }
-    if (status.comparison.states.members != 0 || status.comparison.results.members != 0 || status.wrong_from != 0) {
-        dgraft_testing_note_finding(test, "%s", status.comparison.why);
-    }
+    note_any_difference(member, &status);
     if (status.core.leader != 0 && status.core.term > test->traced_term) {
         test->traced_term = status.core.term;
         dgraft_testing_trace(test, "member %u leads in term %" PRIu64, status.core.leader, status.core.term);

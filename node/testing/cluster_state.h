@@ -146,6 +146,10 @@ TEST_PRINTS _Noreturn void dgraft_testing_abort(const struct dgraft_test *test, 
 /* Returns what was allocated, or aborts if that is NULL. */
 void *dgraft_testing_need(const struct dgraft_test *test, void *allocated);
 
+/* Makes a copy of a member's options trace the failures of `freeze`, `save` and `digest`. These are no findings,
+ * because a test may cause them on purpose. */
+void dgraft_testing_trace_failures(struct dgraft_replica_options *options);
+
 /* Notes who was removed, and a difference that the member knows of. A restart or a snapshot makes it forget that. */
 void dgraft_testing_check_member(struct test_member *member);
 void dgraft_testing_check_members(struct dgraft_test *test);

@@ -118,9 +118,6 @@ void dgraft_base_log(struct base *base, enum dgraft_log_level level, const char 
     __attribute__((format(printf, 3, 4)));
 void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char *format, va_list arguments)
     __attribute__((format(printf, 3, 0)));
-/* Writes "node 1", or "nodes 1, 2 and 3". Returns `text`. */
-enum { NODES_TEXT_BYTES = 80 };
-const char *dgraft_nodes_text(dgraft_node_set nodes, char text[NODES_TEXT_BYTES]);
 /* Returns the size of the log's segments. */
 static inline uint64_t dgraft_base_segment_bytes(const struct base *base)
 {

@@ -192,6 +192,10 @@ bool dgraft_driver_misses_leader(const struct dgraft_driver *driver);
 /* Returns whether the program has reported its state as lost, and that is not rebuilt yet. */
 bool dgraft_driver_rebuilds(const struct dgraft_driver *driver);
 
+/* Writes "node 1", or "nodes 1, 2 and 3". Returns `text`. */
+enum { NODES_TEXT_BYTES = 80 };
+const char *dgraft_nodes_text(dgraft_node_set nodes, char text[NODES_TEXT_BYTES]);
+
 /* Returns whether the status has a `wrong_from`, without its cost. */
 bool dgraft_driver_is_wrong(const struct dgraft_driver *driver);
 
