@@ -70,6 +70,7 @@ static void pass_job_on(struct dgraft_test *test)
 int main(void)
 {
     for (seed = 1; seed <= 10; seed++) {
+        fprintf(stderr, "seed %u\n", seed); /* a crash would not name it */
         char why[DGRAFT_REPLICA_WHY_BYTES];
         const struct dgraft_test_options options = {.seed = seed, .start = start, .free_state = free};
         struct dgraft_test *test = dgraft_test_open(&options, why, sizeof why);

@@ -40,6 +40,7 @@ int main(void)
 {
     static unsigned ids[] = {1, 2, 3};
     for (seed = 1; seed <= 5; seed++) {
+        fprintf(stderr, "seed %" PRIu64 "\n", seed); /* a crash would not name it */
         char why[DGRAFT_REPLICA_WHY_BYTES];
         const struct dgraft_test_options options = {.seed = seed, .start = start, .free_state = free};
         test = dgraft_test_open(&options, why, sizeof why);

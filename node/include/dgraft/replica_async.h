@@ -112,7 +112,8 @@ struct dgraft_replica_context {
      * it times out. The same holds for every call once `apply` has asked for a context. If `apply` ran with
      * `caller_waits` set, the call's result has `delivered` set. `delivered` is false if `apply` ran before a retry
      * began, or if this member received the command's effect in a snapshot. The state and the bytes that `apply`
-     * returns must not depend on these two fields. */
+     * returns must not depend on these two fields. `caller_waits` is false for a command from caller.h, although its
+     * caller gets the reply. */
     bool caller_waits;
     void *argument;
 
@@ -140,8 +141,8 @@ void dgraft_replica_reply(const void *bytes, size_t size);
 void dgraft_replica_refuse(const char *why);
 
 /* For `query` only: says that there is no answer yet. The caller waits, and `query` runs again after later commands,
- * until it answers or the call times out. Any reply of this run is discarded, but dgraft_replica_refuse takes
- * precedence. Nothing goes into the log.
+ * and about once a second without any, until it answers or the call times out. Any reply of this run is discarded, but
+ * dgraft_replica_refuse takes precedence. Nothing goes into the log.
  *
  * `query` does not run after every single command, so it can miss a state. Wait for a condition that stays true: "the
  * version is not 7", not "the version is 8".

@@ -1,17 +1,18 @@
 /* A cluster for unit tests. It runs your options and your ordinary calls on the real library, in one process, with
  * virtual time, network and disks. The same build and seed repeat a run. docs/test-your-service.md is the guide.
  *
- * Link libdgraft_test.a with the libdgraft.a of the same release; it does not work with the shared library.
+ * Use this header, libdgraft_test.a and libdgraft.a of the same release; the shared library does not work.
  *
  * One thread runs at a time: the one that opened the cluster, or a *task*. Time passes only while all of them wait in
  * calls of dgraft, and a call that is refused as CLOSED or BUSY waits a millisecond. So they need no locks, and must
  * hold none during a call. Of the functions here, your callbacks may call only _now_ns, _random, _context and _replica.
  *
  * Misuse prints a message with the seed to stderr, and aborts. With DGRAFT_TEST_TRACE in the environment, stderr also
- * gets a line for each fault and each new leader.
+ * gets a line for each fault, each new leader, and each failure of `save`, `freeze` or `digest`.
  *
  * Keys, TCP, host names, members that join, full disks and data races are not covered. dgraft_replica_backup is
- * refused. A database of yours stays outside: it never loses power, and no kill interrupts one of your functions. */
+ * refused. A database of yours stays outside: it never loses power, and no kill interrupts one of your functions.
+ * A member takes 8,192 proposals at once, instead of 65,536, and refuses further ones as busy. */
 #ifndef DGRAFT_TEST_CLUSTER_H
 #define DGRAFT_TEST_CLUSTER_H
 
@@ -79,7 +80,10 @@ struct dgraft_caller *dgraft_test_caller(struct dgraft_test *test, unsigned time
  * longer, and then returns 0. */
 unsigned dgraft_test_leader(struct dgraft_test *test);
 
-/* Starts a task, in place of a thread. Returns when the task waits for the first time, or has ended. */
+/* Starts a task, in place of a thread. Returns when the task waits for the first time, or has ended.
+ *
+ * A task is a real thread, with at least 1 MiB of stack and most signals blocked. No longjmp or exception may leave it,
+ * as the assertions of many test frameworks do: record the failure, and assert after dgraft_test_settle. */
 void dgraft_test_spawn(struct dgraft_test *test, void (*task)(void *argument), void *argument);
 
 /* Lets `ms` milliseconds pass, and at least one. Returns false if the task should end, because the cluster settles or
