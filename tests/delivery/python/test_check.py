@@ -51,6 +51,19 @@ class Large(Buggy, dgraft.Freezable, dgraft.Streaming):
         self.load(saved.read())
 
 
+class Tired(Notes):
+    """Cannot save once it has all commands."""
+
+    def __init__(self, error: type[Exception]) -> None:
+        super().__init__()
+        self.error = error
+
+    def save(self) -> Any:
+        if len(self.notes) == len(COMMANDS):
+            raise self.error(0)
+        return super().save()
+
+
 class Stored(Notes, dgraft.Durable):
     commit = bookmark = print
 
@@ -135,6 +148,10 @@ class Check(Case):
         self.expect(Finding.SAVE_LOAD, 'hash seed', partial(Buggy, 'saved hash'), COMMANDS)
         commands = [dgraft.Command(command, version=1) for command in COMMANDS]
         self.expect(Finding.VERSION, 'older', partial(Buggy, 'early', 2), commands, older=Buggy)
+
+    def test_a_save_that_stops_working_must_postpone(self) -> None:
+        self.assertEqual(self.expect(Finding.NOT_CHECKED, 'raising SaveLater', partial(Tired, KeyError), COMMANDS), 10)
+        self.expect(Finding.NOTHING, '10 commands', partial(Tired, dgraft.SaveLater), COMMANDS)
 
     def test_saves_stand_in_for_a_digest(self) -> None:
         self.expect(Finding.NOTHING, 'order of saved bytes', Blind, COMMANDS)

@@ -14,7 +14,8 @@ dgraft_test_program(runtime_names FOLDER runtime FILES listen_default SOURCES ..
                     LINKS dgraft::node INCLUDES ../wire)
 dgraft_test_program(replica_backup FOLDER replica FILES replica_backup LINKS dgraft::node)
 
-dgraft_test_program(replica_check FOLDER replica FILES replica_check_saves replica_check_store LINKS dgraft::node)
+dgraft_test_program(replica_check FOLDER replica FILES replica_check_failures replica_check_saves replica_check_store
+    LINKS dgraft::node)
 dgraft_test_program(metrics FOLDER metrics LINKS driver_rig)
 dgraft_test_program(protocol FOLDER protocol LINKS dgraft::node
                     DEFINES WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md")
@@ -41,5 +42,16 @@ foreach(name job_queue_test periodic_job_test)
     target_link_libraries(example_${name} PRIVATE dgraft::testing)
     dgraft_add_test(unit/${name} TIER ci COMMAND $<TARGET_FILE:example_${name}>)
 endforeach()
+
+# The snippets of the guide. Each begins with its functions, and the statements after them become one more.
+set(guide ${PROJECT_SOURCE_DIR}/docs/test-your-service.md)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${guide} testing/guide_snippets.awk)
+execute_process(COMMAND awk -f ${CMAKE_CURRENT_SOURCE_DIR}/testing/guide_snippets.awk ${guide} OUTPUT_VARIABLE snippets)
+file(GENERATE OUTPUT guide_snippets.inc CONTENT "${snippets}")
+add_executable(guide_snippets testing/guide_snippets.c)
+dgraft_compile_options(guide_snippets)
+target_include_directories(guide_snippets PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+target_link_libraries(guide_snippets PRIVATE dgraft::testing)
+dgraft_add_test(unit/guide_snippets TIER ci COMMAND $<TARGET_FILE:guide_snippets>)
 
 dgraft_long_tests(15 unit/compactor_history_random unit/assessor_disk_full unit/snapshotter_stream)

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -320,6 +321,118 @@ Test(cluster_rules, a_shared_state_is_refused)
     settings.free_state = NULL;
     cr_assert_null(dgraft_test_open(&settings, result.why, sizeof result.why));
     cr_assert_not_null(strstr(result.why, "share one state"));
+}
+
+static void use_much_stack(void *unused)
+{
+    volatile char bytes[768 * 1024];
+    (void)unused;
+    for (size_t i = sizeof bytes; i > 0; i -= 1024) {
+        bytes[i - 1] = 1;
+    }
+    counted = (unsigned)bytes[1023];
+}
+
+Test(cluster_rules, a_task_has_more_stack_than_a_small_default)
+{
+    pthread_attr_t small;
+    cr_assert(pthread_attr_init(&small) == 0 && pthread_attr_setstacksize(&small, (size_t)128 * 1024) == 0);
+    cr_assert_eq(pthread_setattr_default_np(&small), 0);
+    open_cluster(1);
+    dgraft_test_spawn(test, use_much_stack, NULL);
+    cr_assert_eq(counted, 1);
+    settle_and_close();
+}
+
+static uint64_t digest(void *state, unsigned version)
+{
+    (void)version;
+    return *(unsigned *)state;
+}
+
+static void change_state(void *state, void *unused)
+{
+    (void)unused;
+    ++*(unsigned *)state;
+}
+
+Test(cluster_rules, a_difference_comes_with_advice_for_the_programmer)
+{
+    program.digest = digest;
+    const unsigned leader = open_cluster(3);
+    dgraft_replica_read(dgraft_test_replica(test, leader), change_state, NULL, NULL, 0);
+    cr_assert_eq(submit_at(leader), DGRAFT_REPLICA_DONE);
+
+    const char *wrong = dgraft_test_settle(test);
+    cr_assert_not_null(wrong);
+    cr_assert(strstr(wrong, "differs from that of") != NULL && strstr(wrong, "run dgraft_replica_check") != NULL &&
+                  strstr(wrong, "`look`") != NULL && strstr(wrong, "docs/") == NULL,
+              "%s", wrong);
+    dgraft_test_close(test);
+}
+
+static bool postpones;
+
+static void *fail_to_freeze(void *state)
+{
+    (void)state;
+    if (postpones) {
+        dgraft_replica_save_later(0);
+    }
+    return NULL;
+}
+
+static bool fail_to_save(void *state, struct dgraft_replica_writer *writer)
+{
+    (void)writer;
+    return fail_to_freeze(state) != NULL;
+}
+
+static uint64_t fail_to_digest(void *state, unsigned version)
+{
+    (void)state, (void)version;
+    return DGRAFT_REPLICA_NO_DIGEST;
+}
+
+/* Returns whether the trace of a save has these words. The cluster must settle in any case. */
+static bool traces(const char *words)
+{
+    static char said[65536];
+    const int file = memfd_create("trace", 0);
+    const int original = dup(STDERR_FILENO);
+    cr_assert(file >= 0 && original >= 0);
+    setenv("DGRAFT_TEST_TRACE", "1", 1);
+    dup2(file, STDERR_FILENO);
+
+    const unsigned leader = open_cluster(3);
+    submit_at(leader);
+    dgraft_replica_save(dgraft_test_replica(test, leader), NULL, 1000);
+    settle_and_close();
+
+    dup2(original, STDERR_FILENO);
+    const ssize_t size = pread(file, said, sizeof said - 1, 0);
+    cr_assert_gt(size, 0);
+    said[size] = '\0';
+    close(file);
+    close(original);
+    return strstr(said, words) != NULL;
+}
+
+Test(cluster_rules, failed_callbacks_are_only_traced)
+{
+    program.save = fail_to_save;
+    cr_assert(traces("`save` fails on member"));
+    postpones = true;
+    cr_assert_not(traces("fails"));
+    program.freeze = freeze;
+    cr_assert(traces("`save` fails on member"));
+
+    program.freeze = fail_to_freeze;
+    cr_assert_not(traces("fails"));
+    postpones = false;
+    cr_assert(traces("`freeze` fails on member"));
+    program.digest = fail_to_digest;
+    cr_assert(traces("`digest` fails on member"));
 }
 
 /* Misuse. */
