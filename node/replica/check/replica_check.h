@@ -194,8 +194,8 @@ struct check_coverage {
     bool lacks_writes; /* `commit` was not seen to write, so its kills were timed */
 };
 
-/* A failure of `save`, `freeze` or `digest` after the last command of the check, or of the older program. No later state
- * shows that the function works again. */
+/* A failure of `save`, `freeze` or `digest` after the last command of the check, or of the older program. No later
+ * state shows that the function works again. */
 struct check_final_failure {
     bool exists;
     enum check_function function;
