@@ -36,7 +36,7 @@ void status_print_span(FILE *stream, const struct dgraft_history_span *span)
     } else if (span->last_wall_ns != 0) {
         (void)fprintf(stream, "\n    (until %.19sZ)", cli_rfc3339(span->last_wall_ns, last));
     }
-    (void)fputs("\n    later points need a backup from after the gap\n", stream);
+    (void)fputs("\n", stream);
 }
 
 /* What the servers report together. */

@@ -228,6 +228,20 @@ static void print_snapshot(const struct view *view, const struct dgraft_inspect_
     cli_wrap(view->stream, view->members[0] == '\0' ? "cannot be read" : view->members, 10, 10);
 }
 
+/* Returns whether a start closes the gap after a span. It repairs only its log, and only after the snapshot. */
+static bool is_gap_repairable(const struct dgraft_verdict *verdict, const struct dgraft_history_span *span)
+{
+    const struct dgraft_inspect_summary *summary = &verdict->summary;
+    if (summary->damages == 0 || verdict->start == DGRAFT_START_IS_REFUSED) {
+        return false;
+    }
+    if (summary->missing_count > 0 && summary->missing[0].first <= span->first &&
+        span->last <= summary->missing[0].last) {
+        return false; /* the span is kept history, and the snapshot after it is lost */
+    }
+    return summary->first.index != 0 && summary->first.index <= span->last + 1 && summary->snapshot.index <= span->last;
+}
+
 static void print_identity(const struct view *view, const char *path, const struct dgraft_inspect_summary *summary)
 {
     const bool alone = view->snapshots.count == 1 && view->slots.count == 0 && view->segments.count == 0;
@@ -264,6 +278,9 @@ static void print_identity(const struct view *view, const char *path, const stru
 
     for (uint32_t i = history->earlier.count; i-- > 0;) {
         status_print_span(view->stream, &history->earlier.items[i]);
+        if (!is_gap_repairable(&view->result.verdict, &history->earlier.items[i])) {
+            (void)fputs("    later points need a backup from after the gap\n", view->stream);
+        }
     }
 
     if (summary->spares > 0) {
