@@ -58,8 +58,8 @@ dgraft_uses_private(raftctl_inspect PUBLIC directory state) # the table of sessi
 dgraft_uses_private(raftctl_inspect PRIVATE restore) # verdict_visit.h
 target_include_directories(raftctl_inspect PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(log LINKS raftctl_inspect PkgConfig::DGRAFT_XXHASH
-    SOURCES command_log.c log_conditions.c log_decoder.c log_filter.c log_grep.c log_pending.c log_print.c log_raw.c
-            log_reader.c log_show.c log_stats.c log_summary.c)
+    SOURCES command_log.c log_conditions.c log_decoder.c log_filter.c log_grep.c log_kept.c log_pending.c log_print.c
+            log_raw.c log_reader.c log_show.c log_stats.c log_summary.c)
 target_include_directories(raftctl_log PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(verify LINKS raftctl_common
     SOURCES command_verify.c verify_backups.c verify_findings.c verify_json.c verify_logs.c verify_members.c

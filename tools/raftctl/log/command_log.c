@@ -257,14 +257,16 @@ static bool show_history(const struct log_options *show, const char *path)
     if (show->filter.since_ns != 0 || show->filter.until_ns != UINT64_MAX) {
         point_warn_ahead(fs, path);
     }
-    return log_show(show, fs, path);
+
+    struct log_options viewed = *show;
+    viewed.below = input_fs(); /* only now does that know the files of an archive */
+    return log_show(&viewed, fs, path);
 }
 
 /* Shows a directory or file, or all that an archive holds. */
 static bool show_path(struct log_options show, const char *path)
 {
     struct input input;
-    show.below = input_fs();
     if (show.mode == LOG_MODE_RAW) {
         const char *one = input_open_one("raftctl log", path);
         return one != NULL && show_history(&show, one);

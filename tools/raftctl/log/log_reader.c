@@ -22,36 +22,48 @@ static bool report_range(const struct log_reader *reader, struct inspect_place p
     return true;
 }
 
-/* The log's time never falls, so a gap outside of --since and --until hides no match. */
+/* Reports the entries from the next one to `last`, except those that a repair at or after `place` has restored. */
 static void report_gap(struct log_reader *reader, struct inspect_place place, dgraft_index last, const char *text)
 {
-    if (!reader->passed_until && inspect_place_before(reader->summary->before_since, place)) {
-        reader->has_gap |=
-            report_range(reader, place, "gap", (struct dgraft_inspect_stretch){reader->next, last}, text);
+    const struct log_summary *summary = reader->summary;
+    struct dgraft_inspect_stretch rest = {reader->next, last};
+    if (reader->passed_until || !inspect_place_before(summary->before_since, place)) {
+        return; /* the log's time never falls, so a gap outside of --since and --until hides no match */
     }
+
+    for (size_t i = 0; i < summary->repair_count && summary->repairs[i].entries.first <= last; i++) {
+        const struct log_repair *repair = &summary->repairs[i];
+        if (!inspect_place_before(repair->place, place)) {
+            const struct dgraft_inspect_stretch before = {rest.first, repair->entries.first - 1};
+            reader->has_gap |= report_range(reader, place, "gap", before, text);
+            rest.first = dgraft_max(rest.first, repair->entries.last + 1);
+        }
+    }
+    reader->has_gap |= report_range(reader, place, "gap", rest, text);
 }
 
 /* Says what happened between the entries so far and a batch, if it does not continue them. */
 static void report_jump(struct log_reader *reader, const struct dgraft_batch *batch, struct inspect_place place)
 {
-    if (batch->mends) {
-        (void)report_range(reader, place, "repaired",
-                           (struct dgraft_inspect_stretch){batch->first, batch->first + batch->count - 1},
-                           "follow out of order: the node fetched them to repair damage");
-        return;
-    }
-    if (batch->first < reader->next && reader->following) {
+    if (!batch->mends && batch->first < reader->next && reader->following) {
         (void)report_range(reader, place, "replaced", (struct dgraft_inspect_stretch){batch->first, reader->next - 1},
                            "were replaced: a new leader truncated them");
     } else if (batch->restart && batch->keep <= reader->summary->inherited && reader->next == 2) {
         (void)report_range(reader, place, "restored", (struct dgraft_inspect_stretch){reader->next, batch->keep},
                            "belong to the cluster from which this one was restored");
-    } else if (batch->first > reader->next && reader->next != 0) {
-        report_gap(reader, place, batch->keep,
+    } else if (batch->keep >= reader->next && reader->next != 0) {
+        /* A node does not repair entries that a new leader has truncated. */
+        report_gap(reader, place, dgraft_min(batch->keep, reader->judge.kept_to),
                    batch->restart ? "are skipped: the node received a snapshot instead"
                                   : "are damaged here, or were removed after a snapshot");
     }
-    reader->next = batch->first + batch->count;
+
+    if (batch->mends) {
+        (void)report_range(reader, place, "repaired",
+                           (struct dgraft_inspect_stretch){batch->first, batch->first + batch->count - 1},
+                           "follow out of order: the node fetched them to repair damage");
+    }
+    reader->next = batch->keep + 1 + (batch->mends ? 0 : batch->count);
 }
 
 static void read_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
@@ -217,7 +229,7 @@ static enum dgraft_status replay_log(struct log_reader *reader, struct dgraft_wh
 enum dgraft_status log_reader_read(struct log_reader *reader, struct dgraft_why *why)
 {
     const struct inspect_history *history = &reader->summary->history;
-    reader->next = reader->summary->first;
+    reader->next = reader->summary->first_in_order;
     const enum dgraft_status status = replay_log(reader, why);
     if (status == DGRAFT_OK && inspect_place_before(reader->shown_to, history->end) && reader->next != 0) {
         const struct inspect_place after = {history->end.sequence, history->end.offset + 1};

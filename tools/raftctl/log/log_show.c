@@ -5,11 +5,14 @@
 #include "log_show.h"
 
 #include "log_grep.h"
+#include "log_kept.h"
 #include "log_pending.h"
 #include "log_raw.h"
 #include "log_reader.h"
 
 #include <cli_rfc3339.h>
+#include <errno.h>
+#include <file_names.h>
 #include <inspect_follow.h>
 #include <inttypes.h>
 #include <kv_owner.h>
@@ -124,6 +127,9 @@ static void report_beginning(const struct log_summary *summary)
     if (first <= filter->from || (summary->first_ns != 0 && filter->since_ns > summary->first_ns)) {
         return;
     }
+    if (log_kept_report(summary, first)) {
+        return;
+    }
     if (summary->first == 0) {
         log_print_message(summary->options, summary->path,
                           "entries up to %" PRIu64 " are only in a snapshot, which has their result but no history",
@@ -131,9 +137,10 @@ static void report_beginning(const struct log_summary *summary)
         return;
     }
 
+    const bool is_file = summary->fs->ops->list(summary->fs, summary->path, dgraft_stop_listing, NULL) == -ENOTDIR;
     log_print_message(summary->options, summary->path,
-                      "the log begins at entry %" PRIu64 " (%s); earlier entries are not here", first,
-                      cli_rfc3339(summary->first_ns, time));
+                      "the log begins at entry %" PRIu64 " (%s); earlier entries are not %s", first,
+                      cli_rfc3339(summary->first_ns, time), is_file ? "in this file" : "here");
 }
 
 static void report_no_match(const struct log_summary *summary)
@@ -235,6 +242,7 @@ bool log_show(const struct log_options *options, struct dgraft_fs *fs, const cha
     log_pending_free(&show.pending);
     log_conditions_free(show.summary.conditions);
     inspect_history_free(&show.summary.history);
+    free(show.summary.repairs);
     free(show.stats);
     free(show.raw.bytes);
     return !show.failed && !damaged && !show.reader.has_gap;

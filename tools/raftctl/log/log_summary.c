@@ -7,6 +7,7 @@
 #include <inspect_follow.h>
 #include <inspect_path.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { RECORD_KIND_AT = 4 }; /* in a record's header */
 
@@ -37,6 +38,9 @@ static void summarize_segment(void *context, const char *path, const struct dgra
     struct log_summary *summary = context;
     (void)path;
     inspect_history_segment(&summary->history, header);
+    if (summary->first_segment == 0) {
+        summary->first_segment = header->sequence;
+    }
     summary->has_bad_header = header->refusal != DGRAFT_ACCEPT;
     if (summary->following && header->refusal == DGRAFT_ACCEPT && header->identity.store != summary->store) {
         summary->other_store = summary->stalled = true;
@@ -102,6 +106,38 @@ LOG_INLINE void examine(struct log_summary *summary, const struct dgraft_record 
     }
 }
 
+static void note_repair(struct log_summary *summary, uint64_t first_ns)
+{
+    const struct dgraft_batch *batch = &summary->batch;
+    struct log_repair *repairs = reallocarray(summary->repairs, summary->repair_count + 1, sizeof *repairs);
+    if (repairs == NULL) {
+        summary->history.no_memory = true;
+        return;
+    }
+
+    size_t at = summary->repair_count++;
+    for (; at > 0 && repairs[at - 1].entries.first > batch->first; at--) {
+        repairs[at] = repairs[at - 1];
+    }
+    repairs[at] =
+        (struct log_repair){summary->history.reading, {batch->first, batch->first + batch->count - 1}, first_ns};
+    summary->repairs = repairs;
+}
+
+/* Repairs may have restored the log's beginning. A single segment may have nothing else. */
+static void begin_at_repairs(struct log_summary *summary)
+{
+    summary->first = summary->first_in_order;
+    for (size_t i = summary->repair_count; i-- > 0;) {
+        const struct log_repair *repair = &summary->repairs[i];
+        if (summary->first == 0 ||
+            (repair->entries.first < summary->first && repair->entries.last + 1 >= summary->first)) {
+            summary->first = repair->entries.first;
+            summary->first_ns = repair->first_ns != 0 ? repair->first_ns : summary->first_ns;
+        }
+    }
+}
+
 static void note_record(struct log_summary *summary, const struct dgraft_record *record)
 {
     inspect_history_record(&summary->history, record);
@@ -109,9 +145,13 @@ static void note_record(struct log_summary *summary, const struct dgraft_record 
         record->log_time_ns < summary->options->filter.since_ns) {
         summary->before_since = summary->history.reading;
     }
-    if (summary->first_ns == 0) {
-        if (summary->first == 0) {
-            summary->first = record->entry.index;
+    if (summary->batch.mends) {
+        if (summary->batch.refusal == DGRAFT_ACCEPT && record->entry.index == summary->batch.first) {
+            note_repair(summary, record->log_time_ns);
+        }
+    } else if (summary->first_ns == 0) {
+        if (summary->first_in_order == 0) {
+            summary->first_in_order = record->entry.index;
         }
         summary->first_ns = record->log_time_ns;
     }
@@ -193,12 +233,14 @@ enum dgraft_status log_summary_read(struct log_summary *summary, struct dgraft_w
 {
     const struct dgraft_inspect_visitor visitor = summary_visitor(summary);
     struct dgraft_inspect_summary inspected;
+    summary->repair_count = 0;
     const enum dgraft_status status =
         dgraft_inspect_bulk(summary->fs, summary->path, &visitor, summarize_records, &inspected, why);
     if (status != DGRAFT_OK) {
         return status;
     }
 
+    begin_at_repairs(summary);
     summary->store = inspected.identity.store;
     if (inspected.torn_bytes != 0 && !inspected.running && summary->options->mode != LOG_MODE_FOLLOW) {
         log_print_message(summary->options, summary->path, "an unfinished write after entry %" PRIu64 " is not shown",

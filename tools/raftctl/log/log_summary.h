@@ -7,6 +7,13 @@
 #include "log_show.h"
 #include "log_stats.h"
 
+/* The entries of an intact repair batch. */
+struct log_repair {
+    struct inspect_place place;
+    struct dgraft_inspect_stretch entries;
+    uint64_t first_ns;
+};
+
 struct log_summary {
     /* Set by the caller, who leaves the rest zero */
     const struct log_options *options;
@@ -26,9 +33,13 @@ struct log_summary {
     bool other_store;       /* the directory was replaced */
     bool interrupted;       /* the last poll found a truncation or a gap */
     dgraft_index inherited; /* the end of the log that this member was restored with; 0: none */
-    dgraft_index first;
+    dgraft_index first;     /* repairs count only if they lead up to the other entries */
     uint64_t first_ns;
+    dgraft_index first_in_order;       /* the first entry that is not from a repair */
     struct inspect_place before_since; /* of the newest batch that begins before --since */
+    uint64_t first_segment;
+    struct log_repair *repairs; /* in the order of their first entries; the caller frees them */
+    size_t repair_count;
 
     uint64_t store;
     bool following;            /* only new batches are read */
