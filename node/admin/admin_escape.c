@@ -1,9 +1,10 @@
-/* Makes any bytes safe to print on a terminal (admin_escape.h). */
+/* Makes any bytes safe to print on a terminal, or to put into JSON (admin_escape.h). */
 #include "admin_escape.h"
 
 #include <assert.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 /* Returns whether a character is invisible, and reorders or hides the text around it: zero-width spaces, changes of
@@ -22,8 +23,8 @@ static bool is_unseen(uint32_t code)
     return code >= 0xe0000;
 }
 
-/* Returns the length in bytes of the UTF-8 character that begins here; 0 if it is invalid or invisible. */
-static size_t character_bytes(const uint8_t *from, size_t left)
+/* Returns the length in bytes of the UTF-8 character that begins here; 0 if it is ASCII or invalid. */
+static size_t decode_character(const uint8_t *from, size_t left, uint32_t *character)
 {
     static const uint32_t min[] = {0, 0, 0x80, 0x800, 0x10000};
     const size_t length = from[0] >= 0xf0 ? 4 : from[0] >= 0xe0 ? 3 : 2;
@@ -38,7 +39,15 @@ static size_t character_bytes(const uint8_t *from, size_t left)
         }
         code = code << 6 | (from[i] & 0x3fu);
     }
-    return code < min[length] || is_unseen(code) ? 0 : length;
+    *character = code;
+    return code < min[length] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff) ? 0 : length;
+}
+
+size_t dgraft_escape_visible_bytes(const void *bytes, size_t size)
+{
+    uint32_t code = 0;
+    const size_t length = decode_character(bytes, size, &code);
+    return is_unseen(code) ? 0 : length;
 }
 
 /* Writes the text for one byte (at most 4 characters, not terminated) and returns its length. */
@@ -74,7 +83,7 @@ char *dgraft_escape(const void *bytes, size_t size, char *text, size_t text_byte
 
     for (size_t i = 0; i < size; i++) {
         char piece[4];
-        size_t length = character_bytes(from + i, size - i);
+        size_t length = dgraft_escape_visible_bytes(from + i, size - i);
         if (length > 0) {
             memcpy(piece, from + i, length);
             i += length - 1;
@@ -90,6 +99,52 @@ char *dgraft_escape(const void *bytes, size_t size, char *text, size_t text_byte
         if (used + 3 <= text_bytes - 1) {
             whole = used;
         }
+    }
+
+    text[used] = '\0';
+    return text;
+}
+
+size_t dgraft_escape_json_character(const void *bytes, size_t size, char piece[DGRAFT_ESCAPE_PIECE_BYTES])
+{
+    const uint8_t *from = bytes;
+    uint32_t code = from[0];
+    const size_t length = from[0] < 0x80 ? 1 : decode_character(from, size, &code);
+    if (length == 0) {
+        (void)snprintf(piece, DGRAFT_ESCAPE_PIECE_BYTES, "\\\\x%02x", from[0]);
+        return 1;
+    }
+
+    if (code == '"' || code == '\\') {
+        (void)snprintf(piece, DGRAFT_ESCAPE_PIECE_BYTES, "\\%c", from[0]);
+    } else if (code >= ' ' && code != 0x7f && !is_unseen(code)) {
+        memcpy(piece, from, length);
+        piece[length] = '\0';
+    } else if (code < 0x10000) {
+        (void)snprintf(piece, DGRAFT_ESCAPE_PIECE_BYTES, "\\u%04x", code);
+    } else {
+        (void)snprintf(piece, DGRAFT_ESCAPE_PIECE_BYTES, "\\u%04x\\u%04x", 0xd800 | ((code - 0x10000) >> 10 & 0x3ff),
+                       0xdc00 | (code & 0x3ff));
+    }
+    return length;
+}
+
+char *dgraft_escape_json(const char *string, char *text, size_t text_bytes)
+{
+    const size_t size = strlen(string);
+    size_t used = 0;
+    assert(text_bytes >= 8);
+
+    for (size_t at = 0; at < size;) {
+        char piece[DGRAFT_ESCAPE_PIECE_BYTES];
+        at += dgraft_escape_json_character(string + at, size - at, piece);
+        const size_t length = strlen(piece);
+        if (used + length + sizeof "..." > text_bytes) {
+            memcpy(text + used, "...", sizeof "...");
+            return text;
+        }
+        memcpy(text + used, piece, length);
+        used += length;
     }
 
     text[used] = '\0';

@@ -26,17 +26,12 @@ static void append(struct dgraft_json *json, const char *bytes, size_t size)
     }
 }
 
-/* The escaped text is valid UTF-8 without control characters, so JSON needs only two more escapes. */
 static void append_string(struct dgraft_json *json, const char *text)
 {
     char escaped[2 * DGRAFT_WHY_BYTES];
+    (void)dgraft_escape_json(text, escaped, sizeof escaped);
     append(json, "\"", 1);
-    for (const char *at = dgraft_escape(text, strlen(text), escaped, sizeof escaped); *at != '\0'; at++) {
-        if (*at == '"' || *at == '\\') {
-            append(json, "\\", 1);
-        }
-        append(json, at, 1);
-    }
+    append(json, escaped, strlen(escaped));
     append(json, "\"", 1);
 }
 

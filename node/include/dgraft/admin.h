@@ -61,8 +61,8 @@ enum dgraft_admin_kind {
 
 struct dgraft_json; /* opaque: a status that is being written */
 
-/* Add a field to the open object. Numbers above INT64_MAX are written as INT64_MAX. In a text, invalid or invisible
- * characters become \xHH, and more than about 1,000 bytes are truncated; NULL is written as null. An identifier is a
+/* Add a field to the open object. Numbers above INT64_MAX are written as INT64_MAX. In a text, bytes that are not
+ * UTF-8 become \xHH, and more than about 1,000 bytes are truncated; NULL is written as null. An identifier is a
  * text of 16 hexadecimal digits. */
 void dgraft_json_number(struct dgraft_json *json, const char *name, uint64_t value);
 void dgraft_json_text(struct dgraft_json *json, const char *name, const char *text);

@@ -75,6 +75,13 @@ static void try_addresses(const char *text)
 #endif
 }
 
+static void require_printable(const char *text)
+{
+    for (; *text != '\0'; text++) {
+        require((unsigned char)*text >= ' ' && *text != 0x7f);
+    }
+}
+
 static void try_text(struct input input)
 {
     char *text = input_string(input);
@@ -84,9 +91,10 @@ static void try_text(struct input input)
     try_members(text);
     try_addresses(text);
     (void)dgraft_program_check_name(text, &why);
-    for (const char *at = cli_escape(input.at, input.left, escaped, sizeof escaped); *at != '\0'; at++) {
-        require((unsigned char)*at >= ' ' && *at != 0x7f);
-    }
+    require_printable(cli_escape(input.at, input.left, escaped, sizeof escaped));
+    require_printable(cli_escape_json(text, escaped, sizeof escaped));
+    require_printable(cli_quote_path(text, escaped, sizeof escaped));
+    require_printable(cli_quote(text, escaped, sizeof escaped));
     free(text);
 }
 

@@ -1,6 +1,7 @@
 #include <cli_escape.h>
 #include <cli_number.h>
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
 Test(escape, leaves_plain_text_alone)
@@ -96,4 +97,41 @@ Test(number, refuses_everything_else)
     cr_assert_not(cli_number("8", 1, 7, &value));
     cr_assert_not(cli_number("0", 1, 7, &value));
     cr_assert_eq(value, 42, "a refused number changes nothing");
+}
+
+Test(escape, changes_no_utf8_in_json)
+{
+    char text[96];
+    cr_assert_str_eq(cli_escape_json("a\\b\"\n\x7f\xc3\xa4\xe2\x80\x8c\xf3\xa0\x80\x81\xff", text, sizeof text),
+                     "a\\\\b\\\"\\u000a\\u007f\xc3\xa4\\u200c\\udb40\\udc01\\\\xff");
+}
+
+Test(quote, leaves_plain_names_alone)
+{
+    char text[32];
+    cr_assert_str_eq(cli_quote_path("/srv/d\xc3\xa4ta-1.key", text, sizeof text), "/srv/d\xc3\xa4ta-1.key");
+    cr_assert_str_eq(cli_quote("[::1]:7001", text, sizeof text), "[::1]:7001");
+    cr_assert_str_eq(cli_quote_path("-n", text, sizeof text), "./-n");
+    cr_assert_str_eq(cli_quote_path("12 456", text, 9), "'12 456'");
+    cr_assert_str_eq(cli_quote_path("12 456", text, 8), "...");
+}
+
+Test(quote, gives_a_shell_each_byte_back)
+{
+    static char command[32768] = "printf %s/";
+    char expected[2048] = "";
+    char printed[sizeof expected] = "";
+    size_t used = strlen(command);
+    for (size_t byte = 1; byte <= 255; byte++) {
+        const char name[] = {(char)byte, 'a', (char)byte, '\0'};
+        command[used++] = ' ';
+        used += strlen(cli_quote(name, command + used, sizeof command - used));
+        (void)snprintf(expected + 4 * (byte - 1), 5, "%s/", name);
+    }
+    cr_assert_null(strpbrk(command, "\n\t\x1b\x7f\x9b`"));
+
+    FILE *shell = popen(command, "r"); /* NOLINT(cert-env33-c) */
+    cr_assert_gt(fread(printed, 1, sizeof printed - 1, shell), 0);
+    cr_assert_eq(pclose(shell), 0);
+    cr_assert_str_eq(printed, expected);
 }
