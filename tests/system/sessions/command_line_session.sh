@@ -116,3 +116,30 @@ lacks err dgraft_
 expect 1 "$raftctl" inspect --json n2
 says out 'raftctl restore.*dgraft_replica_restore'
 lacks out 'dgraft_(stored|node)_'
+
+# Odd file names are escaped once: for a terminal, for JSON, or for the shell into which a suggested command is pasted.
+# pastes SHELL WORD: the last argument of the command for raftd in `out` is WORD.
+pastes() {
+    local command
+    command=$(grep -o $'`raftd [^`]*`' out | tr -d '`')
+    [ "$("$1" -c "raftd() { shift \$((\$# - 1)); printf %s. \"\$1\"; }; $command")" = "$2." ] || die "$1: $command"
+}
+
+for name in "-Bob's \$x" $'a\\b\e[2J\xff`\n'; do
+    expect 0 "$raftctl" format --cluster demo --node 1 --members 1=127.0.0.1:7001 -- "$name"
+    pastes sh "${name/#-/./-}"
+    expect 0 "$raftctl" key new -- "$name.key"
+    pastes bash "${name/#-/./-}.key"
+done
+
+expect 0 "$raftctl" format 'a\b' --cluster demo --node 1 --members 1=127.0.0.1:7001
+for command in inspect log verify; do
+    capture "$raftctl" $command 'a\b' --json
+    says out '"path":"a\\\\b'
+done
+for command in inspect verify; do
+    capture "$raftctl" $command 'no\ne'
+    says out 'no\\\\ne'
+    capture "$raftctl" $command 'no\ne' --json
+    says out '"text":"[^"]*no\\\\ne'
+done

@@ -201,7 +201,7 @@ static char *state_text(const struct http_watch *watch, const char *verdict)
         http_causes_json(judged, verdict), "history", http_history_json(&watch->history, dgraft_client_clock()),
         "writes", status_writes_name(watch->writes), "writes_ms", (json_int_t)writes_ms, "slow",
         slow_json(&watch->slow));
-    char *text = json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(5));
+    char *text = json_dumps(state, JSON_COMPACT | JSON_ENSURE_ASCII | JSON_REAL_PRECISION(5));
 
     json_decref(state);
     return text;

@@ -206,6 +206,7 @@ struct status_judgement {
     unsigned reachable;
     unsigned count;
     struct status_cause causes[STATUS_CAUSES_MAX];
+    bool is_for_json; /* set by the caller: the texts will be encoded as JSON, so file names are not escaped */
 };
 
 /* Compares the servers' first answers with their present ones; both may be the same view. `out` has views of `now`. */

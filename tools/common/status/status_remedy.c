@@ -21,7 +21,7 @@ static void add_replace(struct line *line, const struct status_judgement *judged
     }
 
     line_add(line, "`raftctl format DIR --node %" PRIu64 " --replace %s%s%s`", node, status_text_scheme(judged),
-             cli_escape_text(leader->server, server, sizeof server),
+             cli_quote(leader->server, server, sizeof server),
              json_array_size(json_object_get(leader->json, "keys")) > 0 ? " --key KEYFILE" : "");
     if (json_object_get(leader->json, "kv") == NULL) {
         line_add(line, ". If its program keeps its state on disk, move that aside, too");

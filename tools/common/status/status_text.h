@@ -22,6 +22,9 @@ void status_text_cause(struct line *line, const struct status_judgement *judged,
 /* status_text_cause.c: escapes a server's text as cli_escape_text does. NULL becomes "?". */
 const char *status_text_escape(const char *text, char *out, size_t out_bytes);
 
+/* The same for a member's own sentence, which may name a file. For JSON, it is returned as it is. */
+const char *status_text_message(const struct status_judgement *judged, const char *text, char *out, size_t out_bytes);
+
 /* status_text_address.c: adds a cause for which status_is_only_missed holds. */
 void status_text_missed(struct line *line, const struct status_judgement *judged, const struct status_cause *cause);
 

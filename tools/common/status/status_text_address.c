@@ -29,16 +29,17 @@ static void add_search(struct line *line, const struct status_judgement *judged,
  * address, so the command does. */
 static void add_move(struct line *line, const struct status_judgement *judged, uint64_t node, const char *there)
 {
-    char leader[DGRAFT_ADDRESS_TEXT_BYTES];
+    char quoted[DGRAFT_ADDRESS_TEXT_BYTES];
     if (judged->by_tcp) {
         line_add(line, "start it where the others look for it, or ask for the status by UDP");
         return;
     }
 
-    line_add(line, "`raftctl member move %" PRIu64 "=%s", node, there);
+    line_add(line, "`raftctl member move %" PRIu64 "=%s", node,
+             cli_quote(there != NULL ? there : "ADDRESS", quoted, sizeof quoted));
     for (unsigned i = 0; i < judged->count; i++) {
         if (judged->causes[i].kind == STATUS_CAUSE_LEADER_AWAY) {
-            line_add(line, " --servers %s", cli_escape_text(judged->causes[i].server, leader, sizeof(leader)));
+            line_add(line, " --servers %s", cli_quote(judged->causes[i].server, quoted, sizeof quoted));
         }
     }
     line_add(line, "`");
@@ -53,7 +54,7 @@ void describe_leader_away(struct line *line, const struct status_judgement *judg
 
     line_add(line, "; clients cannot find node %" PRIu64 ", which leads: it answers at %s, ", cause->node, server);
     line_add(line, "and nothing at its address %s. Start it there, or tell the others: ", address);
-    add_move(line, judged, cause->node, server);
+    add_move(line, judged, cause->node, cause->server);
 }
 
 void describe_away(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
@@ -66,7 +67,7 @@ void describe_away(struct line *line, const struct status_judgement *judged, con
     line_add(line, "; node %" PRIu64 " answers at %s, and nothing at its address %s", cause->node, server, address);
     if (judged->causes[0].kind != STATUS_CAUSE_SCATTERED) { /* otherwise that one says what to do */
         line_add(line, ": if it has moved, tell the others%s: ", judged->led ? "" : " when there is a leader");
-        add_move(line, judged, cause->node, server);
+        add_move(line, judged, cause->node, cause->server);
     }
 }
 
@@ -81,8 +82,7 @@ void describe_scattered(struct line *line, const struct status_judgement *judged
     for (unsigned i = 0; i < judged->count; i++) {
         const struct status_cause *away = &judged->causes[i];
         if (away->kind == STATUS_CAUSE_AWAY) {
-            line_add(line, "%s%" PRIu64 "=%s", separator, away->node,
-                     cli_escape_text(away->server, server, sizeof(server)));
+            line_add(line, "%s%" PRIu64 "=%s", separator, away->node, cli_quote(away->server, server, sizeof(server)));
             separator = ",";
         }
     }
@@ -126,7 +126,7 @@ void describe_elsewhere(struct line *line, const struct status_judgement *judged
     } else {
         line_add(line, ": ");
     }
-    add_move(line, judged, cause->node, server);
+    add_move(line, judged, cause->node, cause->server);
 }
 
 void describe_exchanged(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)

@@ -9,29 +9,29 @@
 /* An older node does not say where its remedy begins, so its whole sentence counts as advice. */
 void describe_poisoned(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    (void)judged;
     char text[1024];
     const size_t fault_bytes = cause->fault != NULL ? strlen(cause->fault) : 0;
     line_add(line, "; node %" PRIu64 " takes no part", cause->node);
     line_add_since(line, cause->since_ms);
     if (fault_bytes == 0 || strncmp(cause->message, cause->fault, fault_bytes) != 0) {
-        line_add(line_begin_advice(line), ": %s", cli_escape_text(cause->message, text, sizeof(text)));
+        line_add(line_begin_advice(line), ": %s", status_text_message(judged, cause->message, text, sizeof(text)));
         return;
     }
-    line_add(line, ": %s", cli_escape_text(cause->fault, text, sizeof(text)));
-    line_add(line_begin_advice(line), "%s", cli_escape_text(cause->message + fault_bytes, text, sizeof(text)));
+    line_add(line, ": %s", status_text_message(judged, cause->fault, text, sizeof(text)));
+    line_add(line_begin_advice(line), "%s",
+             status_text_message(judged, cause->message + fault_bytes, text, sizeof(text)));
 }
 
 void describe_snapshot_wait(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    (void)judged;
     char message[DGRAFT_WHY_BYTES];
     line_add(line, "; node %" PRIu64 " takes no new entries", cause->node);
     line_add_since(line, cause->since_ms);
     line_add(line, ", until a snapshot has made room");
 
     if (cause->message != NULL) {
-        line_add(line_begin_advice(line), ": %s", status_text_escape(cause->message, message, sizeof(message)));
+        line_add(line_begin_advice(line), ": %s",
+                 status_text_message(judged, cause->message, message, sizeof(message)));
     } else {
         line_add(line_begin_advice(line), ": larger volumes avoid that");
     }
@@ -50,7 +50,7 @@ void describe_snapshot_failed(struct line *line, const struct status_judgement *
     status_text_remedy(line, judged, cause->node,
                        cause->own_files_fill ? TROUBLE_SNAPSHOT_TOO_LARGE : TROUBLE_SNAPSHOT_FAILED);
     line_add(line, ", or at once after `raftctl snapshot --servers %s%s`", status_text_scheme(judged),
-             status_text_escape(cause->server, server, sizeof(server)));
+             cli_quote(cause->server != NULL ? cause->server : "ADDRESS", server, sizeof(server)));
 }
 
 void describe_disk_full(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
@@ -140,8 +140,7 @@ void describe_empty(struct line *line, const struct status_judgement *judged, co
         line_add(line,
                  ": add it to its cluster with `raftctl member add %" PRIu64
                  "=%s --servers SERVERS`, where SERVERS are the members",
-                 cause->node,
-                 cli_escape_text(cause->server != NULL ? cause->server : "ADDRESS", server, sizeof(server)));
+                 cause->node, cli_quote(cause->server != NULL ? cause->server : "ADDRESS", server, sizeof(server)));
     }
 }
 

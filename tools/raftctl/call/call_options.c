@@ -98,7 +98,6 @@ bool call_open(const char *title, const struct call_options *options, struct cal
                                                  .program = options->program,
                                                  .timeout_ms = timeout_ms_of(options->client.timeout_seconds)};
     char why[DGRAFT_REPLICA_WHY_BYTES];
-    char escaped[2 * DGRAFT_REPLICA_WHY_BYTES];
 
     *call = (struct call){.caller = NULL};
     if (read_input(title, options, call)) {
@@ -106,7 +105,7 @@ bool call_open(const char *title, const struct call_options *options, struct cal
         if (call->caller != NULL) {
             return true;
         }
-        (void)fprintf(stderr, "%s: %s\n", title, cli_escape_text(why, escaped, sizeof escaped));
+        (void)fprintf(stderr, "%s: %s\n", title, why); /* the library has escaped it */
     }
 
     free(call->buffer);

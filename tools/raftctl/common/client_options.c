@@ -36,7 +36,7 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
 {
     struct dgraft_key keys[2] = {{.kind = 0}};
     char why[CLIENT_WHY_BYTES];
-    char escaped[1024];
+    char quoted[CLI_QUOTE_BYTES];
 
     text[0] = '\0';
     if (key_file == NULL) {
@@ -46,8 +46,7 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
     const bool own = dgraft_keys_read(key_file, &keys[0], &keys[1], why, sizeof(why)) == DGRAFT_OK &&
                      keys[0].kind == DGRAFT_KEY_CLUSTER;
     explicit_bzero(keys, sizeof(keys));
-    (void)snprintf(text, text_bytes, " --key %s",
-                   own ? cli_escape_text(key_file, escaped, sizeof(escaped)) : "CLUSTERKEY");
+    (void)snprintf(text, text_bytes, " --key %s", own ? cli_quote_path(key_file, quoted, sizeof quoted) : "CLUSTERKEY");
     return text;
 }
 

@@ -2,7 +2,9 @@
 
 #include <cli_escape.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
+#include <string.h>
 
 json_t *output_hex(const uint8_t *bytes, size_t size)
 {
@@ -39,8 +41,9 @@ json_t *output_id(uint64_t value)
 
 json_t *output_text(const char *string)
 {
-    char escaped[4096];
-    return json_string(cli_escape_text(string, escaped, sizeof(escaped)));
+    char escaped[4 * PATH_MAX];
+    json_t *text = json_string(string);
+    return text != NULL ? text : json_string(cli_escape_text(string, escaped, sizeof(escaped)));
 }
 
 void output_set_number(json_t *object, const char *name, uint64_t value)
@@ -59,14 +62,36 @@ bool output_set_bytes(json_t *object, const char *name, const uint8_t *bytes, si
     return json_object_set_new(object, hex_name, output_hex(bytes, size)) == 0;
 }
 
+/* Jansson passes whole characters, and has escaped those below the space. */
+static int print_piece(const char *piece, size_t size, void *stream)
+{
+    cli_escape_print_json(stream, piece, size);
+    return 0;
+}
+
 void output_print(FILE *stream, json_t *object, size_t flags)
 {
-    (void)json_dumpf(object, stream, flags);
+    (void)json_dump_callback(object, print_piece, stream, flags);
     (void)fputc('\n', stream);
     json_decref(object);
 }
 
 json_t *output_object(const char *type, const char *path)
 {
-    return json_pack("{ss so*}", "type", type, "path", path != NULL ? output_text(path) : NULL);
+    json_t *object = json_pack("{ss}", "type", type);
+    if (path != NULL && output_set_bytes(object, "path", (const uint8_t *)path, strlen(path)) &&
+        json_object_get(object, "path") == NULL) {
+        json_object_set_new(object, "path", output_text(path));
+    }
+    return object;
+}
+
+json_t *output_object_with(const char *type, const char *path, json_t *fields)
+{
+    json_t *object = output_object(type, path);
+    if (json_object_update_new(object, fields) != 0) {
+        json_decref(object);
+        return NULL;
+    }
+    return object;
 }

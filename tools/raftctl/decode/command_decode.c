@@ -105,7 +105,8 @@ static int decode_file(struct arguments *arguments)
     (void)cli_escape_text(input_name(arguments->path), name, sizeof(name));
     if (arguments->key_file != NULL &&
         !decode_seals_begin(&decode->seals, arguments->key_file, arguments->cluster, why, sizeof(why))) {
-        (void)fprintf(stderr, "raftctl decode: %s\n", why);
+        (void)fputs("raftctl decode: ", stderr);
+        cli_escape_print(stderr, why);
         return EXIT_FAILURE;
     }
 

@@ -30,44 +30,47 @@ static void print_others(const struct format_arguments *arguments, dgraft_index 
     (void)fputs("; then ", stdout);
 }
 
-/* Returns false if the packaged unit does not use this directory. */
+/* Returns false if the packaged unit does not use this directory, or if systemd allows no instance of that name. */
 static bool find_unit(const char *directory, char name[NAME_MAX])
 {
     char path[PATH_MAX];
-    if (realpath(directory, path) == NULL || strncmp(path, INSTANCE_DATA "/", sizeof INSTANCE_DATA) != 0 ||
-        strchr(path + sizeof INSTANCE_DATA, '/') != NULL) {
+    if (realpath(directory, path) == NULL || strncmp(path, INSTANCE_DATA "/", sizeof INSTANCE_DATA) != 0) {
         return false;
     }
-    (void)cli_escape_text(path + sizeof INSTANCE_DATA, name, NAME_MAX);
-    return true;
+    (void)snprintf(name, NAME_MAX, "%.*s", NAME_MAX - 1, path + sizeof INSTANCE_DATA);
+    return name[strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.@")] == '\0';
 }
 
 /* `listen` is NULL if the directory has the node's address. */
-static void print_start(const struct format_arguments *arguments, const char *directory, const char *listen)
+static void print_start(const struct format_arguments *arguments, const char *listen)
 {
     char unit[NAME_MAX];
-    char key[1024 + 8];
+    char shown[4 * DGRAFT_ADDRESS_TEXT_BYTES];
+    char quoted[CLI_QUOTE_BYTES];
+    char key[CLI_QUOTE_BYTES + 8];
+    (void)cli_escape_text(listen != NULL ? listen : "", shown, sizeof shown);
     if (arguments->other_program) {
         (void)printf("start your program on it%s%s (replica.h: with %s in `members`, and no older state)",
-                     listen != NULL ? ", listening at " : "", listen != NULL ? listen : "",
-                     listen != NULL ? "this member" : "the same list");
+                     listen != NULL ? ", listening at " : "", shown, listen != NULL ? "this member" : "the same list");
     } else if (find_unit(arguments->directory, unit)) {
         (void)printf("`systemctl start raftd@%s`, which needs " INSTANCE_SETTINGS "/%s.key and %s.conf", unit, unit,
                      unit);
         if (listen != NULL) {
-            (void)printf(" with `listen = %s`", listen);
+            (void)printf(" with `listen = %s`", shown);
         }
     } else {
-        (void)printf("start it with `raftd %s%s%s%s`", directory, listen != NULL ? " --listen " : "",
-                     listen != NULL ? listen : "",
-                     listen != NULL ? client_raftd_key(client_key_file(arguments->key_file), key, sizeof key) : "");
+        (void)printf("start it with `raftd %s", cli_quote_path(arguments->directory, quoted, sizeof quoted));
+        if (listen != NULL) {
+            (void)printf(" --listen %s%s", cli_quote(listen, quoted, sizeof quoted),
+                         client_raftd_key(client_key_file(arguments->key_file), key, sizeof key));
+        }
+        (void)putchar('`');
     }
 }
 
 void format_print_hint(const struct format_arguments *arguments, const struct format_join *join, dgraft_index restored)
 {
     char directory[1024];
-    char address[DGRAFT_ADDRESS_TEXT_BYTES + 8];
     (void)cli_escape_text(arguments->directory, directory, sizeof directory);
     (void)fputs("next: ", stdout);
     if (join->taken) {
@@ -84,11 +87,11 @@ void format_print_hint(const struct format_arguments *arguments, const struct fo
         return;
     }
 
-    char listen[sizeof TCP_LISTEN_SCHEME + sizeof address];
+    char listen[sizeof TCP_LISTEN_SCHEME + DGRAFT_ADDRESS_TEXT_BYTES];
     (void)snprintf(listen, sizeof listen, "%s%s", join->listens_by_tcp ? TCP_LISTEN_SCHEME : "",
-                   arguments->replace ? cli_escape_text(join->address, address, sizeof address) : "HOST:PORT");
+                   arguments->replace ? join->address : "HOST:PORT");
     print_others(arguments, restored);
-    print_start(arguments, directory, arguments->join != NULL ? listen : NULL);
+    print_start(arguments, arguments->join != NULL ? listen : NULL);
     if (arguments->replace) {
         (void)fputs("; the leader adds it again by itself: `raftctl member list`\n"
                     "if its address is new, start it with that one, then run `raftctl member move`",

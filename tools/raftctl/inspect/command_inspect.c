@@ -163,8 +163,8 @@ static void print_unopened(const struct arguments *arguments, const char *name, 
     if (arguments->json) {
         inspect_json_summary(stdout, name, &result);
     } else {
-        (void)printf("%s: %s\n", cli_escape_text(name, escaped, sizeof(escaped)),
-                     inspect_verdict(&result, line, sizeof(line)));
+        (void)printf("%s: ", cli_escape_text(name, escaped, sizeof(escaped)));
+        cli_escape_print(stdout, inspect_verdict(&result, line, sizeof(line)));
     }
 }
 

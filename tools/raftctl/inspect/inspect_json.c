@@ -262,7 +262,7 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
 
     json_object_set_new(object, "verdict", json_string(inspect_verdict_word(result)));
     json_object_set_new(object, "status", json_string(dgraft_status_name(result->status)));
-    json_object_set_new(object, "text", json_string(inspect_verdict(result, line, sizeof(line))));
+    json_object_set_new(object, "text", output_text(inspect_verdict(result, line, sizeof(line))));
     json_object_set_new(object, "incomplete", json_boolean(summary->incomplete));
     if (inspect_readable(result)) {
         if (summary->has_identity) {

@@ -63,7 +63,7 @@ json_t *inspect_members_value(const struct dgraft_members *members)
         char text[4 * DGRAFT_ADDRESS_TEXT_BYTES + 8];
         json_t *object = json_object();
         json_object_set_new(object, "node", json_integer(member->id));
-        json_object_set_new(object, "address", json_string(cli_escape_text(member->address, text, sizeof(text))));
+        json_object_set_new(object, "address", output_text(member->address));
         (void)snprintf(text, sizeof(text), "%016llx", (unsigned long long)member->store);
         json_object_set_new(object, "store", json_string(text));
         json_object_set_new(object, "voter", json_boolean((member->roles & DGRAFT_MEMBER_VOTER) != 0));

@@ -411,8 +411,8 @@ bool inspect_show_text(FILE *stream, struct dgraft_fs *fs, const char *path, con
         print_tables(view, path);
         print_interruption(stream, result);
     }
-    (void)fprintf(stream, "%s: %s\n", cli_escape_text(path, escaped, sizeof(escaped)),
-                  inspect_verdict(result, line, sizeof(line)));
+    (void)fprintf(stream, "%s: ", cli_escape_text(path, escaped, sizeof(escaped)));
+    cli_escape_print(stream, inspect_verdict(result, line, sizeof(line)));
 
     clear_tables(view);
     inspect_history_free(&result->history);

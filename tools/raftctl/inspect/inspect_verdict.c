@@ -1,7 +1,6 @@
 /* Summarizes an inspection in one sentence, and decides which batches and records were requested. */
 #include "inspect_view.h"
 
-#include <cli_escape.h>
 #include <dgraft/snapshot_members.h>
 #include <inttypes.h>
 #include <status_line.h>
@@ -92,13 +91,12 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
 /* Findings that need the same remedy share it. */
 static void verdict_findings(const struct dgraft_verdict *verdict, char *text, size_t text_bytes)
 {
-    char escaped[2 * DGRAFT_WHY_BYTES];
     struct line line = {.text = text, .capacity = text_bytes};
     line_add(&line, "%s: ", is_changing(verdict) ? "changing" : "damaged");
     for (uint32_t i = 0; i < verdict->count; i++) {
         const struct dgraft_finding *finding = &verdict->findings[i];
         const bool is_last = i + 1 == verdict->count;
-        line_add(&line, "%s; ", cli_escape_text(finding->text, escaped, sizeof escaped));
+        line_add(&line, "%s; ", finding->text);
         if (is_last || strcmp(finding->remedy, finding[1].remedy) != 0) {
             line_add(&line, "%s%s", finding->remedy, is_last ? "" : ". Also, ");
         }
@@ -108,9 +106,8 @@ static void verdict_findings(const struct dgraft_verdict *verdict, char *text, s
 static void verdict_incomplete(const struct inspect_result *result, char *text, size_t text_bytes)
 {
     const struct dgraft_inspect_summary *summary = &result->verdict.summary;
-    char why[2 * DGRAFT_WHY_BYTES];
     if (result->status != DGRAFT_OK) {
-        (void)snprintf(text, text_bytes, "incomplete: %s", cli_escape_text(result->why.text, why, sizeof(why)));
+        (void)snprintf(text, text_bytes, "incomplete: %s", result->why.text);
     } else if (summary->segments != 0 && summary->last.index != 0) {
         (void)snprintf(text, text_bytes,
                        "incomplete: the file is cut short, and the log may go on after entry %" PRIu64
@@ -125,14 +122,13 @@ static void verdict_incomplete(const struct inspect_result *result, char *text, 
 char *inspect_verdict(const struct inspect_result *result, char *text, size_t text_bytes)
 {
     const struct dgraft_inspect_summary *summary = &result->verdict.summary;
-    char why[2 * DGRAFT_WHY_BYTES];
     if (summary->incomplete) {
         verdict_incomplete(result, text, text_bytes);
     } else if (result->status != DGRAFT_OK) {
         const char *reason = result->other != NULL         ? result->other
                              : result->why.text[0] != '\0' ? result->why.text
                                                            : dgraft_status_text(result->status);
-        (void)snprintf(text, text_bytes, "unreadable: %s", cli_escape_text(reason, why, sizeof(why)));
+        (void)snprintf(text, text_bytes, "unreadable: %s", reason);
     } else if (!inspect_readable(result)) {
         (void)snprintf(text, text_bytes,
                        "unreadable: written by a newer version of dgraft; nothing is damaged; use the newer program");

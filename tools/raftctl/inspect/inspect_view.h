@@ -90,7 +90,7 @@ void inspect_json_summary(FILE *stream, const char *path, const struct inspect_r
 
 #define INSPECT_VERDICT_BYTES (DGRAFT_FINDINGS_MAX * 2 * DGRAFT_WHY_BYTES)
 
-/* Writes the verdict on a path, and what to do about it, as one line. Returns text. */
+/* Writes the verdict on a path, and what to do about it, as one line that is not escaped. Returns text. */
 char *inspect_verdict(const struct inspect_result *result, char *text, size_t text_bytes);
 
 /* Returns "healthy", "damaged" or "unreadable". */

@@ -171,6 +171,7 @@ int command_key(int argc, char **argv)
     struct dgraft_key key;
     char why[CLIENT_WHY_BYTES] = "";
     char escaped[2 * CLIENT_WHY_BYTES];
+    char quoted[CLI_QUOTE_BYTES];
 
     cli_subcommand_parse(&command_key_argp, subcommands, argc, argv, &arguments);
     const char *file = arguments.words[arguments.count - 1];
@@ -191,19 +192,20 @@ int command_key(int argc, char **argv)
     }
 
     (void)cli_escape_text(file, escaped, sizeof(escaped));
+    (void)cli_quote_path(file, quoted, sizeof quoted);
     if (arguments.count == 2) {
         (void)printf("%s: a new cluster's key; copy it to every node over a secure channel, and start each with "
                      "it (`raftd DIR --key %s`, the --key of `dgraft-sqlite`, or `key_file` in replica.h)\n",
-                     escaped, escaped);
+                     escaped, quoted);
     } else if (strcmp(arguments.words[0], "monitor") == 0) {
         (void)printf("%s: the key of monitors; it allows only status and metrics: `raftctl status --key %s`\n", escaped,
-                     escaped);
+                     quoted);
     } else if (strcmp(arguments.words[0], "callers") == 0) {
         (void)printf("%s: the key of callers; it allows only commands and questions: `raftctl submit --key %s`, or "
                      "`key_file` in caller.h\n",
-                     escaped, escaped);
+                     escaped, quoted);
     } else {
-        (void)printf("%s: the key of clients; they ask with `raftctl COMMAND --key %s`\n", escaped, escaped);
+        (void)printf("%s: the key of clients; they ask with `raftctl COMMAND --key %s`\n", escaped, quoted);
     }
     return EXIT_SUCCESS;
 }

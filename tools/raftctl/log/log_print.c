@@ -120,11 +120,11 @@ static bool add_content(json_t *object, const struct log_line *line)
 json_t *log_line_object(const struct log_line *line, const char *type, const char *path)
 {
     const struct dgraft_record *record = line->entry.record;
-    char escaped[PATH_MAX];
-    json_t *object = json_pack("{ss ss sI sI ss si sI}", "type", type, "path",
-                               cli_escape_text(path, escaped, sizeof escaped), "index", (json_int_t)record->entry.index,
-                               "term", (json_int_t)record->entry.term, "kind", inspect_kind_name(record->entry.kind),
-                               "tag", (int)record->tag, "length", (json_int_t)record->entry.payload_bytes);
+    json_t *object =
+        output_object_with(type, path,
+                           json_pack("{sI sI ss si sI}", "index", (json_int_t)record->entry.index, "term",
+                                     (json_int_t)record->entry.term, "kind", inspect_kind_name(record->entry.kind),
+                                     "tag", (int)record->tag, "length", (json_int_t)record->entry.payload_bytes));
     if (object == NULL) {
         return NULL;
     }
@@ -173,11 +173,10 @@ void log_print_message(const struct log_options *options, const char *path, cons
 void log_print_range(const struct log_options *options, const char *path, const char *type,
                      struct dgraft_inspect_stretch range, const char *text)
 {
-    char escaped[PATH_MAX];
     log_print_message(options, path, "entries %" PRIu64 " to %" PRIu64 " %s", range.first, range.last, text);
     if (options->json && options->mode != LOG_MODE_STATS) {
-        inspect_object_print(options->stream, json_pack("{ss ss sI sI}", "type", type, "path",
-                                                        cli_escape_text(path, escaped, sizeof escaped), "first",
-                                                        (json_int_t)range.first, "last", (json_int_t)range.last));
+        inspect_object_print(options->stream, output_object_with(type, path,
+                                                                 json_pack("{sI sI}", "first", (json_int_t)range.first,
+                                                                           "last", (json_int_t)range.last)));
     }
 }

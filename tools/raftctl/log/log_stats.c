@@ -309,9 +309,9 @@ void log_stats_print_text(const struct log_stats *stats, FILE *stream, const cha
 
 static json_t *stats_object(const char *path, const char *by, struct amount amount)
 {
-    char escaped[4096];
-    return json_pack("{ss ss ss sI sI}", "type", "stats", "path", cli_escape_text(path, escaped, sizeof escaped), "by",
-                     by, "count", (json_int_t)amount.count, "bytes", (json_int_t)amount.bytes);
+    return output_object_with(
+        "stats", path,
+        json_pack("{ss sI sI}", "by", by, "count", (json_int_t)amount.count, "bytes", (json_int_t)amount.bytes));
 }
 
 void log_stats_print_json(const struct log_stats *stats, FILE *stream, const char *path)

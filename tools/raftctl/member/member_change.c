@@ -37,7 +37,8 @@ static void warn_silent(const char *program, struct client_engine *client, const
                         const struct member_change *change)
 {
     char shown[DGRAFT_ADDRESS_TEXT_BYTES];
-    char key[1024 + 8];
+    char quoted[CLI_QUOTE_BYTES];
+    char key[CLI_QUOTE_BYTES + 8];
     struct member_view cluster;
     const bool is_program = member_view_of_any(client, &cluster) && !cluster.raftd;
 
@@ -65,7 +66,8 @@ static void warn_silent(const char *program, struct client_engine *client, const
         "%s: no node answers at %s; make its directory with `raftctl format DIR --node %" PRIu64
         " --join SERVERS`, and start it (raftd: `raftd DIR --listen %s%s%s`). If it has --listen-clients, add "
         "that address to --servers" FIREWALL_TEXT "\n",
-        program, shown, change->node, shown, is_ipc(change->address) ? " --carrier bus --listen-clients HOST:PORT" : "",
+        program, shown, change->node, cli_quote(change->address, quoted, sizeof quoted),
+        is_ipc(change->address) ? " --carrier bus --listen-clients HOST:PORT" : "",
         client_raftd_key(key_file, key, sizeof(key)));
 }
 

@@ -81,7 +81,7 @@ static json_t *causes_json(const struct status_judgement *judged, const char *ve
         json_object_set_new(object, "since_ms",
                             cause->since_ms != STATUS_UNKNOWN_MS ? json_integer((json_int_t)cause->since_ms)
                                                                  : json_null());
-        json_object_set_new(object, "text", json_string(text[0] != '\0' ? text : verdict));
+        json_object_set_new(object, "text", output_text(text[0] != '\0' ? text : verdict));
         json_array_append_new(causes, object);
     }
     return causes;
@@ -96,13 +96,13 @@ static void print_json(const struct status_view *view, const char *verdict, cons
     for (unsigned i = 0; i < view->count; i++) {
         const struct status_row *row = &view->rows[i];
         json_t *server = json_object();
-        json_object_set_new(server, "server", json_string(row->server));
+        json_object_set_new(server, "server", output_text(row->server));
         json_object_set_new(server, "status", row->json != NULL ? json_incref(row->json) : json_null());
         json_array_append_new(servers, server);
     }
 
     json_object_set_new(root, "healthy", json_boolean(judged->healthy));
-    json_object_set_new(root, "verdict", json_string(verdict));
+    json_object_set_new(root, "verdict", output_text(verdict));
     json_object_set_new(root, "servers", servers);
     json_object_set_new(root, "causes", causes_json(judged, verdict));
     uint64_t since_ms;
@@ -198,6 +198,7 @@ int command_status(int argc, char **argv)
         view = measure(client, arguments.node, view, &polls, &judged, &slow);
     }
 
+    judged.is_for_json = arguments.json;
     status_verdict(&judged, dgraft_client_silence(client), verdict, sizeof(verdict));
     if (arguments.json) {
         print_json(view, verdict, &judged, arguments.measures ? &slow : NULL);

@@ -86,8 +86,7 @@ static void on_finding(void *context, const struct verify_finding *finding)
 static void print_replica(FILE *stream, const struct verify_replica *replica)
 {
     const struct dgraft_inspect_summary *summary = &replica->summary;
-    json_t *object = output_object("replica", NULL);
-    json_object_set_new(object, "path", output_text(replica->path));
+    json_t *object = output_object("replica", replica->path);
     if (summary->has_identity) {
         json_object_set_new(object, "cluster", output_text(summary->identity.cluster_name));
         json_object_set_new(object, "cluster_id", output_id(summary->identity.cluster));

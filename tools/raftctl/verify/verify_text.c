@@ -89,7 +89,7 @@ enum verify_result verify_show_text(FILE *stream, struct dgraft_fs *fs, const ch
         (void)fputs("\n", stream);
     }
 
-    (void)fprintf(stream, "%s\n", verify_verdict(&report, result, &why, line, sizeof(line)));
+    cli_escape_print(stream, verify_verdict(&report, result, &why, line, sizeof(line)));
     verify_close(&report);
     return result;
 }

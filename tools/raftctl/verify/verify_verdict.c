@@ -1,7 +1,6 @@
 /* The last line of `raftctl verify`. */
 #include "verify_view.h"
 
-#include <cli_escape.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -21,7 +20,6 @@ const char *verify_verdict_word(enum verify_result result)
 char *verify_verdict(const struct verify_report *report, enum verify_result result, const struct dgraft_why *why,
                      char *text, size_t text_bytes)
 {
-    char reason[2 * DGRAFT_WHY_BYTES];
     switch (result) {
     case VERIFY_FINE:
         (void)snprintf(text, text_bytes,
@@ -35,7 +33,7 @@ char *verify_verdict(const struct verify_report *report, enum verify_result resu
                        report->damages, report->count, report->count == 1 ? "y" : "ies");
         break;
     case VERIFY_IMPOSSIBLE:
-        (void)snprintf(text, text_bytes, "impossible: %s", cli_escape_text(why->text, reason, sizeof(reason)));
+        (void)snprintf(text, text_bytes, "impossible: %s", why->text);
         break;
     }
 
@@ -52,7 +50,7 @@ char *verify_verdict(const struct verify_report *report, enum verify_result resu
     used = strlen(text);
     if (result != VERIFY_IMPOSSIBLE && report->survivor != NULL) {
         (void)snprintf(text + used, text_bytes - used, "; if the other members are lost for good, restore %s",
-                       cli_escape_text(report->survivor->path, reason, sizeof reason));
+                       report->survivor->path);
     }
     return text;
 }
