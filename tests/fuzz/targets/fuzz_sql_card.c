@@ -5,6 +5,7 @@
 #include "sql_card.h"
 
 #include <string.h>
+#include <unistd.h>
 
 static bool is_same(const char *seen, const char *value)
 {
@@ -22,8 +23,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (sql_card_parse(data, size, "/folder", &card, &why) ||
         sql_card_set(&card, (enum sql_setting)(size % SQL_SETTINGS), value, "/folder", &why)) {
         require(sql_card_write(scratch_path("card", path), 0600, &card, &why) && sql_card_read(path, &again, &why));
-        require(cli_card_read(path, &seen) && is_same(seen.members, sql_card_text(&card, SQL_SETTING_MEMBERS)) &&
-                is_same(seen.key_file, sql_card_text(&card, SQL_SETTING_KEY)));
+        require(cli_card_read(path, &seen) && is_same(seen.members, sql_card_text(&card, SQL_SETTING_MEMBERS)));
+        if (!is_same(seen.key_file, sql_card_text(&card, SQL_SETTING_KEY))) {
+            char target[PATH_MAX] = "";
+            require(readlink(seen.key_file, target, sizeof target - 1) > 0 && unlink(seen.key_file) == 0 &&
+                    is_same(target, sql_card_text(&card, SQL_SETTING_KEY)));
+        }
         for (enum sql_setting setting = 0; setting < SQL_SETTINGS; setting++) {
             require(!sql_card_differs(&card, &again, setting) && !sql_card_differs(&again, &card, setting));
         }

@@ -329,6 +329,17 @@ FAKE(int, mknod, const char *path, mode_t mode, dev_t device)
     return file >= 0 ? fake_close(file) : -1;
 }
 
+/* Only a key needs a link, and the members have none. */
+FAKE(ssize_t, readlink, const char *path, char *target, size_t target_bytes)
+{
+    sqlsim_fail("readlink(%s, %p, %zu) is not simulated", path, (void *)target, target_bytes);
+}
+
+FAKE(int, symlink, const char *target, const char *path)
+{
+    sqlsim_fail("symlink(%s, %s) is not simulated", target, path);
+}
+
 int sqlsim_make_directory(const char *path)
 {
     char state[PATH_MAX];

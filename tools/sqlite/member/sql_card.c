@@ -6,6 +6,7 @@
 #include "min_max.h"
 #include "sql_machine.h"
 
+#include <dgraft/record.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -17,6 +18,7 @@
 
 #define VALUE_BYTES_MAX 960u      /* so that the line has at most CLI_TEXT_LINE_MAX */
 #define WAIT_MAX_MS     86400000u /* a day */
+#define KEY_LINK_BYTES  24u
 
 const struct sql_setting_kind sql_setting_kinds[SQL_SETTINGS] = {
     [SQL_SETTING_ID] = {"id", "id", CLI_COUNT, 1, SQL_MEMBERS_MAX, 1},
@@ -43,21 +45,64 @@ static const char *parse_line(struct cli_text *text, struct cli_setting *setting
     return fault != NULL ? fault : "";
 }
 
-static size_t print_line(const char *name, const char *value, char *line)
+/* 0.7.0 refuses a card with a value that does not read back in these quotes, whichever the card itself uses. */
+static const char *usual_quote(const char *value)
 {
-    const char *quote = strpbrk(value, " \t#") != NULL ? "\"" : "";
+    return strpbrk(value, " \t#") != NULL ? "\"" : "";
+}
+
+static size_t print_line(const char *name, const char *value, const char *quote, char *line)
+{
     return (size_t)snprintf(line, CLI_TEXT_LINE_MAX, "%s = %s%.*s%s\n", name, quote, (int)VALUE_BYTES_MAX, value,
                             quote);
 }
 
-static bool reads_back(const char *value)
+static bool reads_back(const char *value, const char *quote)
 {
     char line[CLI_TEXT_LINE_MAX];
     struct cli_setting setting;
-    const size_t size = print_line("id", value, line);
+    const size_t size = print_line("id", value, quote, line);
     struct cli_text text = cli_text_open((const uint8_t *)line, size);
     const char *fault = parse_line(&text, &setting);
     return fault != NULL && fault[0] == '\0' && strcmp(setting.value, value) == 0;
+}
+
+/* Says why a value does not read back. */
+static const char *value_fault(const char *value)
+{
+    struct cli_text text = {(const uint8_t *)value, (const uint8_t *)value + strlen(value), CLI_UTF8};
+    struct cli_line line;
+    if (strlen(value) > VALUE_BYTES_MAX) {
+        return "is longer than 960 bytes";
+    }
+    if (strpbrk(value, "\r\n") != NULL || !cli_text_line(&text, &line)) {
+        return "has a line break";
+    }
+
+    for (size_t i = 0; i < line.length; i++) {
+        const uint32_t character = line.characters[i];
+        if (character == CLI_TEXT_INVALID) {
+            return "is not UTF-8";
+        }
+        if ((character < ' ' && character != '\t') || (character >= 0x7f && character < 0xa0)) {
+            return "has a control character";
+        }
+    }
+    return reads_back(value, "\"")
+               ? "begins with a quote, or has an unusual space or an invisible character"
+               : "has a double quotation mark, and also a space, a # or another character that needs quoting";
+}
+
+static void name_key_link(const char *key, char name[KEY_LINK_BYTES])
+{
+    (void)snprintf(name, KEY_LINK_BYTES, "dgraft key %08x", (unsigned)dgraft_crc32c(0, key, strlen(key)));
+}
+
+static bool read_link(const char *link, char target[PATH_MAX])
+{
+    const ssize_t size = readlink(link, target, PATH_MAX - 1);
+    target[size > 0 ? size : 0] = '\0';
+    return size > 0;
 }
 
 bool sql_card_set(struct sql_card *card, enum sql_setting setting, const char *value, const char *folder,
@@ -79,9 +124,9 @@ bool sql_card_set(struct sql_card *card, enum sql_setting setting, const char *v
         (void)snprintf(path, sizeof path, "%s/%.*s", folder, (int)VALUE_BYTES_MAX, value);
         value = path;
     }
-    if (!reads_back(value)) {
-        return SQL_FAIL(why, false, "`%s` must be one line of at most %u bytes of UTF-8, without quotes", kind->name,
-                        VALUE_BYTES_MAX);
+    if (!reads_back(value, usual_quote(value)) && !(setting == SQL_SETTING_KEY && reads_back(value, "\""))) {
+        return SQL_FAIL(why, false, "`%s` cannot be stored, because %.400s %s; %s", kind->name, value,
+                        value_fault(value), setting == SQL_SETTING_KEY ? "give the key another path" : "correct it");
     }
 
     free(card->values[setting]);
@@ -219,6 +264,19 @@ static const char *folder_of(const char *path, char copy[PATH_MAX])
     return dirname(copy);
 }
 
+/* Replaces a link of make_key_link by the path that the user gave. */
+static bool follow_key_link(struct sql_card *card, struct sql_why *why)
+{
+    const char *link = sql_card_text(card, SQL_SETTING_KEY);
+    char key[PATH_MAX];
+    char name[KEY_LINK_BYTES];
+    if (link == NULL || !read_link(link, key)) {
+        return true;
+    }
+    name_key_link(key, name);
+    return strcmp(strrchr(link, '/') + 1, name) != 0 || sql_card_set(card, SQL_SETTING_KEY, key, NULL, why);
+}
+
 bool sql_card_read(const char *path, struct sql_card *card, struct sql_why *why)
 {
     uint8_t bytes[SQL_CARD_BYTES_MAX + 1];
@@ -231,7 +289,8 @@ bool sql_card_read(const char *path, struct sql_card *card, struct sql_why *why)
     if (file >= 0) {
         (void)close(file);
     }
-    return size >= 0 && sql_card_parse(bytes, (size_t)size, folder_of(path, copy), card, why);
+    return size >= 0 && sql_card_parse(bytes, (size_t)size, folder_of(path, copy), card, why) &&
+           follow_key_link(card, why);
 }
 
 /* A card is written in place, because guests know it by its inode. It first grows by empty lines, and the text is padded to
@@ -253,14 +312,40 @@ static int overwrite(int file, const char text[SQL_CARD_BYTES_MAX], size_t size)
     return error == 0 && (fsync(file) != 0 || (old_size > size && ftruncate(file, (off_t)size) != 0)) ? errno : error;
 }
 
+/* 0.7.0 accepts a wide or invisible space only in a path that has an ASCII space, too. So the card names such a key by a
+ * symbolic link beside it, whose name has one. The name depends on the key's path, so a link never changes. */
+static bool make_key_link(const char *path, const char *key, char link[PATH_MAX], struct sql_why *why)
+{
+    char name[KEY_LINK_BYTES];
+    char copy[PATH_MAX];
+    name_key_link(key, name);
+    (void)snprintf(link, PATH_MAX, "%.*s/%s", (int)VALUE_BYTES_MAX, folder_of(path, copy), name);
+    if (!reads_back(link, usual_quote(link))) {
+        return SQL_FAIL(why, false, "`key` cannot be stored, because %.400s %s; give the key a path in ASCII", link,
+                        value_fault(link));
+    }
+
+    const int error = symlink(key, link) == 0 ? 0 : errno;
+    return error == 0 || (read_link(link, copy) && strcmp(copy, key) == 0) ||
+           SQL_FAIL(why, false, "cannot make the link %.400s to the key: %s", link, strerror(error));
+}
+
 bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card, struct sql_why *why)
 {
     char text[SQL_CARD_BYTES_MAX] = "# A replicated database. Its data is in the directory beside this file, so a copy "
                                     "of this file is no backup.\n" SQL_PROGRAM " = 1\n";
+    char link[PATH_MAX];
+    const char *key = sql_card_text(card, SQL_SETTING_KEY);
+    const bool needs_link = key != NULL && !reads_back(key, usual_quote(key));
+    if (needs_link && !make_key_link(path, key, link, why)) {
+        return false;
+    }
+
     size_t size = strlen(text);
     for (enum sql_setting setting = 0; setting < SQL_SETTINGS; setting++) {
-        if (sql_card_text(card, setting) != NULL) {
-            size += print_line(sql_setting_kinds[setting].name, card->values[setting], text + size);
+        const char *value = setting == SQL_SETTING_KEY && needs_link ? link : sql_card_text(card, setting);
+        if (value != NULL) {
+            size += print_line(sql_setting_kinds[setting].name, value, usual_quote(value), text + size);
         }
     }
 
@@ -277,7 +362,7 @@ bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card
         return SQL_FAIL(why, false, "cannot write it: %s", strerror(errno));
     }
 
-    int error = overwrite(file, text, size);
+    int error = needs_link && !dgraft_draft_sync_name(file, link) ? errno : overwrite(file, text, size);
     if (error == 0 && !dgraft_draft_sync_name(file, path)) {
         error = errno;
     }

@@ -70,7 +70,8 @@ bool sql_card_parse(const uint8_t *bytes, size_t size, const char *folder, struc
 /* `path` is absolute. */
 bool sql_card_read(const char *path, struct sql_card *card, struct sql_why *why);
 
-/* Writes and syncs it in place, so that it keeps its permissions. A new file gets `mode`, less the umask. */
+/* Writes and syncs it in place, so that it keeps its permissions. A new file gets `mode`, less the umask. `path` is
+ * absolute. A key whose path 0.7.0 would refuse gets a symbolic link beside the card, which sql_card_read resolves. */
 bool sql_card_write(const char *path, unsigned mode, const struct sql_card *card, struct sql_why *why);
 
 void sql_card_clear(struct sql_card *card);

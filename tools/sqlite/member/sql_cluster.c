@@ -1,6 +1,7 @@
 /* Waits for the replica on behalf of connections (sql_cluster.h). */
 #include "sql_cluster.h"
 
+#include "cli_escape.h"
 #include "min_max.h"
 #include "sql_ahead.h"
 #include "sql_beside.h"
@@ -375,16 +376,11 @@ int sql_cluster_submit(struct sql_cluster *cluster, const struct sql_command *co
 void sql_cluster_describe(struct sql_cluster *cluster, struct sql_long_writer writer, char *text, size_t text_bytes)
 {
     struct dgraft_replica_status status = {.why = "the member's process is ending"};
-    char escaped[6 * sizeof status.why] = "";
-    char *end = escaped;
+    char escaped[6 * sizeof status.why];
     if (!cluster->closed) {
         dgraft_replica_get_status(cluster->replica, &status);
     }
-
-    for (const char *at = status.states_differ ? status.difference : status.why; *at != '\0'; at++) {
-        const bool plain = (unsigned char)*at >= ' ' && *at != '"' && *at != '\\';
-        end += snprintf(end, 7, plain ? "%c" : "\\u%04x", (unsigned char)*at);
-    }
+    (void)cli_escape_json(status.states_differ ? status.difference : status.why, escaped, sizeof escaped);
 
     (void)pthread_mutex_lock(&cluster->machine.lock);
     const struct sql_ledger *ledger = &cluster->machine.state.ledger;

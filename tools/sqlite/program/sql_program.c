@@ -1,6 +1,7 @@
 /* dgraft-sqlite: parses the command line (sql_program.h). */
 #include "sql_program.h"
 
+#include "cli_escape.h"
 #include "cli_parse.h"
 #include "cli_standard.h"
 #include "cli_value.h"
@@ -134,7 +135,8 @@ static void resolve_path(const struct argp_state *state, const char *given, char
     } else if (realpath(given, path) == NULL &&
                (realpath(dirname(copy), folder) == NULL ||
                 sql_directory_path(folder, slash != NULL ? slash + 1 : given, path)[0] == '\0')) {
-        argp_failure(state, EXIT_FAILURE, errno, "%s", given);
+        const int error = errno;
+        argp_failure(state, EXIT_FAILURE, error, "%s", cli_escape_text(given, copy, sizeof copy));
     }
 }
 
@@ -166,7 +168,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return ARGP_ERR_UNKNOWN;
     } else if (!sql_card_set(&arguments.card, (unsigned)key - OPTION_SETTING, value != NULL ? value : "1", NULL,
                              &why)) {
-        cli_misuse(state, "%s", why.text);
+        char escaped[2 * sizeof why.text];
+        cli_misuse(state, "%s", cli_escape_text(why.text, escaped, sizeof escaped));
     }
     return 0;
 }
@@ -204,7 +207,9 @@ static int run_without_command(const char *word)
         return EXIT_SUCCESS;
     }
     if (!asks && word[0] != '\0') {
-        (void)fprintf(stream, SQL_PROGRAM ": no command is called `%s`\n", word);
+        char escaped[256];
+        (void)fprintf(stream, SQL_PROGRAM ": no command is called `%s`\n",
+                      cli_escape_text(word, escaped, sizeof escaped));
     }
 
     (void)fputs("Usage: " SQL_PROGRAM
