@@ -56,9 +56,9 @@ static struct dgraft_inspect_stretch read_entries(struct dgraft_fs *fs, const ch
 /* A `?` stands for ten segments, so that the command stays short. A shell cannot expand it inside an archive. */
 static void print_command(FILE *stream, const char *folder, uint64_t oldest, uint64_t newest)
 {
-    char escaped[4 * PATH_MAX];
+    char quoted[CLI_QUOTE_BYTES];
     const bool has_patterns = access(folder, R_OK) == 0;
-    (void)cli_escape_text(folder, escaped, sizeof escaped);
+    (void)cli_quote_path(folder, quoted, sizeof quoted);
     (void)fputs("  raftctl log", stream);
 
     for (uint64_t count; oldest <= newest; oldest += count) {
@@ -68,7 +68,7 @@ static void print_command(FILE *stream, const char *folder, uint64_t oldest, uin
         for (count = 1; has_patterns && oldest % (10 * count) == 0 && oldest + 10 * count - 1 <= newest; count *= 10) {
             *--digit = '?';
         }
-        (void)fprintf(stream, " %s%s/%s", folder[0] == '-' ? "./" : "", escaped, name);
+        (void)fprintf(stream, " %s/%s", quoted, name);
     }
     (void)fputs("\n", stream);
 }
