@@ -133,7 +133,7 @@ function drawChart(figure, history, { series, format, axis, empty }) {
   figure.querySelector(".now").replaceChildren(...(last[series[0].key] == null
     ? [empty, ...series.filter(({ label }) => label).flatMap(({ tone, label }) => [element("b", tone, "–"), ` ${label}`])]
     : series.flatMap(({ key, tone, label }) => [element("b", tone, last[key] == null ? UNKNOWN : format(last[key])),
-      ` ${label}`])));
+      `\u00a0${label} `])));
 }
 
 function showVerdict(text, tone) {
