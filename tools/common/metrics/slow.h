@@ -22,11 +22,12 @@ struct slow_member {
     dgraft_node_id id;
     bool votes;
     bool is_healthy;
-    bool has_calls;          /* commands or reads of its own program */
+    bool has_calls;          /* commands or reads of its own program, ended or under way */
     bool is_stuck;           /* in a callback, which its metrics count only when that returns */
     bool waits_for_snapshot; /* its log was full at either reading */
     double sync_s;
     double round_trip_s; /* between the leader and this member */
+    double quickest_s;   /* the quickest of those round trips took at most this long */
     double shares[SLOW_CALLBACKS];
     double call_s[SLOW_CALLBACKS]; /* of one batch, or one request */
     double token_share;            /* of all its SQLite writers together, so it may exceed 1 */

@@ -76,6 +76,20 @@ static double read_mean(const struct readings *readings, const char *histogram, 
                   read_added(readings, (struct series){histogram, "_count", label}));
 }
 
+/* Returns the bound of the lowest bucket that has grown. `peer` is a label. */
+static double read_quickest_round_trip(const struct readings *readings, const char *peer)
+{
+    static const double bounds_s[] = {0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1};
+    for (size_t i = 0; i < sizeof bounds_s / sizeof *bounds_s; i++) {
+        char label[64];
+        (void)snprintf(label, sizeof label, "%s,le=\"%g\"", peer, bounds_s[i]);
+        if (read_added(readings, (struct series){"peer_round_trip_seconds", "_bucket", label}) > 0) {
+            return bounds_s[i];
+        }
+    }
+    return SLOW_NONE;
+}
+
 /* A request that is refused has been through its callback, too. */
 static double count_requests(const struct readings *readings, const char *kind)
 {
@@ -118,7 +132,8 @@ static void take_member(const struct readings *readings, double seconds, const s
     const struct series snapshot_wait = {.family = "snapshot_wait_seconds"};
     const struct series commands = {"proposals_total", .label = "outcome=\"committed\""};
     take_callbacks(readings, seconds, member);
-    member->has_calls = read_added(readings, commands) > 0 || member->shares[SLOW_LOOK] > 0;
+    member->has_calls = read_added(readings, commands) > 0 || member->shares[SLOW_LOOK] > 0 ||
+                        read_value(readings->now, member->id, (struct series){.family = "calls_under_way"}) > 0;
     member->is_stuck =
         read_value(readings->now, member->id, (struct series){"unhealthy", .label = "cause=\"stuck\""}) > 0;
     member->waits_for_snapshot = read_value(readings->before, member->id, snapshot_wait) > 0 ||
@@ -140,6 +155,13 @@ static void take_member(const struct readings *readings, double seconds, const s
         dgraft_max(status_number(row->json, "proposals_waiting"), dgraft_sub_or_zero(row->commit, row->applied));
     member->is_healthy = status_flag(row->json, "healthy");
     member->queue = (double)dgraft_min(waiting, (uint64_t)VALUE_MAX);
+
+    /* The health calls a member stuck only after more than one interval. Its other reasons not to apply are faults. */
+    const double committed = read_value(readings->before, member->id, (struct series){.family = "commit_index"});
+    const double applied = read_value(readings->now, member->id, (struct series){.family = "applied_index"});
+    const double gained = read_added(readings, (struct series){.family = "applied_index"});
+    member->is_stuck |=
+        member->is_healthy && gained >= 0 && gained < 1 && applied < committed && row->applied < row->durable;
 }
 
 void slow_figures_take(const json_t *before, const json_t *now, double seconds, const struct status_view *view,
@@ -174,6 +196,7 @@ void slow_figures_take(const json_t *before, const json_t *now, double seconds, 
         member->votes = strcmp(status_string(listed, "role", "voter"), "voter") == 0;
         (void)snprintf(peer, sizeof peer, "peer=\"%u\"", member->id);
         member->round_trip_s = id == out->leader ? SLOW_NONE : read_mean(&of_leader, "peer_round_trip_seconds", peer);
+        member->quickest_s = read_quickest_round_trip(&of_leader, peer);
         take_member(&(struct readings){before, now, member->id}, seconds, status_view_find(view, id), member);
     }
 }

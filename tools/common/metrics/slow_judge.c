@@ -3,7 +3,7 @@
  *   1. a full log that waits for a snapshot
  *   2. callbacks that together fill half of a member's time
  *   3. loss or bandwidth, if commits take far longer than syncs and round trips explain
- *   4. the longest sync, round trip or callback that a call waits for
+ *   4. the longest sync, round trip or callback that a call waits for; a round trip that varies widely is loss, too
  *   5. SQLite's write token
  *
  * Only members that calls wait for are blamed: the leader, followers that a majority needs, and members with calls of
@@ -183,6 +183,12 @@ static bool suffers_loss(const struct slow_figures *figures, const struct slow_m
            figures->commit_s > LOSS_TIMES * larger(path_s(follower), leader->sync_s) + LOSS_MARGIN_S;
 }
 
+/* Distance lengthens every round trip. Loss and queues lengthen only some. */
+static bool varies_widely(const struct slow_member *follower)
+{
+    return follower->quickest_s > 0 && follower->round_trip_s > LOSS_TIMES * follower->quickest_s;
+}
+
 static struct slow_verdict judge_stages(const struct slow_figures *figures)
 {
     const struct followers followers = rank_followers(figures);
@@ -209,8 +215,13 @@ static struct slow_verdict judge_stages(const struct slow_figures *figures)
     struct slow_verdict longest = find_longest_stage(figures, &followers);
     const double latency_s = larger(figures->commit_s, figures->applied_s);
     if (longest.stage != SLOW_STAGE_CALLBACK && figures->entries < 1 && !figures->entries_wait) {
+        verdict = longest.stage == SLOW_STAGE_NETWORK ? longest : verdict; /* reads wait for it */
         verdict.stage = SLOW_STAGE_IDLE;
         return verdict;
+    }
+    if (longest.stage == SLOW_STAGE_NETWORK && varies_widely(slow_member_of(figures, longest.member))) {
+        longest.stage = SLOW_STAGE_LOSS;
+        return longest;
     }
     if (longest.stage != SLOW_STAGE_QUICK && longest.time_s >= EXPLAINING_PART * latency_s) {
         const bool is_leaders_disk = longest.stage == SLOW_STAGE_DISK && longest.member == leader->id;

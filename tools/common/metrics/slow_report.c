@@ -64,6 +64,26 @@ static void add_transfer(struct line *line, const struct slow_figures *figures, 
     }
 }
 
+static void add_network(struct line *line, const struct slow_figures *figures, const struct slow_verdict *verdict)
+{
+    line_add(line, "the network between node %u and node %u, %s a round trip", figures->leader, verdict->member,
+             format_time(verdict->time_s).text);
+}
+
+static void add_loss(struct line *line, const struct slow_figures *figures, const struct slow_verdict *verdict)
+{
+    line_add(line, "loss or bandwidth in ");
+    if (verdict->member == 0) {
+        line_add(line, "the network from node %u to its followers, %s a commit", figures->leader,
+                 format_time(verdict->time_s).text);
+        return;
+    }
+
+    add_network(line, figures, verdict);
+    line_add(line, " but under %s at best; busy processors can look the same",
+             format_time(slow_member_of(figures, verdict->member)->quickest_s).text);
+}
+
 static void add_stage(struct line *line, const struct slow_figures *figures, const struct slow_verdict *verdict)
 {
     switch (verdict->stage) {
@@ -72,7 +92,11 @@ static void add_stage(struct line *line, const struct slow_figures *figures, con
                  figures->leader == 0 ? "no leader answers" : "the leader's figures are missing");
         break;
     case SLOW_STAGE_IDLE:
-        line_add(line, "unknown, because there was no traffic: nothing was written");
+        line_add(line, "unknown, because there was no traffic to the log: nothing was written");
+        if (verdict->member != 0) {
+            line_add(line, "; reads wait for ");
+            add_network(line, figures, verdict);
+        }
         break;
     case SLOW_STAGE_QUICK:
         line_add(line, "nothing stands out, and entries take less than 10 ms");
@@ -85,20 +109,20 @@ static void add_stage(struct line *line, const struct slow_figures *figures, con
         add_callback(line, verdict);
         break;
     case SLOW_STAGE_LOSS:
-        line_add(line, "loss or bandwidth in the network from node %u to its followers, %s a commit", figures->leader,
-                 format_time(verdict->time_s).text);
+        add_loss(line, figures, verdict);
         break;
     case SLOW_STAGE_DISK:
         line_add(line, "the disk of node %u, %s a sync", verdict->member, format_time(verdict->time_s).text);
         break;
     case SLOW_STAGE_NETWORK:
-        line_add(line, "the network between node %u and node %u, %s a round trip", figures->leader, verdict->member,
-                 format_time(verdict->time_s).text);
+        add_network(line, figures, verdict);
         break;
     case SLOW_STAGE_TOKEN:
         break;
     case SLOW_STAGE_UNEXPLAINED:
-        line_add(line, "no single stage explains the wait; the load may be too high for the processors");
+        line_add(
+            line,
+            "no single stage explains the wait; the network may lose datagrams, or the processors may be overloaded");
         break;
     }
 }
@@ -119,7 +143,8 @@ void slow_verdict_text(const struct slow_figures *figures, const struct slow_ver
     }
 
     const bool may_hide_cause = verdict->stage == SLOW_STAGE_IDLE || verdict->stage == SLOW_STAGE_QUICK ||
-                                verdict->stage == SLOW_STAGE_UNEXPLAINED;
+                                verdict->stage == SLOW_STAGE_UNEXPLAINED || verdict->stage == SLOW_STAGE_NETWORK ||
+                                verdict->stage == SLOW_STAGE_LOSS;
     if (may_hide_cause && verdict->unmeasured != 0) {
         line_add(&line, "; figures of ");
         line_add_nodes(&line, verdict->unmeasured);

@@ -57,6 +57,11 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
         return 0;
+    case ARGP_KEY_END:
+        if (arguments->measures && arguments->node != 0) {
+            argp_error(state, "--slow compares all members, so it does not go with --node");
+        }
+        return 0;
     case ARGP_KEY_ARG:
         argp_error(state, "status takes no arguments but options");
         return 0;

@@ -96,3 +96,24 @@ Test(slow_figures, include_a_sync_that_has_not_ended)
     view.rows[0].durable = view.rows[0].last; /* a snapshot waits */
     cr_assert_float_eq(take()->sync_s, 0.25, 1e-9);
 }
+
+Test(slow_figures, have_the_quickest_round_trip_of_the_interval)
+{
+    add("peer_round_trip_seconds", "_bucket{node=\"1\",peer=\"2\",le=\"0.001\"}", 50, 50);
+    add("peer_round_trip_seconds", "_bucket{node=\"1\",peer=\"2\",le=\"0.0025\"}", 50, 51);
+    add("peer_round_trip_seconds", "_bucket{node=\"1\",peer=\"2\",le=\"0.005\"}", 50, 58);
+    cr_assert_float_eq(take()[1].quickest_s, 0.0025, 1e-9);
+}
+
+Test(slow_figures, show_a_call_that_waits_for_a_callback_through_the_whole_interval)
+{
+    add("calls_under_way", "{node=\"1\"}", 1, 1);
+    add("commit_index", "{node=\"1\"}", 9, 9);
+    add("applied_index", "{node=\"1\"}", 5, 5);
+    cr_assert_eq(json_object_set_new(view.rows[0].json, "healthy", json_true()), 0);
+    cr_assert(take()->has_calls);
+    cr_assert_not(take()->is_stuck, "it waits for its disk");
+
+    view.rows[0].durable = 9;
+    cr_assert(take()->is_stuck);
+}

@@ -115,6 +115,25 @@ Test(slowest, is_loss_if_nothing_else_explains_the_commits)
     expect(SLOW_STAGE_DISK, 2);
 }
 
+Test(slowest, is_loss_and_not_distance_if_some_round_trips_are_quick)
+{
+    set_latency(0.03, 0.03);
+    node[1].round_trip_s = node[2].round_trip_s = 0.03;
+    node[1].quickest_s = node[2].quickest_s = 0.025;
+    expect(SLOW_STAGE_NETWORK, 2);
+    node[1].quickest_s = 0.0025;
+    expect(SLOW_STAGE_LOSS, 2);
+}
+
+Test(slowest, mentions_a_slow_network_if_there_are_only_reads)
+{
+    figures.entries = 0;
+    set_latency(SLOW_NONE, SLOW_NONE);
+    node[1].round_trip_s = node[2].round_trip_s = 0.1;
+    expect(SLOW_STAGE_IDLE, 2);
+    cr_assert_not_null(strstr(text, "100 ms"), "%s", text);
+}
+
 Test(slowest, is_not_loss_if_a_disk_is_unknown_or_there_is_no_follower)
 {
     set_latency(0.08, 0.08);
