@@ -22,6 +22,7 @@
 #define EXPLAINING_PART  0.2
 #define NOTICEABLE_SHARE 0.1
 
+#define VARYING_TIMES   2 /* the mean round trip, compared with the bound on the quickest */
 #define SUCCESSOR_TIMES 5 /* how much quicker its syncs must be */
 
 /* The voters besides the leader that answer it, the quickest first. */
@@ -127,25 +128,29 @@ static void consider(struct slow_verdict *longest, struct slow_verdict other)
     }
 }
 
-static void consider_path(struct slow_verdict *longest, const struct slow_member *member)
+/* One late heartbeat can raise the mean round trip, so quick commits overrule it. */
+static void consider_path(struct slow_verdict *longest, const struct slow_figures *figures,
+                          const struct slow_member *member)
 {
     consider(longest, (struct slow_verdict){SLOW_STAGE_DISK, member->id, SLOW_CALLBACKS, .time_s = member->sync_s});
-    consider(longest,
-             (struct slow_verdict){SLOW_STAGE_NETWORK, member->id, SLOW_CALLBACKS, .time_s = member->round_trip_s});
+    if (member->has_calls || figures->commit_s < 0 || figures->commit_s >= QUICK_S) {
+        consider(longest,
+                 (struct slow_verdict){SLOW_STAGE_NETWORK, member->id, SLOW_CALLBACKS, .time_s = member->round_trip_s});
+    }
 }
 
 static struct slow_verdict find_longest_stage(const struct slow_figures *figures, const struct followers *followers)
 {
     struct slow_verdict longest = {.stage = SLOW_STAGE_QUICK, .callback = SLOW_CALLBACKS, .time_s = QUICK_S};
     if (last_needed(followers) != NULL) {
-        consider_path(&longest, last_needed(followers));
+        consider_path(&longest, figures, last_needed(followers));
     }
 
     for (const struct slow_member *member = figures->members; member < figures->members + figures->count; member++) {
         if (member->id != figures->leader && !member->has_calls) {
             continue;
         }
-        consider_path(&longest, member);
+        consider_path(&longest, figures, member);
         for (enum slow_callback callback = 0; callback < SLOW_CALLBACKS; callback++) {
             consider(&longest, (struct slow_verdict){SLOW_STAGE_CALLBACK, member->id, callback,
                                                      .time_s = member->call_s[callback]});
@@ -186,7 +191,7 @@ static bool suffers_loss(const struct slow_figures *figures, const struct slow_m
 /* Distance lengthens every round trip. Loss and queues lengthen only some. */
 static bool varies_widely(const struct slow_member *follower)
 {
-    return follower->quickest_s > 0 && follower->round_trip_s > LOSS_TIMES * follower->quickest_s;
+    return follower->quickest_s > 0 && follower->round_trip_s > VARYING_TIMES * follower->quickest_s;
 }
 
 static struct slow_verdict judge_stages(const struct slow_figures *figures)

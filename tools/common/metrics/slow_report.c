@@ -94,7 +94,7 @@ static void add_stage(struct line *line, const struct slow_figures *figures, con
     case SLOW_STAGE_IDLE:
         line_add(line, "unknown, because there was no traffic to the log: nothing was written");
         if (verdict->member != 0) {
-            line_add(line, "; reads wait for ");
+            line_add(line, "; any reads wait for ");
             add_network(line, figures, verdict);
         }
         break;

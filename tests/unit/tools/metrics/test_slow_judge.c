@@ -52,6 +52,9 @@ Test(slowest, is_nothing_on_a_quick_cluster)
     set_latency(0.001, 0.006);
     cr_assert_eq(expect(SLOW_STAGE_QUICK, 0).successor, 0);
     cr_assert_null(strchr(text, ';'), "%s", text);
+
+    node[1].round_trip_s = node[2].round_trip_s = 0.012; /* one heartbeat was late */
+    expect(SLOW_STAGE_QUICK, 0);
 }
 
 Test(slowest, is_unknown_without_traffic_or_without_the_leaders_figures)
