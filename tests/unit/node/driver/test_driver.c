@@ -239,12 +239,13 @@ Test(driver, looks_at_the_clock_again_before_it_answers_a_read_under_a_lease)
     cr_assert_eq(dgraft_driver_read(alone.driver, &read.read), DGRAFT_OK);
     lone_run(&alone, 2);
     cr_assert_eq(read.count, 1);
-    cr_assert_eq(sleeper.looks, 1u, "the first read took a round");
+    const unsigned for_metrics = 2; /* before and after the answer */
+    cr_assert_eq(sleeper.looks, 1u + for_metrics, "the first read took a round");
     sleeper.looks = 0;
     cr_assert_eq(dgraft_driver_read(alone.driver, &read.read), DGRAFT_OK);
     lone_run(&alone, 1);
     cr_assert_eq(read.count, 2);
-    cr_assert_eq(sleeper.looks, 2u, "the second one went under the lease");
+    cr_assert_eq(sleeper.looks, 2u + for_metrics, "the second one went under the lease");
     sleeper.looks = 0;
     sleeper.awake = 1;
     sleeper.slept_ns = 1000 * MS;
