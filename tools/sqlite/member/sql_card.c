@@ -76,7 +76,7 @@ static const char *value_fault(const char *value)
         return "is longer than 960 bytes";
     }
     if (strpbrk(value, "\r\n") != NULL || !cli_text_line(&text, &line)) {
-        return "has a line break";
+        return "has more than one line";
     }
 
     for (size_t i = 0; i < line.length; i++) {

@@ -31,7 +31,7 @@ Test(sql_card, names_a_key_with_a_wide_space_by_a_path_with_an_ascii_space)
 Test(sql_card, says_why_a_value_cannot_be_stored)
 {
     static const char *const cases[][2] = {
-        {"/a\xff", "not UTF-8"}, {"/a\nb", "line break"}, {"/a\x1b", "control"}, {"/a \"b\"", "quotation mark"}};
+        {"/a\xff", "not UTF-8"}, {"/a\nb", "one line"}, {"/a\x1b", "control"}, {"/a \"b\"", "quotation mark"}};
     struct sql_card card = {{NULL}};
     struct sql_why why;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
