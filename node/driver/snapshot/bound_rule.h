@@ -60,7 +60,7 @@ struct bound_verdict {
 /* How a node's work on its snapshot goes. */
 struct snapshot_pace {
     uint64_t advanced_at_ns;   /* when it last got nearer to freeing the log; 0: never, or a save has failed */
-    uint64_t longest_pause_ns; /* between two steps of the present draft, even a backup's; 0: there is none */
+    uint64_t longest_pause_ns; /* between two steps of the present draft, even a backup's; 0: no draft */
 };
 
 /* For a state in memory. */

@@ -1,4 +1,4 @@
-/* Finds the member and the stage that take the time, by what the members' metrics have added in an interval.
+/* Finds the member and the stage that take the time, from the change in the members' metrics over an interval.
  *
  *   slow_figures.c  takes the figures from two readings of the metrics, and a status
  *   slow_judge.c    decides, as a pure function of those figures
@@ -36,7 +36,7 @@ struct slow_member {
 
 struct slow_figures {
     double seconds;
-    dgraft_node_id leader;         /* 0: there is none */
+    dgraft_node_id leader;         /* 0: no leader */
     struct dgraft_leaders leaders; /* the leader's option */
     double entries;                /* this and the next two are the leader's */
     double commit_s;

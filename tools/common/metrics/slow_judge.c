@@ -159,7 +159,7 @@ static struct slow_verdict find_longest_stage(const struct slow_figures *figures
     return longest;
 }
 
-/* A new leader needs a majority of quick members, too, and the old one is none. */
+/* A new leader needs a majority of quick members, too, and the old leader is not quick. */
 static dgraft_node_id find_successor(const struct slow_member *leader, const struct followers *followers)
 {
     dgraft_node_id successor = 0;
