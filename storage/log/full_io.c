@@ -4,6 +4,7 @@
 #include "min_max.h"
 #include "write_all.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 
@@ -11,7 +12,7 @@ enum { INTERRUPTIONS_MAX = 1000 };
 
 /* The page cache keeps as one unit what was written at once. If that is larger, each small write to it takes longer:
  * 9 us instead of 2 for 2 MiB on ext4. */
-static const uint8_t zeros[65536];
+enum { ZERO_WRITE_BYTES = 65536 };
 
 void dgraft_disk_init(struct dgraft_disk *disk, struct dgraft_fs *fs, const char *directory)
 {
@@ -300,11 +301,18 @@ int dgraft_disk_write(struct dgraft_disk *disk, int file, struct iovec *pieces, 
     return write_all_pieces((struct write_sink){write_and_count, &to}, pieces, piece_count, offset);
 }
 
+struct iovec dgraft_disk_zeros(size_t size)
+{
+    static const uint8_t zeros[DGRAFT_DISK_ZEROS_BYTES_MAX];
+    assert(size <= sizeof zeros);
+    return (struct iovec){(void *)(uintptr_t)zeros, size};
+}
+
 int dgraft_disk_zero(struct dgraft_disk *disk, int file, uint64_t begin, uint64_t end)
 {
     while (begin < end) {
-        const size_t size = dgraft_min(end - begin, sizeof zeros);
-        struct iovec piece = {(void *)(uintptr_t)zeros, size};
+        const size_t size = dgraft_min(end - begin, ZERO_WRITE_BYTES);
+        struct iovec piece = dgraft_disk_zeros(size);
         const int result = dgraft_disk_write(disk, file, &piece, 1, begin);
         if (result < 0) {
             return result;

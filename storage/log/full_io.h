@@ -65,6 +65,10 @@ int64_t dgraft_disk_read(struct dgraft_disk *disk, int file, void *bytes, size_t
 /* Writes all of the pieces, and changes the array while doing so. Returns 0 or a negative errno. */
 int dgraft_disk_write(struct dgraft_disk *disk, int file, struct iovec *pieces, size_t piece_count, uint64_t offset);
 
+/* Returns a piece of `size` zeros, which must not be changed. */
+#define DGRAFT_DISK_ZEROS_BYTES_MAX (68u * 1024)
+struct iovec dgraft_disk_zeros(size_t size);
+
 /* Writes zeros from offset `begin` to `end`. */
 int dgraft_disk_zero(struct dgraft_disk *disk, int file, uint64_t begin, uint64_t end);
 /* The same for an empty file, without writing them if that is possible. */

@@ -48,13 +48,6 @@ void dgraft_pool_close(struct dgraft_pool *pool);
  * whether there is more to do. It begins no segment that would leave less space than another one and `reserve`. */
 bool dgraft_pool_fill(struct dgraft_pool *pool, uint64_t reserve);
 
-/* While the pool is empty, fills the first `bytes` of a segment, whatever `wanted` is. dgraft_pool_take fills the rest. */
-void dgraft_pool_draft(struct dgraft_pool *pool, uint64_t bytes);
-bool dgraft_pool_needs_draft(const struct dgraft_pool *pool);
-
-/* Removes that segment if dgraft_pool_take would have to write more than 1 MiB of it. */
-void dgraft_pool_abandon_draft(struct dgraft_pool *pool);
-
 /* Takes the segment `name` from the log, durably, unless somebody else reads the file or `most` segments are ready.
  * Returns 1 if it is done, 0 if nothing changed, or a negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_reuse(struct dgraft_pool *pool, const char *name, size_t most);
@@ -74,7 +67,8 @@ void dgraft_pool_empty(struct dgraft_pool *pool);
 DGRAFT_MUST_USE int dgraft_pool_probe(struct dgraft_pool *pool, uint64_t bytes);
 
 /* Writes this placeholder to a prepared segment, and gives it the name of the placeholder's sequence, which is not
- * durable yet. Returns the file, open for writing; -ENOENT if none is ready, or another negative errno. */
+ * durable yet. If none is ready, removes the one that is being filled. Returns the file, open for writing; -ENOENT if
+ * none is ready, or another negative errno. */
 DGRAFT_MUST_USE int dgraft_pool_take(struct dgraft_pool *pool, const struct dgraft_segment_header *placeholder);
 
 /* Recycles an unused segment of this name. After a failure it keeps the name. */

@@ -214,9 +214,8 @@ void dgraft_storage_perform(struct dgraft_storage *storage);
  * prepare does, and `why` names the first failure. Nothing of this write may be acknowledged then. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_complete(struct dgraft_storage *storage, struct dgraft_why *why);
 
-/* Prepares the next segment (zero-filled, synced, named) outside of the commit path, from a spare one if possible. Any
- * thread, also during perform. If it fails, perform makes the segment itself. While there is no spare one, further
- * calls fill the segment after that in steps, as the log grows. */
+/* Prepares the next segment (allocated, synced, named) outside of the commit path, from a spare one if possible. Any
+ * thread, also during perform. If it fails, perform makes the segment itself. */
 void dgraft_storage_spare(struct dgraft_storage *storage);
 
 /* Returns whether dgraft_storage_spare should be called, because the log has begun a new segment. Any thread. */

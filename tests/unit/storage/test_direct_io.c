@@ -199,16 +199,28 @@ Test(direct_writes, go_to_segments_that_are_only_allocated_or_else_filled)
     make(DGRAFT_FS_DIRECT_BYTES);
     device.ops.allocate = allocate;
     (void)append(100);
-    cr_assert_eq(allocations, 0);
+    cr_assert_eq(allocations, 1);
     for (const uint64_t begun = segments(); segments() < begun + 3;) {
         (void)append(SEGMENT_BYTES / 8);
     }
-    cr_assert_eq(allocations, 2);
+    cr_assert_eq(allocations, 4);
     dgraft_storage_abandon(device.storage);
     open_storage();
     struct dgraft_found found;
     dgraft_storage_found(device.storage, &found);
     cr_assert(found.last.index == device.log.last && found.damage_count == 0);
+    end();
+}
+
+Test(direct_writes, of_small_batches_take_no_stretch_of_zeros_along)
+{
+    make(DGRAFT_FS_DIRECT_BYTES);
+    cr_assert(roll(900000));
+    for (unsigned batches = 0; batches < 40; batches++) {
+        const uint64_t before = device.end;
+        cr_assert(append(3000));
+        cr_assert_leq(device.end, before + DGRAFT_FS_DIRECT_BYTES);
+    }
     end();
 }
 
@@ -237,16 +249,11 @@ Test(direct_writes, that_fail_poison_the_storage_and_lose_nothing_earlier)
 
 Test(cached_writes, fill_a_block_that_they_begin_so_that_it_need_not_be_read)
 {
-    uint64_t blocks = 0;
     make(0);
     (void)roll(900000);
-    for (uint64_t filled = device.end; blocks < 20;) {
-        (void)append(500);
-        if (device.end > filled) {
-            cr_assert_eq(device.end, filled + DGRAFT_FS_DIRECT_BYTES);
-            filled = device.end;
-            blocks++;
-        }
+    for (unsigned batches = 0; batches < 20; batches++) {
+        (void)append(9000);
+        cr_assert_eq(device.end % DGRAFT_FS_DIRECT_BYTES, 0);
     }
     end();
 }

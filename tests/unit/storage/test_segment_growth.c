@@ -65,10 +65,7 @@ Test(growing_logs, reach_whole_segments_in_steps_that_are_prepared_in_time)
     struct dgraft_storage_stats stats;
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         for (const uint64_t before = storage->writer.sequence; storage->writer.sequence == before;) {
-            const uint64_t used = memory_fs_used(memory);
             cr_assert_eq(write_entries(1, 2000), DGRAFT_OK);
-            cr_assert(storage->writer.file_bytes == 8 * MIB || memory_fs_used(memory) <= used + 2 * MIB,
-                      "zeros at once");
         }
         cr_assert_eq(storage->writer.file_bytes, sizes[i]);
     }
