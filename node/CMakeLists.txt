@@ -58,8 +58,8 @@ node_folder(client client_address.c client_answer.c client_attempt.c client_chec
 node_folder(client/threads client_async.c client_queue.c client_threads.c)
 node_folder(client/kv kv_calls.c kv_face.c kv_page.c kv_request.c)
 node_folder(client/caller caller_calls.c caller_face.c caller_request.c)
-node_folder(runtime background_thread.c forks.c listen_default.c node.c node_calls.c node_keys.c node_loop.c
-    node_machine.c node_open.c stall_timer.c)
+node_folder(runtime background_thread.c forks.c listen_default.c loop_role.c node.c node_calls.c node_keys.c
+    node_loop.c node_machine.c node_open.c stall_timer.c)
 node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
     replica_replies.c replica_unsettled.c)
 node_folder(replica/callers callers.c callers_answers.c callers_decisions.c callers_pool.c callers_program.c

@@ -124,6 +124,11 @@ dgraft_time_ns dgraft_driver_busy_until(const struct dgraft_driver *driver)
     return driver->log.polling.until_ns;
 }
 
+bool dgraft_driver_listens_while_writing(const struct dgraft_driver *driver)
+{
+    return driver->base.leads && driver->peers.members.now.count > 1 && dgraft_log_write_is_slow(&driver->log);
+}
+
 bool dgraft_driver_file_work_ready(const struct dgraft_driver *driver)
 {
     return dgraft_jobs_state(&driver->jobs) == JOB_READY;

@@ -46,10 +46,6 @@
 #define PUBLISH_EVERY_NS  (20 * NS_PER_MS)
 #define OVERDUE_WAKES     20u
 
-/* Values of node_loop.role. */
-#define OWNS(thread)  (2u * (thread))
-#define SYNCS(thread) (2u * (thread) + 1u)
-
 /* The number of this thread, below LOOP_THREADS. */
 static _Thread_local uint32_t this_thread;
 
@@ -162,7 +158,7 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
 
     const struct timespec wait = timespec_of_ns(until > now ? until - now : 0);
     if (idle_ended_ns == 0 || now - idle_ended_ns < STEADY_NS) {
-        dgraft_stall_timer_stop(&loop->stall);
+        dgraft_stall_timer_stop(&loop->role.stall);
     }
 
     (void)ppoll(files, count, &wait, NULL);
@@ -175,64 +171,66 @@ static void wait_for_work(struct node_loop *loop, struct pollfd *files, nfds_t c
     }
 }
 
+static struct loop_inputs inputs_of(const struct node_loop *loop)
+{
+    struct loop_inputs inputs = {{loop->wake_fd, loop->transport->ops->descriptor(loop->transport), -1}};
+    if (loop->clients != NULL) {
+        inputs.descriptors[2] = loop->clients->ops->descriptor(loop->clients);
+    }
+    return inputs;
+}
+
+static void clear_wakes(const struct node_loop *loop)
+{
+    uint64_t count;
+    ssize_t got = read(loop->wake_fd, &count, sizeof count);
+    (void)got;
+}
+
 static void sleep_until(struct node_loop *loop, dgraft_time_ns busy_until, dgraft_time_ns at)
 {
-    struct pollfd files[3] = {{.fd = loop->wake_fd, .events = POLLIN},
-                              {.fd = loop->transport->ops->descriptor(loop->transport), .events = POLLIN},
-                              {.fd = -1, .events = POLLIN}};
-    if (loop->clients != NULL) {
-        files[2].fd = loop->clients->ops->descriptor(loop->clients);
+    const struct loop_inputs inputs = inputs_of(loop);
+    struct pollfd files[LOOP_INPUTS];
+    for (uint32_t i = 0; i < LOOP_INPUTS; i++) {
+        files[i] = (struct pollfd){.fd = inputs.descriptors[i], .events = POLLIN};
     }
 
     wait_for_work(loop, files, loop->clients != NULL ? 3 : 2, busy_until, at);
     if ((files[0].revents & POLLIN) != 0) {
-        uint64_t count;
-        ssize_t got = read(loop->wake_fd, &count, sizeof count);
-        (void)got;
+        clear_wakes(loop);
     }
 }
 
-static void perform_write(struct node_loop *loop)
+/* Syncs on the thread that has just left the loop. */
+static void sync_here(struct node_loop *loop, uint32_t self)
 {
     dgraft_driver_perform(loop->driver);
     dgraft_background_note_write(&loop->background, dgraft_loop_now_ns());
     if (dgraft_driver_wants_spare(loop->driver)) {
         dgraft_background_wake(&loop->background);
     }
-}
 
-/* Syncs on the loop thread itself. Returns whether it still owns the loop afterwards. */
-static bool sync_here(struct node_loop *loop, uint32_t self)
-{
-    atomic_store(&loop->role, SYNCS(self));
-    dgraft_stall_timer_start(&loop->stall);
-    perform_write(loop);
-    uint32_t expected = SYNCS(self);
-    if (atomic_compare_exchange_strong(&loop->role, &expected, OWNS(self))) {
-        return true;
+    if (dgraft_role_return(&loop->role, self)) {
+        atomic_store(&loop->asleep, false);
+    } else {
+        dgraft_loop_wake(loop);
     }
-    dgraft_loop_wake(loop);
-    return false;
 }
 
-/* Called before the state machine applies commands on this thread. If that takes long, the standby thread takes over
+/* Called before the state machine applies commands on this thread. If that takes long, a standby thread takes over
  * the loop, as if the loop thread were syncing. */
 static void leave_loop(void *context)
 {
     struct node_loop *loop = context;
-    uint32_t expected = OWNS(this_thread);
-    if (atomic_compare_exchange_strong(&loop->role, &expected, SYNCS(this_thread))) {
-        dgraft_stall_timer_start(&loop->stall);
-    }
+    dgraft_role_leave(&loop->role, this_thread);
     (void)pthread_mutex_unlock(&loop->turn);
 }
 
 static void reenter_loop(void *context)
 {
     struct node_loop *loop = context;
-    uint32_t expected = SYNCS(this_thread);
     (void)pthread_mutex_lock(&loop->turn);
-    (void)atomic_compare_exchange_strong(&loop->role, &expected, OWNS(this_thread));
+    (void)dgraft_role_return(&loop->role, this_thread);
 }
 
 static char *answer_meanwhile(void *context, const struct dgraft_client_request *asked)
@@ -332,6 +330,39 @@ static bool rest(struct node_loop *loop, dgraft_time_ns now_ns, uint64_t wall_ns
     return true;
 }
 
+static void end_turn_and_sync(struct node_loop *loop, uint32_t self, dgraft_time_ns now_ns)
+{
+    /* From here on a proposal wakes the standby thread that listens; wake_at notices earlier ones. */
+    const bool listens = dgraft_driver_listens_while_writing(loop->driver);
+    atomic_store(&loop->asleep, listens);
+    if (listens && dgraft_driver_wake_at(loop->driver) == 0) {
+        dgraft_loop_wake(loop);
+    }
+    (void)end_turn(loop, now_ns, 0);
+
+    if (listens) {
+        const struct loop_inputs inputs = inputs_of(loop);
+        dgraft_role_leave_listening(&loop->role, self, &inputs);
+    } else {
+        dgraft_role_leave(&loop->role, self);
+    }
+    sync_here(loop, self);
+}
+
+static void end_turn_and_sleep(struct node_loop *loop, dgraft_time_ns now_ns)
+{
+    /* From here on a proposal wakes the loop; wake_at notices earlier ones. */
+    atomic_store(&loop->asleep, true);
+    const dgraft_time_ns busy_until = dgraft_driver_busy_until(loop->driver);
+    const dgraft_time_ns at = end_turn(loop, now_ns, dgraft_driver_wake_at(loop->driver));
+
+    if (at > 0) {
+        const dgraft_time_ns quiet_at = dgraft_background_watch_writes(&loop->background, now_ns);
+        sleep_until(loop, busy_until, dgraft_min(at, quiet_at));
+    }
+    atomic_store(&loop->asleep, false);
+}
+
 /* Runs one turn of the loop thread, then its sync or its sleep. */
 static void run_loop(struct node_loop *loop, uint32_t self)
 {
@@ -352,7 +383,7 @@ static void run_loop(struct node_loop *loop, uint32_t self)
     }
 
     dgraft_driver_turn(loop->driver, now_ns, wall_ns);
-    if (atomic_load(&loop->role) != OWNS(self)) {
+    if (!dgraft_role_is_owner(&loop->role, self)) {
         /* The state machine took long, and the standby thread has taken over the loop: it must continue what this turn
          * left. */
         (void)pthread_mutex_unlock(&loop->turn);
@@ -360,24 +391,14 @@ static void run_loop(struct node_loop *loop, uint32_t self)
         return;
     }
 
-    bool write = dgraft_driver_write_ready(loop->driver);
-    bool files = dgraft_driver_file_work_ready(loop->driver);
-
-    /* From here on a proposal wakes the loop; wake_at notices earlier ones. */
-    atomic_store(&loop->asleep, !write);
-    const dgraft_time_ns busy_until = dgraft_driver_busy_until(loop->driver);
-    const dgraft_time_ns at = end_turn(loop, now_ns, write ? 0 : dgraft_driver_wake_at(loop->driver));
-    if (files) {
+    if (dgraft_driver_file_work_ready(loop->driver)) {
         dgraft_background_wake(&loop->background);
     }
-    if (write && !sync_here(loop, self)) {
-        return;
+    if (dgraft_driver_write_ready(loop->driver)) {
+        end_turn_and_sync(loop, self, now_ns);
+    } else {
+        end_turn_and_sleep(loop, now_ns);
     }
-    if (at > 0) {
-        const dgraft_time_ns quiet_at = dgraft_background_watch_writes(&loop->background, now_ns);
-        sleep_until(loop, busy_until, dgraft_min(at, quiet_at));
-    }
-    atomic_store(&loop->asleep, false);
 }
 
 static void wait_for(pthread_cond_t *wanted, pthread_mutex_t *lock, uint64_t duration_ns)
@@ -387,14 +408,6 @@ static void wait_for(pthread_cond_t *wanted, pthread_mutex_t *lock, uint64_t dur
     (void)pthread_cond_timedwait(wanted, lock, &until);
 }
 
-/* Waits for the timer, and takes over the loop if its thread is syncing. */
-static void stand_by(struct node_loop *loop, uint32_t self)
-{
-    dgraft_stall_timer_wait(&loop->stall);
-    uint32_t syncing = SYNCS(atomic_load(&loop->role) / 2);
-    (void)atomic_compare_exchange_strong(&loop->role, &syncing, OWNS(self));
-}
-
 static void *loop_main(void *context)
 {
     const struct loop_thread *thread = context;
@@ -402,10 +415,11 @@ static void *loop_main(void *context)
     this_thread = thread->number;
     inside = loop;
     while (!atomic_load(&loop->stopping)) {
-        if (atomic_load(&loop->role) / 2 == this_thread) {
+        if (dgraft_role_is_owner(&loop->role, this_thread)) {
             run_loop(loop, this_thread);
-        } else {
-            stand_by(loop, this_thread);
+        } else if (dgraft_role_stand_by(&loop->role, this_thread)) {
+            atomic_store(&loop->asleep, false);
+            clear_wakes(loop); /* a turn follows anyway */
         }
     }
     return NULL;
@@ -433,7 +447,7 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
     if (loop->wake_fd < 0) {
         return DGRAFT_STATUS_IO;
     }
-    if (!dgraft_stall_timer_open(&loop->stall)) {
+    if (!dgraft_role_open(&loop->role)) {
         (void)close(loop->wake_fd);
         return DGRAFT_STATUS_IO;
     }
@@ -450,7 +464,6 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
     (void)pthread_cond_init(&loop->recorder_ends, &monotonic);
     (void)pthread_condattr_destroy(&monotonic);
     dgraft_background_init(&loop->background);
-    atomic_store(&loop->role, OWNS(0));
     return DGRAFT_OK;
 }
 
@@ -458,7 +471,7 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
 static void end_threads(struct node_loop *loop, uint32_t count)
 {
     atomic_store(&loop->stopping, true);
-    dgraft_stall_timer_end(&loop->stall);
+    dgraft_stall_timer_end(&loop->role.stall);
     (void)pthread_mutex_lock(&loop->recorder_lock);
     (void)pthread_cond_broadcast(&loop->recorder_ends);
     (void)pthread_mutex_unlock(&loop->recorder_lock);
@@ -528,7 +541,7 @@ void dgraft_loop_close(struct node_loop *loop)
 {
     inside = NULL;
     explicit_bzero(loop->new_keys, sizeof loop->new_keys);
-    dgraft_stall_timer_close(&loop->stall);
+    dgraft_role_close(&loop->role);
     dgraft_background_free(&loop->background);
     (void)close(loop->wake_fd);
     (void)pthread_cond_destroy(&loop->recorder_ends);

@@ -7,21 +7,20 @@
  *
  * Everything that arrives during a sync becomes one batch afterwards: passing writes to another thread would cost more
  * than this wait. A timer watches the loop thread's syncs, and its calls of the state machine. If one lasts too long,
- * a standby thread takes over the loop, so that heartbeats are sent while a disk stalls or a database works. The old
- * loop thread stands by when it returns. Three threads suffice: one may be syncing and one may be in the state machine, as
- * when both use the same disk, and the driver never does more than one of each. The roles change by one
- * compare-and-swap of `role`:
+ * a standby thread takes over the loop (loop_role.h), so that heartbeats are sent while a disk stalls or a database
+ * works. During a leader's slow sync of few entries, any input has the same effect as the timer, so that new commands
+ * are sent and earlier ones are answered meanwhile. The old loop thread stands by when it returns.
  *
- *   OWNS(i) --- thread i begins a sync --> SYNCS(i) --- i is back in time -----------> OWNS(i)
- *                                             \-------- standby j times out ---------> OWNS(j) */
+ * Three threads suffice: one may be syncing and one may be in the state machine, as when both use the same disk, and the
+ * driver never does more than one of each. */
 #ifndef DGRAFT_NODE_LOOP_H
 #define DGRAFT_NODE_LOOP_H
 
 #include "background_thread.h"
 #include "driver_private.h"
+#include "loop_role.h"
 #include "node_machine.h"
 #include "node_system.h"
-#include "stall_timer.h"
 
 #include <dgraft/node.h>
 
@@ -66,12 +65,11 @@ struct node_loop {
 
     atomic_bool stopping;
     atomic_bool turn_wanted; /* by another thread, so an idle turn is not enough */
-    atomic_bool asleep; /* the loop thread is in ppoll, or about to be: the first thread with new work clears this, and
+    atomic_bool asleep; /* a thread polls `wake_fd`, or is about to: the first thread with new work clears this, and
                            wakes it */
     struct loop_thread threads[LOOP_THREADS];
 
-    _Atomic uint32_t role; /* which thread owns the loop, and whether it is syncing */
-    struct stall_timer stall;
+    struct loop_role role;
     struct background_thread background;
 
     /* For the thread that writes the flight record, if there is one. */

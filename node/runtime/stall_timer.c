@@ -4,7 +4,6 @@
 #include "clock.h"
 #include "time_units.h"
 
-#include <errno.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
@@ -14,7 +13,7 @@
 
 bool dgraft_stall_timer_open(struct stall_timer *timer)
 {
-    *timer = (struct stall_timer){.descriptor = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC),
+    *timer = (struct stall_timer){.descriptor = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK),
                                   .lock = PTHREAD_MUTEX_INITIALIZER};
     return timer->descriptor >= 0;
 }
@@ -53,11 +52,18 @@ void dgraft_stall_timer_stop(struct stall_timer *timer)
     (void)pthread_mutex_unlock(&timer->lock);
 }
 
-void dgraft_stall_timer_wait(const struct stall_timer *timer)
+void dgraft_stall_timer_expire(struct stall_timer *timer)
+{
+    (void)pthread_mutex_lock(&timer->lock);
+    timer->due_ns = 0;
+    set_timer(timer, 1);
+    (void)pthread_mutex_unlock(&timer->lock);
+}
+
+bool dgraft_stall_timer_take_expiry(const struct stall_timer *timer)
 {
     uint64_t expiries;
-    while (read(timer->descriptor, &expiries, sizeof expiries) < 0 && errno == EINTR) {
-    }
+    return read(timer->descriptor, &expiries, sizeof expiries) > 0;
 }
 
 void dgraft_stall_timer_end(struct stall_timer *timer)

@@ -130,6 +130,10 @@ dgraft_time_ns dgraft_driver_idle_turn(struct dgraft_driver *driver, dgraft_time
 /* Returns until when the loop should poll for work instead of sleeping. */
 dgraft_time_ns dgraft_driver_busy_until(const struct dgraft_driver *driver);
 
+/* Returns whether input should start turns on another thread during the write that is ready. Only a leader gains by
+ * that, because its followers can write the next command meanwhile. */
+bool dgraft_driver_listens_while_writing(const struct dgraft_driver *driver);
+
 /* Raises commit and applied in an older status to what the state machine has applied by now, so that a program which
  * was told about a result finds it in every later status. Any thread. */
 void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dgraft_driver_status *status);

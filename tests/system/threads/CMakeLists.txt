@@ -12,12 +12,16 @@ dgraft_threads_test(stalled_disk)
 target_link_options(stalled_disk PRIVATE -Wl,--wrap=timerfd_settime)
 dgraft_add_test(threads/slow_machine TIER ci COMMAND stalled_disk machine)
 dgraft_add_test(threads/slow_machine_and_disk TIER ci COMMAND stalled_disk both)
+dgraft_threads_test(slow_sync)
+target_include_directories(slow_sync PRIVATE ${DGRAFT_NODE_FOLDERS})
+target_link_options(slow_sync PRIVATE -Wl,--wrap=timerfd_settime,--wrap=epoll_create1
+    -Wl,--wrap=dgraft_driver_listens_while_writing,--wrap=dgraft_role_leave_listening)
 dgraft_threads_test(slow_followers)
 dgraft_threads_test(one_call_at_a_time)
 dgraft_threads_test(many_proposers)
 dgraft_threads_test(light_load)
 target_link_options(light_load PRIVATE -Wl,--wrap=sched_yield,--wrap=pthread_cond_timedwait,--wrap=pthread_cond_wait
-    -Wl,--wrap=dgraft_stall_timer_wait,--wrap=timerfd_settime)
+    -Wl,--wrap=dgraft_role_stand_by,--wrap=timerfd_settime)
 dgraft_threads_test(replicas)
 target_include_directories(replicas PRIVATE ${DGRAFT_NODE_FOLDERS})
 dgraft_threads_test(replica_rules)
@@ -79,8 +83,8 @@ target_sources(replica_async PRIVATE memory_phase.c)
 target_link_options(replica_async PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free
                                           -Wl,--wrap=dgraft_burst_send)
 
-foreach(name stalled_disk slow_followers light_load one_call_at_a_time snapshot_stream store_under_load steady_state
-        replicas replica_on_disk)
+foreach(name stalled_disk slow_sync slow_followers light_load one_call_at_a_time snapshot_stream store_under_load
+        steady_state replicas replica_on_disk)
     target_link_libraries(${name} PRIVATE node_clock)
 endforeach()
 

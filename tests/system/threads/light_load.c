@@ -27,8 +27,8 @@ int __real_sched_yield(void);
 int __wrap_sched_yield(void);
 int __real_pthread_cond_timedwait(pthread_cond_t *wanted, pthread_mutex_t *lock, const struct timespec *until);
 int __wrap_pthread_cond_timedwait(pthread_cond_t *wanted, pthread_mutex_t *lock, const struct timespec *until);
-void __real_dgraft_stall_timer_wait(const void *timer);
-void __wrap_dgraft_stall_timer_wait(const void *timer);
+bool __real_dgraft_role_stand_by(void *role, uint32_t thread);
+bool __wrap_dgraft_role_stand_by(void *role, uint32_t thread);
 int __real_pthread_cond_wait(pthread_cond_t *wanted, pthread_mutex_t *lock);
 int __wrap_pthread_cond_wait(pthread_cond_t *wanted, pthread_mutex_t *lock);
 int __real_timerfd_settime(int timer, int flags, const struct itimerspec *value, struct itimerspec *old);
@@ -60,10 +60,10 @@ int __wrap_timerfd_settime(int timer, int flags, const struct itimerspec *value,
     return ends_threads ? __real_timerfd_settime(timer, flags, value, old) : 0;
 }
 
-void __wrap_dgraft_stall_timer_wait(const void *timer)
+bool __wrap_dgraft_role_stand_by(void *role, uint32_t thread)
 {
     waits++;
-    __real_dgraft_stall_timer_wait(timer);
+    return __real_dgraft_role_stand_by(role, thread);
 }
 
 static int no_sync(struct dgraft_fs *fs, int file)
