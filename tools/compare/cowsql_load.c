@@ -1,8 +1,8 @@
 /* The load of `raftctl bench` on cowsql/raft: three processes on loopback replicate durably, and the leader proposes
  * each command again when it is answered. With RATE it proposes that many commands a second instead. Prints commands a
  * second, p50 and p99 in microseconds, and the processors used by all three and by the kernel's threads. A latency
- * counts from the call. Sizes vary by SPREAD percent around BYTES. With DOWN 1, the third process never starts.
- * tools/compare/run builds and runs it. */
+ * counts from the call, or with RATE from when the call was due. Sizes vary by SPREAD percent around BYTES. With DOWN 1,
+ * the third process never starts. tools/compare/run builds and runs it. */
 #include "bench_cpu.h"
 #include "bench_sizes.h"
 
@@ -48,7 +48,9 @@ static struct {
     uint64_t seconds;
     uint64_t rate; /* 0: as fast as possible */
     uv_poll_t ticker;
-    int ticks;    /* a timerfd */
+    int ticks; /* a timerfd */
+    uint64_t first_due_ns;
+    uint64_t every_ns;
     uint64_t due; /* commands of the steady load so far */
     uint64_t proposed;
     uint64_t answers;
@@ -93,7 +95,7 @@ static void tell(uv_timer_t *timer)
     must(write(load.result, line, (size_t)size) == size, "telling the result");
 }
 
-static void propose(struct command *command);
+static void propose(struct command *command, uint64_t due_ns);
 
 static void answered(struct raft_apply *request, int status, void *result)
 {
@@ -109,18 +111,18 @@ static void answered(struct raft_apply *request, int status, void *result)
 
     load.answers++;
     if (load.rate == 0) {
-        propose(command);
+        propose(command, now);
     }
 }
 
-static void propose(struct command *command)
+static void propose(struct command *command, uint64_t due_ns)
 {
     /* The decoder of cowsql/raft expects entries that are padded to 8 bytes. dgraft pads its records likewise. */
     const size_t bytes = ((size_t)bench_sizes_next(&command->sizes) + 7) / 8 * 8;
     struct raft_buffer buffer = {.base = raft_malloc(bytes), .len = bytes};
     must(buffer.base != NULL, "memory");
     memset(buffer.base, 'x', bytes);
-    command->begun_ns = now_ns();
+    command->begun_ns = due_ns;
     must(raft_apply(&load.raft, &command->request, &buffer, 1, answered) == 0, "raft_apply");
 }
 
@@ -130,17 +132,24 @@ static void tick(uv_poll_t *ticker, int status, int events)
     (void)ticker, (void)status, (void)events;
     load.due += read(load.ticks, &passed, sizeof passed) == sizeof passed ? passed : 0;
     while (load.proposed < load.due && load.proposed - load.answers < load.outstanding) {
-        propose(&load.commands[load.proposed++ % load.outstanding]);
+        const uint64_t number = load.proposed++;
+        propose(&load.commands[number % load.outstanding], load.first_due_ns + number * load.every_ns);
     }
+}
+
+static struct timespec timespec_of(uint64_t ns)
+{
+    return (struct timespec){.tv_sec = (time_t)(ns / 1000000000u), .tv_nsec = (long)(ns % 1000000000u)};
 }
 
 static void start_ticks(uv_loop_t *loop)
 {
-    const uint64_t every_ns = 1000000000u / load.rate;
-    const struct timespec every = {.tv_sec = (time_t)(every_ns / 1000000000u),
-                                   .tv_nsec = (long)(every_ns % 1000000000u)};
+    load.every_ns = 1000000000u / load.rate;
+    load.first_due_ns = now_ns() + load.every_ns;
+    const struct itimerspec times = {.it_interval = timespec_of(load.every_ns),
+                                     .it_value = timespec_of(load.first_due_ns)};
     load.ticks = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK);
-    must(timerfd_settime(load.ticks, 0, &(struct itimerspec){.it_interval = every, .it_value = every}, NULL) == 0 &&
+    must(timerfd_settime(load.ticks, TFD_TIMER_ABSTIME, &times, NULL) == 0 &&
              uv_poll_init(loop, &load.ticker, load.ticks) == 0 && uv_poll_start(&load.ticker, UV_READABLE, tick) == 0,
          "a timer");
 }
@@ -161,7 +170,7 @@ static void look(uv_timer_t *timer)
             start_ticks(timer->loop);
         }
         for (size_t i = 0; load.rate == 0 && i < load.outstanding; i++) {
-            propose(&load.commands[i]);
+            propose(&load.commands[i], now_ns());
         }
     }
 }

@@ -137,5 +137,5 @@ Test(bench_steady, reports_the_rate_and_latency_of_an_overloaded_replica)
 {
     run_load(100000, NS_PER_S / 5000);
     cr_assert_float_eq(world.sample.commits_per_s, 5000, 0.01);
-    cr_assert_eq(world.sample.max_ns, world.call_ns);
+    cr_assert_geq(world.sample.max_ns, END_NS / 10 * 9, "the last call was due long before it was made");
 }

@@ -72,7 +72,7 @@ static void text_missed_rate(const struct bench_replica *bench, double per_s)
 {
     const double one_call_per_s = 1e9 / (double)bench->settings.measure_ns;
     if (per_s + one_call_per_s < RATE_KEPT * bench->settings.steady_per_s) {
-        (void)printf("\nsteady reached only %.0f of %u calls/s; its latencies omit the wait before a late call\n",
+        (void)printf("\nsteady reached only %.0f of %u calls/s; its latencies include the wait before a late call\n",
                      per_s, bench->settings.steady_per_s);
     }
 }
