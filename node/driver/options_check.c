@@ -75,8 +75,9 @@ const char *dgraft_node_options_fault(const struct dgraft_node_options *options)
         return "heartbeat_interval_ns is less than 0.1 ms: it is given in nanoseconds, 50 ms are 50000000";
     }
     if (options->segment_bytes > SEGMENT_BYTES_MAX) {
-        return "segment_bytes is more than 1 GiB: a segment is filled with zeros before it is used, and nothing can be "
-               "written until then";
+        return "segment_bytes is more than 1 GiB: a segment takes all of its space before it is used, and may have to "
+               "be "
+               "filled with zeros";
     }
 
     return common_fault(&options->machine, options->directory, options->snapshot_every, options->snapshot_log_bytes,

@@ -1,6 +1,9 @@
 /* Passes the loop from a thread that is away to one that stands by (loop_role.h). */
 #include "loop_role.h"
 
+#include "clock.h"
+#include "time_units.h"
+
 #include <assert.h>
 #include <poll.h>
 #include <sys/epoll.h>
@@ -10,7 +13,7 @@
 #define OWNS(thread) (2u * (thread))
 #define AWAY(thread) (2u * (thread) + 1u)
 
-/* The poller is closed after this long without input. */
+/* The poller is closed if no inputs were added for this long. */
 enum { POLLER_IDLE_MS = 1000 };
 
 bool dgraft_role_open(struct loop_role *role)
@@ -66,6 +69,7 @@ void dgraft_role_leave_listening(struct loop_role *role, uint32_t thread, const 
     (void)pthread_mutex_lock(&role->lock);
     assert(atomic_load(&role->state) == OWNS(thread));
     dgraft_role_leave(role, thread);
+    role->listened_at_ns = clock_now_ns(CLOCK_MONOTONIC);
     if (role->poller >= 0) {
         add_inputs(role, inputs);
     } else { /* no thread could watch them yet, so one takes over at once */
@@ -110,11 +114,12 @@ static int begin_watching(struct loop_role *role)
     return poller;
 }
 
-static void end_watching(struct loop_role *role, int ready)
+static void end_watching(struct loop_role *role)
 {
     (void)pthread_mutex_lock(&role->lock);
     role->is_watched = false;
-    if (ready == 0 && role->added_count == 0) {
+    const dgraft_time_ns idle_ns = clock_now_ns(CLOCK_MONOTONIC) - role->listened_at_ns;
+    if (role->added_count == 0 && idle_ns >= POLLER_IDLE_MS * NS_PER_MS) {
         close_poller(role);
     }
     (void)pthread_mutex_unlock(&role->lock);
@@ -124,9 +129,9 @@ bool dgraft_role_stand_by(struct loop_role *role, uint32_t thread)
 {
     const int poller = begin_watching(role);
     struct pollfd files[2] = {{.fd = role->stall.descriptor, .events = POLLIN}, {.fd = poller, .events = POLLIN}};
-    const int ready = poll(files, 2, poller >= 0 ? POLLER_IDLE_MS : -1);
+    (void)poll(files, 2, poller >= 0 ? POLLER_IDLE_MS : -1);
     if (poller >= 0) {
-        end_watching(role, ready);
+        end_watching(role);
     }
 
     const bool has_expired = files[0].revents != 0 && dgraft_stall_timer_take_expiry(&role->stall);

@@ -32,6 +32,7 @@ struct loop_role {
     bool is_watched;   /* a standby thread waits on it, and only that thread may close it */
     int added[LOOP_INPUTS];
     uint32_t added_count;
+    dgraft_time_ns listened_at_ns;
 };
 
 /* Makes thread 0 the owner. Returns false and sets errno on failure. */
