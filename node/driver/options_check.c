@@ -76,8 +76,7 @@ const char *dgraft_node_options_fault(const struct dgraft_node_options *options)
     }
     if (options->segment_bytes > SEGMENT_BYTES_MAX) {
         return "segment_bytes is more than 1 GiB: a segment takes all of its space before it is used, and may have to "
-               "be "
-               "filled with zeros";
+               "be filled with zeros";
     }
 
     return common_fault(&options->machine, options->directory, options->snapshot_every, options->snapshot_log_bytes,
