@@ -35,7 +35,7 @@ node_folder(driver/apply applier.c applier_backpressure.c applier_bookmark.c app
 node_folder(driver/compact compactor.c compactor_history.c)
 node_folder(driver/reconcile reconcile.c reconcile_table.c state_backup.c)
 node_folder(driver/quarantine quarantine.c quarantine_markers.c quarantine_peers.c quarantine_publish.c)
-node_folder(driver/snapshot bound_rule.c bound_rule_disk.c
+node_folder(driver/snapshot bound_rule.c bound_rule_disk.c chunk_window.c
     snapshotter.c snapshotter_backup.c snapshotter_bound.c snapshotter_early.c
     snapshotter_extras.c snapshotter_first.c snapshotter_followers.c snapshotter_load.c snapshotter_make.c snapshotter_pace.c
     snapshotter_postpone.c snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_space.c snapshotter_send.c

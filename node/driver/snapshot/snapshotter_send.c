@@ -1,4 +1,5 @@
 /* Sends parts of the newest snapshot, and notices when a peer has refused it. */
+#include "min_max.h"
 #include "snapshotter_parts.h"
 
 /* Returns a key for the fragments of a snapshot's part, so that one which is still under way is not sent again. The
@@ -23,7 +24,8 @@ static void watch_receivers(struct snapshotter *snapshotter, dgraft_node_set rec
     }
 }
 
-void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct dgraft_action_send *send)
+/* Returns false if the chunk cannot be sent now. */
+static bool send_chunk(struct snapshotter *snapshotter, const struct dgraft_action_send *send)
 {
     struct dgraft_storage *storage = snapshotter->log->storage;
     const struct dgraft_snapshot_chunk *chunk = &send->message.u.snapshot_chunk;
@@ -32,14 +34,14 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     size_t got = 0;
     const bool is_unchecked = snapshotter->applier->checkpoints.loaded.index != 0; /* its load may yet differ */
     if (!dgraft_snapshot_equal(&stored, &chunk->snapshot) || is_unchecked) {
-        return;
+        return false;
     }
     if (dgraft_quarantine_forbids_sending(snapshotter->quarantine)) {
         dgraft_quarantine_withhold_from(snapshotter->quarantine, dgraft_node_set_first(send->receivers));
-        return;
+        return false;
     }
     if (!dgraft_bytes_reserve(&snapshotter->chunk, chunk->bytes)) {
-        return;
+        return false;
     }
 
     dgraft_sender_flow_cancel(snapshotter->sender, dgraft_node_set_first(send->receivers));
@@ -50,7 +52,7 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     atomic_store(&snapshotter->base->health.turn_waits_for_disk, false);
     if (status != DGRAFT_OK || got != chunk->bytes) {
         snapshotter->unverified = true;
-        return;
+        return false;
     }
 
     snapshotter->stats.chunks_sent++;
@@ -58,4 +60,60 @@ void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct
     const struct iovec extras = {frame, dgraft_extras_encode_frame(snapshotter, send->receivers, frame)};
     dgraft_sender_send_payload(snapshotter->sender, send, &(struct iovec){snapshotter->chunk.bytes, chunk->bytes},
                                &extras, chunk_key(&send->message));
+    return true;
+}
+
+/* Sends as many chunks as a follower's window allows. */
+static void fill_window(struct snapshotter *snapshotter, dgraft_node_id id)
+{
+    struct snapshot_sending *sending = &snapshotter->sending[id];
+    struct sender *sender = snapshotter->sender;
+    const size_t share = dgraft_sender_flow_catch_up_window(sender, id) / CHUNK_WINDOW_COUNT;
+    const uint32_t bytes_max = (uint32_t)dgraft_min(share, snapshotter->base->options.core.snapshot_chunk_bytes);
+    struct dgraft_action_send send = {.receivers = dgraft_node_set_of(id), .message = sending->window.message};
+    struct dgraft_snapshot_chunk *chunk = &send.message.u.snapshot_chunk;
+
+    for (;;) {
+        *chunk = dgraft_chunk_window_next(&sending->window, bytes_max);
+        if (chunk->bytes == 0 || !send_chunk(snapshotter, &send)) {
+            return;
+        }
+        dgraft_chunk_window_note_sent(&sending->window);
+        dgraft_sender_flow_chunk_sent(sender, id);
+        sending->round = dgraft_max(sender->flow.peers[id].round, chunk->round);
+        sending->sent_at_ns = snapshotter->base->now_ns;
+    }
+}
+
+/* A connection keeps the order, so chunks no longer wait in it once a later heartbeat is answered. */
+static bool are_chunks_lost(const struct snapshotter *snapshotter, dgraft_node_id id)
+{
+    const struct snapshot_sending *sending = &snapshotter->sending[id];
+    const struct base *base = snapshotter->base;
+    return snapshotter->sender->flow.peers[id].answered_round > sending->round ||
+           base->now_ns >= sending->sent_at_ns + base->options.core.election_timeout_ns;
+}
+
+void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct dgraft_action_send *send)
+{
+    /* A donor sends one chunk at a time, and only while there is no leader. */
+    if (snapshotter->base->options.transport->on_way_max == 0 || send->message.u.snapshot_chunk.given != 0) {
+        (void)send_chunk(snapshotter, send);
+        return;
+    }
+
+    const dgraft_node_id id = dgraft_node_set_first(send->receivers);
+    dgraft_chunk_window_request(&snapshotter->sending[id].window, &send->message, are_chunks_lost(snapshotter, id));
+    fill_window(snapshotter, id);
+}
+
+void dgraft_snapshotter_take_ack(struct snapshotter *snapshotter, const struct dgraft_message *message)
+{
+    struct chunk_window *window = &snapshotter->sending[message->from].window;
+    uint64_t bytes = 0;
+    if (snapshotter->base->leads && message->term == snapshotter->sender->flow.peers[message->from].term &&
+        dgraft_chunk_window_acknowledge(window, message, &bytes)) {
+        dgraft_sender_flow_chunks_delivered(snapshotter->sender, message->from, bytes);
+        fill_window(snapshotter, message->from);
+    }
 }

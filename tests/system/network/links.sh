@@ -111,3 +111,46 @@ case_a_slow_link_has_a_short_queue() {
     export DGRAFT_KEY=$PWD/cluster.key
     transfers 5mbit 8k '.drops * 10 <= .packets' 1000000 --election-timeout 500 --key cluster.key
 }
+
+# writes_while_node_3_catches_up INDEX: small writes must not fail, and the leader must not send much more than is needed.
+writes_while_node_3_catches_up() {
+    local before sent
+    patiently node_1_leads
+    shape 20mbit 100k
+    before=$(bytes_from_leader)
+    start_on_host 3
+    for _ in {1..120}; do
+        ask_node 1 put small 1 --timeout 3 || die 'a write has failed while node 3 caught up'
+        ! has_caught_up 3 "$1" || break
+    done
+    has_caught_up 3 "$1" || die 'node 3 has not caught up'
+    sent=$(($(bytes_from_leader) - before))
+    shape
+    echo "$sent bytes were sent"
+    [ $sent -lt 20000000 ] || die 'the leader has sent 6 MB to each of two followers nearly twice'
+}
+
+# On a bus, both followers receive all that node 3 lacks: first from the log, then as a snapshot.
+case_one_member_catches_up_over_nng() {
+    local n goal node_options=(--carrier bus --snapshot-tail 1 --election-timeout 2000)
+    own_names
+    hosts_behind_switches
+    for n in 1 2 3; do
+        raftctl format n$n --cluster slow --node $n --members 1=10.9.0.1:7001,2=10.9.0.2:7001,3=10.9.0.3:7001
+        start_on_host $n
+    done
+    mkdir values
+    head -c 6000000 /dev/urandom | split -b 1000000 - values/
+    for n in log snapshot; do
+        patiently node_1_leads
+        stop KILL 3
+        ask_node 1 load values --timeout 60
+        patiently find_goal
+        if [ $n = snapshot ]; then
+            patiently node_1_leads # its entry is the tail that a snapshot leaves
+            patiently has_dropped_the_log 1 $((goal - 1))
+        fi
+        writes_while_node_3_catches_up "$goal"
+    done
+    grep -q 'installed the snapshot' n3.err
+}
