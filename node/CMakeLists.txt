@@ -8,7 +8,7 @@ macro(node_folder folder)
     endforeach()
 endmacro()
 
-node_folder(system name_lookup.c node_system.c)
+node_folder(system carriers.c name_lookup.c node_system.c)
 node_folder(metrics metrics_record.c metrics_text.c)
 node_folder(protocol admin_payload.c)
 node_folder(state file_read.c file_write.c machine_stream.c sessions.c sessions_encode.c snapshot_loader.c

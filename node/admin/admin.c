@@ -60,6 +60,7 @@ static char *status_text(const struct dgraft_admin *admin, struct dgraft_driver 
                                         .transfers = admin->operations.transfers,
                                         .clients_apart = admin->options.clients_apart,
                                         .accepts_tcp = admin->options.accepts_tcp,
+                                        .carrier = admin->options.carrier,
                                         .fields = admin->options.fields,
                                         .program = admin->program};
     return request_is_brief_status(asked) ? dgraft_admin_brief_json(&status) : dgraft_admin_status_json(&status);

@@ -188,6 +188,9 @@ static void add_who(struct dgraft_json *json, const struct admin_status *status)
     dgraft_json_boolean(json, "sealed", driver->sealed);
     dgraft_json_boolean(json, "clients_apart", status->clients_apart);
     dgraft_json_boolean(json, "accepts_tcp", status->accepts_tcp);
+    if (status->carrier != NULL) {
+        dgraft_json_text(json, "carrier", status->carrier);
+    }
     dgraft_json_text(json, "role", dgraft_role_name(core->role));
     NUMBERS(json, {"term", core->term}, {"leader", core->leader}, {"commit", core->commit}, {"applied", core->applied},
             {"last", core->last.index}, {"durable", core->durable});

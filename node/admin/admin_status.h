@@ -22,6 +22,7 @@ struct admin_status {
     uint32_t transfers;   /* transfers of leadership begun since the start */
     bool clients_apart;   /* as in struct dgraft_admin_options */
     bool accepts_tcp;     /* likewise */
+    const char *carrier;  /* likewise */
     struct dgraft_status_fields fields;
     const char *program; /* its name; NULL or empty: none */
 };

@@ -2,6 +2,7 @@
  * which forward each command as a request (replica_top.h). */
 #include "admin_status.h"
 #include "driver_private.h"
+#include "pair_address.h"
 #include "replica_top.h"
 
 #include <stdlib.h>
@@ -90,12 +91,31 @@ static void answer_brief_status(struct reply reply)
     free(text);
 }
 
+/* Objects to a member without a carrier that asks to found or join the cluster. Returns false for any other request. */
+static bool object_to_udp(struct dgraft_driver *driver, const struct dgraft_request *request)
+{
+    const uint32_t kind = request->request.kind;
+    const bool is_from_discovery = kind == REPLICA_WHO || kind == REPLICA_NEWCOMER || kind == REPLICA_JOIN ||
+                                   kind == REPLICA_LEARN || kind == REPLICA_INITIAL_MEMBERS;
+    if (!is_from_discovery || dgraft_pair_tag(&request->source) != PAIR_TAG_CLIENTS) {
+        return false;
+    }
+
+    struct reply reply = reply_to(driver, request);
+    reply.answer.index = REPLICA_OBJECTS_CARRIER;
+    reply_text(reply, DGRAFT_CLIENT_BUSY, REPLICA_CARRIER_TEXT);
+    return true;
+}
+
 void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     struct dgraft_replica *replica = context;
     if (request_is_brief_status(&request->request) && dgraft_replica_takes_calls(&replica->program) &&
         replica->driver != NULL) {
         answer_brief_status(reply_to(driver, request));
+        return;
+    }
+    if (object_to_udp(driver, request)) {
         return;
     }
 

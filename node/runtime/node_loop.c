@@ -499,7 +499,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
                                            .answer_meanwhile = answer_meanwhile,
                                            .publish_status = publish_status,
                                            .context = loop,
-                                           .snapshot_calls = loop->snapshot_calls};
+                                           .snapshot_calls = loop->variant.snapshot_calls};
     dgraft_driver_let_in(loop->driver, &threads);
     publish_status(loop);
     loop->background.worked = note_file_work;

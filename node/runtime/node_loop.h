@@ -17,6 +17,7 @@
 #define DGRAFT_NODE_LOOP_H
 
 #include "background_thread.h"
+#include "carrier.h"
 #include "driver_private.h"
 #include "loop_role.h"
 #include "node_machine.h"
@@ -38,18 +39,24 @@ struct nng_transports {
     enum dgraft_status (*open_survey)(const struct dgraft_bus_options *, struct dgraft_transport **, char *, size_t);
 };
 
+/* How a replica's node differs from that of node.h. */
+struct node_variant {
+    enum snapshot_calls snapshot_calls;
+    const struct nng_transports *nng;             /* NULL in a replica */
+    const struct dgraft_replica_carrier *carrier; /* of a replica; NULL: UDP */
+};
+
 struct node_loop {
     struct dgraft_driver *driver;
     struct dgraft_admin *admin; /* NULL: the node does not answer raftctl, and accepts no monitors' key */
     struct dgraft_transport *transport;
     struct dgraft_transport *clients; /* NULL: clients use `transport` */
     struct dgraft_transport *udp;     /* the one of them that has UDP sockets, without its seal; for forks.c */
-    const struct nng_transports *nng; /* NULL in a replica */
-    struct dgraft_log_sink sink;      /* for the transports' reports */
+    struct node_variant variant;
+    struct dgraft_log_sink sink; /* for the transports' reports */
     pthread_mutex_t turn; /* held while the driver is used, never while sleeping or syncing; callbacks may propose */
     dgraft_time_ns turn_due_at_ns; /* protected by `turn`; 0 during a turn, and while no thread runs the loop */
     int wake_fd;
-    enum snapshot_calls snapshot_calls;
 
     /* A copy of the status, for requests during a callback that delays the turn. */
     pthread_mutex_t published_lock; /* held while copying it */
@@ -89,10 +96,9 @@ struct dgraft_node {
     bool began_as_member;
 };
 
-/* As dgraft_node_open, but the caller disables cancellation. `nng` may be NULL if the transport is UDP. */
+/* As dgraft_node_open, but the caller disables cancellation. */
 enum dgraft_status dgraft_node_open_with(const struct node_system *system, const struct dgraft_node_options *options,
-                                         enum snapshot_calls calls, const struct nng_transports *nng,
-                                         struct dgraft_node **out, struct dgraft_why *why);
+                                         struct node_variant variant, struct dgraft_node **out, struct dgraft_why *why);
 
 /* Makes the locks and the descriptor. Returns OK or NO_MEMORY, IO. */
 enum dgraft_status dgraft_loop_open(struct node_loop *loop);

@@ -8,8 +8,8 @@ enum dgraft_status dgraft_node_open(const struct dgraft_node_options *options, s
     static const struct nng_transports nng = {.open_bus = dgraft_bus_open, .open_survey = dgraft_survey_open};
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
-    const enum dgraft_status status =
-        dgraft_node_open_with(dgraft_system_posix(), options, SNAPSHOT_CALLS_IN_TURN, &nng, out, why);
+    const struct node_variant variant = {.snapshot_calls = SNAPSHOT_CALLS_IN_TURN, .nng = &nng};
+    const enum dgraft_status status = dgraft_node_open_with(dgraft_system_posix(), options, variant, out, why);
     (void)pthread_setcancelstate(cancel_state, NULL);
     return status;
 }

@@ -5,13 +5,16 @@
 
 #include <dgraft/node.h>
 
+struct dgraft_replica_carrier;
 struct driver_upper_layer;
 struct node_system;
 
 /* As dgraft_node_open, for a state machine whose `snapshot` and `restore` may take long: SNAPSHOT_CALLS_LIKE_APPLY in
- * driver_private.h. *out is set before the first `apply`. The transport must be UDP. */
+ * driver_private.h. *out is set before the first `apply`. `options->carrier` must be UDP, which `carrier` pairs
+ * with nng unless it is NULL. */
 enum dgraft_status dgraft_node_open_replica(const struct node_system *system, const struct dgraft_node_options *options,
-                                            struct dgraft_node **out, struct dgraft_why *why);
+                                            const struct dgraft_replica_carrier *carrier, struct dgraft_node **out,
+                                            struct dgraft_why *why);
 
 /* As dgraft_driver_recorded. */
 struct metrics *dgraft_node_recorded(struct dgraft_node *node);

@@ -80,6 +80,14 @@ def use_own_namespace(kind, *probe):
     os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv], {**os.environ, variable: str(os.getpid())})
 
 
+def drop_udp():
+    """Starts the script again in a network namespace of its own, in which no UDP datagram arrives."""
+    use_own_namespace("net", "ip", "link", "set", "lo", "up")
+    run("ip", "link", "set", "lo", "up")
+    rule = "table inet no_udp { chain in { type filter hook input priority 0; meta l4proto udp drop; }; }"
+    run("nft", rule, env={**os.environ, "PATH": os.environ["PATH"] + ":/usr/sbin"})
+
+
 def use_own_mounts():
     use_own_namespace("mount", "mount", "-t", "tmpfs", "none", tempfile.gettempdir())
 

@@ -11,6 +11,9 @@ static const struct row {
     [TROUBLE_DOWN] = {.usual = "start it; if it runs, check its address and its network"},
     [TROUBLE_MAJORITY_DOWN] = {.usual = "start the members that are down, and check that the network and firewalls let "
                                         "UDP through between those that run"},
+    [TROUBLE_BUS_DOWN] = {.usual =
+                              "start the members that are down, and check that all have the same carrier, and that "
+                              "firewalls let its TCP ports through"},
     [TROUBLE_CUT_OFF] = {.usual = "check the network and firewalls between them, in both directions"},
     [TROUBLE_DISK_FULL] = {.usual = "free some space or inodes, but delete nothing in its directory"},
     [TROUBLE_VOLUME_SMALL] =

@@ -8,6 +8,7 @@
 enum trouble {
     TROUBLE_DOWN = 1,
     TROUBLE_MAJORITY_DOWN,
+    TROUBLE_BUS_DOWN, /* the same, and the transport has connections */
     TROUBLE_CUT_OFF,
     TROUBLE_DISK_FULL,
     TROUBLE_VOLUME_SMALL, /* the same, and its own files fill it */

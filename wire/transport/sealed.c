@@ -502,12 +502,13 @@ enum dgraft_status dgraft_sealed_open(struct dgraft_transport *inner, const stru
     }
 
     struct sealed *sealed = calloc(1, sizeof *sealed);
-    uint8_t *arena = sparse_malloc(dgraft_max(largest, ARENA_BYTES));
+    const size_t arena_bytes = dgraft_max(dgraft_max(largest, inner->peer_bytes_max), ARENA_BYTES);
+    uint8_t *arena = sparse_malloc(arena_bytes);
     enum dgraft_status status = DGRAFT_STATUS_NO_MEMORY;
     if (sealed != NULL && arena != NULL) {
         sealed->inner = inner;
         sealed->arena = arena;
-        sealed->arena_bytes = dgraft_max(largest, ARENA_BYTES);
+        sealed->arena_bytes = arena_bytes;
         status = end_open(sealed, &sealed->ends[0], options);
     }
     if (status != DGRAFT_OK) {

@@ -12,6 +12,6 @@
 
 /* A checksum of the sizes and fields of all public structs. It is part of each function's name for the linker
  * (link_names.h). `tests/checks/layout.sh --write` updates it when a struct has changed. */
-#define DGRAFT_LAYOUT 2798732861
+#define DGRAFT_LAYOUT 2937918510
 
 #endif

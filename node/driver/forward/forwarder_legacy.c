@@ -25,13 +25,16 @@ static bool find_server(const struct forwarder *forwarder, dgraft_node_id id, st
     return found;
 }
 
-static void send_as_client(struct forwarder *forwarder, const struct dgraft_client_request *request,
+/* On a bus all members hear the request, so it names the one that shall answer. */
+static void send_as_client(struct forwarder *forwarder, const struct dgraft_client_request *request, dgraft_node_id id,
                            const struct dgraft_address *to, uint64_t fragments_key)
 {
     static const uint8_t zeros[8];
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     size_t padding = 0;
-    const struct dgraft_frame_header header = {.cluster = forwarder->base->identity.cluster};
+    const bool is_on_bus = forwarder->base->options.transport->one_send_for_all;
+    const struct dgraft_frame_header header = {.cluster = forwarder->base->identity.cluster,
+                                               .to = is_on_bus ? dgraft_node_set_of(id) : 0};
     const size_t head_bytes = dgraft_frame_encode_request(&header, request, head, &padding);
     const struct iovec pieces[3] = {
         {.iov_base = head, .iov_len = head_bytes},
@@ -49,7 +52,7 @@ void dgraft_forwarder_ask(struct forwarder *forwarder, dgraft_node_id id, const 
 {
     struct dgraft_address to;
     if (find_server(forwarder, id, &to)) {
-        send_as_client(forwarder, request, &to, request->sequence);
+        send_as_client(forwarder, request, id, &to, request->sequence);
     }
 }
 
@@ -67,7 +70,7 @@ static void send_request(struct forwarder *forwarder, const struct driver_comman
         request.payload = command->pieces[0].iov_base;
         request.payload_bytes = command->bytes;
     }
-    send_as_client(forwarder, &request, to, command->offset + 1);
+    send_as_client(forwarder, &request, forwarder->leader, to, command->offset + 1);
 }
 
 /* Returns whether a command is the first of its thread, and notes the thread. */

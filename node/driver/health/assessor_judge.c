@@ -186,6 +186,31 @@ static void advise(struct dgraft_driver_status *status, enum trouble trouble)
                    dgraft_remedy_for(trouble, CLUSTER_UNKNOWN));
 }
 
+static bool has_heard_a_member(const struct dgraft_driver_status *status)
+{
+    for (uint32_t i = 0; i < status->members.count; i++) {
+        if (status->heard_at_ns[i] != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void advise_on_majority(const struct assessor *assessor, struct dgraft_driver_status *status)
+{
+    if (assessor->base->options.transport->on_way_max != 0) {
+        advise(status, TROUBLE_BUS_DOWN);
+        return;
+    }
+
+    advise(status, TROUBLE_MAJORITY_DOWN);
+    if (!has_heard_a_member(status)) {
+        const size_t used = strlen(status->unhealthy_why);
+        (void)snprintf(status->unhealthy_why + used, sizeof status->unhealthy_why - used,
+                       ", and that all use the same transport");
+    }
+}
+
 static void conclude_stuck(struct dgraft_driver_status *status, dgraft_time_ns for_ns)
 {
     conclude(status, DGRAFT_HEALTH_STUCK,
@@ -227,7 +252,7 @@ static void explain_no_leader(const struct assessor *assessor, struct dgraft_dri
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "no member leads that this one can reach, and most of the %u members must run and reach each other",
                  status->members.count);
-        advise(status, TROUBLE_MAJORITY_DOWN);
+        advise_on_majority(assessor, status);
     } else if (alone && status->core.disk_alarm && !status->lacks_room) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "this member is the only one, and still cannot write: its disk is very slow; look at its load");
@@ -402,7 +427,7 @@ void dgraft_assessor_judge_health(const struct assessor *assessor, struct dgraft
     } else if (!is_in_contact(assessor, status)) {
         conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member has not heard %s lately",
                  core->leader == core->self ? "a majority" : "the leader");
-        advise(status, TROUBLE_MAJORITY_DOWN);
+        advise_on_majority(assessor, status);
     } else if (dgraft_assessor_commits_stall(assessor, status->unfit)) {
         conclude_no_commits(status);
     } else if (assessor->base->leads && status->snapshot_wait_ns >= dgraft_assessor_hang_ns(assessor)) {

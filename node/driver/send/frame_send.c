@@ -2,12 +2,14 @@
 #include "frame_send.h"
 
 #include "burst.h"
+#include "pair_address.h"
 
 struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct dgraft_fragments *fragments,
                                     dgraft_time_ns now_ns, const struct dgraft_outgoing *frame,
                                     struct frame_options options)
 {
-    const size_t room = frame->to != 0 ? dgraft_transport_peer_bytes(transport) : transport->datagram_bytes_max;
+    const bool is_for_peers = frame->to != 0 || dgraft_pair_tag_on(transport, &frame->address) == PAIR_TAG_BUS;
+    const size_t room = is_for_peers ? dgraft_transport_peer_bytes(transport) : transport->datagram_bytes_max;
     struct frame_sent sent = {.fragmented = true};
     size_t bytes = 0;
 

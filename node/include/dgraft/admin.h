@@ -88,8 +88,9 @@ struct dgraft_admin_options {
     struct dgraft_status_fields fields;     /* optional */
     dgraft_time_ns (*clock)(void *context); /* the driver's clock; NULL: the status has no times */
     void *clock_context;
-    bool clients_apart; /* clients use another port than the members; the status reports this */
-    bool accepts_tcp;   /* clients may come by TCP; likewise */
+    bool clients_apart;  /* clients use another port than the members; the status reports this */
+    bool accepts_tcp;    /* clients may come by TCP; likewise */
+    const char *carrier; /* the name of the transport between members; likewise. Retained; NULL: not reported */
 };
 
 /* Returns NULL if there is no memory. */

@@ -200,7 +200,17 @@ struct dgraft_replica_options {
      * and must not be changed. Commands wait while it runs, but heartbeats do not. The query's bytes, `question`, can
      * be anything, and the same query may arrive more than once. NULL: callers cannot send queries. */
     void (*query)(void *state, const void *question, size_t size);
+
+    /* The transport between members, for a network that drops UDP: &dgraft_over_bus or &dgraft_over_survey. All members
+     * need the same one. It is ignored without `members`, and in tests of your program. NULL: UDP. */
+    const struct dgraft_replica_carrier *carrier;
 };
+
+/* The transports of the library nng, over TCP. The bus listens 1,000 above a member's port, which stays that of its
+ * clients. The survey is a bus that asks for votes on another port, 2,000 above. Only the static library has them, and
+ * only a program that names one loads nng. */
+extern const struct dgraft_replica_carrier dgraft_over_bus;
+extern const struct dgraft_replica_carrier dgraft_over_survey;
 
 /* Opens this member, and creates its directory at the first start. Returns NULL on failure, and writes a sentence with
  * the cause and the remedy to `why`, which has space for `why_bytes` (DGRAFT_REPLICA_WHY_BYTES is enough). errno is

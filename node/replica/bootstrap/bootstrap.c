@@ -111,6 +111,7 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
 {
     const struct node_system *system = replica->private_options.system;
     const struct bootstrap_sockets_options options = {.system = system,
+                                                      .carrier = replica->program.carrier,
                                                       .listen = kind == REPLICA_WHO ? replica->program.listen : NULL,
                                                       .client_key = replica->sealed ? &replica->key : NULL,
                                                       .keys = keys};
@@ -128,6 +129,7 @@ static struct discovery *run_discovery(const struct dgraft_replica *replica, enu
 
     dgraft_discovery_init(discovery, kind, replica->list, replica->id, dgraft_session_random_block(drawn));
     discovery->version = replica->program.version;
+    discovery->is_on_bus = replica->program.carrier != NULL;
     discovery->has_run = replica->private_options.past == REPLICA_PAST_HAS_RUN;
     struct bootstrap_sockets *sockets = dgraft_bootstrap_sockets_open(&options, discovery, why);
     for (bool waits = sockets != NULL; waits;) {

@@ -34,8 +34,12 @@ enum replica_known {
 /* The `index` of an objection. */
 enum {
     REPLICA_OBJECTS_REMOVED = 1, /* to WHO or JOIN; its text says that the sender was removed */
-    REPLICA_OBJECTS_LOST = 2     /* to WHO; the member that answers has run, and has no directory */
+    REPLICA_OBJECTS_LOST = 2,    /* to WHO; the member that answers has run, and has no directory */
+    REPLICA_OBJECTS_CARRIER = 3  /* the request came by UDP, and the member that answers has a carrier */
 };
+
+/* Older versions show this text. It is no longer than the answer to WHO. */
+#define REPLICA_CARRIER_TEXT "it runs over nng"
 
 enum { REPLICA_WHO_BYTES = 8, REPLICA_KNOWN_BYTES = 16 };
 

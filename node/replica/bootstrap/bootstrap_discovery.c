@@ -1,6 +1,8 @@
 /* The messages of a first start, and the decision that follows from them (bootstrap_discovery.h). */
 #include "bootstrap_discovery.h"
 
+#include "pair.h"
+#include "pair_address.h"
 #include "reply.h"
 
 #include <dgraft/record.h>
@@ -8,6 +10,7 @@
 #include <remedies.h>
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define SEAL_WAY_OFFSET 5u
@@ -52,7 +55,7 @@ size_t dgraft_discovery_request(const struct discovery *discovery, const struct 
     dgraft_put_u64(payload, asks_to_join(kind)         ? discovery->version
                             : kind == REPLICA_NEWCOMER ? discovery->others_checksum
                                                        : discovery->list_checksum);
-    const struct dgraft_frame_header header = {.cluster = 0};
+    const struct dgraft_frame_header header = {.to = discovery->is_on_bus ? dgraft_node_set_of(peer->member->id) : 0};
     const struct dgraft_client_request request = {.client = discovery->self,
                                                   .sequence = discovery->sequence + peer->member->id,
                                                   .kind = kind,
@@ -83,6 +86,29 @@ static size_t answer_who(const struct discovery *discovery, const struct dgraft_
     const size_t head_bytes = dgraft_frame_encode_answer(&header, &answer, out, &padding);
     memcpy(out + head_bytes, payload, answer.payload_bytes);
     return head_bytes + answer.payload_bytes;
+}
+
+/* Answers WHO from a member without a carrier, which must not count this one as new. */
+static size_t object_to_udp(const struct discovery *discovery, const struct dgraft_client_request *request,
+                            uint8_t out[DISCOVERY_FRAME_BYTES])
+{
+    _Static_assert(sizeof REPLICA_CARRIER_TEXT == REPLICA_KNOWN_BYTES + 1, "it fits, and needs no padding");
+    size_t padding = 0;
+    const struct dgraft_frame_header header = {.from = discovery->self};
+    struct dgraft_client_answer answer =
+        answer_to(request, DGRAFT_CLIENT_BUSY, REPLICA_CARRIER_TEXT, REPLICA_KNOWN_BYTES);
+    answer.index = REPLICA_OBJECTS_CARRIER;
+
+    const size_t head_bytes = dgraft_frame_encode_answer(&header, &answer, out, &padding);
+    memcpy(out + head_bytes, answer.payload, answer.payload_bytes);
+    return head_bytes + answer.payload_bytes;
+}
+
+static bool asks_this_member_who(const struct discovery *discovery, const struct dgraft_frame *frame)
+{
+    const bool is_for_it = frame->header.to == 0 || dgraft_node_set_has(frame->header.to, discovery->self);
+    return frame->header.type == DGRAFT_FRAME_CLIENT_REQUEST && frame->request.kind == REPLICA_WHO && is_for_it &&
+           discovery->kind == REPLICA_WHO;
 }
 
 /* Keeps the newest reason. It may come from the network, so unprintable bytes are replaced. */
@@ -176,6 +202,7 @@ static void take_initial_list(struct discovery *discovery, struct discovery_peer
 static void take_objection(struct discovery_peer *peer, const struct dgraft_client_answer *answer)
 {
     static const char other_list[] = "it was started with another list of members";
+    static const char other_carrier[] = "it uses nng, and this member UDP: give all members the same `carrier`";
     const char *too_old =
         dgraft_join_words("it runs a version of dgraft before 0.3.0, which would give this learner a vote: "
                           "upgrade it, or add the learner with ",
@@ -183,6 +210,8 @@ static void take_objection(struct discovery_peer *peer, const struct dgraft_clie
     const char *lost = DGRAFT_WORDED(LOST_TEXT, restore, "", LOST_TEXT "dgraft_replica_restore");
     if (answer->kind == REPLICA_WHO && answer->index == REPLICA_OBJECTS_LOST) {
         note_reason(peer, REASON_OBJECTION, lost, strlen(lost));
+    } else if (answer->result == DGRAFT_CLIENT_BUSY && answer->index == REPLICA_OBJECTS_CARRIER) {
+        note_reason(peer, REASON_OBJECTION, other_carrier, strlen(other_carrier));
     } else if (answer->kind == REPLICA_LEARN && answer->result == DGRAFT_CLIENT_REFUSED) {
         note_reason(peer, REASON_OBJECTION, too_old, strlen(too_old));
     } else if (answer->payload_bytes > 0 && answer->index == REPLICA_OBJECTS_REMOVED) {
@@ -318,9 +347,9 @@ size_t dgraft_discovery_take(struct discovery *discovery, const struct dgraft_da
         if (dgraft_frame_decode(message->bytes + at, message->size - at, NULL, 0, &frame) != DGRAFT_ACCEPT) {
             break;
         }
-        if (frame.header.type == DGRAFT_FRAME_CLIENT_REQUEST && frame.request.kind == REPLICA_WHO &&
-            discovery->kind == REPLICA_WHO) {
-            reply_size = answer_who(discovery, &frame.request, reply);
+        if (asks_this_member_who(discovery, &frame)) {
+            const bool came_by_udp = dgraft_pair_tag(&message->source) == PAIR_TAG_CLIENTS;
+            reply_size = (came_by_udp ? object_to_udp : answer_who)(discovery, &frame.request, reply);
         }
         struct discovery_peer *peer =
             frame.header.type == DGRAFT_FRAME_CLIENT_ANSWER ? peer_of_answer(discovery, &frame.answer) : NULL;
@@ -345,6 +374,26 @@ static const struct discovery_peer *peer_to_explain(const struct discovery *disc
         }
     }
     return found;
+}
+
+static void explain_silence(const struct discovery *discovery, const struct discovery_peer *peer, const char *subject,
+                            struct dgraft_why *why)
+{
+    char way[100] = "or let UDP through the firewalls";
+    const char *colon = strrchr(peer->address, ':');
+    if (discovery->is_on_bus && colon != NULL) {
+        (void)snprintf(way, sizeof way, "give it the same `carrier`, or let TCP through the firewalls to its port %lu",
+                       strtoul(colon + 1, NULL, 10) + PAIR_PORTS_ABOVE);
+    }
+
+    const char *usual = "either all have the same key, or none has one";
+    if (!discovery->is_on_bus) {
+        usual = "either all have the same key, or none has one, and all must use the same transport";
+    }
+    (void)dgraft_why_set(
+        why, DGRAFT_STATUS_CONFIG,
+        "%s, and member %u does not answer at %.80s: start it, correct its address in the list, %s; %s", subject,
+        peer->member->id, peer->member->address, way, discovery->stray[0] != 0 ? discovery->stray : usual);
 }
 
 void dgraft_discovery_explain(const struct discovery *discovery, struct dgraft_why *why)
@@ -372,11 +421,6 @@ void dgraft_discovery_explain(const struct discovery *discovery, struct dgraft_w
                              "%s, and member %u is not found: %s; make the name known, or correct it in the list",
                              subject, id, peer->name.result.why);
     } else {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                             "%s, and member %u does not answer at %.80s: start it, correct its address in the list, "
-                             "or let UDP through the firewalls; %s",
-                             subject, id, peer->member->address,
-                             discovery->stray[0] != 0 ? discovery->stray
-                                                      : "either all have the same key, or none has one");
+        explain_silence(discovery, peer, subject, why);
     }
 }

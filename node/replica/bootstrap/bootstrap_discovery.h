@@ -70,6 +70,7 @@ struct discovery {
     dgraft_node_id self;
     uint32_t version; /* that the program understands; the caller may set it. 0: 1 */
     bool has_run;     /* the caller may set it */
+    bool is_on_bus;   /* likewise. All members then hear each request */
     uint64_t sequence;
     uint32_t list_checksum;
     uint32_t others_checksum; /* of the list without this member */

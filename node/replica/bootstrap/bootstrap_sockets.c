@@ -19,6 +19,7 @@ enum { TURN_MS = 20, BATCH = 8, BATCHES_PER_TURN = 64, SOCKET_BYTES = 256 * 1024
 struct channel {
     struct dgraft_transport *transport; /* NULL: not open */
     struct dgraft_fragments *fragments;
+    bool overhears; /* it also gets the running members' requests to each other, which its key does not open */
 };
 
 struct bootstrap_sockets {
@@ -86,6 +87,54 @@ static bool open_udp(const struct node_system *system, const char *listen, struc
     return system->open_udp(system->context, &udp, out, why) == DGRAFT_OK;
 }
 
+static bool pair_with_bus(struct bootstrap_sockets *sockets, const struct bootstrap_sockets_options *options,
+                          struct dgraft_why *why)
+{
+    const struct dgraft_replica_carrier *carrier = options->carrier;
+    if (sockets->server != NULL && carrier->pair(options->listen, 0, &sockets->server, why) != DGRAFT_OK) {
+        return false;
+    }
+    if (carrier->pair(NULL, 0, &sockets->client.transport, why) != DGRAFT_OK) {
+        return false;
+    }
+
+    struct dgraft_transport *client = sockets->client.transport;
+    sockets->client.overhears = true;
+    for (uint32_t i = 0; i < sockets->discovery->count; i++) {
+        const struct discovery_peer *peer = &sockets->discovery->peers[i];
+        const enum dgraft_status status = client->ops->peer_add(client, peer->member->id, peer->address);
+        if (status != DGRAFT_OK) {
+            (void)dgraft_why_set(why, status, "nng cannot use the address %s of member %u: %s", peer->address,
+                                 peer->member->id,
+                                 status == DGRAFT_STATUS_UNSUPPORTED ? "give it one that is not link-local"
+                                                                     : dgraft_status_text(status));
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool open_sockets(struct bootstrap_sockets *sockets, const struct bootstrap_sockets_options *options,
+                         struct dgraft_why *why)
+{
+    if (!open_udp(options->system, NULL, &sockets->client.transport, why) ||
+        (options->listen != NULL && !open_udp(options->system, options->listen, &sockets->server, why))) {
+        return false;
+    }
+    sockets->forks.udp = options->system == dgraft_system_posix() ? sockets->server : NULL;
+    dgraft_forks_add(&sockets->forks);
+    if (options->carrier != NULL && !pair_with_bus(sockets, options, why)) {
+        return false;
+    }
+
+    const enum dgraft_status status = open_channels(sockets, options);
+    if (status != DGRAFT_OK) {
+        (void)dgraft_why_set(why, status, "cannot prepare the sockets for asking the other members: %s",
+                             dgraft_status_text(status));
+    }
+    return status == DGRAFT_OK;
+}
+
 struct bootstrap_sockets *dgraft_bootstrap_sockets_open(const struct bootstrap_sockets_options *options,
                                                         struct discovery *discovery, struct dgraft_why *why)
 {
@@ -98,20 +147,11 @@ struct bootstrap_sockets *dgraft_bootstrap_sockets_open(const struct bootstrap_s
     sockets->system = options->system;
     sockets->discovery = discovery;
     sockets->backoff_ns = BACKOFF_MIN_NS;
-    if (open_udp(options->system, NULL, &sockets->client.transport, why) &&
-        (options->listen == NULL || open_udp(options->system, options->listen, &sockets->server, why))) {
-        sockets->forks.udp = options->system == dgraft_system_posix() ? sockets->server : NULL;
-        dgraft_forks_add(&sockets->forks);
-        const enum dgraft_status status = open_channels(sockets, options);
-        if (status == DGRAFT_OK) {
-            return sockets;
-        }
-        (void)dgraft_why_set(why, status, "cannot prepare the sockets for asking the other members: %s",
-                             dgraft_status_text(status));
+    if (!open_sockets(sockets, options, why)) {
+        dgraft_bootstrap_sockets_close(sockets);
+        return NULL;
     }
-
-    dgraft_bootstrap_sockets_close(sockets);
-    return NULL;
+    return sockets;
 }
 
 static void close_channel(const struct channel *channel)
@@ -160,8 +200,15 @@ static void send_request(const struct bootstrap_sockets *sockets, const struct d
     uint8_t bytes[DISCOVERY_FRAME_BYTES];
     const struct iovec piece = {.iov_base = bytes,
                                 .iov_len = dgraft_discovery_request(sockets->discovery, peer, kind, bytes)};
+    struct dgraft_transport *client = sockets->client.transport;
+    struct dgraft_address bus;
+    if (sockets->discovery->is_on_bus && client->ops->peer_address(client, peer->member->id, &bus)) {
+        send_datagram(client, &bus, &piece);
+        return;
+    }
+
     for (size_t i = 0; i < peer->name.result.count; i++) {
-        send_datagram(sockets->client.transport, &peer->name.result.addresses[i], &piece);
+        send_datagram(client, &peer->name.result.addresses[i], &piece);
         if (sockets->own.transport != NULL && now_ns - sockets->began_ns >= OWN_AFTER_NS) {
             send_datagram(sockets->own.transport, &peer->name.result.addresses[i], &piece);
         }
@@ -200,6 +247,9 @@ static void take_datagram(struct discovery *discovery, const struct channel *cha
     uint8_t reply[DISCOVERY_FRAME_BYTES];
     struct iovec piece = {.iov_base = reply};
     struct dgraft_datagram message;
+    if (channel->overhears && datagram->refusal == DGRAFT_REFUSAL_KEY) {
+        return;
+    }
     if (!dgraft_fragments_claims(datagram->bytes, datagram->size)) {
         piece.iov_len = dgraft_discovery_take(discovery, datagram, reply);
     } else if (channel->fragments != NULL &&

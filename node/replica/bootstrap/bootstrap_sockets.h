@@ -3,11 +3,14 @@
  *
  * Requests leave from a client's socket, which reaches both address families. After a second they also leave from
  * this member's own address, because a firewall may pass only datagrams between the
- * members' addresses. That is impossible once the node has that address. */
+ * members' addresses. That is impossible once the node has that address.
+ *
+ * With a carrier, both sockets are paired with a bus. The client's dials all members, and the other one only listens. */
 #ifndef BOOTSTRAP_SOCKETS_H
 #define BOOTSTRAP_SOCKETS_H
 
 #include "bootstrap_discovery.h"
+#include "carrier.h"
 #include "node_system.h"
 
 #include <dgraft/sealing.h>
@@ -16,9 +19,10 @@ struct bootstrap_sockets;
 
 struct bootstrap_sockets_options {
     const struct node_system *system;
-    const char *listen;                  /* this member's own address; NULL: the node has it */
-    const struct dgraft_key *client_key; /* seals requests; NULL: there is no key */
-    const struct dgraft_key *keys;       /* the cluster's two keys, if `listen` and `client_key` are set */
+    const struct dgraft_replica_carrier *carrier; /* NULL: UDP */
+    const char *listen;                           /* this member's own address; NULL: the node has it */
+    const struct dgraft_key *client_key;          /* seals requests; NULL: there is no key */
+    const struct dgraft_key *keys;                /* the cluster's two keys, if `listen` and `client_key` are set */
 };
 
 /* `discovery` is retained until close. Returns NULL and a sentence on failure. */

@@ -57,6 +57,23 @@ dgraft_add_test(cluster/replica_history TIER ci COMMAND ${replica_history})
 dgraft_add_test(cluster/replica_history_lossy TIER ci
     COMMAND ${replica_history} --relay $<TARGET_FILE:dgraft_relay> --key)
 
+# The same over nng.
+if(DGRAFT_BUS)
+    add_executable(replica_over_nng replica_over_nng.c)
+    dgraft_compile_options(replica_over_nng)
+    target_include_directories(replica_over_nng PRIVATE ${DGRAFT_NODE_FOLDERS})
+    target_link_libraries(replica_over_nng PRIVATE harness_members)
+    foreach(carrier bus survey)
+        dgraft_add_test(cluster/replica_over_${carrier} TIER ci COMMAND replica_over_nng ${carrier})
+        add_executable(history_${carrier} history_member.c)
+        dgraft_compile_options(history_${carrier})
+        target_compile_definitions(history_${carrier} PRIVATE HISTORY_CARRIER=dgraft_over_${carrier})
+        target_link_libraries(history_${carrier} PRIVATE harness dgraft::node)
+        dgraft_add_test(cluster/replica_history_${carrier} TIER system
+            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_${carrier}> --no-udp --key)
+    endforeach()
+endif()
+
 # The same with a state in SQLite. sqlite_member belongs to sqlite_figures.py. A build for another processor lacks SQLite.
 if(NOT CMAKE_CROSSCOMPILING)
     find_package(SQLite3 REQUIRED)

@@ -15,7 +15,8 @@
  * SIGTERM closes it with calls under way. SIGUSR1 makes it wait for its calls, get one more command done, and close.
  * With the header of version 0.1.1 it makes blocking calls only. Its threads rest while a file rest-ID exists.
  *
- * With HISTORY_SQLITE the state is in a database (history_database.h), and large results are replies. */
+ * With HISTORY_SQLITE the state is in a database (history_database.h), and large results are replies.
+ * HISTORY_CARRIER names a carrier. */
 #include "harness.h"
 #include "history_database.h"
 
@@ -495,6 +496,9 @@ int main(int argc, char **argv)
                                              .log = print_log,
                                              .key_file = argv[5],
                                              .listen = argv[4]};
+#ifdef HISTORY_CARRIER
+    options.carrier = &HISTORY_CARRIER;
+#endif
 #ifdef HISTORY_SQLITE
     database_open(&options, history, record_loaded);
 #endif

@@ -15,7 +15,7 @@ import time
 
 import history_rules
 import history_sqlite
-from harness import DIALOGUE, PATIENCE, Room, address, member_list, until
+from harness import DIALOGUE, PATIENCE, Room, address, drop_udp, member_list, until
 
 MEMBERS = 1, 2, 3
 BEHIND_RELAY = 7010  # the base port of members whose listed addresses the relay has
@@ -242,11 +242,15 @@ def main():
     parser.add_argument('--old', type=os.path.abspath, help='history_member of a release: upgrade it; needs --relay')
     parser.add_argument('--sqlite', action='store_true', help='for members built with HISTORY_SQLITE: faults strike '
                         'inside their functions; with --old, one member stays old, and no relay is needed')
+    parser.add_argument('--no-udp', action='store_true', help='for members built with HISTORY_CARRIER: drop all UDP, '
+                        'in a network namespace of its own')
     parser.add_argument('--seconds', type=float, default=0, help='repeat the faults for this long (each strikes once)')
     parser.add_argument('--seed', type=int, default=1, help='decides the order of the faults (1)')
     options = parser.parse_args()
     if options.old and not options.relay and not options.sqlite:
         parser.error('--old needs --relay')
+    if options.no_udp:
+        drop_udp()
     history_rules.check_rules()
     random.seed(options.seed)
     work = tempfile.mkdtemp(prefix='dgraft-history-')

@@ -36,17 +36,20 @@ static char why[DGRAFT_REPLICA_WHY_BYTES];
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
 enum dgraft_status __real_dgraft_node_open_replica(const struct node_system *system,
-                                                   const struct dgraft_node_options *options, struct dgraft_node **out,
-                                                   struct dgraft_why *reason);
+                                                   const struct dgraft_node_options *options,
+                                                   const struct dgraft_replica_carrier *carrier,
+                                                   struct dgraft_node **out, struct dgraft_why *reason);
 enum dgraft_status __wrap_dgraft_node_open_replica(const struct node_system *system,
-                                                   const struct dgraft_node_options *options, struct dgraft_node **out,
-                                                   struct dgraft_why *reason);
+                                                   const struct dgraft_node_options *options,
+                                                   const struct dgraft_replica_carrier *carrier,
+                                                   struct dgraft_node **out, struct dgraft_why *reason);
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
 
 /* Either option rules out the long tail, so a member that misses TAIL_ENTRIES needs a snapshot. */
 enum dgraft_status __wrap_dgraft_node_open_replica(const struct node_system *system,
-                                                   const struct dgraft_node_options *options, struct dgraft_node **out,
-                                                   struct dgraft_why *reason)
+                                                   const struct dgraft_node_options *options,
+                                                   const struct dgraft_replica_carrier *carrier,
+                                                   struct dgraft_node **out, struct dgraft_why *reason)
 {
     struct dgraft_node_options limited = *options;
     if (strcmp(options->directory, programs[1].directory) == 0) {
@@ -54,7 +57,7 @@ enum dgraft_status __wrap_dgraft_node_open_replica(const struct node_system *sys
     } else {
         limited.snapshot_tail_bytes = 32 << 20;
     }
-    return __real_dgraft_node_open_replica(system, &limited, out, reason);
+    return __real_dgraft_node_open_replica(system, &limited, carrier, out, reason);
 }
 
 /* A command that is not empty gets a reply, which ends with its result. */

@@ -33,10 +33,11 @@ __typeof__(dgraft_node_open_replica) __real_dgraft_node_open_replica, __wrap_dgr
 
 /* Gives the leader time to send a removal while the replica is still being opened. */
 enum dgraft_status __wrap_dgraft_node_open_replica(const struct node_system *system,
-                                                   const struct dgraft_node_options *options, struct dgraft_node **out,
-                                                   struct dgraft_why *why)
+                                                   const struct dgraft_node_options *options,
+                                                   const struct dgraft_replica_carrier *carrier,
+                                                   struct dgraft_node **out, struct dgraft_why *why)
 {
-    const enum dgraft_status status = __real_dgraft_node_open_replica(system, options, out, why);
+    const enum dgraft_status status = __real_dgraft_node_open_replica(system, options, carrier, out, why);
     for (int ms = 0; opens_slowly && status == DGRAFT_OK && ms < 1000 && dgraft_node_removed(*out) == 0; ms++) {
         (void)usleep(1000);
     }

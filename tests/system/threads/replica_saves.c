@@ -31,20 +31,23 @@ static _Thread_local struct member *opening;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
 enum dgraft_status __real_dgraft_node_open_replica(const struct node_system *system,
-                                                   const struct dgraft_node_options *options, struct dgraft_node **out,
-                                                   struct dgraft_why *why);
+                                                   const struct dgraft_node_options *options,
+                                                   const struct dgraft_replica_carrier *carrier,
+                                                   struct dgraft_node **out, struct dgraft_why *why);
 enum dgraft_status __wrap_dgraft_node_open_replica(const struct node_system *system,
-                                                   const struct dgraft_node_options *options, struct dgraft_node **out,
-                                                   struct dgraft_why *why);
+                                                   const struct dgraft_node_options *options,
+                                                   const struct dgraft_replica_carrier *carrier,
+                                                   struct dgraft_node **out, struct dgraft_why *why);
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
 
 enum dgraft_status __wrap_dgraft_node_open_replica(const struct node_system *system,
-                                                   const struct dgraft_node_options *options, struct dgraft_node **out,
-                                                   struct dgraft_why *why)
+                                                   const struct dgraft_node_options *options,
+                                                   const struct dgraft_replica_carrier *carrier,
+                                                   struct dgraft_node **out, struct dgraft_why *why)
 {
     CHECK(options->election_timeout_ns == (options->addresses != NULL ? TIMEOUT_MS : 300) * UINT64_C(1000000),
           "the wrong election timeout");
-    const enum dgraft_status status = __real_dgraft_node_open_replica(system, options, out, why);
+    const enum dgraft_status status = __real_dgraft_node_open_replica(system, options, carrier, out, why);
     opening->node = *out;
     return status;
 }

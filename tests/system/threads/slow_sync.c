@@ -156,8 +156,7 @@ static void open_nodes(void)
                                                     .machine.apply = apply,
                                                     .fs = &disks[i],
                                                     .election_timeout_ns = ELECTION_TIMEOUT_MS * UINT64_C(1000000)};
-        CHECK(dgraft_node_open_with(&system, &options, SNAPSHOT_CALLS_IN_TURN, NULL, &three.nodes[i], &why) ==
-                  DGRAFT_OK,
+        CHECK(dgraft_node_open_with(&system, &options, (struct node_variant){0}, &three.nodes[i], &why) == DGRAFT_OK,
               "%s", why.text);
     }
 }

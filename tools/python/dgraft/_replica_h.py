@@ -47,7 +47,7 @@ class Options(Structure):
                 ('commit', Commit), ('bookmark', c_char_p), ('freeze', Freeze), ('load_from', LoadFrom),
                 ('clear', Clear), ('leaders', c_char_p), ('cancel_start', POINTER(c_int)), ('save_after_mib', c_uint),
                 ('no_early_election', c_bool), ('reserved', c_ubyte * 3), ('is_empty', IsEmpty),
-                ('roll_back', RollBack), ('accept', Accept), ('query', Query)]
+                ('roll_back', RollBack), ('accept', Accept), ('query', Query), ('carrier', c_void_p)]
 
 
 class Result(Structure):

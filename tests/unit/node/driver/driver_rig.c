@@ -166,6 +166,7 @@ enum dgraft_status rig_start(struct rig_cluster *cluster, dgraft_node_id id, str
     (void)snprintf(name, sizeof name, "node:%u", id);
     if (node->transport == NULL) {
         cr_assert_eq(dgraft_memory_open(cluster->hub, name, 1400, 4096, &node->transport), DGRAFT_OK);
+        node->transport->on_way_max = cluster->has_connections ? 16 : 0;
         if (cluster->sealed) {
             seal(node);
         }

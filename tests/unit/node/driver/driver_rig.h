@@ -53,6 +53,7 @@ struct rig_cluster {
     uint64_t proposed;
     uint32_t payload_bytes;          /* of a command, at least 8 */
     bool rests;                      /* nodes try an idle turn first */
+    bool has_connections;            /* transports say so, from a node's next start on */
     bool sealed;                     /* with a key, from a node's next start on */
     dgraft_memory_deliver *overhear; /* called for each datagram, whatever becomes of it; NULL: nobody listens */
     void *overhears;

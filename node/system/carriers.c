@@ -1,0 +1,37 @@
+/* The carriers of replica.h (carrier.h). */
+#include "carrier.h"
+#include "pair.h"
+#include "tcp_address.h"
+
+#include <dgraft/replica.h>
+
+static enum dgraft_status open_pair(struct pair_options options, struct dgraft_transport **transport,
+                                    struct dgraft_why *why)
+{
+    if (options.listen != NULL) {
+        options.listen = dgraft_after_scheme(options.listen, TCP_LISTEN_SCHEME);
+    }
+    (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
+    why->code = dgraft_pair_open(&options, transport, why->text, sizeof why->text);
+    return why->code;
+}
+
+static enum dgraft_status pair_with_bus(const char *listen, dgraft_node_id self, struct dgraft_transport **transport,
+                                        struct dgraft_why *why)
+{
+    return open_pair((struct pair_options){.open = dgraft_bus_open, .listen = listen, .self = self}, transport, why);
+}
+
+static enum dgraft_status pair_with_survey(const char *listen, dgraft_node_id self, struct dgraft_transport **transport,
+                                           struct dgraft_why *why)
+{
+    if (self == 0) {
+        return pair_with_bus(listen, self, transport, why);
+    }
+    return open_pair((struct pair_options){.open = dgraft_survey_open, .listen = listen, .self = self}, transport, why);
+}
+
+const struct dgraft_replica_carrier dgraft_over_bus = {
+    .kind = DGRAFT_CARRIER_BUS, .ports_above = PAIR_PORTS_ABOVE, .pair = pair_with_bus};
+const struct dgraft_replica_carrier dgraft_over_survey = {
+    .kind = DGRAFT_CARRIER_SURVEY, .ports_above = 2 * PAIR_PORTS_ABOVE, .pair = pair_with_survey};
