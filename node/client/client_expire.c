@@ -34,7 +34,8 @@ const char *dgraft_client_silence(const struct client_engine *client)
                "0.2 or later, and its option `admin` must not be off";
     }
     if (client->uses_tcp) {
-        return "is a member running there with udp+tcp:// in `listen`, are the address and any tunnel right, and has "
+        return "is a member running there with udp+tcp:// in `listen` (raftd with nng: in --listen-clients), are the "
+               "address and any tunnel right, and has "
                "this client the cluster's key, if there is one? A balancer may have no healthy member: ask one "
                "directly";
     }
@@ -106,8 +107,12 @@ static bool hidden_leader(const struct client_engine *client, const struct clien
         (void)snprintf(node, sizeof node, "node %u", (unsigned)leader->node);
     }
 
-    (void)snprintf(text, bytes, "%s leads according to %s, but %s %s", node, client->servers.items[leader->by].text,
-                   found ? "has not answered this client at" : "this client finds no address for", leader->text);
+    const char *advice =
+        dgraft_advice(" (members that use nng do not relay: list each one's client address in `servers`)",
+                      " (members that use nng do not relay: list each one's client address in --servers)");
+    (void)snprintf(text, bytes, "%s leads according to %s, but %s %s%s", node, client->servers.items[leader->by].text,
+                   found ? "has not answered this client at" : "this client finds no address for", leader->text,
+                   client->uses_tcp ? advice : "");
     return true;
 }
 
@@ -241,7 +246,7 @@ static void expire_heard(struct client_engine *client, struct client_request *re
 void dgraft_client_expire(struct client_engine *client, struct client_request *request)
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
-    char reason[2 * DGRAFT_ADDRESS_TEXT_BYTES + 100];
+    char reason[2 * DGRAFT_ADDRESS_TEXT_BYTES + 200];
     const double seconds = (double)client_timeout_of(client, request) / 1e9;
     if (client_is_waiter(request) &&
         request->history.postponed_at_ns + CLIENT_REPEAT_NS + CLIENT_WAIT_FIRST_NS >= request->deadline_ns) {

@@ -65,7 +65,8 @@ enum dgraft_caller_cause {
 struct dgraft_caller_options {
     /* 1 to 64 members, as "HOST:PORT,HOST:PORT" or in the format of the members' option `members`. One running member
      * is enough to find the others. If the list begins with "tcp://", the caller uses TCP. One member with "udp+tcp://"
-     * in `listen` is then enough, because it relays to the others. */
+     * in `listen` is then enough, because it relays to the others. Members with a `carrier` do not relay, so the
+     * caller must reach each of them. */
     const char *servers;
 
     /* File with the callers' key, made by `raftctl key callers`. The clients' and the cluster's key work, too. NULL:

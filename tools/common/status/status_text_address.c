@@ -7,8 +7,13 @@
 #include <dgraft/membership.h>
 #include <inttypes.h>
 
-static void add_way_to_member(struct line *line)
+static void add_way_to_member(struct line *line, const struct status_judgement *judged)
 {
+    if (judged->best != NULL && status_flag(judged->best->json, "clients_apart")) {
+        line_add(line_begin_advice(line), ": add its --listen-clients address, which needs udp+tcp://, to --servers; "
+                                          "nodes that use nng do not relay");
+        return;
+    }
     line_add(line_begin_advice(line), ": check that it has udp+tcp:// in `listen`; through a tunnel, forward a port to "
                                       "it and add that to the servers");
 }
@@ -149,7 +154,7 @@ void status_text_missed(struct line *line, const struct status_judgement *judged
     }
     line_add(line, "; only this client misses node %" PRIu64 " (%s), which node %d hears", cause->node,
              status_text_escape(cause->address, address, sizeof(address)), __builtin_ctzll(cause->nodes) + 1);
-    add_way_to_member(line);
+    add_way_to_member(line, judged);
 }
 
 void describe_leader_hidden(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
@@ -167,7 +172,7 @@ void describe_leader_hidden(struct line *line, const struct status_judgement *ju
         add_search(line, judged, cause->node);
     } else if (judged->by_tcp) {
         line_add(line, " (%s), which only this client misses", address);
-        add_way_to_member(line);
+        add_way_to_member(line, judged);
     } else {
         line_add(line,
                  ", which does not answer you: check the network from here to %s. If it runs at another address, tell "

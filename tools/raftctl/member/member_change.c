@@ -95,7 +95,8 @@ static bool is_stranger(const struct member_view *node, const struct member_view
 static void warn_silent_by_tcp(const char *program, const char *shown, uint64_t node)
 {
     (void)fprintf(stderr,
-                  "%s: no node answers by TCP at %s; start node %" PRIu64 " there with udp+tcp:// in `listen`. "
+                  "%s: no node answers by TCP at %s; start node %" PRIu64 " there with udp+tcp:// in `listen` "
+                  "(raftd with nng: in --listen-clients, and add that address to --servers). "
                   "Members relay only to members, so behind a tunnel or a balancer, forward a port to it and add that "
                   "to --servers\n",
                   program, shown, node);

@@ -227,9 +227,10 @@ struct dgraft_bus_options {
     dgraft_node_id self;
     size_t datagram_bytes_max; /* limit for sent datagrams; 0: 2 MiB, the largest. Received ones may always be that
                                   large */
-    /* For tls+tcp only; NULL: none. Names of PEM files, retained until close: this node's certificate for its HOST,
-     * with its key; and the certificate of the authority that signed all nodes' certificates. Peers without a valid
-     * certificate are refused. */
+    /* For tls+tcp only; NULL: none. Names of PEM files, retained until close: this node's certificate, with its key;
+     * and the certificate of the authority that signed all nodes' certificates. Peers without a valid certificate are
+     * refused. A peer is dialed by its IP address, so its certificate matches only if it has that address as a name: as
+     * its common name or a DNS entry, not as an IP entry. */
     const char *tls_identity;
     const char *tls_authority;
 };
