@@ -22,6 +22,10 @@ static const struct client_server *foreign_server(const struct client_engine *cl
     return NULL;
 }
 
+#define TCP_SILENCE(remark)                                                                                            \
+    "is a member running there with udp+tcp:// in `listen`" remark ", are the address and any tunnel right, and has "  \
+    "this client the cluster's key, if there is one? A balancer may have no healthy member: ask one directly"
+
 const char *dgraft_client_silence(const struct client_engine *client)
 {
     if (foreign_server(client) != NULL) {
@@ -34,10 +38,7 @@ const char *dgraft_client_silence(const struct client_engine *client)
                "0.2 or later, and its option `admin` must not be off";
     }
     if (client->uses_tcp) {
-        return "is a member running there with udp+tcp:// in `listen` (raftd with nng: in --listen-clients), are the "
-               "address and any tunnel right, and has "
-               "this client the cluster's key, if there is one? A balancer may have no healthy member: ask one "
-               "directly";
+        return dgraft_advice(TCP_SILENCE(""), TCP_SILENCE(" (raftd with nng: in --listen-clients)"));
     }
     if (client->keys.current.kind == DGRAFT_KEY_CALLERS) {
         return "is a member running there, is the address right, do firewalls let UDP through, and is this callers' "

@@ -59,7 +59,7 @@ dgraft_add_test(cluster/replica_history_lossy TIER ci
 
 # The same over nng.
 if(DGRAFT_BUS)
-    add_executable(replica_over_nng replica_over_nng.c)
+    add_executable(replica_over_nng ../network/replica_over_nng.c)
     dgraft_compile_options(replica_over_nng)
     target_include_directories(replica_over_nng PRIVATE ${DGRAFT_NODE_FOLDERS})
     target_link_libraries(replica_over_nng PRIVATE harness_members)
