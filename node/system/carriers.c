@@ -5,6 +5,8 @@
 
 #include <dgraft/replica.h>
 
+#include <stdio.h>
+
 static enum dgraft_status open_pair(struct pair_options options, struct dgraft_transport **transport,
                                     struct dgraft_why *why)
 {
@@ -13,6 +15,12 @@ static enum dgraft_status open_pair(struct pair_options options, struct dgraft_t
     }
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
     why->code = dgraft_pair_open(&options, transport, why->text, sizeof why->text);
+    if (why->code == DGRAFT_STATUS_ADDRESS_IN_USE) {
+        const size_t used = strlen(why->text);
+        (void)snprintf(why->text + used, sizeof why->text - used,
+                       "; with `carrier`, each member needs the TCP port %u above its own, and for surveys %u above",
+                       PAIR_PORTS_ABOVE, 2 * PAIR_PORTS_ABOVE);
+    }
     return why->code;
 }
 

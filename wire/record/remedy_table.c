@@ -12,7 +12,7 @@ static const struct row {
     [TROUBLE_MAJORITY_DOWN] = {.usual = "start the members that are down, and check that the network and firewalls let "
                                         "UDP through between those that run"},
     [TROUBLE_BUS_DOWN] = {.usual =
-                              "start the members that are down, and check that all have the same carrier, and that "
+                              "start the members that are down, and check that all use the same transport, and that "
                               "firewalls let its TCP ports through"},
     [TROUBLE_CUT_OFF] = {.usual = "check the network and firewalls between them, in both directions"},
     [TROUBLE_DISK_FULL] = {.usual = "free some space or inodes, but delete nothing in its directory"},

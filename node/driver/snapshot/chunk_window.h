@@ -32,7 +32,7 @@ void dgraft_chunk_window_request(struct chunk_window *window, const struct dgraf
 bool dgraft_chunk_window_acknowledge(struct chunk_window *window, const struct dgraft_message *message,
                                      uint64_t *bytes);
 
-/* Returns the chunk to send now, whose `bytes` is 0 if there is none. A new chunk has at most `bytes_max`. */
+/* Returns the chunk to send now; `bytes` is 0 if nothing may leave. A new chunk has at most `bytes_max`. */
 struct dgraft_snapshot_chunk dgraft_chunk_window_next(struct chunk_window *window, uint32_t bytes_max);
 
 /* Call it when that chunk has left. */

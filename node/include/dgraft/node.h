@@ -203,8 +203,8 @@ void dgraft_node_flight_save(const struct dgraft_node *node);
 /* Answers everything that waits, syncs, closes, and joins the threads. No other thread may use the node during this
  * call. Called from a callback, it closes nothing and logs an error. In a child made by fork it does nothing, and no
  * other function may be called there. The child has none of the node's threads, locks and UDP ports. But it keeps the
- * ports of bus and survey until it exits or calls exec, and the node cannot be opened again meanwhile. NULL is
- * ignored. */
+ * ports of bus and survey until it exits or calls exec. So if the node's process dies, it cannot restart meanwhile.
+ * NULL is ignored. */
 void dgraft_node_close(struct dgraft_node *node);
 
 #ifdef __cplusplus

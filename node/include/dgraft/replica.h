@@ -76,7 +76,7 @@ enum dgraft_replica_admin {
 /* Options of dgraft_replica_open. New fields are added at the end, so here they are grouped by need:
  *
  *     first       directory, state, apply
- *     cluster     members, id, key_file, listen, first_start_ms
+ *     cluster     members, id, key_file, listen, carrier, first_start_ms
  *     production  save, load, save_after_mib, log, program, digest
  *     callers     accept, query
  *     leadership  election_timeout_ms, leader_changed, leaders, no_early_election
@@ -90,7 +90,7 @@ struct dgraft_replica_options {
      * there. While the other members run, do not copy it, empty it or put an old copy of it back. */
     const char *directory;
 
-    /* All members, as "1=HOST:PORT,2=HOST:PORT,3=HOST:PORT": a number from 1 to 64 for each, and the UDP address at
+    /* All members, as "1=HOST:PORT,2=HOST:PORT,3=HOST:PORT": a number from 1 to 64 for each, and the address at
      * which the others reach it. Give every member the same list. The first start waits until all of them run; from
      * then on a majority is enough. NULL: this is the only member. */
     const char *members;
@@ -136,7 +136,7 @@ struct dgraft_replica_options {
 
     /* The address to receive at, "HOST:PORT", if this computer does not itself have the address that the others use, as
      * behind a network address translation (NAT) or in a container: "0.0.0.0:7001". NULL: the address in `members`.
-     * With "udp+tcp://" before the address, or alone, clients may also come by TCP. Members always use UDP. */
+     * With "udp+tcp://" before the address, or alone, clients may also come by TCP. Members use `carrier`. */
     const char *listen;
 
     unsigned first_start_ms; /* how long the first start waits for the other members; 0: 60,000 */

@@ -2,6 +2,8 @@
  * (replica_operate.h). */
 #include "replica_operate.h"
 
+#include "carrier.h"
+
 #include <string.h>
 #include <strings.h>
 
@@ -35,6 +37,11 @@ enum dgraft_replica_end dgraft_replica_add_member_own(struct dgraft_replica *rep
         return dgraft_calls_explain(result, DGRAFT_REPLICA_NOT_DONE,
                                     "no other member could reach this one, because it was opened without `members`: "
                                     "open it with a list of one first");
+    }
+
+    struct dgraft_why why;
+    if (replica != NULL && !carrier_check_port(replica->program.carrier, id, address, &why)) {
+        return dgraft_calls_explain(result, DGRAFT_REPLICA_NOT_DONE, "%s", why.text);
     }
 
     const size_t length = address_length(address);

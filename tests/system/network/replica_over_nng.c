@@ -150,6 +150,9 @@ static void add_and_remove(void)
     char address[OWN_ADDRESS_BYTES];
     struct dgraft_replica_result result;
     pthread_t opener;
+    CHECK(dgraft_replica_add_member(members[2].replica, 4, own_address(address, 64536), &result, 0) ==
+              DGRAFT_REPLICA_NOT_DONE,
+          "a port without a bus was added");
     CHECK(pthread_create(&opener, NULL, open_member, prepare(4, four)) == 0, "no thread");
     AWAIT(dgraft_replica_add_member(members[2].replica, 4, own_address(address, FIRST_PORT + 3), &result, 0) ==
           DGRAFT_REPLICA_DONE);

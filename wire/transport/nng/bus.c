@@ -74,7 +74,8 @@ struct dgraft_bus {
     nng_listener listener;
     char *listen_name; /* HOST:PORT, if HOST is a name; otherwise NULL */
     const char *listen_scheme;
-    uint64_t heard_ms[DGRAFT_NODE_ID_MAX];    /* when each of these peers was last heard, or added */
+    uint64_t heard_ms
+        [DGRAFT_NODE_ID_MAX]; /* when each of these peers was last heard on the bus, to within LOOK_MS, or added */
     uint64_t answered_ms[DGRAFT_NODE_ID_MAX]; /* when it was last heard at the address that this node dials, if it does,
                                                  to within LOOK_MS */
     struct bus_silence silences[DGRAFT_NODE_ID_MAX];
@@ -286,7 +287,10 @@ static void bus_peer_heard(struct dgraft_transport *transport, dgraft_node_id id
 
     struct dgraft_nng_peer *peer = &bus->peers[id - 1];
     const uint64_t now = dgraft_nng_now_ms();
-    bus->heard_ms[id - 1] = now;
+    /* A survey does not show that the bus is connected. */
+    if (now - bus->heard_ms[id - 1] >= LOOK_MS && connection_of(bus, source) != NULL) {
+        bus->heard_ms[id - 1] = now;
+    }
     bus->silences[id - 1] = (struct bus_silence){.looks = 0};
     bus->asked &= ~dgraft_node_set_of(id);
     bus->heard |= dgraft_node_set_of(id);
@@ -470,6 +474,7 @@ static void bus_close(struct dgraft_transport *transport)
     struct timespec pause = {.tv_nsec = BUS_CLOSE_PAUSE_NS};
     dgraft_udp_names_close(bus_of(transport)->names);
     (void)nanosleep(&pause, NULL);
+    dgraft_nng_stop_receiving(bus_of(transport)->listener, bus_of(transport)->peers);
     dgraft_nng_close_in_time(close_socket, bus_of(transport));
 }
 

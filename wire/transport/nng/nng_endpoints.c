@@ -5,9 +5,10 @@
  *      that moment, so nothing is cancelled;
  *   3. the callback asks, is refused silently, and the receive that nng waits for never ends.
  * The only thread that cleans up connections waits for it for ever. All later closes in the process then hang, and a
- * lost peer is not dialed again. So a dialer is closed only if its connection has accepted no message for a moment
- * (dgraft_nng_peer_clear), and a close that takes too long is abandoned (dgraft_nng_close_in_time). One case cannot be
- * avoided here: a peer that dies during heavy traffic in both directions. docs/failures.md says what to do. */
+ * lost peer is not dialed again. So a dialer or socket is closed only if its connections have accepted no message for a
+ * moment (dgraft_nng_peer_clear, dgraft_nng_stop_receiving), and a close that takes too long is abandoned
+ * (dgraft_nng_close_in_time). One case cannot be avoided here: a peer that dies during heavy traffic in both
+ * directions. docs/failures.md says what to do. */
 #include "nng_endpoints.h"
 
 #include "clock.h"
@@ -156,6 +157,21 @@ static void close_dialer(nng_dialer dialer)
     (void)nng_dialer_set_size(dialer, NNG_OPT_RECVMAXSZ, 1);
     (void)nanosleep(&pause, NULL);
     (void)nng_dialer_close(dialer);
+}
+
+void dgraft_nng_stop_receiving(nng_listener listener, const struct dgraft_nng_peer peers[DGRAFT_NODE_ID_MAX])
+{
+    const struct timespec pause = {.tv_nsec = HANG_UP_PAUSE_NS};
+    (void)nng_listener_set_size(listener, NNG_OPT_RECVMAXSZ, 1);
+    for (const struct dgraft_nng_peer *peer = peers; peer < peers + DGRAFT_NODE_ID_MAX; peer++) {
+        if (peer->dialed) {
+            (void)nng_dialer_set_size(peer->dialer, NNG_OPT_RECVMAXSZ, 1);
+        }
+        if (peer->leaving) {
+            (void)nng_dialer_set_size(peer->earlier, NNG_OPT_RECVMAXSZ, 1);
+        }
+    }
+    (void)nanosleep(&pause, NULL);
 }
 
 static void leave_earlier(struct dgraft_nng_peer *peer)

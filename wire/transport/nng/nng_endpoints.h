@@ -77,6 +77,9 @@ bool dgraft_nng_peer_connected(const struct dgraft_nng_peer *peer, const struct 
  * memory, the message is lost, and this returns false. */
 bool dgraft_nng_datagram(nng_msg *message, struct dgraft_datagram *out);
 
+/* Call it before their socket is closed: each connection then ends with its next message. `listener` may be all zero. */
+void dgraft_nng_stop_receiving(nng_listener listener, const struct dgraft_nng_peer peers[DGRAFT_NODE_ID_MAX]);
+
 /* Runs `close`, and abandons it if it does not end in time (see nng_endpoints.c). */
 void dgraft_nng_close_in_time(void *(*close)(void *context), void *context);
 

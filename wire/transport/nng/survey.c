@@ -358,6 +358,7 @@ static void survey_close(struct dgraft_transport *transport)
 {
     struct survey *survey = survey_of(transport);
     survey->bus->ops->close(survey->bus);
+    dgraft_nng_stop_receiving(survey->listener, survey->peers);
     dgraft_nng_close_in_time(close_sockets, survey);
 }
 
