@@ -6,7 +6,7 @@
  *
  * One survey is open at a time, because a candidate asks one question at a time. The next question ends it, and answers
  * still in flight are lost. An answer goes over the bus if it is late, if 63 newer questions have replaced its token,
- * or if the question was answered before.
+ * or if the question was answered before. If no survey was answered for a while, questions also go over the bus.
  *
  * A survey does not expire, because nng 1.5.2 would deadlock, most likely after a pause of the process:
  *   1. the survey's timer fires, and its callback is about to lock the socket;
@@ -29,6 +29,7 @@
 
 #define ANSWER_LATE_MS 50        /* time after which an answer goes over the bus */
 #define SURVEY_MS      INT32_MAX /* 24 days, the most that nng accepts */
+#define UNANSWERED_MS  3000u     /* time after which questions also go over the bus */
 #define OPEN_TRIES     16
 #define ASKED          64u /* how many questions are remembered for their answers: one from each node */
 #define ROUTE_BYTES    8u  /* the connection and the survey of a question that came directly from its surveyor */
@@ -49,6 +50,7 @@ struct survey {
     struct dgraft_nng_peer peers[DGRAFT_NODE_ID_MAX]; /* their respondents; id is at [id - 1] */
     struct asked asked[ASKED];                        /* token is at [token % ASKED] */
     uint64_t next_token;
+    uint64_t unanswered_since_ms;              /* the time of the first survey after the last answer; 0: none */
     int answers;                               /* polls readable if the surveyor has an answer */
     int descriptor;                            /* polls readable if one of the three sockets does */
     struct dgraft_nng_connections respondents; /* to other nodes' respondents */
@@ -93,16 +95,22 @@ static bool send_message(nng_socket socket, nng_msg *message)
     return true;
 }
 
-/* Sends a question as a survey. Returns false if that is impossible. If no respondent can be reached, the bus may still
- * reach the node. */
+/* Sends a question as a survey. Returns false if the bus must carry it, too. That may still reach a node if no respondent
+ * is connected, or if nng has lost a connection without noticing (nng_endpoints.c). */
 static bool ask(struct survey *survey, const struct dgraft_outgoing *outgoing, size_t bytes)
 {
     if (atomic_load(&survey->respondents.count) == 0) {
         return false;
     }
+
+    const uint64_t now_ms = dgraft_nng_now_ms();
     nng_msg *message = message_of(survey, outgoing, bytes);
     dgraft_bus_ask(survey->bus, outgoing->to);
-    return message != NULL && send_message(survey->surveyor, message);
+    if (survey->unanswered_since_ms == 0) {
+        survey->unanswered_since_ms = now_ms;
+    }
+    return message != NULL && send_message(survey->surveyor, message) &&
+           now_ms - survey->unanswered_since_ms < UNANSWERED_MS;
 }
 
 /* Sends an answer to a survey. Returns false if that is impossible. */
@@ -279,6 +287,9 @@ static size_t survey_receive(struct dgraft_transport *transport, struct dgraft_d
 {
     struct survey *survey = survey_of(transport);
     size_t taken = receive_from(survey, survey->surveyor, out, count);
+    if (taken > 0) {
+        survey->unanswered_since_ms = 0;
+    }
     taken += receive_from(survey, survey->respondent, out + taken, count - taken);
     return taken < count ? taken + survey->bus->ops->receive(survey->bus, out + taken, count - taken) : taken;
 }

@@ -178,6 +178,17 @@ Test(survey, an_answer_that_is_late_or_given_before_or_has_lost_its_token_goes_o
     cr_assert(hears(ends[0], "never asked", &none) && hears(ends[2], "never asked", &none));
 }
 
+Test(survey, a_question_also_goes_over_the_bus_while_surveys_stay_unanswered)
+{
+    uint64_t tokens[2];
+    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "first");
+    cr_assert(hears(ends[1], "first", &tokens[0]));
+    clock_advance_ms(NNG_CLOCK, 3000);
+    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "second");
+    cr_assert(hears(ends[1], "second", &tokens[0]) && hears(ends[1], "second", &tokens[1]));
+    cr_assert((tokens[0] == 0) != (tokens[1] == 0), "one copy is a survey");
+}
+
 Test(survey, a_question_ends_the_one_before)
 {
     uint64_t tokens[2];
