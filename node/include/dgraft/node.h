@@ -21,7 +21,7 @@ extern "C" {
 
 struct dgraft_node; /* opaque */
 
-/* The transport between members. Clients always use UDP. */
+/* The transport between members. Clients use UDP, or TCP with "udp+tcp://". */
 enum dgraft_carrier {
     DGRAFT_CARRIER_UDP = 0,
     DGRAFT_CARRIER_BUS = 1,   /* BUS of nanomsg-next-generation, over tcp or ipc; the same on all nodes */

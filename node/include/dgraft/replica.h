@@ -136,7 +136,7 @@ struct dgraft_replica_options {
 
     /* The address to receive at, "HOST:PORT", if this computer does not itself have the address that the others use, as
      * behind a network address translation (NAT) or in a container: "0.0.0.0:7001". NULL: the address in `members`.
-     * With "udp+tcp://" before the address, or alone, clients may also come by TCP. Members use `carrier`. */
+     * With "udp+tcp://" before the address, or alone, clients may also come by TCP. Members never do: see `carrier`. */
     const char *listen;
 
     unsigned first_start_ms; /* how long the first start waits for the other members; 0: 60,000 */

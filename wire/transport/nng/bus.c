@@ -74,8 +74,7 @@ struct dgraft_bus {
     nng_listener listener;
     char *listen_name; /* HOST:PORT, if HOST is a name; otherwise NULL */
     const char *listen_scheme;
-    uint64_t heard_ms
-        [DGRAFT_NODE_ID_MAX]; /* when each of these peers was last heard on the bus, to within LOOK_MS, or added */
+    uint64_t heard_ms[DGRAFT_NODE_ID_MAX];    /* when each was added, or last heard on the bus, to within LOOK_MS */
     uint64_t answered_ms[DGRAFT_NODE_ID_MAX]; /* when it was last heard at the address that this node dials, if it does,
                                                  to within LOOK_MS */
     struct bus_silence silences[DGRAFT_NODE_ID_MAX];
