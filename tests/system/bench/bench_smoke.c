@@ -198,11 +198,11 @@ static int sees_kernel_threads(void)
     return sees;
 }
 
-/* One call at a time, at a rate that it cannot keep. If latencies count from the call, they add up to the measured time
- * at most, and the median is at most twice the mean. The first call may begin earlier, and does not move the median. */
+/* One call at a time, at a rate that it cannot keep. If latencies counted from the call, they would add up to the
+ * measured time at most, and the median would be at most twice the mean. */
 static int check_overload(const json_t *load)
 {
-    return check(number(load, "p50_us") * number(load, "calls_per_s") < 2.2e6, "a latency counts from the call") +
+    return check(number(load, "p50_us") * number(load, "calls_per_s") > 2.2e6, "a latency counts from the due time") +
            check(!sees_kernel_threads() || number(load, "kernel_processors") > 0, "the kernel's threads are counted");
 }
 
