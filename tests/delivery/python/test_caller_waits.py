@@ -37,15 +37,15 @@ class Waits(ServiceCase):
             self.assertEqual((type(error), error.cause), (dgraft.NotDone, dgraft.Cause.UNAVAILABLE))
             self.assertRaisesRegex(ValueError, 'timeout', call, b'x', timeout=0)
         begun = time.monotonic()
-        self.assertIn('0.05 s', str(self.failure(self.caller(0.01).query, b'x', timeout=0.05)))
-        self.assertGreaterEqual(time.monotonic() - begun, 0.05)
+        self.assertIn('0.5 s', str(self.failure(self.caller(0.01).query, b'x', timeout=0.5)))
+        self.assertGreaterEqual(time.monotonic() - begun, 0.5)
         caller.close()
         self.assertEqual(self.failure(caller.query, b'x').cause, dgraft.Cause.OTHER)
 
     def test_a_call_that_starts_at_once_has_its_whole_timeout_on_a_busy_machine(self) -> None:
         caller = self.caller()
         with mock.patch('time.monotonic', itertools.count().__next__):
-            self.assertIn('0.05 s', str(self.failure(caller.query, b'x', timeout=0.05)))
+            self.assertIn('0.5 s', str(self.failure(caller.query, b'x', timeout=0.5)))
 
     def test_refusals_and_timeouts_of_a_wait_have_classes(self) -> None:
         self.serve()
