@@ -18,16 +18,16 @@
 #define DOUBLINGS_MAX    2u                  /* of that pause, while the leader is missing */
 #define MISSING_MIN_NS   (200 * NS_PER_MS)   /* it counts as missing after a tenth of the timeout, but at least this */
 #define ABANDON_NS       (10000 * NS_PER_MS) /* and its cluster may be left after this */
-#define ANSWER_NS        (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
-#define STALE_NS         (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
+#define POLL_ANSWER_NS   (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
+#define POLL_STALE_NS    (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
 #define NAME_STALE_NS    (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
 
 #define DECLINER_EVERY_NS (40 * NS_PER_MS)
 
 /* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take
  * nothing from a session's window. */
-#define SEQUENCES_PER_ROUND ((uint64_t)CLIENT_SERVERS_MAX * NAME_ADDRESSES_MAX)
-#define ROUNDS_MAX          (UINT64_C(1) << 30)
+#define POLL_SEQUENCES_PER_ROUND ((uint64_t)CLIENT_SERVERS_MAX * NAME_ADDRESSES_MAX)
+#define POLL_ROUNDS_MAX          (UINT64_C(1) << 30)
 
 /* Allows for twice the last round trip, and for servers that are busy for a moment. */
 static void expect_answer(struct client_engine *client)
@@ -36,7 +36,7 @@ static void expect_answer(struct client_engine *client)
     const dgraft_time_ns now_ns = client_now(client);
     const dgraft_time_ns wait_ns = 2 * client->rtt_ns + BUSY_NS;
     status_poll->unanswered = now_ns < status_poll->answered_by_ns ? status_poll->unanswered + 1 : 1;
-    status_poll->answered_by_ns = now_ns + dgraft_min(wait_ns, ANSWER_NS);
+    status_poll->answered_by_ns = now_ns + dgraft_min(wait_ns, POLL_ANSWER_NS);
 }
 
 /* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
@@ -63,10 +63,11 @@ static void send_status_request(struct client_engine *client, const struct dgraf
     (void)client->socket.transport->ops->send(client->socket.transport, &outgoing);
 }
 
-static void request_status(struct client_engine *client, unsigned index, unsigned address, uint32_t key_name)
+static void dgraft_client_status_request(struct client_engine *client, unsigned index, unsigned address,
+                                         uint32_t key_name)
 {
     const uint64_t sequence =
-        client->status_poll.round * SEQUENCES_PER_ROUND + (uint64_t)index * NAME_ADDRESSES_MAX + address;
+        client->status_poll.round * POLL_SEQUENCES_PER_ROUND + (uint64_t)index * NAME_ADDRESSES_MAX + address;
     send_status_request(client, &client->servers.items[index].addresses[address], sequence, key_name);
 }
 
@@ -75,27 +76,27 @@ void dgraft_client_status_poll_port(struct client_engine *client, const struct d
     send_status_request(client, address, 1, 0); /* of round 0, which is always void */
 }
 
-static void next_round(struct client_status_poll *status_poll)
+static void dgraft_client_status_next_round(struct client_status_poll *status_poll)
 {
-    if (status_poll->round == ROUNDS_MAX) {
+    if (status_poll->round == POLL_ROUNDS_MAX) {
         status_poll->void_round = 0;
     }
-    status_poll->round = status_poll->round % ROUNDS_MAX + 1;
+    status_poll->round = status_poll->round % POLL_ROUNDS_MAX + 1;
     status_poll->judge_at_ns = 0;
 }
 
 void dgraft_client_status_poll_void(struct client_engine *client)
 {
     client->status_poll.void_round = client->status_poll.round;
-    next_round(&client->status_poll);
+    dgraft_client_status_next_round(&client->status_poll);
 }
 
 void dgraft_client_status_poll_at(struct client_engine *client, unsigned index, unsigned address)
 {
     if (client->status_poll.round == 0) {
-        next_round(&client->status_poll);
+        dgraft_client_status_next_round(&client->status_poll);
     }
-    request_status(client, index, address, 0);
+    dgraft_client_status_request(client, index, address, 0);
 }
 
 void dgraft_client_status_poll_one(struct client_engine *client, unsigned index)
@@ -105,7 +106,7 @@ void dgraft_client_status_poll_one(struct client_engine *client, unsigned index)
 
 static dgraft_time_ns answer_due_ns(const struct client_engine *client, dgraft_time_ns now_ns)
 {
-    return now_ns + (client->timeout_ns / 2 < ANSWER_NS ? client->timeout_ns / 2 : ANSWER_NS);
+    return now_ns + (client->timeout_ns / 2 < POLL_ANSWER_NS ? client->timeout_ns / 2 : POLL_ANSWER_NS);
 }
 
 void dgraft_client_status_poll_follower(struct client_engine *client, unsigned index, dgraft_time_ns now_ns)
@@ -133,7 +134,7 @@ static void end_search(struct client_status_poll *status_poll)
 static void poll_all(struct client_engine *client, dgraft_time_ns now_ns)
 {
     struct client_status_poll *status_poll = &client->status_poll;
-    next_round(status_poll);
+    dgraft_client_status_next_round(status_poll);
     status_poll->new_disks = (struct client_new_disks){.nodes = 0};
     status_poll->all_at_ns = now_ns;
     status_poll->leader_at_ns = now_ns;
@@ -144,9 +145,9 @@ static void poll_all(struct client_engine *client, dgraft_time_ns now_ns)
         struct client_server *server = &client->servers.items[i];
         dgraft_client_look_up(client, server, CLIENT_NAME_DOUBTED_NS, now_ns);
         for (unsigned j = 0; j < server->address_count && !client_is_relayed(&server->addresses[j]); j++) {
-            request_status(client, i, j, 0);
+            dgraft_client_status_request(client, i, j, 0);
             if (client->keys.next.kind != 0) {
-                request_status(client, i, j, client->socket.transport->keys[1]);
+                dgraft_client_status_request(client, i, j, client->socket.transport->keys[1]);
             }
         }
     }
@@ -337,7 +338,7 @@ static void judge_round(struct client_engine *client, enum judgement judgement, 
 {
     struct client_status_poll *status_poll = &client->status_poll;
     status_poll->judge_at_ns = 0;
-    if (now_ns - status_poll->all_at_ns >= STALE_NS || accept_new_disks(client, now_ns)) {
+    if (now_ns - status_poll->all_at_ns >= POLL_STALE_NS || accept_new_disks(client, now_ns)) {
         return;
     }
 
@@ -397,7 +398,7 @@ void dgraft_client_status_poll_resume(struct client_engine *client, dgraft_time_
     struct client_status_poll *status_poll = &client->status_poll;
     const dgraft_time_ns pause_ns = now_ns - status_poll->asking_at_ns;
     const bool was_idle = client->mode == CLIENT_LASTING && client->request_count == 0;
-    if (status_poll->leaderless_since_ns != 0 && (was_idle || pause_ns >= STALE_NS)) {
+    if (status_poll->leaderless_since_ns != 0 && (was_idle || pause_ns >= POLL_STALE_NS)) {
         status_poll->leaderless_since_ns += pause_ns;
     }
     status_poll->asking_at_ns = now_ns;
@@ -477,9 +478,9 @@ static void learn_members(struct client_engine *client, const struct client_repo
 struct client_server *dgraft_client_status_poll_server(struct client_engine *client, uint64_t sequence,
                                                        unsigned *address)
 {
-    const unsigned index = (unsigned)(sequence % SEQUENCES_PER_ROUND / NAME_ADDRESSES_MAX);
+    const unsigned index = (unsigned)(sequence % POLL_SEQUENCES_PER_ROUND / NAME_ADDRESSES_MAX);
     *address = (unsigned)(sequence % NAME_ADDRESSES_MAX);
-    return sequence / SEQUENCES_PER_ROUND > client->status_poll.void_round && index < client->servers.count
+    return sequence / POLL_SEQUENCES_PER_ROUND > client->status_poll.void_round && index < client->servers.count
                ? &client->servers.items[index]
                : NULL;
 }
@@ -489,7 +490,7 @@ static void note_polled(struct client_engine *client, const struct dgraft_frame 
 {
     unsigned address = 0;
     struct client_server *server = dgraft_client_status_poll_server(client, frame->answer.sequence, &address);
-    if (server == NULL || frame->answer.sequence / SEQUENCES_PER_ROUND != client->status_poll.round) {
+    if (server == NULL || frame->answer.sequence / POLL_SEQUENCES_PER_ROUND != client->status_poll.round) {
         return;
     }
     dgraft_client_server_polled(server, address, &frame->header, is_own ? CLIENT_SENDER_OWN : CLIENT_SENDER_OTHER);
@@ -497,7 +498,7 @@ static void note_polled(struct client_engine *client, const struct dgraft_frame 
 
 bool dgraft_client_status_poll_asked(const struct client_engine *client, const struct dgraft_client_answer *answer)
 {
-    return answer->client == client->id && answer->sequence / SEQUENCES_PER_ROUND <= ROUNDS_MAX;
+    return answer->client == client->id && answer->sequence / POLL_SEQUENCES_PER_ROUND <= POLL_ROUNDS_MAX;
 }
 
 /* Judges an answer by its header alone. A server that refuses its status cannot show more than that. */
