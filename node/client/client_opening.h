@@ -26,14 +26,18 @@ struct client_opening {
     dgraft_time_ns earlier_end_ns;  /* and when it did */
 };
 
-/* Lets a command wait, for which there is room. It is retained until it is sent or has ended. */
-void dgraft_client_opening_add(struct client_engine *client, struct client_request *command, dgraft_time_ns now_ns);
+/* client_opening_remove.c */
 
 /* Forgets a waiting command that ends. */
 void dgraft_client_opening_remove(struct client_engine *client, struct client_request *command);
 
 /* Takes the request out of the table, if it is there. */
 void dgraft_client_opening_pause(struct client_engine *client);
+
+/* client_opening.c */
+
+/* Lets a command wait, for which there is room. It is retained until it is sent or has ended. */
+void dgraft_client_opening_add(struct client_engine *client, struct client_request *command, dgraft_time_ns now_ns);
 
 /* Sends the commands for which there is a session now, or asks for one. Returns whether it has added to the table. */
 bool dgraft_client_opening_continue(struct client_engine *client, dgraft_time_ns now_ns);

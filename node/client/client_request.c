@@ -62,27 +62,6 @@ void dgraft_client_request_start(struct client_engine *client, struct client_req
     dgraft_client_send(client, request, now_ns);
 }
 
-void dgraft_client_encode(const struct client_engine *client, struct client_request *request)
-{
-    /* A server drops a request that names another cluster. */
-    const struct dgraft_frame_header header = {.cluster =
-                                                   request->server == CLIENT_LEADER ? client->cluster.number : 0};
-    const struct dgraft_client_request wire = {.client = request->session,
-                                               .sequence = request->sequence,
-                                               .payload = request->payload,
-                                               .payload_bytes = request->payload_bytes,
-                                               .kind = request->kind};
-    request->head_bytes = dgraft_frame_encode_request(&header, &wire, request->head, &request->padding);
-}
-
-void dgraft_client_send_once(struct client_engine *client, struct client_request *request, dgraft_time_ns now_ns)
-{
-    request->begun_ns = now_ns;
-    dgraft_client_encode(client, request);
-    dgraft_client_send(client, request, now_ns);
-    dgraft_client_flush(client);
-}
-
 bool dgraft_client_is_in_doubt(const struct client_request *request, enum client_ending ending)
 {
     const struct outcome_facts facts = {.ending = ending,

@@ -216,3 +216,12 @@ void dgraft_client_servers_forget_cluster(struct client_servers *servers)
         server->foreign = false;
     }
 }
+
+void dgraft_client_look_up(struct client_engine *client, struct client_server *server, dgraft_time_ns age_ns,
+                           dgraft_time_ns now_ns)
+{
+    if (server->is_name && server->lookup == NULL && now_ns >= server->looked_up_at_ns + age_ns) {
+        server->lookup = client->host->lookup_begin(client->host->context, server->text);
+        server->looked_up_at_ns = now_ns;
+    }
+}

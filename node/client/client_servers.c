@@ -149,15 +149,6 @@ static void take_lookup(struct client_engine *client, struct client_server *serv
     }
 }
 
-void dgraft_client_look_up(struct client_engine *client, struct client_server *server, dgraft_time_ns age_ns,
-                           dgraft_time_ns now_ns)
-{
-    if (server->is_name && server->lookup == NULL && now_ns >= server->looked_up_at_ns + age_ns) {
-        server->lookup = client->host->lookup_begin(client->host->context, server->text);
-        server->looked_up_at_ns = now_ns;
-    }
-}
-
 void dgraft_client_servers_refresh(struct client_engine *client, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns wait_ns = client->timeout_ns / 2 < REFRESH_NS ? client->timeout_ns / 2 : REFRESH_NS;

@@ -100,10 +100,6 @@ enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgr
 /* Removes a learned server. The last one takes its index. */
 void dgraft_client_server_remove(struct client_engine *client, unsigned index);
 
-/* Begins to look up a server's name again, if the last lookup is at least so old. */
-void dgraft_client_look_up(struct client_engine *client, struct client_server *server, dgraft_time_ns age_ns,
-                           dgraft_time_ns now_ns);
-
 /* Before a request: if the client has met no cluster and its names are old, makes requests wait for new lookups. An old
  * address could bind it to another cluster. */
 void dgraft_client_servers_refresh(struct client_engine *client, dgraft_time_ns now_ns);
@@ -124,6 +120,10 @@ int dgraft_client_server_of(struct client_engine *client, dgraft_node_id node, d
 
 /* Returns which of a server's addresses this is; -1: none. */
 int dgraft_client_server_address(const struct client_server *server, const struct dgraft_address *address);
+
+/* Begins to look up a server's name again, if the last lookup is at least so old. */
+void dgraft_client_look_up(struct client_engine *client, struct client_server *server, dgraft_time_ns age_ns,
+                           dgraft_time_ns now_ns);
 
 /* Returns how good a choice a server is: the larger, the better. */
 unsigned dgraft_client_server_rank(const struct client_server *server, dgraft_time_ns now_ns);

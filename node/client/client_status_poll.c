@@ -14,95 +14,10 @@
 
 #define MEMBERS_EVERY_NS (2000 * NS_PER_MS)
 #define SEARCH_EVERY_NS  NS_PER_S
-#define BUSY_NS          (5 * NS_PER_MS)
-#define DOUBLINGS_MAX    2u                  /* of that pause, while the leader is missing */
+#define DOUBLINGS_MAX    2u                  /* of SEARCH_EVERY_NS, while the leader is missing */
 #define MISSING_MIN_NS   (200 * NS_PER_MS)   /* it counts as missing after a tenth of the timeout, but at least this */
 #define ABANDON_NS       (10000 * NS_PER_MS) /* and its cluster may be left after this */
-#define POLL_ANSWER_NS   (500 * NS_PER_MS)   /* how long the client's cluster has to answer a status poll */
-#define POLL_STALE_NS    (2000 * NS_PER_MS)  /* answers to an older status poll decide nothing */
-#define NAME_STALE_NS    (15000 * NS_PER_MS) /* nor do older lookups, which may take seconds */
-
-#define DECLINER_EVERY_NS (40 * NS_PER_MS)
-
-/* A status poll's sequences have its round, the server and the address. They stay below those of requests, and take
- * nothing from a session's window. */
-#define POLL_SEQUENCES_PER_ROUND ((uint64_t)CLIENT_SERVERS_MAX * NAME_ADDRESSES_MAX)
-#define POLL_ROUNDS_MAX          (UINT64_C(1) << 30)
-
-/* Allows for twice the last round trip, and for servers that are busy for a moment. */
-static void expect_answer(struct client_engine *client)
-{
-    struct client_status_poll *status_poll = &client->status_poll;
-    const dgraft_time_ns now_ns = client_now(client);
-    const dgraft_time_ns wait_ns = 2 * client->rtt_ns + BUSY_NS;
-    status_poll->unanswered = now_ns < status_poll->answered_by_ns ? status_poll->unanswered + 1 : 1;
-    status_poll->answered_by_ns = now_ns + dgraft_min(wait_ns, POLL_ANSWER_NS);
-}
-
-/* Asks for the brief status. The whole one needs fragments, which the server keeps until they are acknowledged, and a
- * client that falls idle acknowledges nothing. */
-static void send_status_request(struct client_engine *client, const struct dgraft_address *to, uint64_t sequence,
-                                uint32_t key_name)
-{
-    const struct dgraft_frame_header header = {.cluster = 0}; /* other clusters shall answer, too */
-    uint8_t payload[8] = {0};                                 /* with its padding */
-    dgraft_put_u32(payload, DGRAFT_ADMIN_STATUS_BRIEF);
-    const struct dgraft_client_request wire = {.client = client->id,
-                                               .payload = payload,
-                                               .payload_bytes = sizeof(uint32_t),
-                                               .sequence = sequence,
-                                               .kind = DGRAFT_ADMIN_STATUS};
-    uint8_t head[DGRAFT_FRAME_HEAD_MAX];
-    size_t padding = 0;
-    const struct iovec pieces[2] = {{head, dgraft_frame_encode_request(&header, &wire, head, &padding)},
-                                    {payload, sizeof payload}};
-    struct dgraft_outgoing outgoing = {
-        .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
-    outgoing.address.key = key_name;
-    expect_answer(client);
-    (void)client->socket.transport->ops->send(client->socket.transport, &outgoing);
-}
-
-static void dgraft_client_status_request(struct client_engine *client, unsigned index, unsigned address,
-                                         uint32_t key_name)
-{
-    const uint64_t sequence =
-        client->status_poll.round * POLL_SEQUENCES_PER_ROUND + (uint64_t)index * NAME_ADDRESSES_MAX + address;
-    send_status_request(client, &client->servers.items[index].addresses[address], sequence, key_name);
-}
-
-void dgraft_client_status_poll_port(struct client_engine *client, const struct dgraft_address *address)
-{
-    send_status_request(client, address, 1, 0); /* of round 0, which is always void */
-}
-
-static void dgraft_client_status_next_round(struct client_status_poll *status_poll)
-{
-    if (status_poll->round == POLL_ROUNDS_MAX) {
-        status_poll->void_round = 0;
-    }
-    status_poll->round = status_poll->round % POLL_ROUNDS_MAX + 1;
-    status_poll->judge_at_ns = 0;
-}
-
-void dgraft_client_status_poll_void(struct client_engine *client)
-{
-    client->status_poll.void_round = client->status_poll.round;
-    dgraft_client_status_next_round(&client->status_poll);
-}
-
-void dgraft_client_status_poll_at(struct client_engine *client, unsigned index, unsigned address)
-{
-    if (client->status_poll.round == 0) {
-        dgraft_client_status_next_round(&client->status_poll);
-    }
-    dgraft_client_status_request(client, index, address, 0);
-}
-
-void dgraft_client_status_poll_one(struct client_engine *client, unsigned index)
-{
-    dgraft_client_status_poll_at(client, index, client->servers.items[index].address);
-}
+#define NAME_STALE_NS    (15000 * NS_PER_MS) /* older lookups decide nothing; a lookup may take seconds */
 
 static dgraft_time_ns answer_due_ns(const struct client_engine *client, dgraft_time_ns now_ns)
 {
@@ -113,14 +28,6 @@ void dgraft_client_status_poll_follower(struct client_engine *client, unsigned i
 {
     if (dgraft_client_cluster_has_disks(&client->cluster)) {
         client->status_poll.list_until_ns = answer_due_ns(client, now_ns);
-        dgraft_client_status_poll_one(client, index);
-    }
-}
-
-void dgraft_client_status_poll_decliner(struct client_engine *client, unsigned index, dgraft_time_ns now_ns)
-{
-    if (now_ns >= client->status_poll.decliner_at_ns + DECLINER_EVERY_NS) {
-        client->status_poll.decliner_at_ns = now_ns;
         dgraft_client_status_poll_one(client, index);
     }
 }
@@ -285,17 +192,6 @@ static bool may_be_astray(const struct client_engine *client)
     return has_foreign_server(client) && client->mode == CLIENT_WATCHING && !client->status_poll.is_confirmed;
 }
 
-void dgraft_client_status_poll_confirm(struct client_engine *client)
-{
-    unsigned count = 0;
-    for (const struct client_server *server = client->servers.items;
-         server < client->servers.items + client->servers.given_count; server++) {
-        count += server->address_count > 0 && server->own_at_ns[server->address] != 0 ? 1 : 0;
-    }
-    client->status_poll.is_confirmed =
-        client->status_poll.is_confirmed || count > (client->servers.given_count + client->servers.unknown_count) / 2;
-}
-
 /* If all disks were replaced while the client was idle, no status names a known one. But a disk made by `format
  * --replace` has a generation above 0, and those of a restored or separate cluster begin with 0. */
 static void note_new_disk(struct client_engine *client, const struct dgraft_frame_header *sender,
@@ -390,20 +286,6 @@ static dgraft_time_ns all_due_ns(const struct client_engine *client)
     return status_poll->leaderless_since_ns != 0 ? search_due_ns(client) : UINT64_MAX;
 }
 
-/* The cluster may have had a leader while the client was idle or suspended, so that time does not count as leaderless.
- * The time before it still does: otherwise a client with rare, short calls would never follow a restore. A watch asks
- * all the time, with short pauses. */
-void dgraft_client_status_poll_resume(struct client_engine *client, dgraft_time_ns now_ns)
-{
-    struct client_status_poll *status_poll = &client->status_poll;
-    const dgraft_time_ns pause_ns = now_ns - status_poll->asking_at_ns;
-    const bool was_idle = client->mode == CLIENT_LASTING && client->request_count == 0;
-    if (status_poll->leaderless_since_ns != 0 && (was_idle || pause_ns >= POLL_STALE_NS)) {
-        status_poll->leaderless_since_ns += pause_ns;
-    }
-    status_poll->asking_at_ns = now_ns;
-}
-
 dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgraft_time_ns now_ns)
 {
     struct client_status_poll *status_poll = &client->status_poll;
@@ -428,13 +310,6 @@ dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgra
 
     const dgraft_time_ns due_ns = all_due_ns(client);
     return status_poll->judge_at_ns != 0 && status_poll->judge_at_ns < due_ns ? status_poll->judge_at_ns : due_ns;
-}
-
-void dgraft_client_status_poll_expect(struct client_engine *client, dgraft_time_ns now_ns)
-{
-    if (client->status_poll.leaderless_since_ns == 0) {
-        client->status_poll.leaderless_since_ns = now_ns;
-    }
 }
 
 void dgraft_client_status_poll_leader(struct client_engine *client, dgraft_node_id leader, dgraft_time_ns now_ns)
@@ -475,16 +350,6 @@ static void learn_members(struct client_engine *client, const struct client_repo
     }
 }
 
-struct client_server *dgraft_client_status_poll_server(struct client_engine *client, uint64_t sequence,
-                                                       unsigned *address)
-{
-    const unsigned index = (unsigned)(sequence % POLL_SEQUENCES_PER_ROUND / NAME_ADDRESSES_MAX);
-    *address = (unsigned)(sequence % NAME_ADDRESSES_MAX);
-    return sequence / POLL_SEQUENCES_PER_ROUND > client->status_poll.void_round && index < client->servers.count
-               ? &client->servers.items[index]
-               : NULL;
-}
-
 /* Notes who has answered at an address of the present round. The answer may come from another address. */
 static void note_polled(struct client_engine *client, const struct dgraft_frame *frame, bool is_own)
 {
@@ -494,11 +359,6 @@ static void note_polled(struct client_engine *client, const struct dgraft_frame 
         return;
     }
     dgraft_client_server_polled(server, address, &frame->header, is_own ? CLIENT_SENDER_OWN : CLIENT_SENDER_OTHER);
-}
-
-bool dgraft_client_status_poll_asked(const struct client_engine *client, const struct dgraft_client_answer *answer)
-{
-    return answer->client == client->id && answer->sequence / POLL_SEQUENCES_PER_ROUND <= POLL_ROUNDS_MAX;
 }
 
 /* Judges an answer by its header alone. A server that refuses its status cannot show more than that. */

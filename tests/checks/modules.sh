@@ -120,10 +120,10 @@ done <<'END'
 gateway redial
 client->socket\. socket
 client->keys\. keys
-client->search\. search
-client->status_poll\. status_poll
+client->search\. search|target
+client->status_poll\. status_poll|status_request
 retry_at_ns attempt
 client->(ordinary|awake|request)_count table
-(attempt(->|\.)state|may_be_done) attempt|request
+(attempt(->|\.)state|may_be_done) attempt|request|send
 END
 exit $status
