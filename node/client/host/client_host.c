@@ -1,7 +1,6 @@
 /* The operating system as a client's host (client_host.h). */
 #include "client_host.h"
 
-#include "client_engine.h"
 #include "clock.h"
 #include "library_thread.h"
 #include "min_max.h"

@@ -64,6 +64,9 @@ struct client_host {
 enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_address *out, char *why,
                                               size_t why_bytes);
 
+/* Returns the time of the system's clock, in nanoseconds that never step back. */
+dgraft_time_ns dgraft_client_clock(void);
+
 /* Returns the operating system's clocks, sockets, files, threads and name service. */
 const struct client_host *dgraft_client_system_host(void);
 
