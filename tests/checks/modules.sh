@@ -4,7 +4,7 @@
 #   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
 #   - The driver does not call dgraft_storage_free_bytes, which returns 0 for unknown space.
-#   - The client's socket calls no other file of the client but client_server.c, and that one calls none.
+#   - The calls between the files of node/client form no cycle.
 #   - No file assigns to a field of another of the driver's modules, or of the client's.
 #   - Tools include exactly the private headers that private_headers.txt lists. Everybody may use wire/posix, and
 #     tools/lab may use node/testing/sim.
@@ -97,12 +97,20 @@ complain < <(in_order '
         }
     }' <<<"$found" | sort)
 
-client=$build/node/CMakeFiles/dgraft_node_objects.dir/client
-lowest=("$client"/client_{socket,server}.c.o)
-[ "${2:-}" != --socket ] || lowest+=("$3")
-imported=$(nm -uj "${lowest[@]}")
-complain < <(grep '^dgraft_client_' <<<"$imported" | grep -vxFf <(nm -gj --defined-only "$client/client_server.c.o") |
-    sed "s/$/ is above the client's socket, which must not call it/")
+# Prints "CALLED CALLER" for the files of node/client.
+client_calls() {
+    local objects=(node/client/*.c)
+    objects=("${objects[@]/#node/$build/node/CMakeFiles/dgraft_node_objects.dir}")
+    objects=("${objects[@]/%/.o}")
+    [ "${2:-}" != --client ] || objects+=("$3")
+    nm -gAP "${objects[@]}" | sed -E 's|^.*/||; s/\.o: / /' | awk '
+        $3 != "U" { home[$2] = $1 }
+        $3 == "U" { used[$1 " " $2] }
+        END { for (use in used) if (split(use, part, " ") && part[2] in home) print home[part[2]], part[1] }'
+}
+calls=$(client_calls "$@")
+[ -n "$calls" ] || complain <<<'no calls were found in node/client'
+complain < <(tsort <<<"$calls" 2>&1 >/dev/null | sed -E 's/^tsort: //; s|.*contains a loop:|these files of node/client call each other in a cycle:|')
 
 sources=(node/driver/*.[ch] node/driver/*/*.[ch])
 [ "${2:-}" != --source ] || sources+=("$3")

@@ -59,8 +59,8 @@ expect refuse 'a call upwards' $here/modules.sh "$build" --object driver/log "$w
 expect refuse 'a call into the driver from below' $here/modules.sh "$build" --object directory "$work/upwards.o"
 archive measures <<<'void dgraft_storage_free_bytes(void); void dgraft_e(void); void dgraft_e(void) { dgraft_storage_free_bytes(); }'
 expect refuse 'a measurement that takes unknown space for none' $here/modules.sh "$build" --object driver/log "$work/measures.o"
-archive resends <<<'void dgraft_client_resend(void); void dgraft_e(void); void dgraft_e(void) { dgraft_client_resend(); }'
-expect refuse "a call upwards from the client's socket" $here/modules.sh "$build" --socket "$work/resends.o"
+archive resends <<<'void dgraft_client_resend(void); void dgraft_client_flush(void); void dgraft_client_flush(void) { dgraft_client_resend(); }'
+expect refuse "a cycle among the client's files" $here/modules.sh "$build" --client "$work/resends.o"
 printf '#include "replica_operate.h"\n' >"$work/includes.c"
 expect pass 'an include downwards' $here/modules.sh "$build" --file node/replica "$work/includes.c"
 expect refuse 'an include upwards' $here/modules.sh "$build" --file node/replica/calls "$work/includes.c"
